@@ -6,6 +6,9 @@
  * its rules name. One invented bucket stands for all others. A bucket's policy can tell the members
  * of a cohort apart, so it counts only for the edit of a single access key. That hides no gain,
  * because a bucket's policy can only restrict the users of groups and policies.
+ *
+ * An access key is *dormant* if it does not work after the edit. It is compared as if nothing were
+ * disabled or had expired, because whoever enables it later expects its former limits.
  */
 #include "master/accounts/gains.h"
 
@@ -18,8 +21,10 @@
 #include "master/buckets/policy.h"
 #include "master/buckets/settings.h"
 
-/* The name of an invented user that has only the edited group or policy. */
-#define FUTURE_USER "{future-user}"
+/* The name of an invented user that has only the edited group or policy. It has claims, because
+ * it also stands for the users of single sign-on. */
+#define FUTURE_USER   "~user~"
+#define FUTURE_CLAIMS "preferred_username=" FUTURE_USER "&sub=~sub~&email=~email~"
 /* This takes the place of ${aws:username} in a pattern. */
 #define SOME_NAME "\3"
 
@@ -75,10 +80,17 @@ static struct item *set_add(struct text_set *set, const struct buf *text)
     return item;
 }
 
+/* The accounts on one side of the edit. */
+struct snapshot {
+    struct credentials *actual;
+    struct credentials
+        *enabled; /* The same with everything enabled, or NULL if that is `actual`. */
+};
+
 struct comparison {
     struct reach reach;
     const char *edited; /* The name of the table's entry. */
-    struct credentials *before, *after;
+    struct snapshot before, after;
     struct text_set cohorts, gains;
     struct access_report *report;
 };
@@ -92,19 +104,46 @@ static const struct account *find(struct credentials *set, const char *name)
     return account;
 }
 
+static const struct account *find_enabled(const struct snapshot *snapshot, const char *name)
+{
+    return find(snapshot->enabled ? snapshot->enabled : snapshot->actual, name);
+}
+
+/* An access key on both sides of the edit, and the state of the store in which to compare them. */
+struct subject {
+    const struct account *before, *after;
+    struct reach reach;
+};
+
+static struct subject find_subject(const struct comparison *comparison, const char *name)
+{
+    struct subject subject = {find(comparison->before.actual, name),
+                              find(comparison->after.actual, name), comparison->reach};
+    if (strcmp(name, FUTURE_USER) == 0)
+        subject.reach.claims = FUTURE_CLAIMS;
+
+    bool is_dormant = reach_state(&subject.reach, subject.after) != STATE_WORKS;
+    if (is_dormant) {
+        subject.before = find_enabled(&comparison->before, name);
+        subject.after = find_enabled(&comparison->after, name);
+        subject.reach.now_ms = 0;
+    }
+    return subject;
+}
+
 /* --- Cohorts --- */
 
 /* Appends a text that is the same for accounts with the same rules. `side` tells the two forms of
  * an edited policy apart. */
-static void add_rules(struct buf *out, const struct comparison *comparison,
+static void add_rules(struct buf *out, const char *edited, const struct reach *reach,
                       const struct account *account, const char *side)
 {
-    const char *edited_policy = policy_entry_name(comparison->edited);
-    buf_addf(out, "%u", reach_state(&comparison->reach, account));
+    const char *edited_policy = policy_entry_name(edited);
+    buf_addf(out, "%u", reach_state(reach, account));
 
     for (const struct account *at = account; at; at = account_parent(at)) {
         buf_addf(out, "\n%u %d", account_permissions(at), account_is_restricted(at));
-        if (strcmp(account_name(at), comparison->edited) == 0)
+        if (strcmp(account_name(at), edited) == 0)
             buf_adds(out, side);
 
         for (size_t i = 0; account_policy(at, i); i++) {
@@ -136,7 +175,7 @@ static void add_telling_words(struct buf *out, const struct account *const accou
     for (size_t side = 0; side < 2; side++)
         for (const struct account *at = accounts[side]; at; at = account_parent(at))
             for (size_t i = 0; account_policy(at, i); i++)
-                policy_add_patterns(account_policy(at, i), SOME_NAME, &patterns);
+                policy_add_patterns(account_policy(at, i), SOME_NAME, NULL, &patterns);
     out->failed |= !buf_ok(&patterns);
     if (!memchr(buf_text(&patterns), *SOME_NAME, patterns.len))
         return;
@@ -169,13 +208,13 @@ static bool stands_out(const struct item *cohort, const char *name)
 }
 
 /* Adds the access key to its cohort if the edit affects it. */
-static void join_cohort(struct comparison *comparison, const char *name, uint64_t users)
+static void join_cohort(struct comparison *comparison, const char *name)
 {
-    const struct account *const accounts[] = {find(comparison->before, name),
-                                              find(comparison->after, name)};
+    const struct subject subject = find_subject(comparison, name);
+    const struct account *const accounts[] = {subject.before, subject.after};
     SCOPED_BUF before = BUF_INIT, after = BUF_INIT;
-    add_rules(&before, comparison, accounts[0], "#before");
-    add_rules(&after, comparison, accounts[1], "#after");
+    add_rules(&before, comparison->edited, &subject.reach, accounts[0], "#before");
+    add_rules(&after, comparison->edited, &subject.reach, accounts[1], "#after");
     comparison->cohorts.failed |= !buf_ok(&before) || !buf_ok(&after);
     if (buf_equal(&before, &after))
         return;
@@ -192,7 +231,7 @@ static void join_cohort(struct comparison *comparison, const char *name, uint64_
     }
     if (cohort) {
         cohort->member = name;
-        cohort->uses.users += users;
+        cohort->uses.users++;
     }
 }
 
@@ -207,10 +246,11 @@ static void add_bucket(struct text_set *buckets, const char *pattern, size_t len
 }
 
 /* Adds the buckets that the account's rules name, with samples in place of wildcards. */
-static void add_named_buckets(struct text_set *buckets, const struct account *account)
+static void add_named_buckets(struct text_set *buckets, const struct account *account,
+                              const char *claims)
 {
     SCOPED_BUF patterns = BUF_INIT;
-    reach_add_patterns(&patterns, account);
+    reach_add_patterns(&patterns, account, claims);
     for (const char *at = NULL; (at = strings_next(&patterns, at));)
         add_bucket(buckets, at, strcspn(at, "/"));
     buckets->failed |= !buf_ok(&patterns);
@@ -219,7 +259,7 @@ static void add_named_buckets(struct text_set *buckets, const struct account *ac
 /* Adds the buckets that can give an access key more than its own rules do. */
 static void add_shared_buckets(struct text_set *buckets, const struct reach *reach)
 {
-    add_named_buckets(buckets, reach->anonymous);
+    add_named_buckets(buckets, reach->anonymous, NULL);
     for (size_t i = 0; i < reach->count; i++) {
         const struct bucket_settings *settings = reach->settings[i];
         if (settings->text[SETTING_POLICY] || settings->text[SETTING_ACL])
@@ -262,24 +302,23 @@ static void subtract_general_gain(struct reach_result *named, struct reach_resul
     }
 }
 
-static enum status compare_cohort(struct comparison *comparison, const struct item *cohort)
+static enum status compare_cohort(struct comparison *comparison, const char *member, uint64_t users)
 {
-    const struct account *before = find(comparison->before, cohort->member);
-    const struct account *after = find(comparison->after, cohort->member);
-    uint64_t users = cohort->uses.users;
+    const struct subject subject = find_subject(comparison, member);
+    const struct account *before = subject.before, *after = subject.after;
 
     struct text_set buckets = {0};
-    add_named_buckets(&buckets, before);
+    add_named_buckets(&buckets, before, subject.reach.claims);
     bool was_limited = buckets.count > 0;
-    add_named_buckets(&buckets, after);
-    if (strcmp(cohort->member, comparison->edited) == 0)
+    add_named_buckets(&buckets, after, subject.reach.claims);
+    if (strcmp(member, comparison->edited) == 0)
         add_shared_buckets(&buckets, &comparison->reach);
 
     struct reach_result general, named;
     bool has_gained = false;
-    enum status st = reach_measure(&comparison->reach, SAMPLE_TEXT, before, after, &general);
+    enum status st = reach_measure(&subject.reach, SAMPLE_TEXT, before, after, &general);
     for (const struct item *bucket = buckets.first; !st && bucket; bucket = bucket->next) {
-        st = reach_measure(&comparison->reach, bucket->text, before, after, &named);
+        st = reach_measure(&subject.reach, bucket->text, before, after, &named);
         subtract_general_gain(&named, &general);
         has_gained |= record_gain(comparison, bucket->text, named.gains, users);
     }
@@ -306,15 +345,17 @@ static enum status compare_all(struct comparison *comparison, const struct accou
     struct access_report *report = comparison->report;
     for (const struct account_entry *entry = table->first; entry; entry = entry->next)
         if (entry->line && !policy_entry_name(entry->name))
-            join_cohort(comparison, entry->name, 1);
-    if (!comparison->cohorts.count)
-        join_cohort(comparison, FUTURE_USER, 0);
+            join_cohort(comparison, entry->name);
 
-    for (const struct item *cohort = comparison->cohorts.first; cohort; cohort = cohort->next) {
-        enum status st = cohort->member ? compare_cohort(comparison, cohort) : ST_OK;
-        if (st)
-            return st;
-    }
+    enum status st = ST_OK;
+    for (const struct item *cohort = comparison->cohorts.first; !st && cohort;
+         cohort = cohort->next)
+        if (cohort->member)
+            st = compare_cohort(comparison, cohort->member, cohort->uses.users);
+    if (!st && !comparison->gains.count)
+        st = compare_cohort(comparison, FUTURE_USER, 0);
+    if (st)
+        return st;
 
     report->buckets =
         wire_allocate(&report->memory, comparison->gains.count + 1, sizeof *report->buckets);
@@ -339,19 +380,58 @@ static void free_policy(void *policy)
     policy_free(policy);
 }
 
-/* Makes a set of the table's accounts and one further line. Returns NULL if memory runs out. */
-static struct credentials *make_set(const struct account_table *table, const struct buf *line)
+/* Returns NULL if memory runs out. */
+static struct credentials *make_set(const struct buf *lines)
 {
     static const struct policy_reader reader = {parse_policy, free_policy};
-    SCOPED_BUF lines = BUF_INIT;
-    account_table_add_lines(table, false, &lines);
-    buf_adds(&lines, buf_text(line));
-
     struct credentials *set = credentials_new(&reader);
-    if (set && buf_ok(line) && credentials_replace(set, &lines, NULL))
+    if (set && credentials_replace(set, lines, NULL))
         return set;
     credentials_free(set);
     return NULL;
+}
+
+static void add_enabled_line(struct buf *lines, const struct account_table *table,
+                             const struct account_entry *entry)
+{
+    if (!strstr(entry->line, " status=" STATUS_DISABLED)) {
+        buf_addf(lines, "%s\n", entry->line);
+        return;
+    }
+
+    SCOPED_ACCOUNT_TEXT account = {0};
+    lines->failed |= account_request_find(table, entry->name, &account) != ST_OK;
+    account_text_set(&account, DETAIL_STATUS, NULL);
+    account_text_compose(lines, entry->name, &account, &account);
+    buf_addc(lines, '\n');
+}
+
+/* Reads the table's accounts and one further line. Returns false if memory runs out. */
+static bool snapshot_take(struct snapshot *snapshot, const struct account_table *table,
+                          const struct buf *line)
+{
+    SCOPED_BUF actual = BUF_INIT, enabled = BUF_INIT;
+    account_table_add_lines(table, false, &actual);
+    buf_adds(&actual, buf_text(line));
+    snapshot->actual = make_set(&actual);
+    if (!snapshot->actual || !buf_ok(line))
+        return false;
+
+    for (const struct account_entry *entry = table->first; entry; entry = entry->next)
+        if (entry->line)
+            add_enabled_line(&enabled, table, entry);
+    buf_adds(&enabled, buf_text(line));
+    if (buf_equal(&enabled, &actual))
+        return true;
+
+    snapshot->enabled = make_set(&enabled);
+    return snapshot->enabled != NULL;
+}
+
+static void snapshot_free(struct snapshot *snapshot)
+{
+    credentials_free(snapshot->actual);
+    credentials_free(snapshot->enabled);
 }
 
 /* Appends the line of FUTURE_USER if the entry is an existing group or policy. */
@@ -376,15 +456,15 @@ static enum status try_edit(struct comparison *comparison, struct account_table 
     const struct account_table none = {0};
     SCOPED_BUF future_user = BUF_INIT, why = BUF_INIT;
     add_future_user(&future_user, table, comparison->edited);
-    comparison->before = make_set(table, &future_user);
+    if (!snapshot_take(&comparison->before, table, &future_user))
+        return ST_NO_MEMORY;
 
     enum status st = group->name ? account_groups_apply(group, table, &none, &why)
                                  : account_request_apply(request, table, &none, &why);
     if (st)
         return st == ST_NO_MEMORY ? st : ST_OK;
 
-    comparison->after = make_set(table, &future_user);
-    if (!comparison->before || !comparison->after || table->failed)
+    if (!snapshot_take(&comparison->after, table, &future_user))
         return ST_NO_MEMORY;
     return compare_all(comparison, table);
 }
@@ -417,8 +497,8 @@ enum status gains_find(struct reach reach, struct account_table *table,
 
     tdestroy(comparison.cohorts.tree, free_item);
     tdestroy(comparison.gains.tree, free_item);
-    credentials_free(comparison.before);
-    credentials_free(comparison.after);
+    snapshot_free(&comparison.before);
+    snapshot_free(&comparison.after);
     account_request_free(&request);
     wire_memory_free(&memory);
     return st;

@@ -25,7 +25,10 @@ static const struct probe {
     {USE_CONFIGURE, ACTION_PutBucketPolicy},
     {USE_CONFIGURE, ACTION_DeleteBucketPolicy},
     {USE_CONFIGURE, ACTION_PutBucketAcl},
+    {USE_CONFIGURE, ACTION_PutBucketPublicAccessBlock},
+    {USE_CONFIGURE, ACTION_PutBucketOwnershipControls},
     {USE_CONFIGURE, ACTION_PutBucketVersioning},
+    {USE_CONFIGURE, ACTION_PutBucketObjectLockConfiguration},
     {USE_CONFIGURE, ACTION_PutLifecycleConfiguration},
 };
 
@@ -55,7 +58,7 @@ enum access_state reach_state(const struct reach *reach, const struct account *a
 
 /* --- Samples --- */
 
-void reach_add_patterns(struct buf *patterns, const struct account *account)
+void reach_add_patterns(struct buf *patterns, const struct account *account, const char *claims)
 {
     for (const char *prefix = NULL; account && (prefix = account_next_prefix(account, prefix));) {
         if (key_is_admin(prefix, strlen(prefix)))
@@ -71,7 +74,7 @@ void reach_add_patterns(struct buf *patterns, const struct account *account)
 
     for (const struct account *at = account; at; at = account_parent(at))
         for (size_t i = 0; account_policy(at, i); i++)
-            policy_add_patterns(account_policy(at, i), account_principal(at), patterns);
+            policy_add_patterns(account_policy(at, i), account_principal(at), claims, patterns);
 }
 
 /* Returns the length of the byte, wildcard or escape with which a pattern begins. */
@@ -187,10 +190,11 @@ struct verdict {
 };
 
 /* Asks about a request in the best and the worst circumstances. A NULL account can do nothing. */
-static struct verdict ask(const struct reach *reach, const struct account *account,
-                          struct access access)
+static struct verdict ask_once(const struct reach *reach, const struct account *account,
+                               struct access access)
 {
-    struct circumstances best = {.are_favorable = true}, worst = {0};
+    struct circumstances best = {.claims = reach->claims, .are_favorable = true};
+    struct circumstances worst = {.claims = reach->claims};
     access.account = account;
     access.circumstances = &best;
     if (!account || access_decide(reach->master, &access) != ACCESS_ALLOWED)
@@ -200,6 +204,19 @@ static struct verdict ask(const struct reach *reach, const struct account *accou
     if (!best.digest || access_decide(reach->master, &access) == ACCESS_ALLOWED)
         return (struct verdict){EXTENT_YES, 0};
     return (struct verdict){EXTENT_PARTLY, best.digest + worst.digest};
+}
+
+/* Works like ask_once(), but a listing of versions counts as a listing, because it has all keys. */
+static struct verdict ask(const struct reach *reach, const struct account *account,
+                          struct access access)
+{
+    struct verdict verdict = ask_once(reach, account, access);
+    if (access.action != ACTION_ListBucket || verdict.extent == EXTENT_YES)
+        return verdict;
+
+    access.action = ACTION_ListBucketVersions;
+    struct verdict of_versions = ask_once(reach, account, access);
+    return of_versions.extent > verdict.extent ? of_versions : verdict;
 }
 
 /* What the samples so far have shown about one use. */
@@ -258,10 +275,10 @@ enum status reach_measure(const struct reach *reach, const char *bucket,
         return ST_LAGGING;
 
     SCOPED_BUF path = BUF_INIT, patterns = BUF_INIT, samples = BUF_INIT;
-    reach_add_patterns(&patterns, before);
-    reach_add_patterns(&patterns, account);
-    reach_add_patterns(&patterns, reach->anonymous);
-    policy_add_patterns(access.settings->parsed[SETTING_POLICY], NULL, &patterns);
+    reach_add_patterns(&patterns, before, reach->claims);
+    reach_add_patterns(&patterns, account, reach->claims);
+    reach_add_patterns(&patterns, reach->anonymous, NULL);
+    policy_add_patterns(access.settings->parsed[SETTING_POLICY], NULL, NULL, &patterns);
     buf_addf(&path, "/%s/", bucket);
     if (buf_ok(&path))
         add_samples(&samples, path.data, &patterns);

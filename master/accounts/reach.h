@@ -27,6 +27,7 @@ struct reach {
     size_t count;
     const struct bucket_settings *fallback; /* The settings of all other buckets. */
     const struct account *anonymous;        /* It may be NULL. */
+    const char *claims;                     /* See struct circumstances. It may be NULL. */
     uint64_t now_ms;                        /* The time by which access keys expire. */
     uint64_t deadline_ms; /* At this loop_now_ms(), the work ends with ST_TIMEOUT. */
 };
@@ -39,8 +40,8 @@ struct reach_result {
 /* Returns STATE_UNKNOWN for NULL. */
 enum access_state reach_state(const struct reach *reach, const struct account *account);
 /* Appends, for strings_next(), the patterns "BUCKET[/NAME]" of the account's prefixes and policies.
- * `account` may be NULL. */
-void reach_add_patterns(struct buf *patterns, const struct account *account);
+ * `account` and `claims` may be NULL. */
+void reach_add_patterns(struct buf *patterns, const struct account *account, const char *claims);
 /* Appends a text that matches the first `len` bytes of the pattern. */
 void reach_add_sample(struct buf *out, const char *pattern, size_t len);
 /* Appends a bucket's name, which may be such a text, in the form of struct bucket_uses. */

@@ -93,7 +93,7 @@ static enum status describe_buckets(const struct inquiry *inquiry, struct access
 {
     const struct access_question *question = &inquiry->question;
     SCOPED_BUF patterns = BUF_INIT;
-    reach_add_patterns(&patterns, inquiry->account);
+    reach_add_patterns(&patterns, inquiry->account, NULL);
 
     size_t rows = question->bucket_count + 1;
     for (const char *at = NULL; (at = strings_next(&patterns, at));)

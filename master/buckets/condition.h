@@ -16,6 +16,7 @@ struct signer;
 
 /* Takes the place of a request's address, time, headers and tags in a report on an access key. */
 struct circumstances {
+    const char *claims; /* If these replace the sender's claims, conditions on claims vary too. */
     bool are_favorable; /* They satisfy the conditions of each Allow, or else those of each Deny. */
     uint64_t digest; /* The sum of condition_digest() for the conditions that they have decided. */
 };

@@ -171,7 +171,8 @@ class Edits(GainsTest):
             save,
             (LIMITED, {"payroll": READONLY}, key, {"policies": "readonly"}, "ALL buckets: read"),
             (LIMITED, {"payroll": f"{READING} {WRITING}"}, key, {"buckets": ""}, "ALL buckets: list"),
-            (LIMITED, {}, key, {"policies": "readonly", "status": "disabled"}, "list of buckets"),
+            (LIMITED, {}, key, {"policies": "readonly", "status": "disabled"}, "ALL buckets: read"),
+            (LIMITED, {}, key, {"policies": "view"}, "list of buckets"),
             (READER, {}, key, {"expires": "90d"}),
             (READER, {"photos": WRITING}, key, {"permissions": "read,write"}),
             (VIEWER, {"payroll": READING}, key,
@@ -226,6 +227,23 @@ class Slips(GainsTest):
 
         self.assertIn("New access for 3 users:\n  in ALL buckets: read\n", output)
         self.assertEqual(output.count("buckets"), 1)
+
+    def test_a_gain_is_named_before_anyone_can_use_it(self):
+        disable, widen = "add @ --update --status disabled", "group add @ --policy readonly"
+        rows = [([*LIMITED, disable], "add @ --update --policy readonly", "1 user"),
+                (LIMITED, disable + " --policy readonly", "1 user"),
+                ([*MEMBER, disable], widen, "1 user"),
+                ([*MEMBER, "group add @ --status disabled"], widen, "1 user"),
+                ([*MEMBER, "add @ --update --policy readwrite"], widen, "future users")]
+
+        for number, (setup, edit, users) in enumerate(rows):
+            with self.subTest(setup=setup):
+                self.name = f"row{number}"
+                for command in setup:
+                    self.key(command)
+
+                self.assertIn(f"New access for {users}:\n  in ALL buckets: read", self.key(edit))
+                self.assertNotIn("New access", self.key(edit))
 
     def test_a_prefix_beside_a_bucket_gets_a_warning(self):
         output = self.key("add @ --bucket photos --prefix payroll/")

@@ -15,6 +15,9 @@
 #define NOTHING       HIDE("*")
 #define USER_LINE     " secret download /admin/policy " DETAILS_MARK " policies=p"
 
+#define FOR_STAFF(pattern)                                                                         \
+    ALLOW(TO("GetObject") ON(pattern) PROVIDED("ForAnyValue:StringEquals", "jwt:groups", "staff"))
+
 static const struct bucket_settings no_settings;
 static const struct reach unhurried = {
     .fallback = &no_settings, .now_ms = 5000, .deadline_ms = UINT64_MAX};
@@ -110,6 +113,30 @@ START_TEST(the_extent_of_a_use)
 }
 END_TEST
 
+START_TEST(a_single_action_counts_for_its_use)
+{
+    static const struct {
+        const char *name;
+        enum bucket_use use;
+        enum use_extent extent;
+    } rows[] = {
+        {ALLOW(TO("ListBucketVersions") ON("b")), USE_LIST, EXTENT_YES},
+        {ALLOW(TO("PutBucketPublicAccessBlock") ON("b")), USE_CONFIGURE, EXTENT_PARTLY},
+        {ALLOW(TO("PutBucketOwnershipControls") ON("b")), USE_CONFIGURE, EXTENT_PARTLY},
+        {ALLOW(TO("PutBucketObjectLockConfiguration") ON("b")), USE_CONFIGURE, EXTENT_PARTLY},
+    };
+    FOR_EACH (row, rows) {
+        struct account *ann = make_service(row->name, row->name);
+        struct reach_result result;
+
+        ck_assert(!reach_measure(&unhurried, "b", NULL, ann, &result));
+
+        ck_row(result.extents[row->use] == row->extent);
+        account_release(ann);
+    }
+}
+END_TEST
+
 /* Asks about every key that has up to five of the characters "xy/". */
 static enum use_extent extent_by_trying(const struct account *account)
 {
@@ -178,7 +205,8 @@ START_TEST(the_state_of_an_access_key)
 }
 END_TEST
 
-/* Replaces the policy that three users share, and describes what they may newly read. */
+/* Replaces the policy that three users share, and describes what they may newly read. One of them
+ * has expired, which must not hide its gains. */
 static enum status find_gains(struct reach reach, const char *before, const char *after,
                               struct buf *out)
 {
@@ -187,7 +215,7 @@ static enum status find_gains(struct reach reach, const char *before, const char
     account_table_set(&table, POLICY_ENTRY "p", add_policy_line(&line, before));
     account_table_set(&table, "ann", "ann" USER_LINE);
     account_table_set(&table, "bob", "bob" USER_LINE);
-    account_table_set(&table, "cyd", "cyd" USER_LINE);
+    account_table_set(&table, "cyd", "cyd" USER_LINE " expires=1970-01-01T00:00:02Z");
 
     struct account_request request = {.action = ACCOUNT_UPDATE};
     buf_adds(&request.name, POLICY_ENTRY "p");
@@ -230,6 +258,10 @@ START_TEST(the_gains_of_an_edit)
         {READ("b/cyd/*"), READ("b/${aws:username}/*"), "b partly 2;"},
         {READ("b/c*"), READ("b/${aws:username}/*"), "b partly 2;"},
         {NOTHING, READ("b/${aws:username}/*") HIDE("*yd/*"), "b partly 2;"},
+        {READ("b/${jwt:sub}/*"), READ("b/${jwt:sub}/*"), ""},
+        {READ("b/${jwt:sub}/*"), READ("*/${jwt:sub}/*"), "* partly 0;drops"},
+        {FOR_STAFF("b/*"), FOR_STAFF("b/*"), ""},
+        {FOR_STAFF("b/*"), FOR_STAFF("*"), "* partly 0;drops"},
     };
     FOR_EACH (row, rows) {
         SCOPED_BUF gains = BUF_INIT;
@@ -249,9 +281,13 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {the_extent_of_a_use,           the_samples_stand_for_all_keys,
-                                  the_state_of_an_access_key,    the_gains_of_an_edit,
-                                  a_report_ends_at_its_deadline, NULL};
+    const TTest *const tests[] = {the_extent_of_a_use,
+                                  the_samples_stand_for_all_keys,
+                                  the_state_of_an_access_key,
+                                  the_gains_of_an_edit,
+                                  a_report_ends_at_its_deadline,
+                                  a_single_action_counts_for_its_use,
+                                  NULL};
     Suite *suite = suite_create("gains");
     suite_case(suite, "gains", tests);
     return suite_run(suite);

@@ -352,11 +352,11 @@ static void warn_of_own_line(const struct key_command *key)
     mirror_free(&own);
 }
 
-/* Returns false if an update only replaces the secret key, or if it disables the access key. */
+/* Returns false if an update only replaces the secret key, or only disables the access key. */
 static bool may_gain(const struct key_command *key)
 {
-    if (key->status)
-        return strcmp(key->status, STATUS_ENABLED) == 0;
+    if (key->status && strcmp(key->status, STATUS_ENABLED) == 0)
+        return true;
     return key->wanted.permissions || key->wanted.prefixes.len || key->policies.count ||
            key->groups.count || key->expires;
 }

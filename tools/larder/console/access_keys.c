@@ -430,8 +430,8 @@ static bool parse_edit_form(const struct edit_form *form, bool had_policies,
     return true;
 }
 
-/* Returns whether the change takes away the access key's list of buckets. The master's preview does
- * not show that while the access key is disabled or has expired. */
+/* Returns whether the change takes away the access key's list of buckets. The master's preview
+ * shows that only if the change opens all buckets at once. */
 static bool drops_buckets(const struct json *account, const struct account_text *wanted)
 {
     const struct json *prefixes = json_member(account, "prefixes");
