@@ -76,6 +76,8 @@ class Prometheus(ShardsTest):
 
         self.expect(fetch("POST", report + str(31 * 3600)), 200)
         self.wait_for_alert(c, "The offsite copy usb is overdue")
+        self.expect(fetch("POST", report.replace("age=", "failing")), 200)
+        self.wait_for_alert(c, "The offsite copy usb keeps failing")
 
         c.volumes[0].kill()
         self.wait_for('ALERTS{alertname="LarderVolumeDown",alertstate="firing",volume="%s"}' % c.names()[0])
