@@ -115,6 +115,52 @@ START_TEST(one_md5_is_enough_for_all)
 }
 END_TEST
 
+/* Adds a replica of a multipart object, which was written in this minute. */
+static struct scan_file *joined(size_t rank, const char *md5, uint64_t size, uint64_t minute)
+{
+    struct scan_file *file = copy(rank, 0, md5);
+    file->has_expected = true;
+    file->expected = file->size = size;
+    file->created = file->modified = minute * 60 * 1000;
+    return file;
+}
+
+START_TEST(a_pending_md5_does_not_lose_to_a_stale_file)
+{
+    copy(0, 0, MD5_A);
+    joined(1, "", LATE_MD5_SIZE_MIN, 2);
+    joined(2, "", LATE_MD5_SIZE_MIN, 2);
+
+    chooses("12");
+
+    ck_assert(!got.record.md5[0] && got.record.md5_pending && got.conflict);
+}
+END_TEST
+
+START_TEST(a_later_upload_does_not_get_the_md5_of_a_stale_file_of_its_size)
+{
+    joined(0, MD5_A, LATE_MD5_SIZE_MIN, 1);
+    joined(1, "", LATE_MD5_SIZE_MIN, 2);
+
+    chooses("1");
+
+    ck_assert(!got.record.md5[0] && got.conflict);
+}
+END_TEST
+
+START_TEST(the_replicas_of_one_upload_share_the_first_md5)
+{
+    joined(0, "", LATE_MD5_SIZE_MIN, 1)->created *= 2;  /* It was copied with its time. */
+    joined(1, "", LATE_MD5_SIZE_MIN, 1)->modified *= 2; /* Something has touched it. */
+    joined(2, MD5_A, LATE_MD5_SIZE_MIN, 1);
+
+    chooses("012");
+
+    ck_assert_str_eq(got.record.md5, MD5_A);
+    ck_assert(!got.conflict);
+}
+END_TEST
+
 START_TEST(a_short_copy_is_damaged)
 {
     copy(0, 0, MD5_A);
@@ -382,6 +428,9 @@ int main(void)
                                   one_md5_is_enough_for_all,
                                   a_short_copy_is_damaged,
                                   an_empty_copy_is_damaged,
+                                  a_pending_md5_does_not_lose_to_a_stale_file,
+                                  a_later_upload_does_not_get_the_md5_of_a_stale_file_of_its_size,
+                                  the_replicas_of_one_upload_share_the_first_md5,
                                   the_majority_of_md5s_decides,
                                   of_equal_numbers_the_newer_is_taken,
                                   of_equal_age_the_better_placed_is_taken,

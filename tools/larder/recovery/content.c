@@ -4,7 +4,11 @@
 #include <string.h>
 
 #include "common/format/erasure/form.h"
+#include "common/format/objects/record.h"
 #include "tools/larder/recovery/scan.h"
+
+/* A file can be created a little after its object's time, which comes from the master's clock. */
+enum { SAME_UPLOAD_MS = 10 * 1000 };
 
 bool content_is_intact(const struct scan_file *file)
 {
@@ -20,8 +24,26 @@ bool content_is_shown(const struct scan_file *file)
     return content_is_intact(file) && (file->has_manifest || !label_is_fragment(file->label));
 }
 
+bool content_awaits_md5(const struct scan_file *file)
+{
+    return file->has_expected && file->expected >= LATE_MD5_SIZE_MIN && !file->md5[0] &&
+           !label_is_fragment(file->label);
+}
+
+/* Returns whether `file` has a pending MD5, and was uploaded after the object of `other`. Both of
+ * its times must say so, because copying or touching a file changes one of them. */
+static bool is_later_upload(const struct scan_file *file, const struct scan_file *other)
+{
+    uint64_t after_ms = other->modified + SAME_UPLOAD_MS;
+    return content_awaits_md5(file) && !file->generation && scan_object_md5(other)[0] &&
+           other->modified && file->modified > after_ms && file->created > after_ms;
+}
+
 bool content_matches(const struct scan_file *file, const struct scan_file *chosen)
 {
+    if (is_later_upload(file, chosen) || is_later_upload(chosen, file))
+        return false;
+
     const char *md5 = scan_object_md5(file), *wanted = scan_object_md5(chosen);
     return content_is_shown(file) && scan_object_size(file) == scan_object_size(chosen) &&
            (!wanted[0] || !md5[0] || strcmp(md5, wanted) == 0);
@@ -30,7 +52,7 @@ bool content_matches(const struct scan_file *file, const struct scan_file *chose
 bool content_contradicts(const struct scan_file *file, const struct scan_file *chosen)
 {
     return content_is_shown(file) && !content_matches(file, chosen) &&
-           (scan_object_md5(file)[0] || !scan_object_md5(chosen)[0]);
+           (scan_object_md5(file)[0] || content_awaits_md5(file) || !scan_object_md5(chosen)[0]);
 }
 
 /* The evidence that a file's content is the correct one, in order of importance. */
@@ -38,7 +60,7 @@ struct votes {
     bool is_readable;
     /* Whether the earlier index has this MD5, which means that the write was acknowledged. */
     bool is_known;
-    bool has_md5; /* Whether there is an MD5. WebDAV volumes report only the size. */
+    bool has_md5; /* Whether there is or will be an MD5. WebDAV volumes report only the size. */
     size_t files; /* The number of files with this content. */
     /* The newest creation time of those files. A stale file on a volume that was offline is older.
      */
@@ -84,6 +106,15 @@ static bool is_readable(const struct version *version, const struct scan_file *f
     return count && form_is_readable(labels, count, ALL_FILES);
 }
 
+/* Returns whether the file's MD5 is pending, and no other file of the same object has it yet. */
+static bool is_pending_everywhere(const struct version *version, const struct scan_file *file)
+{
+    for (size_t i = 0; i < version->count; i++)
+        if (scan_object_md5(&version->files[i])[0] && content_matches(&version->files[i], file))
+            return false;
+    return content_awaits_md5(file);
+}
+
 const struct scan_file *content_vote(const struct version *version, const char *known,
                                      bool is_partial)
 {
@@ -95,7 +126,8 @@ const struct scan_file *content_vote(const struct version *version, const char *
             continue;
 
         const char *md5 = scan_object_md5(file);
-        struct votes votes = {.has_md5 = md5[0], .is_known = md5[0] && strcmp(md5, known) == 0};
+        struct votes votes = {.has_md5 = md5[0] || is_pending_everywhere(version, file),
+                              .is_known = md5[0] && strcmp(md5, known) == 0};
 
         /* The earlier index's content counts as readable if the scan may have missed its files. */
         votes.is_readable = (votes.is_known && is_partial) || is_readable(version, file);

@@ -25,6 +25,10 @@ bool content_is_intact(const struct scan_file *file);
  * sealed. */
 bool content_is_shown(const struct scan_file *file);
 
+/* Returns whether the file is a joined object whose volume server has recorded its size, but not
+ * yet its MD5. */
+bool content_awaits_md5(const struct scan_file *file);
+
 /* Returns a file with the winning content, or the first file if none shows any. In a tie, the first
  * in placement order wins. `known` is the version's MD5 in the earlier index, or "". `is_partial`
  * says that the version may have more files than the scan could see. */
@@ -32,11 +36,11 @@ const struct scan_file *content_vote(const struct version *version, const char *
                                      bool is_partial);
 
 /* Returns whether `file` shows the same content as `chosen`. If either has no MD5, only the sizes
- * are compared. */
+ * are compared, and for a pending MD5 also the times. */
 bool content_matches(const struct scan_file *file, const struct scan_file *chosen);
 
-/* Returns whether `file` shows different content from `chosen`. A file without an MD5 cannot
- * contradict one that has an MD5. */
+/* Returns whether `file` shows different content from `chosen`. A file that has lost its MD5
+ * cannot contradict one that has an MD5. */
 bool content_contradicts(const struct scan_file *file, const struct scan_file *chosen);
 
 #endif
