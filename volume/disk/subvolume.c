@@ -805,11 +805,14 @@ static void note_letter_case(struct subvolume *sub, bool ignores_case, bool new_
 }
 
 /* The two trees of a subvolume have about 2^17 directories, which hardly matter to a file system
- * that has PLENTY of inodes left. */
+ * that has PLENTY of inodes left. Clients can use up FEW inodes before the next check and its sweep
+ * would help. */
 bool subvolume_is_short_of_inodes(uint64_t available, uint64_t total)
 {
-    enum { PLENTY = 1 << 21 };
-    return available < total / 2 && available < PLENTY;
+    enum { FEW = 1 << 13, PLENTY = 1 << 21 };
+    if (total == 0) /* The file system has no fixed number of inodes. */
+        return false;
+    return available < FEW || (available < total / 2 && available < PLENTY);
 }
 
 bool subvolume_saves_inodes(const struct subvolume *sub)

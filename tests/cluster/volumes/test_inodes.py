@@ -7,6 +7,7 @@ from pathlib import Path
 from harness import SLOW, ClusterTest, fetch, poll
 
 INODES = 1000
+MANY_INODES = 100_000
 
 
 class Inodes(ClusterTest):
@@ -14,7 +15,7 @@ class Inodes(ClusterTest):
         c = self.c = self.new_cluster(volumes=0, replicas=1, subvolumes=1, start=False)
         self.disk = Path(c.path("disk"))
         self.disk.mkdir()
-        if subprocess.run(["mount", "-t", "tmpfs", "-o", f"size=64m,nr_inodes={INODES}", "none", self.disk],
+        if subprocess.run(["mount", "-t", "tmpfs", "-o", f"size=64m,nr_inodes={MANY_INODES}", "none", self.disk],
                           stderr=subprocess.DEVNULL, check=False).returncode:
             self.skipTest("needs mounts, which are not allowed here")
         self.addCleanup(subprocess.run, ["umount", "-l", self.disk], stderr=subprocess.DEVNULL, check=False)
@@ -31,8 +32,12 @@ class Inodes(ClusterTest):
     def wait_until_none_is_empty(self):
         poll("no directory is empty", 30 * SLOW, lambda: not self.empty_directories())
 
+    def limit_inodes(self, count):
+        subprocess.run(["mount", "-o", f"remount,nr_inodes={count}", self.disk], check=True)
+
     def use_inodes(self, percent):
         """Uses a few inodes more, because the count may include a temporary file of the volume server."""
+        self.limit_inodes(INODES)
         left = INODES * (100 - percent) // 100 - 4
         for number in range(os.statvfs(self.disk).f_favail - left):
             (self.disk / f"other-{percent}-{number}").touch()
@@ -57,6 +62,20 @@ class Inodes(ClusterTest):
         self.wait_until_none_is_empty()
         self.assertEqual(self.c.larder("get", "/kept").stdout, b"kept")
         self.assertEqual(self.c.larder("verify").returncode, 0)
+
+    def test_a_small_disk_never_collects_empty_directories(self):
+        """A cache would use up the inodes between two checks of the disk."""
+        self.volume.stop()
+        self.limit_inodes(3000)
+        self.volume.start()
+
+        for batch in range(3):
+            urls = [f"{self.c.url}/cache/{batch}/{number}" for number in range(400)]
+            with ThreadPoolExecutor(8) as pool:
+                list(pool.map(lambda url: self.expect(fetch("PUT", url, b"x"), 201), urls))
+                list(pool.map(lambda url: self.expect(fetch("DELETE", url), 204), urls))
+            self.c.settle()
+            self.wait_until_none_is_empty()
 
     def test_the_status_warns(self):
         self.use_inodes(90)

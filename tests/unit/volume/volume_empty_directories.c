@@ -29,6 +29,7 @@ START_TEST(test_shortage)
         bool is_short;
     } cases[] = {{0, 0, false},
                  {0, 300, true},
+                 {2990, 3000, true},
                  {16383, 32768, true},
                  {16384, 32768, false},
                  {2000000, 250000000, true},
