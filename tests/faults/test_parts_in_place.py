@@ -24,9 +24,9 @@ class InPlace(VolumeTest):
         directory = disks_for(self, "ext4").place("volume", "200M")
         self.volume = self.start_volume(self.new_cluster(volumes=1), directory)
 
-    def put_part(self, number, data):
-        self.expect(self.ask("PUT", part_path(number), body=data), 201, 204)
-        return md5(data), part_path(number)
+    def put_part(self, number, data, generation=0):
+        self.expect(self.ask("PUT", part_path(number, generation), body=data), 201, 204)
+        return md5(data), part_path(number, generation)
 
     def upload(self):
         return [self.put_part(number, data) for number, data in enumerate(PARTS, 1)]
@@ -92,6 +92,46 @@ class InPlace(VolumeTest):
         parts[1] = self.put_part(2, content(9))
         self.assertLess(self.space(), 7 * MIB)
         self.complete(parts, [PARTS[0], content(9), PARTS[2]], is_taken=True, later=False)
+
+    def test_a_join_deletes_an_earlier_generation(self):
+        parts = self.upload()
+        parts[1] = self.put_part(2, content(9), generation=1)
+
+        self.complete(parts, [PARTS[0], content(9), PARTS[2]], is_taken=True)
+        self.expect(self.ask("GET", part_path(2)), 404)
+        self.expect_content(parts[1][1], content(9))
+
+    def test_a_join_keeps_a_later_generation(self):
+        parts = [self.put_part(1, PARTS[0])]
+        hanging = self.begin_part(2)
+        parts.append(self.put_part(2, PARTS[1], generation=1))
+        hanging.close()
+        poll("the place is free", 20 * SLOW, lambda: not abandoned(self.volume))
+        _, later = self.put_part(2, content(9), generation=2)
+
+        self.complete(parts, PARTS[:2], is_taken=False)
+        self.expect_content(later, content(9))
+
+    def test_a_join_cancels_an_attempt_that_hangs(self):
+        parts = [self.put_part(1, PARTS[0])]
+        hanging = self.begin_part(2)
+        parts += [self.put_part(number, PARTS[number - 1], generation=1) for number in (2, 3)]
+        path = self.complete(parts, PARTS, is_taken=True)
+
+        hanging.send(content(9)[3 * MIB:])
+        self.expect(hanging.answer(), 409)
+        self.expect(self.ask("GET", part_path(2)), 404)
+        self.expect_content(path, b"".join(PARTS))
+
+    def test_a_join_cancels_a_complete_deposit(self):
+        parts = [self.put_part(1, PARTS[0])]
+        headers = {"Larder-Deposit": "a" * 32, "Larder-Trailer": "md5"}
+        self.expect(self.ask("POST", part_path(2), headers, content(9) + trailer(content(9))), 200)
+        parts.append(self.put_part(2, PARTS[1], generation=1))
+        path = self.complete(parts, PARTS[:2], is_taken=True)
+
+        self.expect(self.ask("POST", part_path(2, generation=2), {"Larder-Adopt": "a" * 32}, b""), 409)
+        self.expect_content(path, b"".join(PARTS[:2]))
 
     def test_later_parts_are_placed_after_a_part_is_repeated(self):
         parts = self.upload()[:2]
@@ -230,9 +270,12 @@ class WithoutJournal(VolumeTest):
 
 
 class NearlyFull(S3Test):
-    def upload_most_of_the_free_space(self, kind):
+    """Each upload takes 60% of the free space, so a second copy of its parts does not fit."""
+
+    def start_store(self, kind, *master_options):
         directory = disks_for(self, kind).place("volume")
-        options = with_endpoint(volumes=1, replicas=1, volume_options=["--reserve=1M"], start=False)
+        options = with_endpoint(*master_options, volumes=1, replicas=1, volume_options=["--reserve=1M"],
+                                start=False)
         cluster = self.new_cluster(**options)
         [volume] = cluster.volumes
         volume.argv[volume.argv.index("--dir") + 1] = volume.dir = directory
@@ -242,20 +285,76 @@ class NearlyFull(S3Test):
         start_together(cluster.volumes)
         cluster.start_master()
         self.enter(cluster.master)
+        self.key, self.parts = self.b + "/large", [content(number) for number in range(5)] + [b"end"]
+        return cluster
 
-        key, parts = self.b + "/large", [content(number) for number in range(5)] + [b"end"]
-        upload = self.upload(key, parts)
-        if kind == "ext4":  # Without the first part, all others would have to move.
-            self.expect(self.s3.post(key, parts_document(enumerate(parts[1:], 2)), uploadId=upload), 507)
-            cluster.settle()
+    def send_part(self, upload, number):
+        self.ok(self.s3.put(self.key, self.parts[number - 1], uploadId=upload, partNumber=number))
+
+    def wait_for_free_space(self, cluster):
+        """Waits until replaced parts are gone, and the volume server has measured its disk again."""
+        cluster.settle()
         cluster.larder("scrub", "--wait").check_returncode()
 
-        self.ok(self.s3.complete(key, upload, parts))
+    def complete(self, upload):
+        self.ok(self.s3.complete(self.key, upload, self.parts))
+
+    def check_object(self, cluster):
         self.wait_no_uploads(cluster)
-        self.has(key, b"".join(parts))
+        self.has(self.key, b"".join(self.parts))
 
     def test_ext4(self):
-        self.upload_most_of_the_free_space("ext4")
+        cluster = self.start_store("ext4")
+        upload = self.upload(self.key, self.parts)
+
+        # Without the first part, all others would have to move.
+        response = self.s3.post(self.key, parts_document(enumerate(self.parts[1:], 2)), uploadId=upload)
+        self.expect(response, 507)
+        self.assertIn(b"needs space for a second copy", response.body)
+        self.wait_for_free_space(cluster)
+
+        self.complete(upload)
+        self.check_object(cluster)
 
     def test_xfs(self):
-        self.upload_most_of_the_free_space("xfs")
+        cluster = self.start_store("xfs")
+        upload = self.upload(self.key, self.parts)
+        self.wait_for_free_space(cluster)
+
+        self.complete(upload)
+        self.check_object(cluster)
+
+    def test_a_part_is_resent_just_before_the_end(self):
+        """The replaced part is still there, because of the long grace period."""
+        self.start_store("ext4", "--grace=1h")
+        upload = self.upload(self.key, self.parts)
+        self.parts[2] = content(9)
+        self.send_part(upload, 3)
+
+        self.complete(upload)
+        self.has(self.key, b"".join(self.parts))
+
+    def test_a_first_attempt_still_hangs(self):
+        cluster = self.start_store("ext4")
+        upload = self.upload(self.key, self.parts[:1])
+        hanging = self.held(self.key, content(9), uploadId=upload, partNumber=2)
+        poll("the attempt has its place", 20 * SLOW, lambda: abandoned(cluster.volumes[0]))
+        for number in range(2, 7):
+            self.send_part(upload, number)
+
+        self.complete(upload)
+        self.expect(hanging.send(content(9)[-1:]).answer(), 404)
+        self.check_object(cluster)
+
+    def test_every_part_is_resent(self):
+        cluster = self.start_store("ext4")
+        upload = self.upload(self.key, self.parts)
+        for number in range(1, 6):
+            self.parts[number - 1] = content(number + 10)
+            self.send_part(upload, number)
+            self.wait_for_free_space(cluster)
+
+        self.complete(upload)
+        self.check_object(cluster)
+        self.assertEqual(uploads_on(cluster.volumes[0]), [])
+        cluster.larder("verify", "--deep").check_returncode()

@@ -38,10 +38,10 @@ class PartsPower(VolumeTest):
             self.allowed[path] = (404,) if method == "DELETE" else (200,)
         return response
 
-    def cut_during(self, step, rng):
+    def cut_during(self, step, rng, flushes=6):
         """The power fails in one of the next flushes, or right after the step's last response."""
         disk = self.disks.disks["volume"]
-        last_flush = disk.counts()["flushes"] + rng.randrange(6)
+        last_flush = disk.counts()["flushes"] + rng.randrange(flushes)
         with ThreadPoolExecutor() as pool:
             sent = [pool.submit(self.send, *request) for request in self.requests_of(step)]
 
@@ -92,6 +92,16 @@ class PartsPower(VolumeTest):
         self.expect_content(self.joined, b"".join(self.parts.values()))
         self.expect(self.send("DELETE", self.joined), 204)
 
+    def send_when_space_is_free(self, method, path):
+        """The volume server notices freed space only at its next check of the disk."""
+        poll("the disk has space", 20 * SLOW,
+             lambda: self.expect(self.send(method, path), 201, 204, 507).status != 507)
+
+    def store_as_ordinary_file(self, path):
+        """A part that replaces a file gets no place."""
+        self.expect(self.ask("PUT", path, body=b"first"), 201)
+        self.send_when_space_is_free("PUT", path)
+
     def test_ext4(self):
         seed = means.seed()
         print(f"FAULTS_SEED={seed}")
@@ -104,3 +114,31 @@ class PartsPower(VolumeTest):
         for number in range(int(os.environ.get("FAULTS_ROUNDS") or means.rounds(len(STEPS), 200))):
             self.run_upload(number, rng)
         poll("the space is free again", 30 * SLOW, lambda: shutil.disk_usage(directory).used < used + MIB)
+
+    def test_a_join_that_moves_its_parts(self):
+        """A part must survive while a stub replaces its file. Only a nearly full disk moves parts."""
+        seed = means.seed()
+        print(f"FAULTS_SEED={seed}")
+        rng = random.Random(seed)
+        self.disks = disks_for(self, "ext4", slow=True)
+        directory = self.disks.place("volume", megabytes=128, flush_ms=4)
+        disk = os.path.dirname(directory)
+        means.run("fallocate", "-l", str(shutil.disk_usage(disk).free - 34 * MIB), disk + "/filler")
+        means.run("sync", "-f", disk)
+        self.volume = self.start_volume(self.new_cluster(volumes=1), directory)
+
+        for number in range(int(os.environ.get("FAULTS_ROUNDS") or means.rounds(2, 100))):
+            self.parts = {file_path(f"/admin/s3/p/bucket/name\1{number:032}/{part:05}"):
+                          content(rng.randrange(MIB)) for part in range(1, 5)}
+            self.joined, self.allowed = self.path("joined"), {}
+            for path in self.parts:
+                self.store_as_ordinary_file(path)
+
+            self.cut_during("join", rng, flushes=12)
+            if self.joined not in self.restart_and_check():
+                self.send_when_space_is_free("POST", self.joined)
+            self.expect_content(self.joined, b"".join(self.parts.values()))
+
+            for path in self.allowed:
+                self.expect(self.send("DELETE", path), 204)
+            poll("the shared file is gone", 20 * SLOW, lambda: not uploads_on(self.volume))

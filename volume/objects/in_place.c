@@ -20,6 +20,8 @@
 #include <unistd.h>
 
 #include "common/base/text.h"
+#include "common/format/objects/key.h"
+#include "common/format/objects/name.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/subvolumes.h"
 
@@ -348,12 +350,23 @@ static void create_shared_file(struct upload *upload, uint64_t part_size)
         (void)set_state(upload, OPEN, 0);
 }
 
+enum origin { ARRIVING, MOVED };
+
+/* Applies rule 2. */
+static bool may_use_place(const struct upload *upload, unsigned number, enum origin origin)
+{
+    if (number > upload->retired)
+        return true;
+    return origin == MOVED && !part_is_in_use(upload->shared, number, PART_READING);
+}
+
 /* Claims the part's place by linking `temp` into the upload's directory. On success, the upload's
  * descriptor of the shared file moves to the place. Otherwise, place->fd stays -1. */
-static void claim_place(struct upload *upload, struct place *place, const char *temp)
+static void claim_place(struct upload *upload, struct place *place, const char *temp,
+                        enum origin origin)
 {
     unsigned number = place->name.number;
-    if (upload->stage != OPEN || number <= upload->retired ||
+    if (upload->stage != OPEN || !may_use_place(upload, number, origin) ||
         !in_place_fits(number, place->size, upload->part_size, upload->used))
         return;
 
@@ -371,16 +384,17 @@ static void claim_place(struct upload *upload, struct place *place, const char *
     upload->shared = -1;
 }
 
-struct place in_place_begin(const struct store_op *op, int root, const char *temp, uint64_t size)
+static struct place begin(const struct store_op *op, int root, const char *temp, uint64_t size,
+                          enum origin origin)
 {
     const struct disk *disk = disk_of(op);
     struct place place = {.fd = -1, .disk = disk, .root = root, .size = size};
     if (part_name_parse(op->file, &place.name) || !places_parts(disk, root))
         return place;
 
-    /* A claim knows its stub only by the path, so a file that replaces another is ordinary. */
+    /* A claim knows its stub only by the path, so a file that may replace a stub is ordinary. */
     struct stat info;
-    if (!disk->stat_at(root, op->file, &info) || errno != ENOENT)
+    if (origin == ARRIVING && (!disk->stat_at(root, op->file, &info) || errno != ENOENT))
         return place;
 
     char path[UPLOAD_PATH];
@@ -395,9 +409,44 @@ struct place in_place_begin(const struct store_op *op, int root, const char *tem
     struct upload upload = load(disk, root, dir);
     if (upload.shared < 0)
         create_shared_file(&upload, size);
-    claim_place(&upload, &place, temp);
+    claim_place(&upload, &place, temp, origin);
     leave(&upload, place.name.upload);
     return place;
+}
+
+struct place in_place_begin(const struct store_op *op, int root, const char *temp, uint64_t size)
+{
+    return begin(op, root, temp, size, ARRIVING);
+}
+
+struct place in_place_begin_move(const struct store_op *op, int root, const char *temp,
+                                 uint64_t size)
+{
+    return begin(op, root, temp, size, MOVED);
+}
+
+/* The pin is a lock on the temporary file. The claim is that file's second link. */
+int in_place_pin(const struct place *place, int fd)
+{
+    while (flock(fd, LOCK_EX))
+        if (errno != EINTR)
+            return errno;
+
+    struct stat info;
+    int err = 0;
+    if (place->disk->stat(fd, &info))
+        err = errno;
+    else if (info.st_nlink < 2)
+        err = ECANCELED;
+
+    if (err)
+        in_place_unpin(fd);
+    return err;
+}
+
+void in_place_unpin(int fd)
+{
+    (void)flock(fd, LOCK_UN);
 }
 
 /* Concurrent writes to allocated blocks neither wait for each other nor fragment the file. If the
@@ -444,6 +493,72 @@ void in_place_end(const struct place *place)
 }
 
 /* --- Joining --- */
+
+/* Takes away a claim whose part is still arriving. The lock waits for a write in progress. */
+static void cancel_if_arriving(struct upload *upload, const char *claim)
+{
+    int fd = upload->disk->open(upload->dir, claim, O_RDONLY | O_NOFOLLOW | O_NONBLOCK, 0);
+    if (fd < 0)
+        return;
+
+    struct stat info;
+    bool is_locked = flock(fd, LOCK_EX) == 0;
+    if (is_locked && upload->disk->stat(fd, &info) == 0 && info.st_size == 0)
+        free_place(upload, claim, false);
+    (void)upload->disk->close(fd);
+}
+
+/* Returns true if both paths belong to the same key, and `path` has the lower generation. */
+static bool is_earlier_generation(const char *path, const char *current)
+{
+    struct key key, current_key;
+    uint64_t generation, current_generation;
+    enum naming naming;
+    struct label label;
+    if (name_parse(path, strlen(path), &key, &generation, &naming, &label) ||
+        name_parse(current, strlen(current), &current_key, &current_generation, &naming, &label))
+        return false;
+    return !key_order(key.bytes, key.len, current_key.bytes, current_key.len) &&
+           generation < current_generation;
+}
+
+/* Cancels an attempt that is arriving. Returns true if a stub has the place, and describes it. */
+static bool cancel_or_find_stub(const struct store_op *op, int root, struct part_stub *stub)
+{
+    struct part_name name;
+    if (part_name_parse(op->file, &name))
+        return false;
+    int dir = in_place_lock(disk_of(op), root, name.upload);
+    if (dir < 0)
+        return false;
+
+    struct upload upload = load(disk_of(op), root, dir);
+    cancel_if_arriving(&upload, name.claim);
+    bool is_taken = part_stub_read(dir, name.claim, stub) == 0;
+    leave(&upload, name.upload);
+    return is_taken;
+}
+
+/* A later generation stays, because its client may have been told that it is stored. An earlier one
+ * is garbage that the master would delete within seconds. */
+void in_place_supersede(const struct store_op *op)
+{
+    struct subvolume *sub;
+    enum status st;
+    int root = store_enter(op, SUBVOLUME_DELETE, &sub, &st);
+    if (root < 0)
+        return;
+
+    struct part_stub stub;
+    bool is_taken = cancel_or_find_stub(op, root, &stub);
+    (void)subvolume_disk(sub)->close(root);
+
+    if (is_taken && is_earlier_generation(stub.path, op->file)) {
+        struct store_op deletion = *op;
+        deletion.file = stub.path;
+        (void)!store_delete(&deletion);
+    }
+}
 
 /* The stage becomes FINAL before the file is linked. The journal keeps that order, so no part is
  * placed in the object after a crash. */

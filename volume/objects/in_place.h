@@ -3,9 +3,11 @@
  * join on ext4 need not copy them. larder-files(5), 'Parts in place', defines the shared file, the
  * stubs and the claims. All state is on the disk, so an upload continues after a restart.
  *
- * 1. Only the holder of a claim writes to its place, and only before its stub has a name.
+ * 1. Only the holder of a claim writes to its place, and only before its stub has a name. It pins
+ *    the claim for each write, because a join may take away a claim that is still empty.
  * 2. Once a stub that may have had a name loses its claim, only parts with higher numbers are
- *    placed.
+ *    placed, because that stub may still have readers. A join may move a part to any place that has
+ *    no reader.
  * 3. A join takes the shared file only if the object has every claimed place where it is. From then
  *    on, nobody else changes the file.
  *
@@ -41,6 +43,14 @@ struct place {
 /* Claims the place of a part for the empty file `temp`, and positions the shared file there. If
  * that is impossible for any reason, the result has no file. */
 struct place in_place_begin(const struct store_op *op, int root, const char *temp, uint64_t size);
+/* Does the same for a part that exists as an ordinary file, which the stub will replace. */
+struct place in_place_begin_move(const struct store_op *op, int root, const char *temp,
+                                 uint64_t size);
+/* Keeps a join from taking away the claim, whose temporary file is `fd`, until in_place_unpin().
+ * Returns 0, ECANCELED if a join has already done so, or another errno. The next two functions and
+ * every write to the place need the pin. */
+int in_place_pin(const struct place *place, int fd) MUST_CHECK;
+void in_place_unpin(int fd);
 /* Call this before writing up to byte `end` of the part. */
 void in_place_allocate(struct place *place, uint64_t end);
 /* Turns the empty file `fd` into the stub for `path`. Returns 0 or an errno. */
@@ -50,6 +60,9 @@ void in_place_end(const struct place *place);
 
 /* --- Joining --- */
 
+/* Frees the place of the part op->file from the attempts that this file supersedes. An attempt that
+ * is still arriving will fail, and the stub of an earlier generation is deleted. */
+void in_place_supersede(const struct store_op *op);
 /* Keeps the claims of an upload from changing. Returns a descriptor to close, or -1. */
 int in_place_lock(const struct disk *disk, int root, const char *upload) MUST_CHECK;
 /* If the locked upload has exactly `count` claims, links its shared file as `temp`, and returns a

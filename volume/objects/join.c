@@ -2,11 +2,14 @@
 #include "volume/objects/join.h"
 
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/format/objects/part_stub.h"
 #include "volume/disk/path.h"
+#include "volume/disk/subvolumes.h"
 #include "volume/objects/early_join.h"
+#include "volume/objects/in_place.h"
 #include "volume/objects/local_copy.h"
 #include "volume/objects/writing.h"
 
@@ -111,12 +114,103 @@ struct writing *join_adopt(struct join *join, struct early_joins *early)
     return writing;
 }
 
+/* --- Parts in place --- */
+
+static enum status supersede_attempts(UNUSED struct join *join, const struct store_op *op,
+                                      const struct store_object *part)
+{
+    if (!part->is_stub)
+        in_place_supersede(op);
+    return ST_OK;
+}
+
+/* Copies the part to its place, and replaces its file with a stub. Frees `writing`. */
+static enum status replace_with_stub(const struct join *join, struct writing *writing,
+                                     const struct store_op *op, const struct store_object *part)
+{
+    struct local_copy copy = *join->copy;
+    copy.writing = writing;
+    writing_bypass_cache(writing);
+    writing_skip_md5(writing);
+
+    struct stat info;
+    enum status st = ST_IO;
+    if (fstat(part->fd, &info) == 0)
+        st = local_copy_append(&copy, op, part, 0, part->size);
+    if (st) {
+        writing_abort(writing);
+        return st;
+    }
+
+    struct writing_end end = {.type = part->attributes.type[0] ? part->attributes.type : NULL,
+                              .headers = part->headers[0] ? part->headers : NULL,
+                              .time_ms = (uint64_t)info.st_mtim.tv_sec * 1000 +
+                                         (uint64_t)info.st_mtim.tv_nsec / 1000000,
+                              .given_md5 = part->attributes.md5};
+    st = writing_finish(writing, &end);
+    if (st || end.replaced)
+        return st;
+
+    /* The part was deleted during the copy, and must not come back. */
+    (void)!store_delete(op);
+    return ST_NOT_FOUND;
+}
+
+/* Moves an ordinary part if its place is where the object needs it. */
+static enum status move_to_place(struct join *join, const struct store_op *op,
+                                 const struct store_object *part)
+{
+    uint64_t offset = join->size;
+    join->size += part->size;
+    if (part->is_stub)
+        return ST_OK;
+
+    struct writing *writing;
+    enum status st = writing_begin(&writing, op);
+    if (st)
+        return st;
+    if (!writing_move_to_place(writing, part->size, offset)) {
+        writing_abort(writing);
+        return ST_OK;
+    }
+
+    struct subvolume *sub = subvolumes_find(op->disks, op->subvolume);
+    st = subvolume_claim(sub, SUBVOLUME_WRITE, part->size);
+    if (st) {
+        writing_abort(writing);
+        return st;
+    }
+    st = replace_with_stub(join, writing, op, part);
+    subvolume_release(sub, part->size);
+    return st;
+}
+
+enum status join_move_to_places(struct join *join)
+{
+    enum status st = with_each_part(join, supersede_attempts);
+    if (st)
+        return st;
+
+    join->size = 0;
+    st = with_each_part(join, move_to_place);
+
+    /* The estimate of the free space does not include the files that have just been removed. */
+    (void)subvolume_check(subvolumes_find(join->op->disks, join->op->subvolume), true);
+    return st ? st : join_measure(join);
+}
+
 /* The parts are counted again under the lock. Each placed part has a claim of its own, so equal
  * numbers prove that the shared file has no other part, and no writer. */
 enum status join_take_placed(struct join *join, struct writing *writing)
 {
+    enum status st = ST_OK;
+    if (join->placed < join->parts)
+        st = with_each_part(join, supersede_attempts);
+    if (st)
+        return st;
+
     int lock = writing_lock_upload(writing, join->upload);
-    enum status st = ST_NOT_FOUND;
+    st = ST_NOT_FOUND;
     if (lock >= 0)
         st = join_measure(join);
     if (!st)

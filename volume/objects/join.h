@@ -1,6 +1,6 @@
 /*
  * A join builds one object from the parts of a multipart upload, which must all be on the same disk
- * as the new object. The parts are only read. The functions block.
+ * as the new object. A join that fails leaves every listed part intact. The functions block.
  *
  * The list of parts has one line "MD5 /aa/bb/NAME" per part. They return ST_NOT_FOUND if
  * a part is missing, ST_DIGEST if a part has another MD5 or is corrupt, and ST_BAD_REQUEST if the
@@ -49,6 +49,10 @@ enum status join_measure(struct join *join) MUST_CHECK;
 /* Returns the write of an early join (early_join.h) that holds the first parts, or NULL. Call this
  * after join_measure(). */
 struct writing *join_adopt(struct join *join, struct early_joins *early) MUST_CHECK;
+
+/* Moves the parts that are ordinary files to their places, as far as the layout allows, and
+ * measures again. That costs a sync per part, but needs free space for only one part at a time. */
+enum status join_move_to_places(struct join *join) MUST_CHECK;
 
 /* Makes a new write continue the shared file of the placed parts. Call this after join_measure().
  * If all parts must be copied, it still succeeds, but sets `placed` and `placed_size` to 0. */

@@ -139,6 +139,13 @@ void writing_try_in_place(struct writing *w, uint64_t size)
     w->place = in_place_begin(w->op, w->root, w->temp, size);
 }
 
+bool writing_move_to_place(struct writing *w, uint64_t size, uint64_t offset)
+{
+    w->place = in_place_begin_move(w->op, w->root, w->temp, size);
+    w->cannot_share = true;
+    return w->place.fd >= 0 && w->place.offset == offset;
+}
+
 int writing_lock_upload(const struct writing *w, const char *upload)
 {
     return in_place_lock(w->disk, w->root, upload);
@@ -270,16 +277,34 @@ static enum status after_write(struct writing *w)
     return ST_OK;
 }
 
+static enum status pin_place(struct writing *w)
+{
+    int err = in_place_pin(&w->place, w->fd);
+    if (err == ECANCELED)
+        return ST_CONFLICT;
+    return err ? failed(w, "lock the claim", err) : ST_OK;
+}
+
+static enum status write_to_place(struct writing *w, const char *data, size_t len)
+{
+    enum status st = pin_place(w);
+    if (st)
+        return st;
+
+    in_place_allocate(&w->place, w->written + len);
+    st = write_all(w, data, len);
+    in_place_unpin(w->fd);
+    return st;
+}
+
 enum status writing_add(struct writing *w, const void *data, size_t len)
 {
     if (w->written + len > LARGE)
         disk_queue_note_large_write(subvolume_queue(w->sub));
-    if (is_placed(w))
-        in_place_allocate(&w->place, w->written + len);
 
     w->has_just_shared = false;
     hash(w, data, len);
-    enum status st = write_all(w, data, len);
+    enum status st = is_placed(w) ? write_to_place(w, data, len) : write_all(w, data, len);
     if (st)
         return st;
     return after_write(w);
@@ -518,7 +543,12 @@ static enum status set_time(struct writing *w, uint64_t time_ms)
 
 static enum status make_stub(struct writing *w)
 {
+    enum status st = pin_place(w);
+    if (st)
+        return st;
+
     int err = in_place_make_stub(&w->place, w->op->file, w->fd);
+    in_place_unpin(w->fd);
     return err ? failed(w, "write the stub", err) : ST_OK;
 }
 

@@ -38,6 +38,9 @@ void writing_skip_md5(struct writing *writing);
 /* Sends the `size` bytes to their place in the future object, if they are a suitable part
  * (in_place.h). Call this before writing_bypass_cache(). */
 void writing_try_in_place(struct writing *writing, uint64_t size);
+/* Does the same for a part that exists as an ordinary file. Returns false unless the part gets the
+ * place at `offset`. The caller must then abort the write. */
+bool writing_move_to_place(struct writing *writing, uint64_t size, uint64_t offset) MUST_CHECK;
 
 /* Calls in_place_lock() on the disk of the write. */
 int writing_lock_upload(const struct writing *writing, const char *upload) MUST_CHECK;
@@ -50,7 +53,8 @@ enum status writing_take_placed(struct writing *writing, int lock, size_t count,
 /* Returns true if the bytes that were appended last took no space. */
 bool writing_has_just_shared(const struct writing *writing) MUST_CHECK;
 
-/* Appends data. After a failure, the caller must call writing_abort(). */
+/* Appends data. Returns ST_CONFLICT if the data is a part whose place a join has taken away. After
+ * a failure, the caller must call writing_abort(). */
 enum status writing_add(struct writing *writing, const void *data, size_t len) MUST_CHECK;
 
 /* Like writing_add(), for data that was read at `offset` of the file `fd`. The two files share the

@@ -797,8 +797,9 @@ static enum status copy_progress(void *arg, size_t added)
     if (pull->must_share && !writing_may_share(pull->writing))
         return ST_NO_SPACE;
 
-    size_t needed = writing_has_just_shared(pull->writing) ? 0 : added;
-    enum status st = flow_admit(&pull->flow, SUBVOLUME_WRITE, needed);
+    /* A join that is moving its parts has no write of its own yet, and reserves their space. */
+    bool needs_space = pull->writing && !writing_has_just_shared(pull->writing);
+    enum status st = flow_admit(&pull->flow, SUBVOLUME_WRITE, needs_space ? added : 0);
     if (st)
         return st;
     return advance(pull, PULL_RUNNING);
@@ -846,6 +847,12 @@ static enum status begin_join(struct pull *pull, struct join *join, bool defers_
         pull->writing = join_adopt(join, pull->flow.service->early_joins);
     if (pull->writing)
         return flow_admit(&pull->flow, SUBVOLUME_WRITE, join->size - join->adopted_size);
+
+    if (join->parts > 1 && flow_check_space(&pull->flow, join->size - join->placed_size)) {
+        enum status st = join_move_to_places(join);
+        if (st)
+            return st;
+    }
 
     /* If a copy of the parts would not fit, the join can still succeed by sharing their blocks. */
     if (!join->placed) {
