@@ -1,5 +1,5 @@
 /*
- * This file parses a program's command line and config files, and prints its --help.
+ * This file parses a program's command line and config files.
  *
  * The command line is parsed twice. The first pass reports unknown options, handles --help and
  * --version, and reads the config files. The second pass applies the other options, which therefore
@@ -24,14 +24,12 @@
 #include "common/base/buf.h"
 #include "common/base/durable.h"
 #include "common/base/file_advice.h"
-#include "common/base/options_groups.h"
+#include "common/base/options_help.h"
 #include "common/base/options_trace.h"
 #include "common/base/quantity.h"
 #include "common/base/text.h"
-#include "common/base/tilde.h"
+#include "common/base/unexpanded.h"
 #include "common/base/version.h"
-
-enum { OPTIONS_MAX = 128 };
 
 static bool was_set[OPTIONS_MAX]; /* Which options have been set, indexed like the option table. */
 
@@ -322,14 +320,16 @@ static void warn_if_replaced(const struct option_program *program, const struct 
 }
 
 /* Checks the directory or directories that an option has been set to. */
-static bool check_tildes(const struct option_program *program, const struct option_spec *option,
-                         const char *where)
+static bool check_expanded(const struct option_program *program, const struct option_spec *option,
+                           const char *where)
 {
     const struct option_list single = {option->target, 1};
     const struct option_list *paths = is_list(option) ? option->target : &single;
-    for (size_t i = 0; i < paths->count; i++)
-        if (tilde_is_mistake(paths->items[i]))
-            return bad_value(program, where, paths->items[i], TILDE_ADVICE);
+    for (size_t i = 0; i < paths->count; i++) {
+        const char *problem = unexpanded_check(paths->items[i]);
+        if (problem)
+            return bad_value(program, where, paths->items[i], problem);
+    }
     return true;
 }
 
@@ -363,7 +363,7 @@ static bool set_option(const struct option_program *program, const struct option
 
     if (!is_stored)
         return fail(program, where, "out of memory");
-    return !has_placeholder(option, "DIR") || check_tildes(program, option, where);
+    return !has_placeholder(option, "DIR") || check_expanded(program, option, where);
 }
 
 /* Sets an option, and reports it to the trace. `file` is NULL for the command line. */
@@ -593,97 +593,6 @@ static bool read_config(const struct option_program *program, const char *path)
     return false;
 }
 
-/* --- Help --- */
-
-enum { HELP_INDENT = 31, HELP_WIDTH = 100 };
-
-/* Returns how much of a description fits on one line. It prefers to break before the default. No
- * line may start with a dash, because shell completion would mistake that line for an option. */
-static size_t line_length(const char *text)
-{
-    size_t len = strlen(text);
-    if (len <= HELP_WIDTH - HELP_INDENT)
-        return len;
-    const char *note = strstr(text, " (default");
-    if (note && note - text <= HELP_WIDTH - HELP_INDENT)
-        return (size_t)(note - text);
-    for (size_t at = HELP_WIDTH - HELP_INDENT; at > 0; at--)
-        if (text[at] == ' ' && text[at + 1] != '-')
-            return at;
-    return len;
-}
-
-/* Prints one option. All descriptions start in the same column, so the description moves to the
- * next line if the name is too long. */
-static void print_option(const struct option_spec *option)
-{
-    char left[80];
-    char letter[8] = "    ";
-    if (option->letter)
-        (void)snprintf(letter, sizeof letter, "-%c, ", option->letter);
-    (void)snprintf(left, sizeof left, "  %s--%s%s%s", letter, option->name,
-                   option->argument ? " " : "", option->argument ? option->argument : "");
-
-    if (strlen(left) >= HELP_INDENT - 1) {
-        (void)printf("%s\n", left);
-        *left = 0;
-    }
-
-    const char *text = option->help;
-    do {
-        size_t len = line_length(text);
-        (void)printf("%-*s%.*s\n", HELP_INDENT, left, (int)len, text);
-        *left = 0;
-        text += len + (text[len] == ' ');
-    } while (*text);
-}
-
-static const struct option_group *help_groups;
-
-void options_set_groups(const struct option_group *groups)
-{
-    help_groups = groups;
-}
-
-/* Prints the group's options, except those that `is_printed` marks, and marks them. */
-static void print_group(const struct option_program *program, const struct option_group *group,
-                        bool is_printed[OPTIONS_MAX])
-{
-    (void)printf("\n%s:\n", group->heading);
-    for (const char *word = group->names; *word;) {
-        size_t len = strcspn(word, " ");
-        for (size_t i = 0; i < count_listed(program); i++) {
-            const char *name = program->options[i].name;
-            bool matches = strncmp(name, word, len) == 0 && (!name[len] || word[len - 1] == '-');
-            if (matches && !is_printed[i])
-                print_option(&program->options[i]);
-            is_printed[i] |= matches;
-        }
-        word += len + strspn(word + len, " ");
-    }
-}
-
-static void print_help(const struct option_program *program)
-{
-    bool is_printed[OPTIONS_MAX] = {false};
-    (void)printf("Usage: %s%s%s\n%s\n", program->name, *program->synopsis ? " " : "",
-                 program->synopsis, program->summary);
-    for (const struct option_group *group = help_groups; group && group->heading; group++)
-        print_group(program, group, is_printed);
-
-    (void)printf("\n%s:\n", help_groups ? "Other options" : "Options");
-    for (size_t i = 0; i < count_listed(program); i++)
-        if (!is_printed[i])
-            print_option(&program->options[i]);
-    (void)printf("      --config FILE            read 'name = value' lines; the command line "
-                 "overrides them\n"
-                 "      --help                   print this help\n"
-                 "      --version                print the version\n\n"
-                 "Options without a value are off, unless they state another default.\n"
-                 "Long options also work with one dash. Sizes: 64k, 512MiB, 1G. Durations: 500ms, "
-                 "1s, 10m.\n");
-}
-
 /* --- The command line --- */
 
 /* `struct tables` holds the arguments for getopt, which are built from the option table. */
@@ -837,7 +746,7 @@ static enum options_result parse_arguments(const struct option_program *program,
 
         if (code == CODE_HELP || code == CODE_VERSION) {
             if (code == CODE_HELP)
-                print_help(program);
+                options_help_print(program, count_listed(program));
             else
                 (void)printf("%s %s\n", program->name, LARDER_VERSION);
             return OPTIONS_EXIT;

@@ -1,4 +1,4 @@
-/* Sorts the options of a long --help under headings. options.c implements this function. */
+/* Sorts the options of a long --help under headings. options_help.c implements this. */
 #ifndef LARDER_COMMON_OPTIONS_GROUPS_H
 #define LARDER_COMMON_OPTIONS_GROUPS_H
 

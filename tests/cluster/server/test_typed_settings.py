@@ -30,6 +30,10 @@ class TypedSettings(ServerTest):
         for args in self.config("dir = data, ~/store"), ["--dir=~/store"], ["~/store"]:
             self.assert_refused(self.store, args, "'~/store' begins with ~", status=2)
 
+    def test_other_words_of_the_shell_create_no_directory(self):
+        for path in "~ann/store", "$HOME/store", "${STATE}":
+            self.assert_refused(self.store, self.config("dir = " + path), "only a shell expands", status=2)
+
     def test_an_existing_store_below_a_tilde_still_opens(self):
         self.store.run("--setup-only", "./~/store")
         self.store.home = self.store / "~/store"

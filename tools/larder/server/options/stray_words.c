@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "common/base/text.h"
-#include "common/base/tilde.h"
+#include "common/base/unexpanded.h"
 #include "tools/larder/terminal/output.h"
 
 static const struct list_option {
@@ -89,11 +89,13 @@ static bool has_other(const struct option_list *dirs, const char *word)
 
 bool stray_words_check(const struct stray_word *stray, const struct server_options *options)
 {
-    for (size_t i = 0; i < options->dirs.count; i++)
-        if (tilde_is_mistake(options->dirs.items[i])) {
-            output_error("'%s' " TILDE_ADVICE, options->dirs.items[i]);
+    for (size_t i = 0; i < options->dirs.count; i++) {
+        const char *problem = unexpanded_check(options->dirs.items[i]);
+        if (problem) {
+            output_error("'%s' %s", options->dirs.items[i], problem);
             return false;
         }
+    }
 
     if (!stray->word ||
         !(has_other(&options->dirs, stray->word) || has_other(&options->replace, stray->word)))

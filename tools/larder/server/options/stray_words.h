@@ -16,7 +16,7 @@ struct stray_word {
  * mistake, and otherwise fills in `stray`. */
 bool stray_words_find(int argc, char **argv, struct stray_word *stray) MUST_CHECK;
 /* Prints an error and returns false if there is a stray word, unless it is the only directory. It
- * also refuses a directory with an unexpanded tilde. */
+ * also refuses a directory with an unexpanded tilde or variable. */
 bool stray_words_check(const struct stray_word *stray,
                        const struct server_options *options) MUST_CHECK;
 
