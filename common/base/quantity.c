@@ -56,16 +56,22 @@ static const struct {
 const char quantity_ambiguous[] =
     "is ambiguous: '.' or ',' could be a thousands separator; write 1500 or 1.5";
 const char quantity_too_large[] = "is too large";
-const char quantity_months[] = "has months, whose length varies; write days instead, such as 30d";
+const char quantity_months[] =
+    "may mean months, whose length varies; write days or a smaller unit, in a duration such as 30d";
 
-/* Returns the unit that `word` names, searching from `next` onward, or NULL if there is none. A
- * capital "M" is not accepted for minutes, because it could mean months. */
+/* Returns the unit that `word` names, searching from `next` onward, or NULL if there is none. */
 static const struct unit *find_unit(const struct unit *next, const char *word, size_t len)
 {
     for (; next->names; next++)
         if (text_choice(next->names, word, len) >= 0)
-            return next->scale == MINUTE_MS && len == 1 && *word == 'M' ? NULL : next;
+            return next;
     return NULL;
+}
+
+/* A capital "M" counts too, because rclone and others use it for months, and not for minutes. */
+static bool may_mean_months(const char *word, size_t len)
+{
+    return text_equals(word, len, "M") || text_choice("mo|mon|month|months", word, len) >= 0;
 }
 
 /* A decimal number, whose value is whole + numerator / denominator. */
@@ -150,8 +156,7 @@ static const char *parse_sum(enum quantity kind, const char *text, size_t len,
             at++;
         unsigned long long scale = kinds[kind].default_scale;
         if (at > word) {
-            bool has_months = text_choice("mo|mon|month|months", word, (size_t)(at - word)) >= 0;
-            if (has_months && kinds[kind].units == durations)
+            if (kinds[kind].units == durations && may_mean_months(word, (size_t)(at - word)))
                 return quantity_months;
 
             next = find_unit(next, word, (size_t)(at - word));

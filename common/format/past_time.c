@@ -42,8 +42,10 @@ static const char *parse_distance(const struct context *context, const char *tex
     const char *why = quantity_parse(QUANTITY_DURATION, text, len, &distance);
     if (why == quantity_months)
         return why;
-    if (why || !quantity_has_unit(text, len))
+    if (why)
         return invalid;
+    if (!quantity_has_unit(text, len))
+        return "is not a time, because it has no unit. Write it like 7d, 2h or 2030-01-31";
 
     if (!context->is_future)
         *ms = distance < context->now_ms ? context->now_ms - distance : 0;
@@ -109,10 +111,22 @@ static bool write_date(const struct context *context, int days, char date[TEXT_M
     return strftime(date, TEXT_MAX, "%F", &tm) > 0;
 }
 
+/* `date` begins with the ten characters of a date. */
+static bool is_real_day(const char *date)
+{
+    char noon[TEXT_MAX];
+    uint64_t ms;
+    (void)snprintf(noon, sizeof noon, "%.*sT12:00:00", DATE_LENGTH, date);
+    return iso_time_parse(noon, &ms);
+}
+
 /* `rest` is what follows the date in the text. */
 static const char *parse_day(const struct context *context, const char *date, const char *rest,
                              uint64_t *ms)
 {
+    if (!is_real_day(date))
+        return "is not a time, because there is no such day since 1970. Write it as YYYY-MM-DD";
+
     if (!*rest)
         return parse_clock(context, date, "0:00", ms);
     size_t gap = strspn(rest, "Tt ");

@@ -79,7 +79,10 @@ START_TEST(future_times)
         {"in 1 hour", IN_UTC, "2030-07-01T23:30:00.000Z"},
         {"yesterday", IN_UTC, "in the past"},
         {"2h ago", IN_UTC, "not a time"},
-        {"2031", IN_UTC, "not a time"},
+        {"2031", IN_UTC, "no unit"},
+        {"2031-02-29", IN_UTC, "no such day"},
+        {"2031-31-01 9:00", IN_UTC, "no such day"},
+        {"6M", IN_UTC, "months"},
         {"6 months", IN_UTC, "write days"},
         {"101y", IN_UTC, "100 years"},
     };
