@@ -64,9 +64,19 @@ static const char *name_key_operation(const struct http_request *req)
     return head->method == HTTP_GET ? "GetObject" : "HeadObject";
 }
 
+/* Returns whether the request only tells a command or the console that its access key is no admin.
+ * They ask for the leader before an upload, and `larder ls` asks whether it may list records. */
+static bool is_denied_probe(const struct http_trace *trace, const struct http_head *head)
+{
+    if (trace->status != 403 || !trace->user[0])
+        return false;
+    return (head->method == HTTP_GET && http_head_has_path(head, ROUTE_STATUS)) ||
+           (head->method == HTTP_HEAD && http_head_has_path(head, ROUTE_VOLUMES));
+}
+
 static void log_request(const struct master *master, struct http_request *req)
 {
-    const struct http_trace *trace = http_request_trace(req);
+    struct http_trace *trace = http_request_trace(req);
     struct access_entry entry = request_log_begin(req);
     const struct http_head *head = http_request_head(req);
     char key[KEY_CAPACITY], operation[REQUEST_LOG_OPERATION], version[VERSION_ID_TEXT];
@@ -104,6 +114,7 @@ static void log_request(const struct master *master, struct http_request *req)
     if (has_reason) {
         char claim[CLAIM_SIZE];
         claim_read(head, claim);
+        trace->is_expected |= is_denied_probe(trace, head);
         request_log_add_refusal(master, trace, entry, claim);
     } else {
         access_log_add(&entry);

@@ -2,6 +2,7 @@
 import json
 import pathlib
 import re
+import subprocess
 import tempfile
 
 from access import Secret, file_with
@@ -9,7 +10,7 @@ from access_logs import await_line, lines
 from console import Console
 from console_user import User, text_of
 from depositing import BODY, DepositTest
-from harness import SLOW, build_release, fetch, free_port, from_release, poll
+from harness import BIN, SLOW, build_release, fetch, free_port, from_release, poll
 from replicas import metric
 from s3 import S3Test, delete_document, endpoint_of, text, with_endpoint
 from s3_stores import ANN, READER, ROOT, Guarded, basic, credentials
@@ -141,6 +142,17 @@ class OneMaster(S3Test):
         self.assertEqual(report["refusals"], [])
         self.assertEqual({row["errors"] for row in report["buckets"]}, {0})
         self.assertNotIn("event=refused", self.c.master.log_text())
+
+    def test_the_commands_of_an_ordinary_access_key_are_no_refusal(self):
+        writer = self.new_key("writer", "--bucket", self.b[1:])
+        env = {"LARDER_ACCESS_KEY": writer[0], "LARDER_SECRET_KEY": writer[1], "LARDER_CONFIG_DIR": ""}
+
+        for args in ["put", self.b + "/k"], ["ls", "-l", self.b + "/"], ["du", self.b], ["uploads"]:
+            subprocess.run([BIN + "/larder", *args, "-m", self.c.master.url], env=env, input=b"v",
+                           stdout=subprocess.DEVNULL, timeout=600, check=True)
+
+        self.assertEqual(complete_top(self.c, *SECRET)["refusals"], [])
+        await_line(self.log, "other", operation="GET /admin/status", status=403)
 
     def test_a_denied_lookup_stays_in_the_access_log(self):
         url = f"{self.c.master.url}/admin/buckets{self.b}/k?retention"
