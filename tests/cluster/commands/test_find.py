@@ -145,11 +145,13 @@ class FindTest(ClusterTest):
         self.expect(self.cluster.put("/habits/full-size", "text"), 201)
         self.assertEqual(self.find("habits/", "-name", "-size"), ["/habits/full-size"])
 
-    def test_a_script_is_told_only_about_a_mistaken_folder(self):
+    def test_a_script_is_told_only_about_a_mistaken_folder_or_pattern(self):
         self.expect(self.cluster.put("/slips/cafe.txt", "text"), 201)
         for args, note in ((["*.pdf"], "--glob"), (["slips/*.pdf"], "--glob"), (["slops"], "no such bucket"),
                            ([".", "--name", "x"], "no current folder"), (["slips/cafe.txt"], "larder stat"),
-                           (["slips/empty"], "^$"), (["slips/", "--name", "x*"], "^$")):
+                           (["slips/empty"], "^$"), (["slips/", "--name", "x*"], "^$"),
+                           (["slips/", "--glob", "*.{txt,md}"], "braces"), (["slips/", "--glob", "x*"], "^$"),
+                           (["slips/", "--glob", "/slips/*.txt"], "leave the folder's name out")):
             done = self.cluster.larder("find", *args)
             self.assertEqual((done.returncode, done.stdout), (0, b""))
             self.assertRegex(done.stderr.decode(), note)
@@ -165,17 +167,28 @@ class FindTest(ClusterTest):
         self.assertEqual(self.find("wide", "--glob=q*", "--name=2026"), ["/wide/2026/q1.pdf"])
 
     def test_a_terminal_gets_readable_names_that_work_as_arguments(self):
-        self.expect(self.cluster.put("/shown/Müller 5%\u202e\u00a0", "text"), 201)
+        self.expect(self.cluster.put("/shown/Müller 5%\u202e\u00a0/a", "text"), 201)
         for descriptor in (terminal := os.openpty()):
             self.addCleanup(os.close, descriptor)
 
-        for command in "find", "ls":
-            subprocess.run([BIN + "/larder", command, "-m", self.cluster.master.url, "shown"],
-                           stdout=terminal[1], timeout=60, check=True)
-            with open(terminal[0], "rb", closefd=False) as screen:
-                shown = screen.readline().decode().strip()
-            self.assertEqual(shown, "/shown/Müller%205%25%E2%80%AE%C2%A0")
+        shown = "/shown/Müller%205%25%E2%80%AE%C2%A0/a"
+        self.expect(endpoint_of(self.cluster.master).post("/shown/Müller", uploads=""), 200)
+
+        for args, expected in ((["find", "shown"], shown), (["ls", "shown"], shown), (["stat", shown], shown),
+                               (["du", "shown"], shown[:-1]), (["uploads", "shown"], "/shown/Müller")):
+            subprocess.run([BIN + "/larder", *args, "-m", self.cluster.master.url], stdout=terminal[1],
+                           timeout=60, check=True)
+            os.write(terminal[1], b"END\n")
+            with open(terminal[0], errors="replace", encoding="utf-8", closefd=False) as screen:
+                self.assertIn(expected, "".join(iter(screen.readline, "END\n")).split())
         self.assertEqual(self.cluster.larder("get", shown).stdout, b"text")
+
+    def test_du_tells_a_script_about_a_mistyped_bucket(self):
+        self.expect(self.cluster.put("/sized/a", "text"), 201)
+        for prefix, note in ("szed", b"no such bucket"), ("sized/empty", b"^$"), ("sized", b"^$"):
+            done = self.cluster.larder("du", prefix)
+            self.assertEqual(done.returncode, 0)
+            self.assertRegex(done.stderr, note)
 
     def test_ls_tells_a_script_about_a_mistyped_bucket(self):
         for prefix, note in ("phtos/", b"no bucket 'phtos'"), ("pht", b"^$"):
@@ -221,7 +234,8 @@ class PermissionTest(ClusterTest):
                 self.assertEqual(find(self, store, *args), ["/docs/ann/a/own.txt"])
                 self.assertIn("a/own.txt", page)
             else:
-                self.assertIn("could not list", find(self, store, *args, exit_status=1))
+                said = find(self, store, *args, exit_status=1)
+                self.assertRegex(said, "could not list.*\n.*'larder bucket' lists")
                 self.assertIn("may not search", page)
 
 

@@ -34,7 +34,7 @@ class Uploads(ServerTest):
         return texts(self.s3.get(bucket, uploads=""), "Upload/Key")
 
     def test_list_and_abort(self):
-        odd = "/docs/a+b &ü%41"
+        odd = "/docs/a+b &/ü%41"
         self.expect(self.s3.put(odd, b"finished"), 200)
         begin(self.s3, odd, b"123", b"45")
         begin(self.s3, "/docs/other")
@@ -53,6 +53,14 @@ class Uploads(ServerTest):
         self.assertEqual(self.open_keys("/docs"), ["other"])
         self.assertEqual(self.open_keys("/photos"), ["cat"])
         self.assertEqual(self.s3.get(odd).body, b"finished")
+
+    def test_a_name_means_a_key_or_a_folder(self):
+        for key in "/docs/tmp", "/docs/tmp/a", "/docs/tmp2/b":
+            begin(self.s3, key)
+
+        self.store.larder("uploads", "--abort", "--older", "now", "docs/tmp")
+
+        self.assertEqual(self.open_keys("/docs"), ["tmp2/b"])
 
     def test_an_access_key_reaches_only_its_bucket(self):
         begin(self.s3, "/docs/a")

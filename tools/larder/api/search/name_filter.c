@@ -163,14 +163,56 @@ static bool matches_pattern(const uint32_t *pattern, const uint32_t *name)
     return !*pattern;
 }
 
-static unsigned count_slashes(const uint32_t *pattern)
+/* --- Globs. A path or a glob is split into components, each of which ends with a NUL. --- */
+
+/* Copies and splits a pattern, and returns the length of the result. A slash in a set stays. */
+static size_t split_pattern(const uint32_t *pattern, uint32_t *components)
 {
-    unsigned count = 0;
+    size_t len = 0;
     while (*pattern) {
+        const uint32_t *element = pattern;
         (void)take_element(&pattern, 0);
-        count += pattern[-1] == '/';
+        if (pattern[-1] == '/')
+            components[len++] = 0;
+        else
+            while (element < pattern)
+                components[len++] = *element++;
     }
-    return count;
+
+    components[len++] = 0;
+    return len;
+}
+
+static const uint32_t *next_component(const uint32_t *component)
+{
+    return component + u32_strlen(component) + 1;
+}
+
+/* Works like matches_pattern(), with components in place of characters, and "**" as the star. A
+ * glob that does not begin with a slash is treated as if it began with that star. */
+static bool matches_components(const struct name_filter *filter, const uint32_t *path,
+                               const uint32_t *path_end)
+{
+    bool is_rooted = *filter->text == '/';
+    const uint32_t *glob = filter->components + is_rooted;
+    const uint32_t *glob_end = filter->components + filter->components_len;
+    const uint32_t *after_star = is_rooted ? NULL : glob, *uncovered = path;
+
+    while (path < path_end) {
+        if (glob < glob_end && u32_strcmp(glob, U"**") == 0) {
+            glob = after_star = next_component(glob);
+            uncovered = path;
+        } else if (glob < glob_end && matches_pattern(glob, path)) {
+            glob = next_component(glob);
+            path = next_component(path);
+        } else if (after_star) {
+            glob = after_star;
+            path = uncovered = next_component(uncovered);
+        } else {
+            return false;
+        }
+    }
+    return glob == glob_end;
 }
 
 /* --- The filter --- */
@@ -179,7 +221,8 @@ void name_filter_init(struct name_filter *filter, const char *text)
 {
     filter->is_pattern = strpbrk(text, "*?[") != NULL;
     fold(text, filter->text);
-    filter->slashes = count_slashes(filter->text);
+    filter->components_len = split_pattern(filter->text, filter->components);
+    filter->has_slash = u32_strlen(filter->components) + 1 < filter->components_len;
 }
 
 bool name_filter_matches(const struct name_filter *filter, const char *name)
@@ -207,19 +250,14 @@ bool name_filter_matches_glob(const struct name_filter *filter, const char *path
 {
     uint32_t folded[FOLDED_CAPACITY + 1];
     fold(path, folded);
-    size_t start = u32_strlen(folded);
+    size_t len = u32_strlen(folded);
     if (u32_endswith(folded, U"/") && !u32_endswith(filter->text, U"/"))
-        folded[--start] = 0;
+        len--;
 
-    /* Go back over as many slashes as the pattern has, so that none is left for a wildcard. */
-    bool is_rooted = *filter->text == '/';
-    unsigned slashes = filter->slashes - is_rooted;
-    for (; start && (slashes || folded[start - 1] != '/'); start--)
-        slashes -= folded[start - 1] == '/';
-
-    if (is_rooted && start)
-        return false;
-    return matches_pattern(filter->text + is_rooted, folded + start);
+    for (size_t i = 0; i <= len; i++)
+        if (folded[i] == '/')
+            folded[i] = 0;
+    return matches_components(filter, folded, folded + len + 1);
 }
 
 size_t name_visible_character(const char *name)

@@ -16,9 +16,11 @@
 enum { FOLDED_CAPACITY = 3 * KEY_CAPACITY };
 
 struct name_filter {
-    bool is_pattern;  /* The text has '*', '?' or '['. */
-    unsigned slashes; /* The number of slashes that are not in a set such as "[^/]". */
+    bool is_pattern; /* The text has '*', '?' or '['. */
+    bool has_slash;  /* It has a slash that is not in a set such as "[^/]". */
     uint32_t text[FOLDED_CAPACITY + 1];
+    uint32_t components[FOLDED_CAPACITY + 1]; /* The text, with a NUL for each such slash. */
+    size_t components_len;                    /* This includes the last NUL. */
 };
 
 /* In these functions, `text` and `name` have at most KEY_CAPACITY bytes. */
@@ -29,7 +31,8 @@ bool name_filter_matches(const struct name_filter *filter, const char *name) MUS
 bool name_filter_contains(const struct name_filter *filter, const char *name) MUST_CHECK;
 /* Returns whether the text, as a pattern, matches the last component of `path`, as in
  * `find -iname`. As in rclone, a pattern with several components matches the last components, and a
- * pattern that begins with '/' matches the entire path. A folder's final slash is optional. */
+ * pattern that begins with '/' matches the entire path. The component "**" stands for any
+ * number of folders. A folder's final slash is optional. */
 bool name_filter_matches_glob(const struct name_filter *filter, const char *path) MUST_CHECK;
 
 /* Returns the number of bytes in the first character of `name`, or 0 if a reader could not see it,

@@ -13,6 +13,8 @@
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/object_list.h"
 #include "tools/larder/api/s3_url.h"
+#include "tools/larder/commands/objects/shown_key.h"
+#include "tools/larder/commands/objects/target.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
@@ -35,7 +37,7 @@ static void add_line(const struct du *du, const struct sum *sum, struct buf *out
         buf_addf(&size, "%15" PRIu64, sum->bytes);
     else
         progress_bytes(&size, sum->bytes);
-    key_encode(&name, sum->prefix.data, sum->prefix.len);
+    shown_key_add(&name, sum->prefix.data, sum->prefix.len);
     buf_addf(out, "%5s %10" PRIu64 " %s%c %s\n", buf_text(&size), sum->keys,
              du->versions ? "version" : "key", sum->keys == 1 ? ' ' : 's',
              buf_text(du->raw ? &sum->prefix : &name));
@@ -244,6 +246,8 @@ static int du_prefix(void *arg, char *const *args, int count)
         client = client_new(du->master);
     if (client)
         result = print_sizes(du, client, &total) ? EXIT_OK : EXIT_FAILED;
+    if (result == EXIT_OK && !total.keys && target_lacks_bucket(client, &total.prefix))
+        output_note("There is no such bucket. 'larder bucket' lists the buckets.");
 
     buf_free(&total.prefix);
     return result;

@@ -18,6 +18,7 @@
 #include "tools/larder/api/search/name_filter.h"
 #include "tools/larder/api/search/ranking.h"
 #include "tools/larder/commands/objects/key_printer.h"
+#include "tools/larder/commands/objects/shown_key.h"
 #include "tools/larder/commands/objects/target.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
@@ -78,7 +79,7 @@ static void compare_with_glob(struct find *find, const char *path, bool is_match
 
     if (!is_match)
         find->skipped++;
-    else if (!filter->slashes && !name_filter_contains(filter, path))
+    else if (!filter->has_slash && !name_filter_contains(filter, path))
         find->added++;
 }
 
@@ -183,6 +184,18 @@ static const char *advice_for_folder(struct client *client, const struct buf *fo
     return NULL;
 }
 
+/* Returns advice if the pattern of --glob looks like a mistake, and otherwise NULL. */
+static const char *advice_for_glob(const struct find *find, const struct buf *folder)
+{
+    const char *glob = find->glob.count ? find->glob.items[0] : "";
+    const char *brace = strchr(glob, '{');
+    if (brace && strchr(brace, ','))
+        return "As in find(1), --glob has no alternatives in braces. Search for each separately.";
+    if (folder->len > 1 && text_after_prefix(glob + (*glob == '/'), folder->data + 1))
+        return "--glob applies below this folder, so leave the folder's name out of the pattern.";
+    return NULL;
+}
+
 /* Returns what the user could try after a search without a match, or NULL. */
 static const char *advice_for_name(const struct find *find, const struct buf *folder)
 {
@@ -193,12 +206,13 @@ static const char *advice_for_name(const struct find *find, const struct buf *fo
     return NULL;
 }
 
-/* Says why nothing was found. Scripts expect silence, so they get this note only if the folder
- * looks like a mistake. */
+/* Says why nothing was found. Scripts expect silence, so they get this note only if the folder or
+ * the pattern looks like a mistake. */
 static void explain_empty(const struct find *find, struct client *client, const struct buf *folder,
                           const char *typed)
 {
-    const char *advice = find->scanned ? NULL : advice_for_folder(client, folder, typed);
+    const char *advice =
+        find->scanned ? advice_for_glob(find, folder) : advice_for_folder(client, folder, typed);
     if (!advice && (find->printer.json || !isatty(STDOUT_FILENO)))
         return;
     if (!advice)
@@ -206,7 +220,7 @@ static void explain_empty(const struct find *find, struct client *client, const 
 
     SCOPED_BUF note = BUF_INIT;
     buf_adds(&note, find->scanned ? "No object matches in " : "There are no objects in ");
-    key_encode(&note, folder->data, folder->len);
+    shown_key_add(&note, folder->data, folder->len);
     buf_addc(&note, '.');
     if (advice)
         buf_addf(&note, " %s", advice);
@@ -234,6 +248,9 @@ static int search(void *arg, char *const *args, int count)
         output_error("the search is incomplete, because it stopped after %" PRIu64
                      " objects. Run it again",
                      find->scanned);
+    if (st && !find->scanned && client_status(client) == 403)
+        output_note(
+            "To search a folder that you may read, name it. 'larder bucket' lists your buckets.");
     if (result == EXIT_OK && !printer->count)
         explain_empty(find, client, &folder, typed);
     warn_of_differences(find);
@@ -345,8 +362,8 @@ static const char summary[] =
     "meet all conditions, and prints them as 'larder ls' does. It skips the empty objects that\n"
     "only mark a folder.\n\n"
     "--glob compares a shell pattern with each object's name after its last slash, as\n"
-    "'find -iname' does. A pattern such as 'may/*.jpg' also names the enclosing folder. A\n"
-    "backslash makes the next character literal.\n\n"
+    "'find -iname' does. A pattern such as 'may/*.jpg' also names the enclosing folder, and\n"
+    "'may/**/*.jpg' includes its subfolders. A backslash makes the next character literal.\n\n"
     "--name searches for a text in the part of the key after PREFIX/. If TEXT has *, ? or [, it\n"
     "also serves as a pattern for that entire part, in which * matches a slash too. Both options\n"
     "ignore letter case, and their values are not percent-encoded.\n\n"

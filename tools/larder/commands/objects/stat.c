@@ -24,6 +24,7 @@
 #include "tools/larder/api/s3_url.h"
 #include "tools/larder/api/versions.h"
 #include "tools/larder/api/volume.h"
+#include "tools/larder/commands/objects/shown_key.h"
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
@@ -223,7 +224,7 @@ static void print_record(const struct info *info)
     char id[VERSION_ID_TEXT];
 
     bool in_history = version_key_split(info->key.bytes, info->key.len, &parts);
-    key_encode(&key, parts.key, parts.len);
+    shown_key_add(&key, parts.key, parts.len);
     say("key:        %s\nstate:      %s\n", buf_text(&key), key_state_text(record->state));
     if (!info_is_visible(record))
         return;

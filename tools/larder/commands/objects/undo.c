@@ -6,6 +6,7 @@
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/restore.h"
 #include "tools/larder/api/s3_url.h"
+#include "tools/larder/commands/objects/shown_key.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -55,7 +56,7 @@ static int undo_key(void *arg, char *const *args, int count UNUSED)
         return EXIT_TROUBLE;
 
     SCOPED_BUF name = BUF_INIT;
-    key_encode(&name, key.bytes, key.len);
+    shown_key_add(&name, key.bytes, key.len);
     enum undo_result result = versions_undo(&undo);
     bool done = result == UNDO_DONE || result == UNDO_NOTHING;
     if (done)

@@ -10,6 +10,7 @@
 #include "tools/larder/api/buckets/open_uploads.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/s3_url.h"
+#include "tools/larder/commands/objects/shown_key.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
@@ -18,7 +19,8 @@ struct uploads_command {
     char *master, *older;
     bool aborts, raw;
 
-    uint64_t older_ms; /* It is 0 without --older. */
+    uint64_t older_ms;      /* It is 0 without --older. */
+    const struct buf *path; /* The key or the folder, with its bucket. */
     struct client *client;
     uint64_t count, bytes; /* The totals of the uploads that were printed. */
     bool has_failed;
@@ -35,7 +37,7 @@ static void print_upload(const struct uploads_command *command, const struct ope
     SCOPED_BUF size = BUF_INIT;
     SCOPED_BUF encoded = BUF_INIT;
     progress_bytes(&size, upload->bytes);
-    key_encode(&encoded, upload->key.bytes, upload->key.len);
+    shown_key_add(&encoded, upload->key.bytes, upload->key.len);
 
     if (!command->count)
         say("%-19s %6s %7s  %s\n", "LAST ACTIVE", "PARTS", "SIZE", "KEY");
@@ -43,9 +45,18 @@ static void print_upload(const struct uploads_command *command, const struct ope
         command->raw ? upload->key.bytes : buf_text(&encoded));
 }
 
+/* Returns whether a key that begins with `path` is that very key, or is in that folder. */
+static bool is_named_by(const struct buf *path, const struct key *key)
+{
+    return path->data[path->len - 1] == '/' || key->len == path->len ||
+           key->bytes[path->len] == '/';
+}
+
 static void visit_upload(void *arg, const struct open_upload *upload)
 {
     struct uploads_command *command = arg;
+    if (!is_named_by(command->path, &upload->key))
+        return;
     if (command->older && upload->active_ms >= command->older_ms)
         return;
 
@@ -68,6 +79,15 @@ static void visit_bucket(struct uploads_command *command, const char *bucket, co
         output_error("could not list the uploads of the bucket %s%s", bucket, buf_text(&why));
         command->has_failed = true;
     }
+}
+
+static void visit_path(struct uploads_command *command)
+{
+    const char *name = command->path->data + 1;
+    size_t len = strcspn(name, "/");
+    SCOPED_BUF bucket = BUF_INIT;
+    buf_add(&bucket, name, len);
+    visit_bucket(command, buf_text(&bucket), name + len + (name[len] == '/'));
 }
 
 static void visit_all_buckets(struct uploads_command *command)
@@ -107,13 +127,11 @@ static int visit_prefix(void *arg, char *const *args, int count)
         return EXIT_TROUBLE;
 
     command->client = client;
-    if (path.len == 1) {
+    command->path = &path;
+    if (path.len == 1)
         visit_all_buckets(command);
-    } else {
-        char *prefix = path.data + 1;
-        const char *bucket = strsep(&prefix, "/");
-        visit_bucket(command, bucket, prefix ? prefix : "");
-    }
+    else
+        visit_path(command);
 
     if (command->count || !command->has_failed)
         print_total(command);
@@ -153,11 +171,10 @@ int uploads_run(int argc, char **argv)
     };
 
     const struct option_program program = {
-        "larder uploads", "[BUCKET[/PREFIX]]",
-        "Lists the multipart uploads that S3 clients have begun, but not completed (default: in "
-        "all\n"
-        "buckets). Their parts take space, but 'larder ls' does not show them. Aborting an upload\n"
-        "never changes an object.\n"
+        "larder uploads", "[BUCKET[/FOLDER] | KEY]",
+        "Lists the multipart uploads that S3 clients have begun, but not completed (default: in\n"
+        "all buckets). Their parts take space, but 'larder ls' does not show them. Aborting an\n"
+        "upload never changes an object.\n"
         "Exit status: 0 success, 1 an upload could not be listed or aborted, 2 usage error.\n"
         "\n"
         "Examples:\n"
