@@ -508,10 +508,25 @@ class PendingMd5(UnknownTest, LateTest):
         self.values[key] = WHOLE
         self.forget(key)
 
-        self.assertIn("no attribute confirms", self.recovers(1, "--all-unknown", c.path("bad")))
+        self.assertIn("the file is corrupt", self.recovers(1, "--all-unknown", c.path("bad")))
         self.erase(self.recovers(0, "--all-unknown", c.path("good")))
         self.values[key] = WHOLE
         self.survives_a_rebuild()
+
+    def test_a_known_object_comes_from_the_intact_old_file(self):
+        c = self.one_replica()
+        self.b = self.plain_bucket("/plain")
+        unfinished = self.postpone_md5s(c)
+        key = self.pending(c)
+        bad, good = (self.copy_of(c.volumes[0], name) for name in ("bad", "good"))
+        flip_in_file(bad + file_path(key), 7)
+        os.unlink(files_of(c, key)[0].path)
+        unfinished.close()
+
+        said = self.recovers(0, bad, good)
+
+        self.assertIn("Recovered 1 object", said)
+        self.reads(c, key, WHOLE)
 
 
 class Followers(UnknownTest, MastersTest):

@@ -2,6 +2,7 @@
 #include "tools/larder/recovery/old_attributes.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -86,16 +87,14 @@ void old_attributes_read(const char *path, struct scan_file *file, struct buf *h
     }
 }
 
-bool old_attributes_check_digest(int fd)
+/* Returns whether the file could be read, and has this block digest. */
+static bool has_digest(int fd, const char *expected)
 {
-    char expected[BLOCK_DIGEST_HEX + 1] = "", actual[BLOCK_DIGEST_HEX + 1];
-    if (fgetxattr(fd, "user.larder.digest", expected, BLOCK_DIGEST_HEX) != BLOCK_DIGEST_HEX)
-        return false;
     struct block_digest *digest = block_digest_new();
     if (!digest)
         return false;
 
-    char block[BLOCK_DIGEST_BLOCK];
+    char block[BLOCK_DIGEST_BLOCK], actual[BLOCK_DIGEST_HEX + 1];
     ssize_t len;
     for (off_t at = 0; (len = pread(fd, block, sizeof block, at)) > 0; at += len)
         block_digest_add(digest, block, (size_t)len);
@@ -103,4 +102,20 @@ bool old_attributes_check_digest(int fd)
     block_digest_finish(digest, actual);
     block_digest_free(digest);
     return len == 0 && !strcmp(actual, expected);
+}
+
+enum old_check old_attributes_check(int fd, const char *md5)
+{
+    SCOPED_BUF headers = BUF_INIT;
+    struct scan_file file = {0};
+    char path[32];
+    (void)snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
+    old_attributes_read(path, &file, &headers);
+    if (file.md5[0])
+        return strcmp(file.md5, md5) == 0 ? OLD_INTACT : OLD_CORRUPT;
+
+    char digest[BLOCK_DIGEST_HEX + 1] = "";
+    if (fgetxattr(fd, "user.larder.digest", digest, BLOCK_DIGEST_HEX) != BLOCK_DIGEST_HEX)
+        return OLD_UNVERIFIABLE;
+    return has_digest(fd, digest) ? OLD_INTACT : OLD_CORRUPT;
 }

@@ -10,7 +10,10 @@
  * does `created` if no master wrote the file. `file->headers` points into `headers`. */
 void old_attributes_read(const char *path, struct scan_file *file, struct buf *headers);
 
-/* Returns true if the file has a block digest in place of its MD5, and its content matches. */
-bool old_attributes_check_digest(int fd) MUST_CHECK;
+enum old_check { OLD_UNVERIFIABLE, OLD_INTACT, OLD_CORRUPT };
+
+/* Checks a replica against its own MD5 attribute, or else against the block digest that it has
+ * while its MD5 is pending. `md5` is the MD5 of the file's actual content. */
+enum old_check old_attributes_check(int fd, const char *md5) MUST_CHECK;
 
 #endif

@@ -222,17 +222,10 @@ static bool may_be_elsewhere(const struct resolver *resolver)
  */
 enum { CLOCK_SKEW_MS = 10 * 1000 };
 
-/* A volume server records the size of a joined object at once, and its MD5 later. */
-static bool awaits_md5(const struct scan_file *file)
-{
-    return file->has_expected && file->expected >= LATE_MD5_SIZE_MIN && !file->md5[0] &&
-           !label_is_fragment(file->label);
-}
-
 /* Returns true if the file has kept its attributes, and so presumably its time. */
 static bool has_attributes(const struct scan_file *file)
 {
-    return file->md5[0] || awaits_md5(file);
+    return file->md5[0] || content_awaits_md5(file);
 }
 
 /* Returns whether the file may have been created after the time `made_ms`. A key that has been
@@ -424,7 +417,7 @@ static uint64_t md5_pending_since(const struct version *version)
 {
     for (size_t i = 0; i < version->count; i++) {
         const struct scan_file *file = &version->files[i];
-        if (awaits_md5(file))
+        if (content_awaits_md5(file))
             return file->created ? file->created : 1; /* A time of 0 would mean "not pending". */
     }
     return 0;

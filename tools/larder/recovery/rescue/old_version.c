@@ -35,11 +35,17 @@ static const char *verify(const struct key *home, struct scan_file *file,
                           const struct rescued_file *source)
 {
     const char *expected = file->md5;
+    enum old_check check = OLD_UNVERIFIABLE;
     if (label_is_fragment(file->label))
         expected = file->has_manifest ? file->manifest.fragments[file->label.number - 1] : "";
     else if (naming_is_marker(file->naming))
         memcpy(file->md5, MD5_OF_EMPTY, sizeof file->md5);
-    else if (!file->md5[0] && old_attributes_check_digest(source->source))
+    else if (!file->md5[0])
+        check = old_attributes_check(source->source, source->md5);
+
+    if (check == OLD_CORRUPT)
+        return "the file is corrupt";
+    if (check == OLD_INTACT)
         memcpy(file->md5, source->md5, sizeof file->md5);
 
     if (file->bad_headers)

@@ -23,6 +23,7 @@
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
 #include "tools/larder/files/trusted_path.h"
+#include "tools/larder/recovery/old_attributes.h"
 #include "tools/larder/recovery/old_sidecar.h"
 #include "tools/larder/recovery/rescue/rescued_file.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -66,6 +67,8 @@ static const char *judge(const struct record *rec, const struct rescued_file *fi
             return "the fragment has no manifest. If you have copied the disk, use 'rsync -aX'";
         if (strcmp(manifest.fragments[label.number - 1], file->md5) != 0)
             return "the fragment is corrupt";
+    } else if (!rec->md5[0] && old_attributes_check(file->source, file->md5) == OLD_CORRUPT) {
+        return "the file is corrupt";
     }
 
     /* If the record has no MD5, the file must agree with those that were found before it. */
