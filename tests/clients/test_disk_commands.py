@@ -33,6 +33,15 @@ class Basics(JobsTest):
             refuses 'such as /mnt/disk2/larder-2' larder disk add /mnt/disk2/larder
             says 'Done: /mnt/disk2/larder-2 is up' larder disk add /mnt/disk2/larder-2; {VERIFY}"""))
 
+    def test_a_disk_with_a_file_that_the_index_lacks_must_be_kept(self):
+        self.check(self.alone("store1", 2), on("store1", f"""
+            fill; larder put forgotten $TOP/objects/9
+            cd /mnt/disk2/larder; file=$(find volume -name $(printf /forgotten | base64)); cp -a $file ~/file
+            larder rm forgotten; await "test ! -e $file"; larder repair --wait
+            install -d -o larder $(dirname $file); cp -a ~/file $file; cd
+            says '{KEEP}' larder disk remove --replicas 1 --yes /mnt/disk2
+            expect 1 'unknown +/forgotten' larder verify --old-disk /mnt/disk2/larder"""))
+
     def test_a_store_moves_off_the_system_disk(self):
         self.check(self.installed("store1", 1), on("store1", f"""
             systemctl start larder-server; fill

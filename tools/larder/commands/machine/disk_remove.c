@@ -22,7 +22,7 @@ struct removal {
     char drained[DISKS_MAX][VOLUME_NAME_MAX + 1]; /* The volume to drain, or "". */
     bool has_log[DISKS_MAX];                      /* The disk has the access log. */
     bool drains;                                  /* At least one volume must be drained. */
-    bool has_no_losses; /* After the drain, `larder lost` has listed nothing. */
+    bool has_moved_all;                           /* See has_moved_all(). */
 };
 
 /* --- Checks --- */
@@ -258,12 +258,29 @@ static bool run_drains(const struct job *job, const struct removal *removal, con
     return ok;
 }
 
+/* Returns whether the drain has left nothing that the store may need. A drain moves neither what is
+ * left of a lost object, nor a file that the index does not list, which may be an only copy. */
+static bool has_moved_all(const struct job *job, const struct removal *removal)
+{
+    SCOPED_BUF losses = BUF_INIT, findings = BUF_INIT;
+    if (!job_run_command(job, (const char *[]){"lost", NULL}, &losses) || losses.len)
+        return false;
+
+    /* A disk that has just been emptied has the space for the scratch database. */
+    size_t emptied = 0;
+    while (!removal->drained[emptied][0])
+        emptied++;
+
+    output_note("Checking that the index lists every file.");
+    const char *const verify[] = {"verify", "--scratch", job->paths[emptied], NULL};
+    return job_run_command(job, verify, &findings);
+}
+
 /* Applies --replicas, and moves the objects off the disks. All drains begin first, so that no
  * object moves to another of the disks. They may take days, so the service's lock is released
  * meanwhile, and the checks are repeated afterwards. */
 static bool drain(struct job *job, struct removal *removal)
 {
-    SCOPED_BUF losses = BUF_INIT;
     bool ok = true;
     if (job->options.replicas && job->options.replicas != job->store.status.replicas) {
         set_replicas(job);
@@ -280,14 +297,10 @@ static bool drain(struct job *job, struct removal *removal)
     if (!ok) {
         output_error("the disk was not removed, and must stay. Correct the cause above, and run "
                      "the same command again");
-        removal->has_no_losses = false;
         return false;
     }
 
-    /* Find out whether the store has lost objects, because the disk must then be kept. A drain does
-     * not move what is left of a lost object, and a rebuild may forget that object. */
-    bool has_listed = job_run_command(job, (const char *[]){"lost", NULL}, &losses);
-    removal->has_no_losses = has_listed && !losses.len;
+    removal->has_moved_all = has_moved_all(job, removal);
 
     if (!service_lock(&job->service) || !server_conf_check(&job->service))
         return false;
@@ -394,7 +407,7 @@ static bool say_needed_files(const struct job *job, const char *dir)
 
 static void say_verdict(const struct job *job, const struct removal *removal)
 {
-    bool may_erase = removal->has_no_losses;
+    bool may_erase = removal->has_moved_all;
     for (size_t i = 0; i < job->count; i++) {
         say("Done: %s is removed, and every object has its replicas.\n", job->paths[i]);
         if (removal->has_log[i])
