@@ -15,7 +15,8 @@ import selection  # noqa: E402
 
 ALONE = {"test_05_latency", "test_09_memory", "test_12_standstill"}
 ON_DISK = ALONE | {"test_12_reads"}  # what is in memory never leaves the page cache
-ON_DISK |= {"test_drawn_uploads", "test_kinds_and_paths", "test_upgraded_uploads"}  # Only ext4 places parts.
+# Only ext4 places parts.
+ON_DISK |= {"test_drawn_uploads", "test_kinds_and_paths", "test_pending_salvage", "test_upgraded_uploads"}
 LIMIT = int(os.environ.get("CLUSTER_LIMIT", "1800"))  # seconds for one test: a longer one hangs
 
 

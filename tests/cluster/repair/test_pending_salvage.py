@@ -6,18 +6,23 @@ import shutil
 from corruption import flip_in_file, start, url_of
 from harness import SLOW, fetch, md5, poll
 from late_md5 import MD5, PARTS, WHOLE, LateTest
+from placed_parts import ON_ANY_EXT4, is_on_ext4, uploads_on
 from s3 import MIB, files_of, with_endpoint
 
 BLOCK = 32 * 1024
 
 
 class PendingSalvage(LateTest):
-    def begin(self, replicas):
-        """Stores the object, and returns its files."""
-        options = with_endpoint("--grace=0s", volumes=replicas, replicas=replicas, start=False)
+    def start_store(self, replicas):
+        options = with_endpoint("--grace=0s", volumes=replicas, replicas=replicas, volume_options=ON_ANY_EXT4,
+                                start=False)
         self.c = start(self.new_cluster(**options))
         self.enter(self.c.master)
         self.unfinished = self.postpone_md5s(self.c)
+
+    def begin(self, replicas):
+        """Stores the object, and returns its files."""
+        self.start_store(replicas)
         self.key = self.pending(self.c)
         return files_of(self.c, self.key)
 
@@ -50,6 +55,22 @@ class PendingSalvage(LateTest):
         for number, path in enumerate(self.begin(replicas=2)):
             for offset in 3, 6:
                 flip_in_file(path, (offset + number) * MIB)
+
+        self.assertEqual(md5(self.ok(self.s3.get(self.key)).body), MD5)
+        self.assert_repaired()
+
+    def test_different_parts_go_bad_while_the_upload_is_open(self):
+        self.start_store(replicas=2)
+        if not is_on_ext4(self.c.volumes[0]):
+            self.skipTest("needs a temporary directory on ext4")
+        self.key = self.b + "/k"
+        upload = self.upload(self.key, PARTS[:1])
+        self.ok(self.s3.put(self.key, PARTS[1], uploadId=upload, partNumber=2))
+        for volume, offset in zip(self.c.volumes, (MIB, 6 * MIB)):
+            [shared] = uploads_on(volume)
+            flip_in_file(shared + "/data", offset)
+
+        self.ok(self.s3.complete(self.key, upload, PARTS))
 
         self.assertEqual(md5(self.ok(self.s3.get(self.key)).body), MD5)
         self.assert_repaired()
