@@ -119,6 +119,7 @@ class Spellings(ClusterTest):
             Row("larder sync dir ~/copy", {"/HOME/copy/inner": b"inner"}, "'larder get'"),
             Row("larder sync dir ''", {"/inner": b"inner"}, "top of the store"),
             Row("larder put docs file", {"/docs": b"local"}, "beside the bucket"),
+            Row("larder put docs/sub file", {"/docs/sub": b"local"}, "beside the bucket or folder"),
             Row("larder cp docs/a docs/sub", {"/docs/sub": b"stored"}, "beside the bucket or folder"),
             Row("larder put docs/./x file", {"/docs/./x": b"local"}, "part of the key"),
             Row("larder put cache/http://a/b file", {"/cache/http://a/b": b"local"}, "part of the key"),

@@ -193,8 +193,9 @@ static int put_opened(const struct put *put, struct upload *upload, struct clien
 
     warn_unless_utf8(key);
 
-    /* Only a bare name is looked up, so that an ordinary upload needs no further request. */
-    if (!put->options.raw && !strchr(put->target, '/'))
+    /* Folders rarely have an extension, so an ordinary upload needs no further request. */
+    bool may_be_folder = !strchr(put->target, '/') || !strchr(tree_name(key->bytes), '.');
+    if (!put->options.raw && may_be_folder)
         target_warn_if_folder(client, key);
     return EXIT_OK;
 }
