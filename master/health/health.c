@@ -472,7 +472,8 @@ struct volume_summary {
     uint64_t quarantined;     /* The number of quarantined replicas. */
     phrase notes[NAMES_MAX];  /* The first few explanations of volume states. */
     size_t note_count;
-    phrase foreign;           /* The first explanation of why a volume is foreign, or "". */
+    phrase foreign;  /* The first explanation of why a volume is foreign, or "". */
+    phrase mistyped; /* The advice for the first volume that is down and has no identity, or "". */
     phrase places[NAMES_MAX]; /* Where the first few volumes that are down can be found. */
     size_t place_count;
 };
@@ -666,6 +667,11 @@ static void summarize_volumes(struct volume_summary *summary, struct volumes *vo
 
         if (state == VOLUME_DOWN)
             add_place(summary, volume);
+        if (state == VOLUME_DOWN && !*volume->facts.id && !*summary->mistyped)
+            append(summary->mistyped,
+                   "Start the volume server at %s. If it was added by mistake or is permanently "
+                   "lost, run 'larder remove-volume --lost %s'",
+                   volume->facts.address, volume->name);
         if (state == VOLUME_FOREIGN && *volume->why && !*summary->foreign)
             append_why(summary->foreign, volume);
         if (*volume->why && summary->note_count < NAMES_MAX)
@@ -700,6 +706,8 @@ static const char *specific_advice(const struct volume_summary *summary, int sta
                "address has changed, see larder-server(8). If one is permanently lost, use "
                "'larder join' or 'larder disk replace DIR'; see "
                "'Replace a machine' or 'Replace a disk' in larder-disks(7)";
+    if (state == VOLUME_DOWN && *summary->mistyped && summary->volumes[VOLUME_DOWN].count == 1)
+        return summary->mistyped;
     return state == VOLUME_FOREIGN && *summary->foreign ? summary->foreign : NULL;
 }
 

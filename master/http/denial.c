@@ -38,6 +38,12 @@ const char *denial_text(const struct account *account, unsigned right, const cha
         return "this access key may only download objects there, and this request needs the read "
                "permission" PERMISSIONS_ADVICE;
 
+    bool lists_store = right & RIGHT_LIST && len <= 1;
+    if (lists_store && account_permissions(account) & RIGHT_LIST &&
+        !account_may(account, right, key, len))
+        return "this access key may not list the whole store. Name one of its buckets or prefixes, "
+               "as in 'larder ls BUCKET/'";
+
     for (size_t i = 0; i < sizeof denials / sizeof denials[0]; i++)
         if (right & denials[i].right && !account_may(account, right, key, len))
             return account_permissions(account) & denials[i].right ? denials[i].elsewhere

@@ -23,9 +23,9 @@ enum permission {
 };
 
 #define WRONG_INDEX_ADVICE                                                                         \
-    "Use that store's index: is --db right? If it is lost, see larder-recovery(7). If the volume " \
-    "was named by mistake, run 'larder remove-volume --lost HOST:PORT', which leaves its files "   \
-    "alone"
+    "Use that store's index: is --db right? If it is lost, 'larder rebuild' recreates it; see "    \
+    "larder-recovery(7). If the volume was named by mistake, run 'larder remove-volume --lost "    \
+    "HOST:PORT', which leaves its files alone"
 #define RESTORED_CAUSE                                                                             \
     "the index was restored from a backup or is an outdated copy, so it does not know what was "   \
     "written, replaced or deleted since"

@@ -13,12 +13,14 @@ from timing import no_stalls
 CA, SECRET = Authority(), Secret()
 SECURE = CA.options() + SECRET.options
 ACCOUNTS = file_with("reader pw read\n")
+LIMITED = file_with("gallery pw read /own/\n")
+ALL_ACCOUNTS = file_with("reader pw read\ngallery pw read /own/\n")
 S3_PORT = free_port()
 
 
 class LocalConfig(ClusterTest):
     OPTIONS = {"volumes": 1, "subvolumes": 1, "volume_options": SECURE,
-               "master_options": [*SECURE, "--credentials", ACCOUNTS, "--s3", str(S3_PORT)]}
+               "master_options": [*SECURE, "--credentials", ALL_ACCOUNTS, "--s3", str(S3_PORT)]}
 
     def setUp(self):
         self.home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(dir=self.cluster.dir)))
@@ -123,11 +125,12 @@ class LocalConfig(ClusterTest):
         self.tool("put", "own/kept")
         self.tool("put", "own/hidden%25")
         self.tool("unlink", "own/hidden%25")
-        ls = "ls", "--credentials", ACCOUNTS, "own/"
+        ls = "ls", "--credentials", LIMITED, "own/"
 
         self.assertRegex(self.tool(*ls, "-lh"), r"^live +- 9dd4e461\w+ +- +1B \S+ \S+ /own/kept\n$")
         self.assertEqual(self.tool(*ls, "--unlinked"), "/own/hidden%25\n")
         self.assertEqual(self.tool(*ls, "-ul").split(), ["unlinked", "-", "-", "-", "/own/hidden%25"])
+        self.assertIn("Name one of its buckets", self.tool("ls", "--credentials", LIMITED, status=1))
 
     def test_confirm_clock_does_not_fail_over(self):
         self.make_store()

@@ -27,6 +27,7 @@ class Advice(ClusterTest):
             why = poll("the volume is refused", 30 * SLOW, lambda: "".join(
                 volume.get("why", "") for volume in c.admin("/admin/volumes")["volumes"]))
             self.assertIn("'larder rebuild'", why)
+            self.assertIn(b"'larder rebuild'", c.get("/a").body)
             c.master.stop()
         self.assertNotIn("drain it", c.master.log_text())
 
@@ -38,7 +39,8 @@ class Advice(ClusterTest):
         removal = "remove-volume", "--lost", wrong
         rebuild = "rebuild", "--db", c.path("rebuilt"), "--replicas", "1", "--volumes", c.volumes[0].address
 
-        results = [c.larder("add-volume", wrong), c.larder("rebalance"), c.larder("verify")]
+        results = [c.larder("add-volume", wrong), c.larder("rebalance"), c.larder("verify"),
+                   c.larder("status")]
         c.master.stop()
         results.append(c.larder(*rebuild, master=False))
         for done in results:
