@@ -269,6 +269,67 @@ class WithoutJournal(VolumeTest):
         self.assertEqual(uploads_on(self.volume), [])
 
 
+class CloseToTheReserve(VolumeTest):
+    """The disk counts as full if less than 3 MiB are free above its reserve."""
+    RESERVE = 100 * MIB
+    # A part counts twice if the disk is measured between its allocation and its writes.
+    ENOUGH = 3 * SIZE + MIB
+    DATA = [content(number) for number in range(1, 6)]
+
+    def setUp(self):
+        directory = disks_for(self, "ext4").place("volume", "200M")
+        self.volume = self.new_cluster(volumes=1).new_volume(options=[f"--reserve={self.RESERVE}"],
+                                                             directory=directory)
+
+    def upload(self, ordinary):
+        """The parts with the numbers in `ordinary` replace a file, and therefore get no place."""
+        for number, data in enumerate(self.DATA, 1):
+            if number in ordinary:
+                self.expect(self.ask("PUT", part_path(number), body=b"first"), 201)
+            self.expect(self.ask("PUT", part_path(number), body=data), 201, 204)
+        return [(md5(data), part_path(number)) for number, data in enumerate(self.DATA, 1)]
+
+    def leave_above_reserve(self, size):
+        """Restarts the volume server, so that it measures its disk."""
+        disk = os.path.dirname(self.volume.dir)
+        self.volume.stop()
+        means.run("truncate", "-s", "0", disk + "/filler")
+        means.run("sync", "-f", disk)
+        excess = shutil.disk_usage(disk).free - self.RESERVE - size
+        means.run("fallocate", "-l", str(excess), disk + "/filler")
+        self.volume.start()
+
+    def complete(self, parts):
+        self.expect(self.join(parts, self.path("joined")), 201)
+        self.expect_content(self.path("joined"), b"".join(self.DATA))
+
+    def test_moved_parts_do_not_count_twice(self):
+        parts = self.upload(ordinary=range(1, 6))
+        self.leave_above_reserve(self.ENOUGH)
+        self.complete(parts)
+
+    def test_a_join_that_filled_the_disk_needs_no_second_copy_later(self):
+        parts = self.upload(ordinary=[2])
+        self.leave_above_reserve(SIZE + MIB)
+        self.expect(self.join(parts, self.path("joined")), 507)
+
+        self.leave_above_reserve(self.ENOUGH)
+        self.complete(parts)
+
+    def test_a_moved_part_keeps_its_headers_and_time(self):
+        parts = self.upload(ordinary=[2])
+        headers = {"Content-Type": "text/plain", "x-amz-meta-kept": "yes", "Larder-Time": "1000000000000"}
+        self.expect(self.ask("PUT", part_path(2), headers, self.DATA[1]), 204)
+        self.leave_above_reserve(self.ENOUGH)
+        self.complete(parts)
+
+        self.assertEqual(len(claims_of(uploads_on(self.volume)[0])), 5)
+        response = self.expect_content(part_path(2), self.DATA[1])
+        self.assertEqual(response.headers["content-type"], "text/plain")
+        self.assertEqual(response.headers["x-amz-meta-kept"], "yes")
+        self.assertEqual(os.stat(self.volume.dir + part_path(2)).st_mtime, 1_000_000_000)
+
+
 class NearlyFull(S3Test):
     """Each upload takes 60% of the free space, so a second copy of its parts does not fit."""
 

@@ -156,7 +156,14 @@ static enum status replace_with_stub(const struct join *join, struct writing *wr
     return ST_NOT_FOUND;
 }
 
-/* Moves an ordinary part if its place is where the object needs it. */
+/* Measures the free space, whose estimate still counts the files that the join has removed. */
+static void measure_free_space(const struct store_op *op)
+{
+    (void)subvolume_check(subvolumes_find(op->disks, op->subvolume), true);
+}
+
+/* Moves an ordinary part if its place is where the object needs it. join->size is the size of the
+ * parts before this one. */
 static enum status move_to_place(struct join *join, const struct store_op *op,
                                  const struct store_object *part)
 {
@@ -174,6 +181,7 @@ static enum status move_to_place(struct join *join, const struct store_op *op,
         return ST_OK;
     }
 
+    measure_free_space(op);
     struct subvolume *sub = subvolumes_find(op->disks, op->subvolume);
     st = subvolume_claim(sub, SUBVOLUME_WRITE, part->size);
     if (st) {
@@ -193,14 +201,13 @@ enum status join_move_to_places(struct join *join)
 
     join->size = 0;
     st = with_each_part(join, move_to_place);
-
-    /* The estimate of the free space does not include the files that have just been removed. */
-    (void)subvolume_check(subvolumes_find(join->op->disks, join->op->subvolume), true);
+    measure_free_space(join->op);
     return st ? st : join_measure(join);
 }
 
-/* The parts are counted again under the lock. Each placed part has a claim of its own, so equal
- * numbers prove that the shared file has no other part, and no writer. */
+/* Superseded attempts are ended first, because their claims would prevent taking the shared file.
+ * The parts are then counted again under the lock. Each placed part has a claim of its own, so
+ * equal numbers prove that the shared file has no other part, and no writer. */
 enum status join_take_placed(struct join *join, struct writing *writing)
 {
     enum status st = ST_OK;

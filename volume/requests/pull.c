@@ -797,7 +797,7 @@ static enum status copy_progress(void *arg, size_t added)
     if (pull->must_share && !writing_may_share(pull->writing))
         return ST_NO_SPACE;
 
-    /* A join that is moving its parts has no write of its own yet, and reserves their space. */
+    /* While a join moves its parts, it has no write yet, and claims the space of each part. */
     bool needs_space = pull->writing && !writing_has_just_shared(pull->writing);
     enum status st = flow_admit(&pull->flow, SUBVOLUME_WRITE, needs_space ? added : 0);
     if (st)
@@ -841,14 +841,18 @@ static enum status begin_join(struct pull *pull, struct join *join, bool defers_
     if (is_too_large(pull, join->size))
         return ST_TOO_LARGE;
 
-    /* Continue an early join, unless most bytes are already in their places in a shared file. */
+    /* Continue an early join, unless most bytes are already in their places in a shared file. An
+     * early join is a second copy of the parts, so that copy must fit. */
+    bool copy_fits = flow_check_space(&pull->flow, join->size) == ST_OK;
     bool is_mostly_placed = join->placed_size > join->size / 2;
-    if (defers_md5 && join->parts > 1 && !is_mostly_placed)
+    if (defers_md5 && join->parts > 1 && copy_fits && !is_mostly_placed)
         pull->writing = join_adopt(join, pull->flow.service->early_joins);
     if (pull->writing)
         return flow_admit(&pull->flow, SUBVOLUME_WRITE, join->size - join->adopted_size);
 
-    if (join->parts > 1 && flow_check_space(&pull->flow, join->size - join->placed_size)) {
+    /* Move the ordinary parts even if a copy of only those would fit. If the join failed after it
+     * had taken the shared file, the next attempt would have to copy all parts. */
+    if (!copy_fits && join->parts > 1 && join->placed < join->parts) {
         enum status st = join_move_to_places(join);
         if (st)
             return st;
