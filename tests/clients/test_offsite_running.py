@@ -124,6 +124,18 @@ class Credentials(CopyTest):
             self.night(exit_status=1)
             self.assertEqual(self.saved_key(), saved)
 
+    def test_a_removed_access_key_stays_removed_and_the_store_warns(self):
+        self.start_store()
+        self.set_up_copy("--nightly")
+        self.store.larder("key", "remove", self.saved_key()[0])
+
+        self.assertIn("Run 'larder offsite setup'", self.night(exit_status=1))
+        self.assertNotIn("offsite-", self.store.larder("key", "list"))
+        self.assertIn("last attempt failed", self.store.larder("status"))
+
+        self.set_up_copy("--nightly")
+        self.assertNotIn("last attempt failed", self.store.larder("status"))
+
     def test_a_continuous_copy_follows_its_store_to_tls_and_access_keys(self):
         self.start_store(tls=False)  # The store gets TLS below.
         self.set_up_copy()

@@ -171,6 +171,7 @@ class List(CopyTest):
         del stored["short"]
         self.assertEqual(self.contents(), stored)
         self.assertIn("paused", self.night(exit_status=1))
+        self.assertIn("last attempt failed", self.host.larder("status"))
 
         self.assertNotIn("verified", self.offsite("restore", "docs/short", "--salvage", exit_status=1))
         self.assertEqual(self.contents()["short"], b"con")

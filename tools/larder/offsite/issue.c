@@ -71,9 +71,8 @@ static bool add_access_key(struct client *admin, const struct offsite_options *o
         output_error("cannot generate an access key: the kernel provides no random bytes");
         return false;
     }
-    if (!*token->access_key)
-        (void)snprintf(token->access_key, sizeof token->access_key, "%s-%.8s",
-                       options->restore ? "restore" : "offsite", suffix);
+    (void)snprintf(token->access_key, sizeof token->access_key, "%s-%.8s",
+                   options->restore ? "restore" : "offsite", suffix);
     buf_adds(&wanted.secret, token->secret_key);
 
     SCOPED_BUF why = BUF_INIT;

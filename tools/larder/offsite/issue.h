@@ -8,7 +8,7 @@ struct client;
 
 /* Sets the token's store ID, masters and CA to those of the administrator's store. */
 bool offsite_issue_addresses(struct client *admin, struct offsite_token *token) MUST_CHECK;
-/* Creates an access key that can only read. It keeps any name that the token has for it. */
+/* Creates an access key that can only read, and puts it into the token. */
 bool offsite_issue_reader(struct client *admin, struct offsite_token *token) MUST_CHECK;
 
 #endif

@@ -80,26 +80,29 @@ static bool replace_secret_key(struct client *admin, struct offsite_token *token
     return accounts_apply(admin, &change, &(struct accounts_call){.retries = true}, &stored, &why);
 }
 
-/* Gives the access key a new secret key, or creates it again. It keeps its name, which a bucket's
- * policy may exempt from a Deny, and any limits that an administrator has given it. */
+/* Gives the access key a new secret key. It keeps its name, which a bucket's policy may exempt from
+ * a Deny, and its limits. Whoever has removed or disabled it wants the copy to stop. */
+static bool rotate_reader(struct client *admin, struct offsite_token *token)
+{
+    SCOPED_BUF why = BUF_INIT;
+    SCOPED_JSON *list = accounts_call(admin, &(struct accounts_call){.retries = true}, &why);
+    const struct json *listed =
+        json_find(json_member(list, "accounts"), "access_key", token->access_key);
+    if (!listed || !is_usable_reader(listed))
+        return false;
+    return replace_secret_key(admin, token);
+}
+
 static bool renew_key(struct offsite_config *config)
 {
     struct offsite_token *token = &config->token;
-    SCOPED_BUF why = BUF_INIT;
     SCOPED_CLIENT *admin = connect_to_own_store(config);
     if (!admin)
         return false;
-    SCOPED_JSON *list = accounts_call(admin, &(struct accounts_call){.retries = true}, &why);
-    if (!list)
-        return false;
 
-    const struct json *listed =
-        json_find(json_member(list, "accounts"), "access_key", token->access_key);
-    if (listed && !is_usable_reader(listed))
-        return false;
-
+    /* A token lacks an access key if its store was open to everyone. */
     bool is_renewed =
-        listed ? replace_secret_key(admin, token) : offsite_issue_reader(admin, token);
+        *token->access_key ? rotate_reader(admin, token) : offsite_issue_reader(admin, token);
     if (!is_renewed)
         return false;
     return offsite_config_save(config, token);

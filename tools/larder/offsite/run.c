@@ -34,11 +34,10 @@ enum {
 
 /* --- Failures --- */
 
-static bool report_outcome(struct offsite_config *config)
+static bool report_with(struct client *client, const struct offsite_config *config)
 {
     SCOPED_BUF why = BUF_INIT;
     char id[IDENTITY_SIZE + 1];
-    SCOPED_CLIENT *client = offsite_token_client(&config->token);
     if (!client || !offsite_fetch_store_id(client, id) || strcmp(id, config->token.store) != 0)
         return false;
 
@@ -52,6 +51,27 @@ static bool report_outcome(struct offsite_config *config)
     if (!copy || copy->failing == is_failing)
         return true;
     return !offsite_report_failing(client, copy->name, copy->schedule, is_failing, &why);
+}
+
+static bool report_with_token(struct offsite_config *config)
+{
+    SCOPED_CLIENT *client = offsite_token_client(&config->token);
+    return report_with(client, config);
+}
+
+static bool report_as_admin(struct offsite_config *config)
+{
+    SCOPED_CLIENT *admin = offsite_local_admin_client(buf_text(&config->store_dir));
+    return report_with(admin, config);
+}
+
+/* Tells the store whether the copy is failing. On a machine of the store, that also works if the
+ * token's access key was revoked. */
+static bool report_outcome(void)
+{
+    if (offsite_run_apart(report_with_token))
+        return true;
+    return offsite_run_apart(report_as_admin);
 }
 
 static bool is_saved_token(const struct offsite_token *token)
@@ -85,7 +105,7 @@ static int supervise(pid_t child, const struct offsite_token *token)
             break;
 
         if (is_failing || owes_report) {
-            bool is_reported = offsite_run_apart(report_outcome);
+            bool is_reported = report_outcome();
             owes_report = is_failing || !is_reported;
         }
         check_ms = loop_now_ms() + CHECK_MS;
@@ -97,11 +117,15 @@ static int supervise(pid_t child, const struct offsite_token *token)
 
 static int attempt(const struct offsite_options *options, bool once)
 {
-    if (!offsite_lock(false) || !offsite_check_not_paused())
+    if (!offsite_lock(false))
+        return EXIT_FAILED;
+
+    /* A continuous copy just waits for the restore, but a paused night is a failed night. */
+    if (!once && !offsite_check_not_paused())
         return EXIT_FAILED;
 
     offsite_outcome_begin(once);
-    int result = offsite_copy(options, once);
+    int result = offsite_check_not_paused() ? offsite_copy(options, once) : EXIT_FAILED;
     offsite_outcome_end(result == EXIT_OK);
     return result;
 }
@@ -141,7 +165,7 @@ static int attempt_in_child(const struct offsite_options *options,
     if (WIFSIGNALED(status) && !offsite_is_running())
         offsite_outcome_fail("the copy was killed, or has crashed");
     if (offsite_outcome_state() == OUTCOME_FAILED)
-        (void)!offsite_run_apart(report_outcome);
+        (void)report_outcome();
     return WIFEXITED(status) ? WEXITSTATUS(status) : EXIT_FAILED;
 }
 

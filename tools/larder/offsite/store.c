@@ -413,6 +413,10 @@ bool offsite_store_connect(struct offsite_store *store)
         output_note(
             "A token for a restore lasts 24 hours, unless it is revoked. To continue, get a "
             "new token with\n'larder offsite token --restore'.");
+    else if (is_refused && *token->access_key)
+        output_note("The copy's access key may have been removed, disabled or rotated. Run 'larder "
+                    "offsite setup'\nagain. If the store is on another machine, first get a new "
+                    "token; see 'larder help offsite'.");
     else
         output_note(
             "The store must be reachable from this machine. If its addresses, its CA or its "
