@@ -15,6 +15,11 @@ from s3 import texts
 from supervised import ServerTest
 
 
+def files_below(directory):
+    return {path: (path.stat().st_mtime_ns, path.read_bytes())
+            for path in directory.rglob("*") if path.is_file()}
+
+
 class CopyTest(ServerTest):
     def setUp(self):
         super().setUp()
@@ -94,6 +99,7 @@ class Nights(CopyTest):
         self.put({"a": b"same"}, {"x-amz-meta-mtime": "1000", "x-amz-meta-draft": "1"})
         self.set_up("b")
         self.put({"a": b"same"}, {"x-amz-meta-mtime": "2000", "x-amz-meta-draft": "2"})
+        self.host.env["RCLONE_INPLACE"] = "true"
         self.assertIn("1 object copied", self.night())
 
         files = [night / "docs/a" for night in self.nights()]
@@ -147,7 +153,11 @@ class Nights(CopyTest):
         self.offsite("setup", "usb-vault:", "--nightly")
         self.put({"a": b"later"}, {"x-amz-meta-mtime": "1000"})
         self.delete("b")
+        first, = self.nights()
+        linked = files_below(first)
+
         self.assertIn("1 object copied, 1 deleted", self.night())
+        self.assertEqual(files_below(first), linked)
 
         output = self.offsite("restore", "--at", self.nights()[0].name, "--overwrite", "--yes")
         self.assertIn("verified 2 objects", output)

@@ -6,6 +6,7 @@
  */
 #include "tools/larder/offsite/copy.h"
 
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -21,7 +22,7 @@
 #include "tools/larder/offsite/outcome.h"
 #include "tools/larder/offsite/saved_settings.h"
 #include "tools/larder/offsite/store.h"
-#include "tools/larder/offsite/target.h"
+#include "tools/larder/offsite/target_files.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
@@ -145,7 +146,7 @@ static bool write_seal(const struct copy *copy, const char *seal)
 {
     SCOPED_BUF text = BUF_INIT;
     buf_adds(&text, seal);
-    return offsite_target_write(copy->target.path.data, OFFSITE_SEAL, &text);
+    return offsite_target_overwrite(&copy->target, OFFSITE_SEAL, &text);
 }
 
 /*
@@ -205,7 +206,7 @@ static void before_copy(void *arg, const struct buf *names, bool is_trusted)
         return;
 
     enum saving saving = is_trusted ? SAVE_EXISTING : SAVE_ADDITIONS;
-    if (!offsite_save_settings(copy->store.client, copy->target.path.data, saving, &copy->settings))
+    if (!offsite_save_settings(copy->store.client, &copy->target, saving, &copy->settings))
         copy->save_at_ms = 0;
 }
 
@@ -279,7 +280,6 @@ static void report(struct copy *copy, const struct follow_round *round)
 static bool end_round(void *arg, const struct follow_round *round)
 {
     struct copy *copy = arg;
-    const char *path = copy->target.path.data;
     bool reports = round->complete_at && loop_now_ms() >= copy->report_at_ms;
     if (!reports && !copy->once && loop_now_ms() < copy->save_at_ms)
         return true;
@@ -288,7 +288,7 @@ static bool end_round(void *arg, const struct follow_round *round)
      * be copied, because this function is called only while the store's history is unbroken, which
      * means that the store has not been replaced or restored. */
     if (!offsite_target_check_same(&copy->target) ||
-        !offsite_save_settings(copy->store.client, path, SAVE_ALL, &copy->settings))
+        !offsite_save_settings(copy->store.client, &copy->target, SAVE_ALL, &copy->settings))
         return false;
     copy->save_at_ms = loop_now_ms() + SETTINGS_MS;
 
@@ -325,6 +325,9 @@ static bool prepare(struct copy *copy)
         return false;
     if (copy->config.origin != OFFSITE_SET_UP)
         return false; /* It was removed just now. */
+
+    /* With this variable, rclone would overwrite the files that the nights share. */
+    (void)unsetenv("RCLONE_INPLACE");
 
     if (!offsite_store_connect_saved(&copy->store, &copy->config.token) ||
         !offsite_target_open(&copy->target, copy->config.target.data))

@@ -16,6 +16,7 @@
 #include "common/base/loop.h"
 #include "common/base/table.h"
 #include "common/base/text.h"
+#include "tools/larder/offsite/target_files.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 

@@ -28,7 +28,7 @@
 #include "tools/larder/offsite/saved_settings.h"
 #include "tools/larder/offsite/schedule.h"
 #include "tools/larder/offsite/store.h"
-#include "tools/larder/offsite/target.h"
+#include "tools/larder/offsite/target_files.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/question.h"

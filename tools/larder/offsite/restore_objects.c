@@ -12,6 +12,7 @@
 #include "tools/larder/follow/rclone_run.h"
 #include "tools/larder/offsite/list/files.h"
 #include "tools/larder/offsite/store.h"
+#include "tools/larder/offsite/target_files.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 

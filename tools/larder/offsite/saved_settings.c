@@ -8,12 +8,13 @@
 #include "common/base/json_writer.h"
 #include "tools/larder/api/buckets/buckets.h"
 #include "tools/larder/offsite/restore_rules.h"
-#include "tools/larder/offsite/target.h"
+#include "tools/larder/offsite/target_files.h"
 #include "tools/larder/terminal/output.h"
 
 #define SETTINGS_FILE OFFSITE_RESERVED "/settings.json"
-/* The file is completed under this name. rclone deletes the old file just before the rename. */
-#define NEXT_FILE OFFSITE_RESERVED "/settings.next"
+#define NEXT_FILE     OFFSITE_RESERVED "/settings.next" /* The file is completed under this name. */
+
+enum { FILE_BYTES_MAX = 100 * 1000 * 1000 };
 
 bool offsite_fetch_settings(struct client *client, const char *bucket, struct json **settings)
 {
@@ -37,40 +38,22 @@ bool offsite_fetch_settings(struct client *client, const char *bucket, struct js
 }
 
 /* Reads SETTINGS_FILE, or NEXT_FILE if a replacement was interrupted. `text` stays empty if TARGET
- * has neither. A filter selects the file, because rclone 1.60 finds an earlier version only in a
- * listing. */
+ * has neither. */
 static bool read_file(const char *path, struct buf *text)
 {
-    static const char *const names[] = {SETTINGS_FILE, NEXT_FILE};
-    SCOPED_BUF folder = BUF_INIT;
-    offsite_target_join(path, OFFSITE_RESERVED, &folder);
-
-    for (size_t i = 0; i < sizeof names / sizeof *names && !text->len; i++) {
-        const char *const words[] = {"cat", "--head=100000000", "--include", strchr(names[i], '/'),
-                                     "--",  buf_text(&folder),  NULL};
-        struct rclone_run run = {.output = text, .noise = "directory not found"};
-        bool has_read = rclone_run(&run, words);
-        if ((!has_read && !run.found_no_directory) || !buf_ok(text)) {
-            output_error("rclone could not read %s in TARGET", names[i]);
-            return false;
-        }
-    }
-    return true;
+    const struct rclone_run run = {.output = text};
+    if (!offsite_target_read_matching(path, SETTINGS_FILE, FILE_BYTES_MAX, run))
+        return false;
+    if (text->len)
+        return true;
+    return offsite_target_read_matching(path, NEXT_FILE, FILE_BYTES_MAX, run);
 }
 
-static bool write_file(const char *path, const struct buf *text)
+static bool write_file(const struct offsite_target *target, const struct buf *text)
 {
-    SCOPED_BUF from = BUF_INIT, to = BUF_INIT;
-    if (!offsite_target_write(path, NEXT_FILE, text))
+    if (!offsite_target_write(target->path.data, NEXT_FILE, text))
         return false;
-
-    offsite_target_join(path, NEXT_FILE, &from);
-    offsite_target_join(path, SETTINGS_FILE, &to);
-    const char *const words[] = {"moveto", "--ignore-times", "--", from.data, to.data, NULL};
-    if (rclone_run(&(struct rclone_run){0}, words))
-        return true;
-    output_error("rclone could not replace " SETTINGS_FILE " in TARGET");
-    return false;
+    return offsite_target_commit(target, NEXT_FILE, SETTINGS_FILE);
 }
 
 bool offsite_load_settings(const char *path, struct json **saved)
@@ -132,15 +115,15 @@ static void add_absent(struct buf *out, const struct json *saved, const struct b
     }
 }
 
-bool offsite_save_settings(struct client *client, const char *path, enum saving saving,
-                           struct json **known)
+bool offsite_save_settings(struct client *client, const struct offsite_target *target,
+                           enum saving saving, struct json **known)
 {
     json_free(*known);
     *known = NULL;
 
     SCOPED_BUF before = BUF_INIT, text = BUF_INIT, why = BUF_INIT;
     struct bucket_list list;
-    if (!read_file(path, &before))
+    if (!read_file(target->path.data, &before))
         return false;
     if (!buckets_summarize(client, NULL, &list, &why)) {
         output_error("could not list the buckets%s", buf_text(&why));
@@ -166,7 +149,7 @@ bool offsite_save_settings(struct client *client, const char *path, enum saving 
         output_error("cannot save the buckets' settings: out of memory");
         return false;
     }
-    if (!buf_equal(&text, &before) && !write_file(path, &text))
+    if (!buf_equal(&text, &before) && !write_file(target, &text))
         return false;
 
     *known = restore_parse_settings(text.data, text.len);

@@ -10,6 +10,7 @@
 
 struct client;
 struct json;
+struct offsite_target;
 
 enum saving {
     SAVE_ADDITIONS, /* Only adds buckets and protections, because the store may have lost some. */
@@ -17,10 +18,10 @@ enum saving {
     SAVE_ALL
 };
 
-/* Saves the settings in the TARGET `path`, unless they are unchanged. Replaces *known with the
+/* Saves the settings in TARGET, unless they are unchanged. Replaces *known with the
  * array that TARGET then has, or with NULL if that is uncertain. The caller frees it. */
-bool offsite_save_settings(struct client *client, const char *path, enum saving saving,
-                           struct json **known) MUST_CHECK;
+bool offsite_save_settings(struct client *client, const struct offsite_target *target,
+                           enum saving saving, struct json **known) MUST_CHECK;
 /* Returns true if the array `known` has the bucket's current settings. */
 bool offsite_settings_are_current(struct client *client, const struct json *known,
                                   const char *bucket) MUST_CHECK;

@@ -22,7 +22,7 @@
 #include "tools/larder/offsite/options.h"
 #include "tools/larder/offsite/schedule.h"
 #include "tools/larder/offsite/store.h"
-#include "tools/larder/offsite/target.h"
+#include "tools/larder/offsite/target_files.h"
 #include "tools/larder/offsite/target_rules.h"
 #include "tools/larder/server/disks/mounts.h"
 #include "tools/larder/server/network/network.h"

@@ -2,23 +2,21 @@
 #include "tools/larder/offsite/target.h"
 
 #include <ctype.h>
-#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include "common/base/json.h"
 #include "common/base/text.h"
+#include "tools/larder/offsite/target_files.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
 #define NO_DIRECTORY "directory not found"
 #define EVERY_LINE   "" /* As a run's noise, this hides all of rclone's messages. */
 
-enum { LAYERS_MAX = 8, FAT_TICK_NS = 10 * 1000 * 1000 };
+enum { LAYERS_MAX = 8 };
 
 /* --- Paths --- */
 
@@ -137,96 +135,19 @@ static bool find_base(struct offsite_target *target)
     return is_encrypted;
 }
 
-/* --- Files --- */
-
-bool offsite_ends_with_write(const char *directory, const char *name)
-{
-    SCOPED_BUF path = BUF_INIT;
-    struct stat file;
-    buf_addf(&path, "%s/%s", directory, name);
-    if (stat(buf_text(&path), &file))
-        return false;
-
-    /* FAT has coarse times, and no separate time of change. */
-    bool is_precise = file.st_mtim.tv_nsec % FAT_TICK_NS != 0;
-    return is_precise && file.st_mtim.tv_sec == file.st_ctim.tv_sec &&
-           file.st_mtim.tv_nsec == file.st_ctim.tv_nsec;
-}
-
-bool offsite_target_sync(const struct offsite_target *target)
-{
-    if (!offsite_target_is_on_disk(target))
-        return true;
-
-    int directory = open(target->base.data, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int result = directory < 0 ? -1 : syncfs(directory);
-    if (result)
-        output_file_error("cannot write the copy to the disk of", target->base.data,
-                          strerror(errno));
-    if (directory >= 0)
-        (void)close(directory);
-    return !result;
-}
-
-bool offsite_target_upload(const char *path, const char *name, int file)
-{
-    SCOPED_BUF to = BUF_INIT;
-    char from[64];
-    (void)snprintf(from, sizeof from, "/proc/self/fd/%d", file);
-
-    bool good = rclone_run(&(struct rclone_run){0},
-                           RCLONE_WORDS("copyto", "--copy-links", "--ignore-times", "--", from,
-                                        offsite_target_join(path, name, &to)));
-    if (!good && !interrupt_seen())
-        output_error("cannot write %s in TARGET. Check its permissions and free space%s", name,
-                     offsite_path_is_local(path)
-                         ? ""
-                         : ". An S3 remote needs a bucket, as in remote:BUCKET");
-    return good;
-}
-
-bool offsite_target_write(const char *path, const char *name, const struct buf *text)
-{
-    int file = memfd_create("larder", 0);
-    bool good = file >= 0 && buf_ok(text) && !durable_write_all(file, buf_text(text), text->len);
-    if (good)
-        good = offsite_target_upload(path, name, file);
-    else
-        output_error("cannot create a temporary file for rclone: %s", strerror(errno));
-
-    if (file >= 0)
-        (void)close(file);
-    return good;
-}
-
-bool offsite_target_read(const char *path, const char *name, struct buf *text)
-{
-    SCOPED_BUF file = BUF_INIT;
-    struct rclone_run run = {.output = text, .noise = NO_DIRECTORY};
-    bool is_read = rclone_run(
-        &run, RCLONE_WORDS("cat", "--head=65536", "--", offsite_target_join(path, name, &file)));
-    if ((is_read || run.found_no_directory) && buf_ok(text))
-        return true;
-
-    if (!interrupt_seen())
-        output_error("cannot read %s in TARGET. Check that TARGET is reachable, and that any "
-                     "passphrase is right",
-                     name);
-    return false;
-}
-
 /* --- The marker --- */
 
 /* Writes the marker. An existing local file is replaced atomically, which old rclones do not do,
  * and offsite_ends_with_write() stays false for it. */
-static bool write_marker(const char *path, const struct buf *text)
+static bool write_marker(const struct offsite_target *target, const struct buf *text)
 {
+    const char *path = target->path.data;
     SCOPED_BUF name = BUF_INIT;
     const char *file = offsite_target_join(path, OFFSITE_MARKER, &name);
     struct stat old;
     if (!offsite_path_is_local(path) || !buf_ok(text) || stat(file, &old) ||
         durable_write(AT_FDCWD, file, text->data, text->len))
-        return offsite_target_write(path, OFFSITE_MARKER, text);
+        return offsite_target_overwrite(target, OFFSITE_MARKER, text);
 
     (void)utimensat(AT_FDCWD, file, (const struct timespec[]){old.st_atim, old.st_mtim}, 0);
     return true;
@@ -247,7 +168,7 @@ bool offsite_target_mark(struct offsite_target *target, const char *store, bool 
     target->needs_keys = needs_keys;
     buf_addf(&text, "{\"store\":\"%s\",\"needs_keys\":%s,\"id\":\"%s\"}\n", store,
              needs_keys ? "true" : "false", target->id);
-    return write_marker(buf_text(&target->path), &text);
+    return write_marker(target, &text);
 }
 
 /* Sets the marker's members of `marked`. A marker that is missing, or that an interrupted write has

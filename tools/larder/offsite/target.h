@@ -43,17 +43,6 @@ enum offsite_versions offsite_target_versions(const struct offsite_target *targe
 
 /* Sets `out` to rclone's path of `name` in the TARGET `path`, and returns it. */
 const char *offsite_target_join(const char *path, const char *name, struct buf *out);
-/* Appends a small file of the TARGET `path` to `text`. A missing file counts as empty. */
-bool offsite_target_read(const char *path, const char *name, struct buf *text) MUST_CHECK;
-/* Replaces a small file in the TARGET `path`. */
-bool offsite_target_write(const char *path, const char *name, const struct buf *text) MUST_CHECK;
-/* Does the same with the content of an open file, which rclone must be able to inherit. */
-bool offsite_target_upload(const char *path, const char *name, int file) MUST_CHECK;
-/* Makes all that was written to a TARGET on a disk durable. */
-bool offsite_target_sync(const struct offsite_target *target) MUST_CHECK;
-
-/* Returns whether the last change of a local file was a write, and not the setting of its time. */
-bool offsite_ends_with_write(const char *directory, const char *name) MUST_CHECK;
 
 /* Writes the marker, unless it is right already. A TARGET on this machine gets an ID. */
 bool offsite_target_mark(struct offsite_target *target, const char *store,

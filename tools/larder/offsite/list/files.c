@@ -1,18 +1,17 @@
 /* Runs rclone on the list, on the change files, and on the files of the objects. */
 #include "tools/larder/offsite/list/files.h"
 
-#include <errno.h>
 #include <inttypes.h>
-#include <stdio.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
 #include "common/base/table.h"
 #include "common/base/text.h"
+#include "tools/larder/offsite/target_files.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
-/* The list is completed under this name. rclone deletes the old list just before the rename. */
+/* The list is completed under this name. */
 #define NEXT_LIST OFFSITE_LIST ".next"
 #define CHANGES   OFFSITE_RESERVED "/changes"
 
@@ -32,34 +31,6 @@ static bool fail(const char *action, const char *name)
 
 /* --- Loading --- */
 
-/* Returns whether a directory lacks the pattern's file or folder, which saves starting rclone. */
-static bool is_known_absent(const struct offsite_target *target, const char *pattern)
-{
-    SCOPED_BUF path = BUF_INIT;
-    buf_addf(&path, "%s/%.*s", target->path.data, (int)strcspn(pattern, "*"), pattern);
-    return buf_ok(&path) && offsite_path_is_local(path.data) && access(path.data, F_OK) &&
-           errno == ENOENT;
-}
-
-/* Reads the files that match a pattern below OFFSITE_RESERVED. A filter selects them, because
- * rclone 1.60 finds an earlier version only in a listing. */
-static bool read_files(const struct offsite_target *target, const char *pattern,
-                       struct rclone_run run)
-{
-    if (is_known_absent(target, pattern))
-        return true;
-
-    SCOPED_BUF folder = BUF_INIT;
-    offsite_target_join(target->path.data, OFFSITE_RESERVED, &folder);
-    run.noise = "directory not found";
-
-    bool is_read = rclone_run(&run, RCLONE_WORDS("cat", "--max-depth=2", "--include",
-                                                 strchr(pattern, '/'), "--", buf_text(&folder)));
-    if ((!is_read && !run.found_no_directory) || !buf_ok(run.output))
-        return fail("read", pattern);
-    return true;
-}
-
 static void on_list_line(void *list, const char *line)
 {
     list_parse_line(list, line);
@@ -69,8 +40,8 @@ static bool read_list(struct copy_list *list, const struct offsite_target *targe
 {
     SCOPED_BUF rest = BUF_INIT;
     list_free(list);
-    bool is_read = read_files(
-        target, name, (struct rclone_run){.output = &rest, .on_line = on_list_line, .arg = list});
+    const struct rclone_run run = {.output = &rest, .on_line = on_list_line, .arg = list};
+    bool is_read = offsite_target_read_matching(target->path.data, name, 0, run);
     if (interrupt_seen() || !list_check_memory(list))
         return false;
 
@@ -103,8 +74,8 @@ static void mark_changing(struct copy_list *list, char *names)
 bool list_load(struct copy_list *list, const struct offsite_target *target)
 {
     SCOPED_BUF line = BUF_INIT, changes = BUF_INIT;
-    if (!read_files(target, CHANGES "/*",
-                    (struct rclone_run){.output = &line, .on_line = add_line, .arg = &changes}))
+    const struct rclone_run run = {.output = &line, .on_line = add_line, .arg = &changes};
+    if (!offsite_target_read_matching(target->path.data, CHANGES "/*", 0, run))
         return false;
     if (!read_list(list, target, OFFSITE_LIST))
         return false;
@@ -138,24 +109,6 @@ static bool upload(struct copy_list *list, size_t first, const char *path, const
     return good;
 }
 
-static bool rename_list(const struct offsite_target *target)
-{
-    SCOPED_BUF from = BUF_INIT, to = BUF_INIT;
-    if (!offsite_target_sync(target))
-        return false;
-
-    offsite_target_join(target->path.data, NEXT_LIST, &from);
-    offsite_target_join(target->path.data, OFFSITE_LIST, &to);
-    bool is_renamed =
-        offsite_path_is_local(target->path.data)
-            ? rename(buf_text(&from), buf_text(&to)) == 0
-            : rclone_run(&(struct rclone_run){0},
-                         RCLONE_WORDS("moveto", "--ignore-times", "--", from.data, to.data));
-    if (!is_renamed)
-        return fail("replace", OFFSITE_LIST);
-    return offsite_target_sync(target);
-}
-
 bool list_save(struct copy_list *list, size_t first, const struct offsite_target *target,
                bool is_atomic)
 {
@@ -164,7 +117,7 @@ bool list_save(struct copy_list *list, size_t first, const struct offsite_target
         return false;
     if (!upload(list, first, target->path.data, is_atomic ? OFFSITE_LIST : NEXT_LIST))
         return false;
-    if (!is_atomic && !rename_list(target))
+    if (!is_atomic && !offsite_target_commit(target, NEXT_LIST, OFFSITE_LIST))
         return false;
 
     list->text = LIST_VALID;

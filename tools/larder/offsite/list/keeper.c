@@ -18,6 +18,7 @@
 #include "common/base/text.h"
 #include "tools/larder/api/object_list.h"
 #include "tools/larder/follow/follow_source.h"
+#include "tools/larder/offsite/target_files.h"
 #include "tools/larder/terminal/output.h"
 
 enum {
