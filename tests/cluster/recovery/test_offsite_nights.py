@@ -146,6 +146,13 @@ class Nights(CopyTest):
         self.night()
         self.assertEqual([night.name[9] for night in self.nights() if night.name < "2002"], list("456789"))
 
+    @unittest.skipUnless(shutil.which("strace"), "needs strace")
+    def test_setup_promises_no_nights_without_hard_links(self):
+        like_exfat = "strace", "-o", os.devnull, "-e", "inject=link,linkat:error=EPERM"
+        set_up = *like_exfat, f"{BIN}/larder", "offsite", "setup", self.target, "--nightly"
+        self.assertIn("cannot keep nights", self.host.run(*set_up, "--keep", "30d", exit_status=1))
+        self.assertIn("keeps no old versions", self.host.run(*set_up))
+
     def test_nights_behind_crypt(self):
         self.host.run("rclone", "config", "create", "usb-vault", "crypt", f"remote={self.target}",
                       "password=phrase", "--obscure")
@@ -241,6 +248,18 @@ class List(CopyTest):
         self.delete("b")
         self.before_rclone("md5sum", f"{BIN}/larder offsite run --once")
         self.assertIn("2 files unchecked", self.offsite("check"))
+
+    def test_an_unfinished_file_that_is_newer_than_the_list_replaces_nothing(self):
+        """Old rclones leave such a file if a continuous job is killed while it adds a deleted key again."""
+        stored = self.set_up("a")
+        (self.target / "@larder/changes").mkdir()
+        (self.target / "@larder/changes/1").write_text("docs/a\n")
+        (self.target / "docs/a").unlink()
+        (self.target / "docs/a").write_text("unfin")
+
+        output = self.offsite("restore", "--overwrite", "--yes", exit_status=1)
+        self.assertIn("incomplete in the copy: /docs/a", output)
+        self.assertEqual(self.contents(), stored)
 
     def test_a_failed_overwrite_keeps_its_entry_and_stays_due(self):
         self.set_up("a")

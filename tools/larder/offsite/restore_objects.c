@@ -222,12 +222,13 @@ static void copy_absent(const struct restore_objects *objects)
 }
 
 /* Before release 1.63, rclone writes a new file in place, and sets its time last. So a file is
- * incomplete if its last change was a write. That guess is needed only if the file is not listed.
- */
+ * incomplete if its last change was a write. That guess is needed only if the file is newer than
+ * the list. */
 static bool is_cut_short(const struct restore_objects *objects, const char *name)
 {
     const struct list_entry *entry = find_entry(objects, name);
-    if (entry && entry->state != LIST_UNLISTED && entry->state != LIST_LACKING)
+    if (entry && !entry->is_changing && entry->state != LIST_UNLISTED &&
+        entry->state != LIST_LACKING)
         return false;
     return objects->is_own_directory && offsite_ends_with_write(objects->from.data, name);
 }

@@ -349,8 +349,7 @@ static bool choose_keep(struct setup *setup)
         return is_listed;
     }
 
-    /* A full disk cannot link either, and a shorter period is the way to free its space. */
-    if (can_keep || !config->keep_seconds || has_file(&setup->target.base, OFFSITE_NIGHTS))
+    if (can_keep || !config->keep_seconds)
         return true;
     output_error("TARGET cannot keep nights, because that needs a disk of this machine with hard "
                  "links. %s, and use --keep 0",
