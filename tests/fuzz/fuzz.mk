@@ -24,7 +24,7 @@ build/fuzz/name_filter: build/fuzz/obj/tools/larder/api/search/name_filter.o
 build/fuzz/callback: build/fuzz/obj/tools/larder/console/callback.o
 build/fuzz/offsite_list: build/fuzz/obj/tools/larder/offsite/list/list.o
 build/fuzz/offsite_token: build/fuzz/obj/tools/larder/offsite/token.o
-build/fuzz/saved_settings: $(patsubst %,build/fuzz/obj/tools/larder/%.o,offsite/restore_rules import/digest import/minio_policy)
+build/fuzz/saved_settings: $(patsubst %,build/fuzz/obj/tools/larder/%.o,offsite/restore/restore_rules import/digest import/minio_policy)
 build/fuzz/mc_admin: build/fuzz/obj/master/s3/mc_admin/mc_body.o
 build/fuzz/import_page: build/fuzz/obj/tools/larder/import/page.o
 build/fuzz/minio_policy: $(patsubst %,build/fuzz/obj/tools/larder/import/%.o,policy_translation minio_policy)

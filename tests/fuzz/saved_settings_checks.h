@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/base/json.h"
-#include "tools/larder/offsite/restore_rules.h"
+#include "tools/larder/offsite/restore/restore_rules.h"
 
 /* Returns the property that the text violates, or NULL. */
 static inline const char *saved_settings_violation(const char *text, size_t len)

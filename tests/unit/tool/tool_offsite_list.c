@@ -7,7 +7,7 @@
 
 #include "tests/unit/rows.h"
 #include "tools/larder/offsite/list/list.h"
-#include "tools/larder/offsite/night_rules.h"
+#include "tools/larder/offsite/nights/night_rules.h"
 
 /* --- The text --- */
 

@@ -3,7 +3,7 @@
 
 #include "common/format/iso_time.h"
 #include "tests/unit/suite.h"
-#include "tools/larder/offsite/keep.h"
+#include "tools/larder/offsite/nights/night_rules.h"
 #include "tools/larder/offsite/schedule.h"
 
 static time_t time_of(const char *text)

@@ -12,6 +12,7 @@
 
 #include "common/base/attr.h"
 #include "common/base/buf.h"
+#include "tools/larder/follow/rclone_names.h"
 
 struct rclone_counts {
     uint64_t copied, deleted;
@@ -69,20 +70,6 @@ bool rclone_check_version(struct rclone_remotes *remotes) MUST_CHECK;
 /* Appends the prefix of the keys that the source contains, such as "/" or "/photos/". Prints an
  * error and returns false if the remotes cannot be used. */
 bool rclone_find_prefix(struct rclone_remotes *remotes, struct buf *prefix) MUST_CHECK;
-
-/* What rclone can do with a name, which is a path relative to a remote. */
-enum rclone_name {
-    RCLONE_NAME_PLAIN,
-    /* rclone spells the name differently, so in a list it could mean another object. Only a
-     * comparison can copy it. */
-    RCLONE_NAME_ENCODED,
-    /* The name is not UTF-8, or has a component "", "." or "..", or a stray U+201B, or is that of
-       the staging folder. */
-    RCLONE_NAME_IMPOSSIBLE
-};
-enum rclone_name rclone_classify(const char *name) MUST_CHECK;
-/* Appends the name as rclone lists it, which is without control characters. */
-void rclone_spell(struct buf *out, const char *name);
 
 /* Finishes any interrupted renames, and removes the staging folder. It does not need the source. */
 bool rclone_settle(struct rclone_remotes *remotes);

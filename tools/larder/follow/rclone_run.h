@@ -4,10 +4,6 @@
 
 #include "tools/larder/follow/rclone.h"
 
-#define RCLONE_STAGING ".larder-follow-staging"
-/* In a copy of a whole store, `larder offsite` keeps its files here. No bucket has such a name. */
-#define RCLONE_RESERVED "@larder"
-
 /* rclone logs this for a key that is no path. The survey of the source names such keys. */
 #define RCLONE_ODD_KEY "Entry doesn't belong in directory"
 

@@ -9,7 +9,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 
 #include "common/access/restore_key.h"
 #include "common/base/json.h"
@@ -18,13 +17,12 @@
 #include "tools/larder/follow/follow_job.h"
 #include "tools/larder/offsite/config.h"
 #include "tools/larder/offsite/list/keeper.h"
-#include "tools/larder/offsite/nights.h"
+#include "tools/larder/offsite/nights/linker.h"
 #include "tools/larder/offsite/outcome.h"
 #include "tools/larder/offsite/saved_settings.h"
-#include "tools/larder/offsite/store.h"
+#include "tools/larder/offsite/store_endpoint.h"
 #include "tools/larder/offsite/target_files.h"
 #include "tools/larder/terminal/commands.h"
-#include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
 enum {
@@ -41,8 +39,7 @@ struct copy {
     struct buf seal; /* The seal that TARGET had when the attempt began. */
     struct rclone_counts counts;
     struct list_keeper keeper;
-    bool keeps_nights;
-    struct night newest;   /* The newest night that is not in the future, or zero. */
+    struct night_linker linker;
     struct json *settings; /* The settings that TARGET has, or NULL if they are unknown. */
     uint64_t save_at_ms;   /* When the settings of all buckets are next saved. */
     uint64_t report_at_ms; /* No success is reported to the store before this time. */
@@ -54,90 +51,6 @@ static dev_t find_device(const struct copy *copy)
     struct stat info;
     const char *base = buf_text(&copy->target.base);
     return offsite_path_is_local(base) && !stat(base, &info) ? info.st_dev : 0;
-}
-
-/* --- Nights --- */
-
-static bool has_night_on_day(const struct copy *copy, uint64_t time_ms)
-{
-    return copy->newest.time_ms && copy->newest.time_ms / NIGHT_DAY_MS >= time_ms / NIGHT_DAY_MS;
-}
-
-static bool add_night(struct copy *copy, struct night night)
-{
-    if (!nights_add(&copy->target, &night))
-        return false;
-
-    copy->newest = night;
-    return nights_prune(&copy->target, copy->config.keep_seconds);
-}
-
-static bool add_this_night(struct copy *copy, bool is_complete)
-{
-    if (!copy->keeps_nights)
-        return true;
-
-    if (loop_wall_ms() - copy->newest.time_ms < 1000)
-        interrupt_sleep(1000); /* A night's name has only seconds. */
-    return add_night(copy, night_of(loop_wall_ms(), is_complete));
-}
-
-/* Removes the expired nights, which a full disk may be waiting for. If TARGET has files from a day
- * without a night, it links them before their first change. */
-static bool prepare_nights(struct copy *copy)
-{
-    if (!copy->config.keep_seconds)
-        return true;
-    copy->keeps_nights = nights_are_possible(&copy->target);
-    if (!copy->keeps_nights) {
-        output_error("TARGET keeps no nights, because it has no hard links. Use a disk with ext4");
-        return true;
-    }
-
-    struct nights nights = {0};
-    bool is_listed = nights_list(&copy->target, &nights);
-    const struct night *newest = night_before(&nights, loop_wall_ms());
-    if (newest)
-        copy->newest = *newest;
-    nights_free(&nights);
-    if (!is_listed || !nights_prune(&copy->target, copy->config.keep_seconds))
-        return false;
-    if (!copy->target.entries.len || has_night_on_day(copy, loop_wall_ms()))
-        return true;
-
-    struct copy_list *list = &copy->keeper.list;
-    if (!list_load(list, &copy->target))
-        return false;
-    if (has_night_on_day(copy, list->time_ms))
-        return true;
-    if (!keeper_list_as_found(&copy->keeper))
-        return false;
-    return add_night(copy, night_of(list->time_ms, list->is_complete));
-}
-
-/* Links what a failed single copy has achieved, or one impossible name would prevent all nights. */
-static void add_incomplete_night(void *arg)
-{
-    struct copy *copy = arg;
-    bool is_new =
-        copy->counts.copied || copy->counts.deleted || !has_night_on_day(copy, loop_wall_ms());
-    if (copy->keeper.is_saved && is_new && find_device(copy) == copy->device)
-        (void)add_this_night(copy, false);
-}
-
-static void explain_full_disk(const struct copy *copy)
-{
-    SCOPED_BUF path = BUF_INIT;
-    struct statvfs disk;
-    if (!copy->keeps_nights || statvfs(copy->target.base.data, &disk))
-        return;
-
-    bool is_full = disk.f_bavail < disk.f_blocks / 100 || disk.f_favail < disk.f_files / 100;
-    if (is_full || copy->counts.lacks_space)
-        output_error("TARGET's disk is full. larder removes no night to make space, because "
-                     "ransomware may have filled it. If the store's objects are intact, use a "
-                     "larger disk, or delete nights from %s",
-                     nights_path(&copy->target, "", &path));
 }
 
 /* --- The copy's steps --- */
@@ -236,17 +149,16 @@ static bool end_comparison(void *arg, const struct rclone_remotes *remotes, bool
     if (copy->once)
         return good;
 
+    struct night_linker *linker = &copy->linker;
     bool is_complete = copy->keeper.list.is_complete;
-    bool is_due =
-        !has_night_on_day(copy, loop_wall_ms()) || (is_complete && !copy->newest.is_complete);
+    bool is_due = !linker_has_night_today(linker) || (is_complete && !linker->newest.is_complete);
     if (copy->keeper.is_saved && is_due)
-        good &= add_this_night(copy, is_complete);
+        good &= linker_add_night(linker, is_complete);
     if (good && has_succeeded)
         return true;
 
-    if (copy->keeps_nights)
-        (void)!nights_prune(&copy->target, copy->config.keep_seconds);
-    explain_full_disk(copy);
+    (void)!linker_prune(linker);
+    linker_explain_full_disk(linker, copy->counts.lacks_space);
     copy->counts.lacks_space = false;
     return false;
 }
@@ -301,7 +213,7 @@ static bool end_round(void *arg, const struct follow_round *round)
 
     if (!reports)
         return true;
-    if (copy->once && !add_this_night(copy, true))
+    if (copy->once && !linker_add_night(&copy->linker, true))
         return false;
     if (!offsite_target_sync(&copy->target))
         return false;
@@ -318,6 +230,18 @@ static bool end_and_record_round(void *arg, const struct follow_round *round)
         offsite_outcome_note_round(OUTCOME_COMPLETE);
     return has_ended;
 }
+
+/* Links what a failed single copy has achieved, or one impossible name would prevent all nights. */
+static void add_incomplete_night(void *arg)
+{
+    struct copy *copy = arg;
+    bool is_new =
+        copy->counts.copied || copy->counts.deleted || !linker_has_night_today(&copy->linker);
+    if (copy->keeper.is_saved && is_new && find_device(copy) == copy->device)
+        (void)!linker_add_night(&copy->linker, false);
+}
+
+/* --- The attempt --- */
 
 static bool prepare(struct copy *copy)
 {
@@ -352,7 +276,9 @@ static bool prepare(struct copy *copy)
     copy->is_sealed = copy->seal.len > 0;
 
     copy->keeper = (struct list_keeper){.target = &copy->target, .client = copy->store.client};
-    return prepare_nights(copy);
+    copy->linker =
+        (struct night_linker){.target = &copy->target, .keep_seconds = copy->config.keep_seconds};
+    return linker_begin(&copy->linker, &copy->keeper);
 }
 
 /* Prints the objects whose names TARGET cannot hold. `misfits` has one name per line. */
@@ -399,7 +325,7 @@ int offsite_copy(const struct offsite_options *options, bool once)
     progress_free(copy.counts.progress);
     if (result != EXIT_OK) {
         name_misfits(&copy.counts.misfits);
-        explain_full_disk(&copy);
+        linker_explain_full_disk(&copy.linker, copy.counts.lacks_space);
     }
 
     list_free(&copy.keeper.list);

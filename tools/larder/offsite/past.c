@@ -8,7 +8,7 @@
 #include "common/base/loop.h"
 #include "common/format/iso_time.h"
 #include "common/format/past_time.h"
-#include "tools/larder/offsite/nights.h"
+#include "tools/larder/offsite/nights/nights.h"
 #include "tools/larder/terminal/output.h"
 
 bool offsite_parse_at(const char *text, uint64_t *at_ms)

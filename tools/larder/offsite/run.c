@@ -19,7 +19,7 @@
 #include "tools/larder/offsite/outcome.h"
 #include "tools/larder/offsite/renewal.h"
 #include "tools/larder/offsite/schedule.h"
-#include "tools/larder/offsite/store.h"
+#include "tools/larder/offsite/store_endpoint.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"

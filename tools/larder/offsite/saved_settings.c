@@ -7,7 +7,7 @@
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "tools/larder/api/buckets/buckets.h"
-#include "tools/larder/offsite/restore_rules.h"
+#include "tools/larder/offsite/restore/restore_rules.h"
 #include "tools/larder/offsite/target_files.h"
 #include "tools/larder/terminal/output.h"
 

@@ -32,8 +32,6 @@ bool offsite_store_connect(struct offsite_store *store) MUST_CHECK;
 /* Moves the token into the store, and connects. */
 bool offsite_store_connect_saved(struct offsite_store *store,
                                  struct offsite_token *token) MUST_CHECK;
-/* Returns whether the master that responds now has another S3 endpoint. */
-bool offsite_store_has_moved(struct offsite_store *store) MUST_CHECK;
 void offsite_store_close(struct offsite_store *store);
 
 /* Connects only to the token's masters. Returns NULL after an error. */
@@ -52,6 +50,5 @@ void offsite_remove_local_key(const char *name);
 struct client *offsite_admin_client(void) MUST_CHECK;
 /* Does that only for a store on this machine, preferably the one in `dir`, which may be "". */
 struct client *offsite_local_admin_client(const char *dir) MUST_CHECK;
-bool offsite_fetch_store_id(struct client *client, char id[IDENTITY_SIZE + 1]) MUST_CHECK;
 
 #endif

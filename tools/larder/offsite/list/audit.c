@@ -2,7 +2,7 @@
 #include "tools/larder/offsite/list/audit.h"
 
 #include "common/base/text.h"
-#include "tools/larder/offsite/night_rules.h"
+#include "tools/larder/offsite/nights/night_rules.h"
 #include "tools/larder/terminal/output.h"
 
 static const char *const faults[] = {[FILE_NOT_COPIED] = "never copied",

@@ -1,5 +1,5 @@
 /* Runs rclone for a restore. Its listings are read line by line, and only hashes are kept. */
-#include "tools/larder/offsite/restore_objects.h"
+#include "tools/larder/offsite/restore/restore_objects.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -2,8 +2,8 @@
  * The rules by which a bucket's settings are saved and restored. They do no I/O. `saved` and
  * `present` each describe one bucket as in saved_settings.h, and may be NULL.
  */
-#ifndef LARDER_TOOLS_OFFSITE_RESTORE_RULES_H
-#define LARDER_TOOLS_OFFSITE_RESTORE_RULES_H
+#ifndef LARDER_TOOLS_OFFSITE_RESTORE_RESTORE_RULES_H
+#define LARDER_TOOLS_OFFSITE_RESTORE_RESTORE_RULES_H
 
 #include "common/base/buf.h"
 

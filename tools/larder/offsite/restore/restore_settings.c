@@ -1,5 +1,5 @@
 /* Shows and applies the saved settings of one bucket. */
-#include "tools/larder/offsite/restore_settings.h"
+#include "tools/larder/offsite/restore/restore_settings.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -10,7 +10,7 @@
 #include "tools/larder/api/buckets/settings.h"
 #include "tools/larder/import/minio_policy.h"
 #include "tools/larder/import/policy_translation.h"
-#include "tools/larder/offsite/restore_rules.h"
+#include "tools/larder/offsite/restore/restore_rules.h"
 #include "tools/larder/terminal/output.h"
 
 /* --- The plan --- */

@@ -3,10 +3,10 @@
  * files, and is itself an ordinary copy. Links share their content and attributes, so nothing may
  * change a file of TARGET in place. A function that fails has printed why.
  */
-#ifndef LARDER_TOOLS_OFFSITE_NIGHTS_H
-#define LARDER_TOOLS_OFFSITE_NIGHTS_H
+#ifndef LARDER_TOOLS_OFFSITE_NIGHTS_NIGHTS_H
+#define LARDER_TOOLS_OFFSITE_NIGHTS_NIGHTS_H
 
-#include "tools/larder/offsite/night_rules.h"
+#include "tools/larder/offsite/nights/night_rules.h"
 #include "tools/larder/offsite/target.h"
 
 #define OFFSITE_NIGHTS OFFSITE_RESERVED "/nights"

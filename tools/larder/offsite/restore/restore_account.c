@@ -1,10 +1,10 @@
 /* Checks the users' policies before a restore gets its access key. */
-#include "tools/larder/offsite/restore_account.h"
+#include "tools/larder/offsite/restore/restore_account.h"
 
 #include "common/access/restore_key.h"
 #include "common/base/json.h"
 #include "tools/larder/api/accounts.h"
-#include "tools/larder/offsite/restore_rules.h"
+#include "tools/larder/offsite/restore/restore_rules.h"
 #include "tools/larder/terminal/output.h"
 
 /* Appends the names of the policies or access keys in a list whose document depends on tags. */

@@ -1,6 +1,6 @@
 /* Defines the access key of a restore. */
-#ifndef LARDER_TOOLS_OFFSITE_RESTORE_ACCOUNT_H
-#define LARDER_TOOLS_OFFSITE_RESTORE_ACCOUNT_H
+#ifndef LARDER_TOOLS_OFFSITE_RESTORE_RESTORE_ACCOUNT_H
+#define LARDER_TOOLS_OFFSITE_RESTORE_RESTORE_ACCOUNT_H
 
 #include "common/access/account_text.h"
 

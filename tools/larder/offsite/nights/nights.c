@@ -2,7 +2,7 @@
  * Links, lists and removes the nights in TARGET's base directory. A night is built and removed
  * under the name UNFINISHED, so a directory with a night's name always has all its files.
  */
-#include "tools/larder/offsite/nights.h"
+#include "tools/larder/offsite/nights/nights.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -1,5 +1,5 @@
 /* Judges the saved settings of a bucket. */
-#include "tools/larder/offsite/restore_rules.h"
+#include "tools/larder/offsite/restore/restore_rules.h"
 
 #include <string.h>
 

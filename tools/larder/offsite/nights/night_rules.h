@@ -1,6 +1,6 @@
 /* Names the nights of a copy (nights.h), and decides which to keep. It does no I/O. */
-#ifndef LARDER_TOOLS_OFFSITE_NIGHT_RULES_H
-#define LARDER_TOOLS_OFFSITE_NIGHT_RULES_H
+#ifndef LARDER_TOOLS_OFFSITE_NIGHTS_NIGHT_RULES_H
+#define LARDER_TOOLS_OFFSITE_NIGHTS_NIGHT_RULES_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -8,7 +8,11 @@
 
 #include "common/base/attr.h"
 
-enum { NIGHT_NAME_SIZE = 48, NIGHT_DAY_MS = 24 * 60 * 60 * 1000 };
+enum {
+    NIGHT_NAME_SIZE = 48,
+    KEEP_DAY_SECONDS = 24 * 60 * 60,
+    NIGHT_DAY_MS = KEEP_DAY_SECONDS * 1000
+};
 
 struct night {
     uint64_t time_ms; /* When the copy ended, rounded down to a second. */
@@ -29,5 +33,12 @@ bool night_parse(const char *name, struct night *night) MUST_CHECK;
 const struct night *night_before(const struct nights *nights, uint64_t time_ms);
 bool night_is_kept(const struct nights *nights, size_t index, uint64_t now_ms,
                    uint64_t keep_seconds) MUST_CHECK;
+
+/* Parses the value of --keep, and rounds it up to whole days. Returns NULL, or a phrase that can
+ * follow the quoted text. */
+const char *keep_parse(const char *text, uint64_t *seconds) MUST_CHECK;
+/* Returns the period for a machine's first setup. That is 30 days, or long enough for the nights
+ * that TARGET has, because the period of a lost machine is unknown. */
+uint64_t keep_default(const struct nights *nights, uint64_t now_ms);
 
 #endif

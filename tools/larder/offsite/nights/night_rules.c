@@ -1,12 +1,14 @@
 /* Converts between a night's time and its name, and selects nights by their times. */
-#include "tools/larder/offsite/night_rules.h"
+#include "tools/larder/offsite/nights/night_rules.h"
 
 #include <stdio.h>
 #include <string.h>
 
+#include "common/base/quantity.h"
 #include "common/format/iso_time.h"
 
 enum { SECONDS_LENGTH = sizeof "2030-01-31T03:00:05" - 1, KEPT_DAYS = 7, KEPT_RETRIES = 7 };
+enum { DEFAULT_DAYS = 30, DAYS_MAX = 100 * 366 };
 
 struct night night_of(uint64_t time_ms, bool is_complete)
 {
@@ -71,4 +73,34 @@ bool night_is_kept(const struct nights *nights, size_t index, uint64_t now_ms,
     if (!night->is_complete && is_inside_day && later_nights >= KEPT_RETRIES)
         return false;
     return (now_ms - night->time_ms) / 1000 <= keep_seconds;
+}
+
+/* --- The period of --keep --- */
+
+static uint64_t days_covering(uint64_t ms)
+{
+    return ms / NIGHT_DAY_MS + (ms % NIGHT_DAY_MS != 0);
+}
+
+const char *keep_parse(const char *text, uint64_t *seconds)
+{
+    unsigned long long ms;
+    const char *why = quantity_parse(QUANTITY_DURATION, text, strlen(text), &ms);
+    if (why)
+        return why;
+
+    /* Whoever types "30" or "6m" means days or months, and would lose nearly all nights. */
+    if (ms && ms < NIGHT_DAY_MS)
+        return "is less than a day";
+    if (days_covering(ms) > DAYS_MAX)
+        return quantity_too_large;
+    *seconds = days_covering(ms) * KEEP_DAY_SECONDS;
+    return NULL;
+}
+
+uint64_t keep_default(const struct nights *nights, uint64_t now_ms)
+{
+    uint64_t oldest_ms = nights->count ? nights->items[0].time_ms : now_ms;
+    uint64_t days = oldest_ms < now_ms ? days_covering(now_ms - oldest_ms) : 0;
+    return (days > DEFAULT_DAYS ? days : DEFAULT_DAYS) * KEEP_DAY_SECONDS;
 }

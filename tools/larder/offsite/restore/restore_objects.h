@@ -1,6 +1,6 @@
 /* Has rclone count, copy and verify the objects that a restore brings into one bucket. */
-#ifndef LARDER_TOOLS_OFFSITE_RESTORE_OBJECTS_H
-#define LARDER_TOOLS_OFFSITE_RESTORE_OBJECTS_H
+#ifndef LARDER_TOOLS_OFFSITE_RESTORE_RESTORE_OBJECTS_H
+#define LARDER_TOOLS_OFFSITE_RESTORE_RESTORE_OBJECTS_H
 
 #include "common/base/buf.h"
 

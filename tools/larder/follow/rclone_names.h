@@ -1,0 +1,30 @@
+/* Says which names rclone can copy, and how it spells them. It does no I/O. */
+#ifndef LARDER_TOOLS_RCLONE_NAMES_H
+#define LARDER_TOOLS_RCLONE_NAMES_H
+
+#include "common/base/buf.h"
+
+#define RCLONE_STAGING ".larder-follow-staging"
+/* In a copy of a whole store, `larder offsite` keeps its files here. No bucket has such a name. */
+#define RCLONE_RESERVED "@larder"
+
+/* What rclone can do with a name, which is a path relative to a remote. */
+enum rclone_name {
+    RCLONE_NAME_PLAIN,
+    /* rclone spells the name differently, so in a list it could mean another object. Only a
+     * comparison can copy it. */
+    RCLONE_NAME_ENCODED,
+    /* The name is not UTF-8, or has a component "", "." or "..", or a stray U+201B, or is that of
+       the staging folder. */
+    RCLONE_NAME_IMPOSSIBLE
+};
+enum rclone_name rclone_classify(const char *name) MUST_CHECK;
+/* Appends the name as rclone lists it, which is without control characters. */
+void rclone_spell(struct buf *out, const char *name);
+
+/* Returns false if the name has a component "", "." or "..". */
+bool rclone_has_valid_components(const char *name) MUST_CHECK;
+/* Returns whether the name is that of the staging folder, or is inside it. */
+bool rclone_is_staging(const char *name) MUST_CHECK;
+
+#endif

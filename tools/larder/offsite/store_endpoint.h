@@ -1,0 +1,15 @@
+/* Identifies the store of a client, and chooses the S3 endpoint through which rclone reaches it. */
+#ifndef LARDER_TOOLS_OFFSITE_STORE_ENDPOINT_H
+#define LARDER_TOOLS_OFFSITE_STORE_ENDPOINT_H
+
+#include "tools/larder/offsite/store.h"
+
+/* These two functions print why if they return false. */
+bool offsite_fetch_store_id(struct client *client, char id[IDENTITY_SIZE + 1]) MUST_CHECK;
+/* Sets the URL of `store->s3`, after checking that the master belongs to the token's store. */
+bool offsite_store_choose_endpoint(struct offsite_store *store) MUST_CHECK;
+
+/* Returns whether the master that responds now has another S3 endpoint. */
+bool offsite_store_has_moved(struct offsite_store *store) MUST_CHECK;
+
+#endif
