@@ -170,6 +170,16 @@ class Nights(CopyTest):
         self.assertIn("verified 2 objects", output)
         self.assertEqual(self.contents(), stored)
 
+    def test_a_very_long_path_leaves_the_night_usable(self):
+        self.set_up("a")
+        deep = self.target / "docs"
+        while len(str(deep)) < 4080:
+            deep /= "x" * 10
+        deep.mkdir(parents=True)
+
+        self.night()
+        self.assertIn("Found 1 intact", self.offsite("check", self.nights()[-1]))
+
 
 @needs_rclone
 class List(CopyTest):

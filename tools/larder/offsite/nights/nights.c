@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -191,6 +192,11 @@ static int link_entry(const char *path, const struct stat *info, int type, struc
     if (!place->level)
         return FTW_CONTINUE;
     if (text_is_one_of(OFFSITE_NIGHTS "|" OFFSITE_SEAL "|" RCLONE_STAGING "|lost+found", name))
+        return FTW_SKIP_SUBTREE;
+
+    /* Skip a path that would be too long in the night, where it could be neither listed nor
+     * removed. Behind crypt, a key with many folders leaves such directories. */
+    if (strlen(path) + sizeof OFFSITE_NIGHTS + NIGHT_NAME_SIZE >= PATH_MAX)
         return FTW_SKIP_SUBTREE;
 
     int result = -1;
