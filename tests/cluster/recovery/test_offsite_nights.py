@@ -92,6 +92,7 @@ class Nights(CopyTest):
 
         for count in 1, 2, 3:
             self.pass_days(1, count)
+        self.assertIn("use --at " + self.nights()[0].name, self.offsite("restore", "docs/b/d", exit_status=1))
         self.assertIn("verified 3 objects", self.offsite("restore", "--at", "3d", "--overwrite", "--yes"))
         self.assertEqual(self.contents(), stored)
 
@@ -113,6 +114,7 @@ class Nights(CopyTest):
         (self.target / "@larder/list").unlink()
         self.assertIn("no list yet", self.offsite("check", exit_status=1))
         self.assertIn("keeps no old versions", self.offsite("restore", "--at", "1d", exit_status=1))
+        self.assertIn("is mounted", self.offsite("check", self.target / "nowhere", "--at", "1d", exit_status=1))
 
         # Without a history, the job overwrites only a file that is older than its object. The link
         # comes in a later second than the object, and must not make the file seem newer.

@@ -218,7 +218,7 @@ class DrillSteps:
 
         self.assertEqual({s3.get(key).status for s3, key in probes}, {403})
         self.assertNotIn(200, statuses)
-        self.assertIn("no old versions, empty folders", output)
+        self.assertIn("version histories, empty folders", output)
         self.assertNotIn("Failed to copy", output)
         self.check_objects(store.s3)
         self.assertEqual(self.settings_of(store), self.settings)

@@ -4,11 +4,11 @@
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/base/loop.h"
 #include "common/format/iso_time.h"
 #include "common/format/past_time.h"
-#include "tools/larder/offsite/nights/nights.h"
 #include "tools/larder/terminal/output.h"
 
 bool offsite_parse_at(const char *text, uint64_t *at_ms)
@@ -73,11 +73,15 @@ static bool open_night(struct offsite_target *target, const struct nights *night
 static bool open_versions(struct offsite_target *target, uint64_t at_ms)
 {
     const char *base = buf_text(&target->base);
+    if (offsite_target_is_on_disk(target) && !*target->store && !target->entries.len) {
+        output_error("there is no copy in %s. Check that its disk is mounted", base);
+        return false;
+    }
     if (!strcspn(base, ":,") || offsite_target_versions(target) != OFFSITE_VERSIONS_KEPT) {
         output_error("cannot use --at, because TARGET keeps no old versions that rclone can read. "
                      "That needs %s. For the latest copy, leave out --at",
                      offsite_target_is_on_disk(target)
-                         ? "a mounted disk with nights, which 'larder offsite setup --keep' enables"
+                         ? "nights, which 'larder offsite setup --keep' enables"
                          : "a configured S3 remote, and a bucket with versioning");
         return false;
     }
@@ -97,4 +101,22 @@ bool offsite_go_back(struct offsite_target *target, uint64_t at_ms)
         good = nights.count ? open_night(target, &nights, at_ms) : open_versions(target, at_ms);
     nights_free(&nights);
     return good;
+}
+
+bool offsite_find_last_night(const struct offsite_target *target, const char *name,
+                             struct night *found)
+{
+    SCOPED_BUF path = BUF_INIT;
+    struct nights nights = {0};
+    bool is_listed = nights_list(target, &nights);
+
+    for (size_t i = 0; i < nights.count; i++) {
+        nights_path(target, nights.items[i].name, &path);
+        buf_addf(&path, "/%s", name);
+        if (!access(buf_text(&path), F_OK))
+            *found = nights.items[i];
+    }
+
+    nights_free(&nights);
+    return is_listed;
 }

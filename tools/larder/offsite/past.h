@@ -2,7 +2,7 @@
 #ifndef LARDER_TOOLS_OFFSITE_PAST_H
 #define LARDER_TOOLS_OFFSITE_PAST_H
 
-#include "tools/larder/offsite/target.h"
+#include "tools/larder/offsite/nights/nights.h"
 
 /* These functions print why if they return false. */
 
@@ -10,5 +10,8 @@
 bool offsite_parse_at(const char *text, uint64_t *at_ms) MUST_CHECK;
 /* Reopens TARGET as it was at that time, for this process and every later rclone. */
 bool offsite_go_back(struct offsite_target *target, uint64_t at_ms) MUST_CHECK;
+/* Sets `found` to the newest night that has this file or folder, if its plain name shows that. */
+bool offsite_find_last_night(const struct offsite_target *target, const char *name,
+                             struct night *found) MUST_CHECK;
 
 #endif

@@ -50,6 +50,7 @@ struct restore {
     struct offsite_config config;
     struct offsite_store store;
     struct offsite_target target;
+    struct night last_night; /* The newest night that is known to have `path`, or zero. */
     struct copy_audit audit;
     struct remote s3;
     struct json *saved; /* The settings of all buckets in TARGET, or NULL. */
@@ -143,6 +144,9 @@ static bool open_target(struct restore *restore)
         output_error("TARGET holds a whole store, so leave out --copy-of");
         return false;
     }
+    if (*restore->path &&
+        !offsite_find_last_night(&restore->target, restore->path, &restore->last_night))
+        return false;
     if (options->at && !offsite_go_back(&restore->target, restore->at_ms))
         return false;
     if (!open_list(restore))
@@ -420,6 +424,23 @@ static void show_target(const struct restore *restore)
             "copy it with 'cp -a' or 'rsync -aX'.\n");
 }
 
+static void report_nothing(const struct restore *restore)
+{
+    if (restore->last_night.time_ms) {
+        output_error("the copy has nothing at /%s. For the last night that has it, use --at %s",
+                     restore->path, restore->last_night.name);
+        return;
+    }
+
+    output_error("the copy has nothing at /%s. Check that name, and that TARGET is right and "
+                 "mounted. %s",
+                 restore->path,
+                 restore->options->at
+                     ? "The time of --at must be after the objects were first copied, and "
+                       "before their deletion reached the copy"
+                     : "If a deletion has reached the copy, choose a time before it with --at");
+}
+
 static bool plan(struct restore *restore)
 {
     bool has_any = false;
@@ -436,20 +457,15 @@ static bool plan(struct restore *restore)
     if (!copy_audit_find_absent(&restore->audit))
         return false;
     if (!has_any) {
-        output_error("the copy has nothing at /%s. Check that name, and that TARGET is right and "
-                     "mounted. %s",
-                     restore->path,
-                     restore->options->at
-                         ? "The time of --at must be after the objects were first copied, and "
-                           "before their deletion reached the copy"
-                         : "If a deletion has reached the copy, choose a time before it with --at");
+        report_nothing(restore);
         return false;
     }
 
     if (restore->options->at)
         say("A restore deletes nothing, so objects that were created since then remain.\n");
-    say("The copy has no old versions, empty folders or objects outside buckets, and no objects' "
-        "tags, locks, ACLs or Expires headers.\n");
+    say("A copy omits the buckets' version histories, empty folders and objects outside buckets, "
+        "and "
+        "the objects' tags, locks, ACLs and Expires headers.\n");
     return output_flush() && !restore->is_unsafe;
 }
 
