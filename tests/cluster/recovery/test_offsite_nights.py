@@ -345,6 +345,9 @@ class Disk(CopyTest):
         self.assertIn("removes no night", self.night(exit_status=1))
         works("dd", "if=/dev/zero", f"of={self.target.parent}/rest", "bs=1k", "count=16k")
         self.assertIn("removes no night", self.night(exit_status=1))
+        status = self.offsite("status", exit_status=1)
+        self.assertIn("removes no night", status)
+        self.assertLessEqual(sum("rclone" in line for line in status.splitlines()), 3, status)
 
         self.offsite("restore", "--at", self.nights()[0].name, "--overwrite", "--yes")
         self.assertEqual(self.contents(), stored)

@@ -9,6 +9,7 @@
 #include "common/base/json_writer.h"
 #include "common/base/log_observer.h"
 #include "common/base/loop.h"
+#include "common/base/text.h"
 #include "tools/larder/offsite/config.h"
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/output_observer.h"
@@ -16,6 +17,7 @@
 enum {
     HEAD_BYTES = 1024, /* The first messages stay. After them, only errors are recorded. */
     RECORD_BYTES = 6 * 1024,
+    RCLONE_LINES = 3,    /* rclone repeats each error, which would bury larder's advice. */
     FLOOD_SAVE_MS = 1000 /* Once messages are being dropped, the file changes at most this often. */
 };
 
@@ -27,6 +29,7 @@ static struct {
     uint64_t saved_ms;
     struct offsite_outcome saved;
     struct buf results, messages; /* Those since the last complete round. */
+    unsigned rclone_lines;        /* The number of those messages that come from rclone. */
 } attempt = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 /* --- The file --- */
@@ -144,8 +147,14 @@ static void add_message(const char *text, size_t len, bool is_error)
 
     pthread_mutex_lock(&attempt.lock);
     bool fits = is_error || attempt.messages.len < HEAD_BYTES;
-    if (fits && !strstr(buf_text(&attempt.messages), buf_text(&line)))
+    bool is_from_rclone =
+        text_after_prefix(text, "rclone: ") || text_after_prefix(text, "[rclone] ");
+    bool is_repeated = strstr(buf_text(&attempt.messages), buf_text(&line)) ||
+                       (is_from_rclone && attempt.rclone_lines == RCLONE_LINES);
+    if (fits && !is_repeated) {
         buf_adds(&attempt.messages, buf_text(&line));
+        attempt.rclone_lines += is_from_rclone;
+    }
 
     bool is_flood = shorten(&attempt.messages);
     bool is_due = !is_flood || loop_now_ms() - attempt.saved_ms >= FLOOD_SAVE_MS;
@@ -208,6 +217,7 @@ void offsite_outcome_note_round(enum outcome_state state)
     if (state == OUTCOME_COMPLETE) {
         buf_clear(&attempt.results);
         buf_clear(&attempt.messages);
+        attempt.rclone_lines = 0;
     }
     pthread_mutex_unlock(&attempt.lock);
 }
