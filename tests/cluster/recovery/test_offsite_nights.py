@@ -235,6 +235,22 @@ class List(CopyTest):
             self.assertRegex(self.night(), f"(?s)1 object copied.*corrupt in the copy: /docs/{name}")
         self.assertIn("Found 2 intact", self.offsite("check"))
 
+    def test_the_next_night_repairs_what_a_check_has_found(self):
+        self.set_up("a", "b", "c")
+        self.flip_bit("docs/c")
+        self.offsite("check", exit_status=1)
+        self.assertIn("such as /docs/c", self.offsite("status", exit_status=1))
+
+        self.assertIn("1 object copied", self.night())
+        self.assertEqual((self.target / "docs/c").read_bytes(), b"content of c")
+        self.offsite("status")
+
+    def test_the_next_night_replaces_a_file_that_someone_has_edited(self):
+        self.set_up("a", "b", "c")
+        (self.target / "docs/c").write_text("CONTENT OF C")
+        self.assertIn("1 object copied", self.night())
+        self.assertEqual((self.target / "docs/c").read_bytes(), b"content of c")
+
     def test_a_corrupt_list_is_refused_and_replaced(self):
         self.set_up("a")
         self.flip_bit("@larder/list")
@@ -249,7 +265,7 @@ class List(CopyTest):
         self.put({"a": b"second", "gone": b"soon"})
         self.before_rclone("copy", f"echo third | {BIN}/larder put docs/a - && {BIN}/larder rm docs/gone")
         self.night()
-        self.assertIn("1 file unchecked", self.offsite("check"))
+        self.assertIn("unchecked: /docs/a\nLeft 1 file unchecked", self.offsite("check"))
 
         self.night()
         self.assertIn("Found 2 intact", self.offsite("check"))

@@ -2,7 +2,7 @@
 #include "common/base/json.h"
 #include "tools/larder/follow/rclone_trust.h"
 #include "tools/larder/offsite/config.h"
-#include "tools/larder/offsite/list/audit.h"
+#include "tools/larder/offsite/list/findings.h"
 #include "tools/larder/offsite/options.h"
 #include "tools/larder/offsite/past.h"
 #include "tools/larder/offsite/saved_settings.h"
@@ -34,7 +34,7 @@ static const char *why_no_list(const struct copy_audit *audit)
            "setup' has made the copy";
 }
 
-static bool check_files(struct copy_audit *audit)
+static bool check_files(struct copy_audit *audit, const struct offsite_config *config)
 {
     if (!copy_audit_open(audit))
         return false;
@@ -50,7 +50,10 @@ static bool check_files(struct copy_audit *audit)
 
     progress_print("Found # intact file~.", &audit->intact);
     copy_audit_summarize(audit);
-    if (audit->corrupt)
+    if (findings_add(audit, config))
+        say("If the store still has such an object, the job copies it again within a day. Earlier "
+            "nights cannot be repaired.\n");
+    else if (audit->corrupt)
         say("If the store still has such an object, delete its file from TARGET, and the job will "
             "copy it again. Earlier nights cannot be repaired.\n");
     return !audit->absent && !audit->corrupt;
@@ -84,7 +87,7 @@ int offsite_check(const struct offsite_options *options)
     if (good && options->at)
         good = offsite_go_back(&target, at_ms);
     if (good)
-        good = check_files(&audit);
+        good = check_files(&audit, &config);
     if (audit.list.text == LIST_VALID)
         good &= check_settings(&target);
 

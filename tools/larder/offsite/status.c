@@ -4,6 +4,7 @@
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/offsite_reports.h"
 #include "tools/larder/offsite/config.h"
+#include "tools/larder/offsite/list/findings.h"
 #include "tools/larder/offsite/nights/nights.h"
 #include "tools/larder/offsite/options.h"
 #include "tools/larder/offsite/outcome.h"
@@ -101,6 +102,17 @@ static bool list_nights(const struct offsite_config *config, const struct offsit
     return is_listed;
 }
 
+static bool check_findings(const struct offsite_target *target)
+{
+    SCOPED_BUF names = BUF_INIT;
+    findings_load(target, &names);
+    if (names.len)
+        output_error("a check has found corrupt files in the copy, such as /%.*s. The job repairs "
+                     "them within a day, if the store still has the objects",
+                     (int)strcspn(names.data, "\n"), names.data);
+    return !names.len;
+}
+
 static bool check_target(const struct offsite_config *config, const char *store)
 {
     if (!offsite_target_check_marker(buf_text(&config->target), store))
@@ -108,8 +120,10 @@ static bool check_target(const struct offsite_config *config, const char *store)
 
     struct offsite_target target = {0};
     bool is_well = offsite_target_open(&target, buf_text(&config->target));
-    if (is_well)
+    if (is_well) {
         is_well = list_nights(config, &target);
+        is_well &= check_findings(&target);
+    }
     offsite_target_free(&target);
     return is_well;
 }

@@ -5,6 +5,8 @@
 #include "tools/larder/offsite/nights/night_rules.h"
 #include "tools/larder/terminal/output.h"
 
+enum { UNCHECKED_NAMED_MAX = 20 }; /* A busy continuous copy has thousands. */
+
 static const char *const faults[] = {[FILE_NOT_COPIED] = "never copied",
                                      [FILE_MISSING] = "missing in the copy",
                                      [FILE_TRUNCATED] = "truncated in the copy",
@@ -103,8 +105,18 @@ bool copy_audit_read(struct copy_audit *audit)
     return judge(audit, true);
 }
 
+static void name_unchecked(const struct copy_audit *audit)
+{
+    const struct copy_list *list = &audit->list;
+    for (size_t i = 0; i < list->count; i++)
+        if (list->entries[i].verdict == FILE_UNCHECKED)
+            say("unchecked: /%s\n", list_name(list, &list->entries[i]));
+}
+
 void copy_audit_summarize(const struct copy_audit *audit)
 {
+    if (audit->unchecked <= UNCHECKED_NAMED_MAX)
+        name_unchecked(audit);
     if (audit->unchecked)
         progress_print("Left # file~ unchecked, for which the list has no current checksum.",
                        &audit->unchecked);

@@ -23,7 +23,8 @@ bool copy_audit_open(struct copy_audit *audit) MUST_CHECK;
 bool copy_audit_find_absent(struct copy_audit *audit) MUST_CHECK;
 /* Reads the files, sets their verdicts, and names those that are corrupt. */
 bool copy_audit_read(struct copy_audit *audit) MUST_CHECK;
-/* Prints the numbers of the files that are not known to be intact. */
+/* Prints the numbers of the files that are not known to be intact. It names the unchecked files if
+ * there are only a few. */
 void copy_audit_summarize(const struct copy_audit *audit);
 
 #endif

@@ -3,7 +3,7 @@
  *
  * 1. Load the list, and list the store and TARGET.
  * 2. Identify the files whose content the list does not tell. On a disk, also *scrub* the list's
- *    first files, which means to read them against the list.
+ *    first files, which means to read them against the list. Scrub any suspect files too.
  * 3. Tell the copy which files are due, and announce each change before it is made.
  * 4. List both sides again, and identify the files that have changed.
  * 5. Save the list. The scrubbed entries move to its end, so that each file gets its turn.
@@ -18,6 +18,7 @@
 #include "common/base/text.h"
 #include "tools/larder/api/object_list.h"
 #include "tools/larder/follow/follow_source.h"
+#include "tools/larder/offsite/list/findings.h"
 #include "tools/larder/offsite/target_files.h"
 #include "tools/larder/terminal/output.h"
 
@@ -145,6 +146,33 @@ static uint64_t scrub_cost(const struct list_entry *entry)
     return is_checkable ? entry->file_size + BLOCK_BYTES : 0;
 }
 
+static void scrub(struct list_entry *entry)
+{
+    entry->is_wanted = scrub_cost(entry) > 0;
+}
+
+/* Chooses the files that a check has found corrupt, and those to which others have written. */
+static void choose_suspects(struct list_keeper *keeper)
+{
+    struct copy_list *list = &keeper->list;
+    SCOPED_BUF findings = BUF_INIT;
+    findings_load(keeper->target, &findings);
+    keeper->has_findings = findings.len > 0;
+    for (char *rest = findings.data, *name; (name = strsep(&rest, "\n"));) {
+        struct list_entry *entry = list_find(list, name);
+        if (entry)
+            scrub(entry);
+    }
+
+    /* After `cp -r`, every file ends with a write, and so does the marker. */
+    const char *directory = keeper->target->path.data;
+    if (!offsite_path_is_local(directory) || offsite_ends_with_write(directory, OFFSITE_MARKER))
+        return;
+    for (size_t i = 0; i < list->count; i++)
+        if (offsite_ends_with_write(directory, list_name(list, &list->entries[i])))
+            scrub(&list->entries[i]);
+}
+
 static void choose_scrubbed(struct list_keeper *keeper)
 {
     struct copy_list *list = &keeper->list;
@@ -154,7 +182,7 @@ static void choose_scrubbed(struct list_keeper *keeper)
 
     while (chosen < total / SCRUB_TURNS) {
         struct list_entry *entry = &list->entries[keeper->scrubbed++];
-        entry->is_wanted = scrub_cost(entry) > 0;
+        scrub(entry);
         chosen += scrub_cost(entry);
     }
     keeper->scrub_at_ms = loop_now_ms() + SCRUB_PAUSE_MS;
@@ -164,6 +192,7 @@ static void choose_scrubbed(struct list_keeper *keeper)
 static bool find_corrupt(struct list_keeper *keeper)
 {
     struct copy_list *list = &keeper->list;
+    choose_suspects(keeper);
     keeper->scrubbed = 0;
     if (offsite_target_is_on_disk(keeper->target) && loop_now_ms() >= keeper->scrub_at_ms)
         choose_scrubbed(keeper);
@@ -300,6 +329,8 @@ bool keeper_end(struct list_keeper *keeper, const struct rclone_remotes *remotes
     keeper->is_saved = list_save(&keeper->list, keeper->scrubbed, target, is_atomic);
     if (!keeper->is_saved)
         list_free(&keeper->list); /* TARGET may have either list, so every change is announced. */
+    else if (keeper->has_findings)
+        findings_forget(target);
     return keeper->is_saved && !overlooked;
 }
 

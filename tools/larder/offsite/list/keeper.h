@@ -13,6 +13,7 @@ struct list_keeper {
     bool is_saved;        /* The last comparison has saved its list. */
     uint64_t began_ms;    /* When that comparison began. */
     uint64_t fingerprint; /* That of the list which it has loaded. */
+    bool has_findings;    /* It has scrubbed the files of findings.h. */
     size_t scrubbed;      /* It has checked this many entries at the start of the list. */
     uint64_t scrub_at_ms; /* No comparison checks any before this loop_now_ms(). */
 };

@@ -19,7 +19,7 @@
 #include "tools/larder/api/object_list.h"
 #include "tools/larder/api/s3_url.h"
 #include "tools/larder/offsite/config.h"
-#include "tools/larder/offsite/list/audit.h"
+#include "tools/larder/offsite/list/findings.h"
 #include "tools/larder/offsite/options.h"
 #include "tools/larder/offsite/past.h"
 #include "tools/larder/offsite/restore/restore_objects.h"
@@ -547,9 +547,8 @@ static void summarize(const struct restore *restore)
 
     copy_audit_summarize(audit);
     if (audit->corrupt && !restore->options->salvage)
-        say("No such file was restored. Try another disk, or an earlier state with --at. To "
-            "restore "
-            "a file as it is, give its name and --salvage.\n");
+        say("No corrupt file was restored. Try another disk, or an earlier state with --at. To "
+            "restore a file as it is, give its name and --salvage.\n");
 }
 
 /* Pauses the copy. The file of a pause has the PATH of the unfinished restore, or is empty if there
@@ -586,6 +585,8 @@ static bool carry_out(struct restore *restore)
                      pauses ? ". Until then, the copy stays paused" : "");
         return false;
     }
+
+    (void)findings_add(&restore->audit, &restore->config);
 
     for (size_t i = 0; i < restore->count && !interrupt_seen(); i++)
         if (has_content(&restore->buckets[i]))
