@@ -4,7 +4,7 @@ import pathlib
 import shutil
 
 from corruption import flip_in_file, start, url_of
-from harness import SLOW, fetch, md5, poll
+from harness import BIN, SLOW, build_release, fetch, from_release, md5, poll
 from late_md5 import MD5, PARTS, WHOLE, LateTest
 from placed_parts import ON_ANY_EXT4, is_on_ext4, uploads_on
 from s3 import MIB, files_of, with_endpoint
@@ -13,16 +13,20 @@ BLOCK = 32 * 1024
 
 
 class PendingSalvage(LateTest):
-    def start_store(self, replicas):
+    def start_store(self, replicas, release=None):
         options = with_endpoint("--grace=0s", volumes=replicas, replicas=replicas, volume_options=ON_ANY_EXT4,
                                 start=False)
-        self.c = start(self.new_cluster(**options))
+        self.c = self.new_cluster(**options)
+        for server in (self.c.master, *self.c.volumes) if release else ():
+            server.argv = from_release(release, server.argv)
+
+        start(self.c)
         self.enter(self.c.master)
         self.unfinished = self.postpone_md5s(self.c)
 
-    def begin(self, replicas):
+    def begin(self, replicas, release=None):
         """Stores the object, and returns its files."""
-        self.start_store(replicas)
+        self.start_store(replicas, release)
         self.key = self.pending(self.c)
         return files_of(self.c, self.key)
 
@@ -94,6 +98,23 @@ class PendingSalvage(LateTest):
             self.quarantine(path, number * BLOCK)
 
         self.c.start_master()
+        self.assert_repaired()
+
+    def test_an_upgrade_repairs_what_1_6_0_has_given_up(self):
+        for number, path in enumerate(self.begin(replicas=2, release=build_release("dd3da6e7"))):
+            self.quarantine(path, (1 + 5 * number) * MIB)
+        self.unfinished.close()
+        poll("the object is lost", 30 * SLOW, lambda: self.key.encode() in self.c.larder("lost").stdout)
+
+        # The master and the volume servers have different releases for a while.
+        for server in self.c.volumes[0], self.c.master, self.c.volumes[1]:
+            self.c.client.close()
+            server.stop()
+            server.argv = from_release(BIN, server.argv)
+            server.start()
+        self.tool(self.c, "repair")
+
+        self.enter(self.c.master)
         self.assert_repaired()
 
     def test_the_index_is_lost_too(self):
