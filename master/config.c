@@ -211,7 +211,8 @@ static const struct option_program program = {
 static const struct option_group help_groups[] = {
     {"Options", "db volumes replicas subvolumes port listen s3 credentials secret overwrite "
                 "protect log-level"},
-    {"Network and TLS", "advertise tls- relay fallback name cors trusted-proxy socket-dir"},
+    {"Network and TLS",
+     "advertise tls- previous-secret relay fallback name cors trusted-proxy socket-dir"},
     {"Redundancy and repair", "min-replicas erasure md5sum voltimeout down-after repair-share "
                               "audit-days wake-hours orphan-after grace"},
     {"S3 and events", "s3- client-keys abandon-after webhooks webhook-"},
