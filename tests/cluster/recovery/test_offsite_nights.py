@@ -277,16 +277,18 @@ class List(CopyTest):
         self.before_rclone("md5sum", f"{BIN}/larder offsite run --once")
         self.assertIn("2 files unchecked", self.offsite("check"))
 
-    def test_an_unfinished_file_that_is_newer_than_the_list_replaces_nothing(self):
-        """Old rclones leave such a file if a continuous job is killed while it adds a deleted key again."""
+    def test_unfinished_files_that_are_newer_than_the_list_are_named(self):
+        """Old rclones leave such files on a full disk. The job had deleted "a" before it came back."""
         stored = self.set_up("a")
         (self.target / "@larder/changes").mkdir()
         (self.target / "@larder/changes/1").write_text("docs/a\n")
         (self.target / "docs/a").unlink()
-        (self.target / "docs/a").write_text("unfin")
+        for name in "a", "new":
+            (self.target / "docs" / name).write_text("unfin")
 
-        output = self.offsite("restore", "--overwrite", "--yes", exit_status=1)
-        self.assertIn("incomplete in the copy: /docs/a", output)
+        for command in ["check"], ["restore", "--overwrite", "--yes"]:
+            self.assertIn("incomplete in the copy: /docs/a\nincomplete in the copy: /docs/new\n",
+                          self.offsite(*command, exit_status=1))
         self.assertEqual(self.contents(), stored)
 
     def test_a_failed_overwrite_keeps_its_entry_and_stays_due(self):

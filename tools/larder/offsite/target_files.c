@@ -33,6 +33,11 @@ bool offsite_ends_with_write(const char *directory, const char *name)
            file.st_mtim.tv_nsec == file.st_ctim.tv_nsec;
 }
 
+bool offsite_has_original_times(const char *path)
+{
+    return offsite_path_is_local(path) && !offsite_ends_with_write(path, OFFSITE_MARKER);
+}
+
 bool offsite_target_read(const char *path, const char *name, struct buf *text)
 {
     SCOPED_BUF file = BUF_INIT;

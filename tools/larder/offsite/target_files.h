@@ -13,8 +13,11 @@ bool offsite_target_read(const char *path, const char *name, struct buf *text) M
  * Unless `max_bytes` is 0, it reads no more than that of each file. */
 bool offsite_target_read_matching(const char *path, const char *pattern, uint64_t max_bytes,
                                   struct rclone_run run) MUST_CHECK;
-/* Returns whether the last change of a local file was a write, and not the setting of its time. */
+/* Returns whether the last change of a local file was a write. rclone sets a file's time last, so
+ * it has not finished such a file, or someone else has written it. */
 bool offsite_ends_with_write(const char *directory, const char *name) MUST_CHECK;
+/* Returns whether TARGET is a directory in which that holds. It does not after `cp -r`. */
+bool offsite_has_original_times(const char *path) MUST_CHECK;
 
 /* Writes a small file. Old rclones do that in place, so no night may share the file. */
 bool offsite_target_write(const char *path, const char *name, const struct buf *text) MUST_CHECK;

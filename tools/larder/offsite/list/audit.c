@@ -3,15 +3,16 @@
 
 #include "common/base/text.h"
 #include "tools/larder/offsite/nights/night_rules.h"
+#include "tools/larder/offsite/schedule.h"
+#include "tools/larder/offsite/target_files.h"
 #include "tools/larder/terminal/output.h"
 
 enum { UNCHECKED_NAMED_MAX = 20 }; /* A busy continuous copy has thousands. */
 
-static const char *const faults[] = {[FILE_NOT_COPIED] = "never copied",
-                                     [FILE_MISSING] = "missing in the copy",
-                                     [FILE_TRUNCATED] = "truncated in the copy",
-                                     [FILE_CHANGED] = "changed in the copy",
-                                     [FILE_UNREADABLE] = "unreadable in the copy"};
+static const char *const faults[] = {
+    [FILE_NOT_COPIED] = "never copied",         [FILE_MISSING] = "missing in the copy",
+    [FILE_TRUNCATED] = "truncated in the copy", [FILE_UNFINISHED] = "incomplete in the copy",
+    [FILE_CHANGED] = "changed in the copy",     [FILE_UNREADABLE] = "unreadable in the copy"};
 
 bool copy_audit_open(struct copy_audit *audit)
 {
@@ -43,6 +44,14 @@ static bool is_untouched(const struct list_entry *entry, const struct list_entry
            content_is_same(&later->listed, &entry->listed);
 }
 
+/* Returns whether a file has a write as its last change, although no job is writing it now. */
+static bool is_unfinished(const struct copy_audit *audit, const char *name)
+{
+    const char *directory = audit->target->path.data;
+    return offsite_has_original_times(directory) && offsite_ends_with_write(directory, name) &&
+           !offsite_is_running();
+}
+
 /* Judges either the files that are present, or the others. The job may be running, so a fault
  * counts only if TARGET's list still says the same afterwards. */
 static bool judge(struct copy_audit *audit, bool are_present)
@@ -63,6 +72,9 @@ static bool judge(struct copy_audit *audit, bool are_present)
             entry->is_changing = true;
 
         entry->verdict = entry_judge(entry);
+        if (entry->verdict == FILE_UNCHECKED && is_unfinished(audit, name))
+            entry->verdict = FILE_UNFINISHED;
+
         audit->intact += entry->verdict == FILE_INTACT;
         audit->unchecked += entry->verdict == FILE_UNCHECKED;
         if (good && entry->verdict >= FILE_NOT_COPIED) {

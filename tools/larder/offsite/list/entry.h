@@ -28,7 +28,8 @@ enum file_verdict {
     FILE_UNCHECKED,
     FILE_NOT_COPIED, /* This and all later verdicts are faults. */
     FILE_MISSING,
-    FILE_TRUNCATED, /* With this and all later verdicts, a file exists, but is corrupt. */
+    FILE_TRUNCATED,  /* With this and all later verdicts, a file exists, but is corrupt. */
+    FILE_UNFINISHED, /* The list cannot judge the file, but rclone has not finished it. */
     FILE_CHANGED,
     FILE_UNREADABLE
 };

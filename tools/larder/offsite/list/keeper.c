@@ -87,7 +87,7 @@ static bool list_target(struct list_keeper *keeper)
         return true;
 
     SCOPED_BUF path = BUF_INIT;
-    bool has_original_times = !offsite_ends_with_write(directory, OFFSITE_MARKER);
+    bool has_original_times = offsite_has_original_times(directory);
     for (size_t i = 0; i < list->count; i++) {
         struct list_entry *entry = &list->entries[i];
         const char *name = list_name(list, entry);
@@ -164,9 +164,8 @@ static void choose_suspects(struct list_keeper *keeper)
             scrub(entry);
     }
 
-    /* After `cp -r`, every file ends with a write, and so does the marker. */
     const char *directory = keeper->target->path.data;
-    if (!offsite_path_is_local(directory) || offsite_ends_with_write(directory, OFFSITE_MARKER))
+    if (!offsite_has_original_times(directory))
         return;
     for (size_t i = 0; i < list->count; i++)
         if (offsite_ends_with_write(directory, list_name(list, &list->entries[i])))

@@ -178,7 +178,7 @@ static bool is_own_directory(const struct restore *restore)
         return false;
     if (!*restore->target.store)
         return !restore->options->from;
-    return !offsite_ends_with_write(path, OFFSITE_MARKER);
+    return offsite_has_original_times(path);
 }
 
 /* Sets `file_owner` to the owner of the job's own folder, or of a crypt remote's directory. */

@@ -221,16 +221,12 @@ static void copy_absent(const struct restore_objects *objects)
     progress_free(pass.progress);
 }
 
-/* Before release 1.63, rclone writes a new file in place, and sets its time last. So a file is
- * incomplete if its last change was a write. That guess is needed only if the file is newer than
- * the list. */
+/* Before release 1.63, rclone writes a new file in place, and can leave it incomplete. If there is
+ * a list, the audit has found such files already. */
 static bool is_cut_short(const struct restore_objects *objects, const char *name)
 {
-    const struct list_entry *entry = find_entry(objects, name);
-    if (entry && !entry->is_changing && entry->state != LIST_UNLISTED &&
-        entry->state != LIST_LACKING)
-        return false;
-    return objects->is_own_directory && offsite_ends_with_write(objects->from.data, name);
+    return !objects->list && objects->is_own_directory &&
+           offsite_ends_with_write(objects->from.data, name);
 }
 
 /* Reads a line "MARK NAME". The mark is '=' for an identical object, '*' for a different one, '+'
