@@ -1,0 +1,9 @@
+/* Implements `larder key add`, which also changes an existing access key. */
+#ifndef LARDER_TOOLS_KEY_ADD_H
+#define LARDER_TOOLS_KEY_ADD_H
+
+#include "tools/larder/commands/key_command.h"
+
+bool key_add_run(struct key_command *key) MUST_CHECK;
+
+#endif
