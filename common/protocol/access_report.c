@@ -10,7 +10,8 @@ const struct use_name use_names[USE_COUNT] = {
     {"delete", "delete", "Delete"},
     {"read_versions", "read versions", "Read versions"},
     {"destroy_versions", "destroy versions", "Destroy versions"},
-    {"configure", "configure", "Configure"}};
+    {"configure", "configure", "Configure"},
+    {"other", "other actions", "Other actions"}};
 
 const char *const extent_names[] = {"no", "possibly", "partly", "yes", NULL};
 
@@ -41,7 +42,8 @@ static void wire_uses(struct wire *wire, struct bucket_uses *uses)
 {
     wire_open(wire, NULL);
     wire_text(wire, "bucket", &uses->bucket);
-    for (enum bucket_use use = 0; use < USE_COUNT; use++)
+    size_t count = wire->out && !uses->extents[USE_OTHER] ? USES_SHOWN : USE_COUNT;
+    for (enum bucket_use use = 0; use < count; use++)
         uses->extents[use] =
             wire_choice(wire, use_names[use].member, uses->extents[use], extent_names);
     wire_uint_if_any(wire, "users", &uses->users);

@@ -28,8 +28,11 @@ enum bucket_use {
     USE_READ_VERSIONS,
     USE_DESTROY_VERSIONS,
     USE_CONFIGURE,
+    USE_OTHER, /* Any further action. Only the gains of an edit that gains nothing else have it. */
     USE_COUNT
 };
+/* The number of uses in the report on an access key. */
+#define USES_SHOWN USE_OTHER
 
 extern const struct use_name {
     const char *member, *words, *title; /* For JSON, for sentences, and for tables. */
@@ -66,7 +69,7 @@ struct access_report {
     const char *access_key, *parent, *permissions, *policies, *groups;
     enum access_state state;
     const char *expires; /* The earliest time of the access key, its parent and its groups. */
-    /* These describe an edit. */
+    /* These describe an edit. If it is for everyone, `access_key` is also set, to ANONYMOUS. */
     uint64_t users;   /* The number of access keys that gain something. */
     bool drops_limit; /* Rules that named certain buckets give way to a use of ANY_BUCKET. */
     /* What the access key can do, with ANY_BUCKET last, or what the users gain. Equal gains follow

@@ -115,18 +115,27 @@ struct subject {
     struct reach reach;
 };
 
-static struct subject find_subject(const struct comparison *comparison, const char *name)
+/* Finds the access key as it would be if nothing were disabled or had expired. */
+static struct subject find_enabled_subject(const struct comparison *comparison, const char *name)
 {
-    struct subject subject = {find(comparison->before.actual, name),
-                              find(comparison->after.actual, name), comparison->reach};
+    struct subject subject = {find_enabled(&comparison->before, name),
+                              find_enabled(&comparison->after, name), comparison->reach};
+    subject.reach.now_ms = 0;
     if (strcmp(name, FUTURE_USER) == 0)
         subject.reach.claims = FUTURE_CLAIMS;
+    return subject;
+}
 
-    bool is_dormant = reach_state(&subject.reach, subject.after) != STATE_WORKS;
-    if (is_dormant) {
-        subject.before = find_enabled(&comparison->before, name);
-        subject.after = find_enabled(&comparison->after, name);
-        subject.reach.now_ms = 0;
+static struct subject find_subject(const struct comparison *comparison, const char *name)
+{
+    struct subject subject = find_enabled_subject(comparison, name);
+    const struct account *after = find(comparison->after.actual, name);
+
+    bool is_dormant = reach_state(&comparison->reach, after) != STATE_WORKS;
+    if (!is_dormant) {
+        subject.before = find(comparison->before.actual, name);
+        subject.after = after;
+        subject.reach.now_ms = comparison->reach.now_ms;
     }
     return subject;
 }
@@ -267,19 +276,24 @@ static void add_shared_buckets(struct text_set *buckets, const struct reach *rea
     }
 }
 
+static bool has_any(const enum use_extent gains[USE_COUNT])
+{
+    for (enum bucket_use use = 0; use < USE_COUNT; use++)
+        if (gains[use] != EXTENT_NO)
+            return true;
+    return false;
+}
+
 /* Adds a cohort's users to those with the same gain. Returns false if the gain is empty. */
 static bool record_gain(struct comparison *comparison, const char *bucket,
                         const enum use_extent gains[USE_COUNT], uint64_t users)
 {
-    SCOPED_BUF text = BUF_INIT;
-    bool has_any = false;
-    for (enum bucket_use use = 0; use < USE_COUNT; use++) {
-        buf_add_number(&text, gains[use]);
-        has_any |= gains[use] != EXTENT_NO;
-    }
-    if (!has_any)
+    if (!has_any(gains))
         return false;
 
+    SCOPED_BUF text = BUF_INIT;
+    for (enum bucket_use use = 0; use < USE_COUNT; use++)
+        buf_add_number(&text, gains[use]);
     reach_add_label(&text, bucket);
     struct item *gain = set_add(&comparison->gains, &text);
     if (gain && buf_ok(&text)) {
@@ -309,7 +323,6 @@ static enum status compare_cohort(struct comparison *comparison, const char *mem
 
     struct text_set buckets = {0};
     add_named_buckets(&buckets, before, subject.reach.claims);
-    bool was_limited = buckets.count > 0;
     add_named_buckets(&buckets, after, subject.reach.claims);
     if (strcmp(member, comparison->edited) == 0)
         add_shared_buckets(&buckets, &comparison->reach);
@@ -324,11 +337,49 @@ static enum status compare_cohort(struct comparison *comparison, const char *mem
     }
     tdestroy(buckets.tree, free_item);
 
-    bool gains_everywhere = record_gain(comparison, SAMPLE_TEXT, general.gains, users);
-    comparison->report->drops_limit |= gains_everywhere && was_limited;
-    if (has_gained || gains_everywhere)
+    has_gained |= record_gain(comparison, SAMPLE_TEXT, general.gains, users);
+    if (has_gained)
         comparison->report->users += users;
     return buckets.failed ? ST_NO_MEMORY : st;
+}
+
+/* Sets `drops_limit` if the access key's rules have named buckets, and it gains a use of all other
+ * buckets. An access key does not lose a limit by merely being enabled or extended. */
+static enum status check_limit(struct comparison *comparison, const char *name)
+{
+    const struct subject subject = find_enabled_subject(comparison, name);
+    struct text_set buckets = {0};
+    add_named_buckets(&buckets, subject.before, subject.reach.claims);
+    tdestroy(buckets.tree, free_item);
+    if (!buckets.count)
+        return buckets.failed ? ST_NO_MEMORY : ST_OK;
+
+    struct reach_result general;
+    enum status st =
+        reach_measure(&subject.reach, SAMPLE_TEXT, subject.before, subject.after, &general);
+    comparison->report->drops_limit |= has_any(general.gains);
+    return st;
+}
+
+/* Compares FUTURE_USER too if no cohort has gained anything, or if only that user loses a limit. */
+static enum status compare_cohorts(struct comparison *comparison)
+{
+    for (const struct item *cohort = comparison->cohorts.first; cohort; cohort = cohort->next) {
+        if (!cohort->member)
+            continue;
+
+        enum status st = compare_cohort(comparison, cohort->member, cohort->uses.users);
+        if (!st)
+            st = check_limit(comparison, cohort->member);
+        if (st)
+            return st;
+    }
+
+    bool cohorts_lose_limit = comparison->report->drops_limit;
+    enum status st = check_limit(comparison, FUTURE_USER);
+    if (!st && (!comparison->gains.count || comparison->report->drops_limit != cohorts_lose_limit))
+        st = compare_cohort(comparison, FUTURE_USER, 0);
+    return st;
 }
 
 /* --- The report --- */
@@ -347,13 +398,12 @@ static enum status compare_all(struct comparison *comparison, const struct accou
         if (entry->line && !policy_entry_name(entry->name))
             join_cohort(comparison, entry->name);
 
-    enum status st = ST_OK;
-    for (const struct item *cohort = comparison->cohorts.first; !st && cohort;
-         cohort = cohort->next)
-        if (cohort->member)
-            st = compare_cohort(comparison, cohort->member, cohort->uses.users);
-    if (!st && !comparison->gains.count)
-        st = compare_cohort(comparison, FUTURE_USER, 0);
+    /* An empty report must mean that the edit gains no action at all. */
+    enum status st = compare_cohorts(comparison);
+    if (!st && !comparison->gains.count) {
+        comparison->reach.asks_other = true;
+        st = compare_cohorts(comparison);
+    }
     if (st)
         return st;
 
@@ -490,6 +540,9 @@ enum status gains_find(struct reach reach, struct account_table *table,
     comparison.reach.fallback = &versioned;
     if (policy_entry_name(comparison.edited))
         comparison.reach.count = 0;
+
+    if (strcmp(comparison.edited, ANONYMOUS) == 0)
+        report->access_key = ANONYMOUS;
 
     enum status st = buf_ok(&body) && buf_ok(&request.name) ? ST_OK : ST_NO_MEMORY;
     if (!st && !fault)

@@ -11,26 +11,36 @@
 #include "master/buckets/policy.h"
 #include "master/buckets/settings.h"
 
-/* The actions that make up each use. The settings are those that can expose or destroy objects. */
-static const struct probe {
-    enum bucket_use use;
-    enum action action;
-} probes[] = {
-    {USE_LIST, ACTION_ListBucket},
-    {USE_READ, ACTION_GetObject},
-    {USE_WRITE, ACTION_PutObject},
-    {USE_DELETE, ACTION_DeleteObject},
-    {USE_READ_VERSIONS, ACTION_GetObjectVersion},
-    {USE_DESTROY_VERSIONS, ACTION_DeleteObjectVersion},
-    {USE_CONFIGURE, ACTION_PutBucketPolicy},
-    {USE_CONFIGURE, ACTION_DeleteBucketPolicy},
-    {USE_CONFIGURE, ACTION_PutBucketAcl},
-    {USE_CONFIGURE, ACTION_PutBucketPublicAccessBlock},
-    {USE_CONFIGURE, ACTION_PutBucketOwnershipControls},
-    {USE_CONFIGURE, ACTION_PutBucketVersioning},
-    {USE_CONFIGURE, ACTION_PutBucketObjectLockConfiguration},
-    {USE_CONFIGURE, ACTION_PutLifecycleConfiguration},
-};
+/* Returns the use to which an action belongs. The settings that count as USE_CONFIGURE are those
+ * that can expose or destroy objects. */
+static enum bucket_use use_of(enum action action)
+{
+    switch (action) {
+    case ACTION_ListBucket:
+        return USE_LIST;
+    case ACTION_GetObject:
+        return USE_READ;
+    case ACTION_PutObject:
+        return USE_WRITE;
+    case ACTION_DeleteObject:
+        return USE_DELETE;
+    case ACTION_GetObjectVersion:
+        return USE_READ_VERSIONS;
+    case ACTION_DeleteObjectVersion:
+        return USE_DESTROY_VERSIONS;
+    case ACTION_PutBucketPolicy:
+    case ACTION_DeleteBucketPolicy:
+    case ACTION_PutBucketAcl:
+    case ACTION_PutBucketPublicAccessBlock:
+    case ACTION_PutBucketOwnershipControls:
+    case ACTION_PutBucketVersioning:
+    case ACTION_PutBucketObjectLockConfiguration:
+    case ACTION_PutLifecycleConfiguration:
+        return USE_CONFIGURE;
+    default:
+        return USE_OTHER;
+    }
+}
 
 enum access_state reach_state(const struct reach *reach, const struct account *account)
 {
@@ -158,7 +168,7 @@ static void add_combinations(struct buf *samples, const char *key, size_t skippe
 }
 
 /* Appends the samples for the bucket "/NAME/". */
-static void add_samples(struct buf *samples, const char *bucket, const struct buf *patterns)
+static enum status add_samples(struct buf *samples, const char *bucket, const struct buf *patterns)
 {
     enum { SAMPLES_BYTES_MAX = 16 << 20 };
     SCOPED_BUF simple = BUF_INIT;
@@ -176,10 +186,11 @@ static void add_samples(struct buf *samples, const char *bucket, const struct bu
         for (const char *key = NULL; buf_ok(samples) && (key = strings_next(&simple, key));) {
             if (key != simple.data)
                 add_combinations(samples, key, strlen(bucket), at);
-            samples->failed |= samples->len > SAMPLES_BYTES_MAX;
+            if (samples->len > SAMPLES_BYTES_MAX)
+                return ST_TOO_LARGE;
         }
     }
-    samples->failed |= !buf_ok(patterns) || !buf_ok(&simple);
+    return buf_ok(patterns) && buf_ok(&simple) && buf_ok(samples) ? ST_OK : ST_NO_MEMORY;
 }
 
 /* --- Asking --- */
@@ -280,27 +291,26 @@ enum status reach_measure(const struct reach *reach, const char *bucket,
     reach_add_patterns(&patterns, reach->anonymous, NULL);
     policy_add_patterns(access.settings->parsed[SETTING_POLICY], NULL, NULL, &patterns);
     buf_addf(&path, "/%s/", bucket);
-    if (buf_ok(&path))
-        add_samples(&samples, path.data, &patterns);
-    if (!buf_ok(&path) || !buf_ok(&samples))
-        return ST_NO_MEMORY;
+    enum status st = buf_ok(&path) ? add_samples(&samples, path.data, &patterns) : ST_NO_MEMORY;
+    if (st)
+        return st;
 
     struct tally tallies[USE_COUNT] = {0};
     for (const char *key = NULL; (key = strings_next(&samples, key));) {
         if (loop_now_ms() >= reach->deadline_ms)
             return ST_TIMEOUT;
 
-        for (size_t i = 0; i < sizeof probes / sizeof *probes; i++) {
-            bool is_for_bucket = actions[probes[i].action].scope == SCOPE_BUCKET;
-            if (is_for_bucket && key != samples.data)
+        for (enum action action = 0; action < ACTION_COUNT; action++) {
+            enum bucket_use use = use_of(action);
+            bool is_for_bucket = actions[action].scope == SCOPE_BUCKET;
+            if ((use == USE_OTHER) != reach->asks_other || (is_for_bucket && key != samples.data))
                 continue;
 
-            access.action = probes[i].action;
-            access.right = actions[access.action].right;
+            access.action = action;
+            access.right = actions[action].right;
             access.key = is_for_bucket ? path.data : key;
             access.len = strlen(access.key);
-            count_verdicts(&tallies[probes[i].use], ask(reach, before, access),
-                           ask(reach, account, access));
+            count_verdicts(&tallies[use], ask(reach, before, access), ask(reach, account, access));
         }
     }
 

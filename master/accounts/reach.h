@@ -28,6 +28,7 @@ struct reach {
     const struct bucket_settings *fallback; /* The settings of all other buckets. */
     const struct account *anonymous;        /* It may be NULL. */
     const char *claims;                     /* See struct circumstances. It may be NULL. */
+    bool asks_other;                        /* Ask about USE_OTHER, instead of all other uses. */
     uint64_t now_ms;                        /* The time by which access keys expire. */
     uint64_t deadline_ms; /* At this loop_now_ms(), the work ends with ST_TIMEOUT. */
 };
@@ -48,7 +49,7 @@ void reach_add_sample(struct buf *out, const char *pattern, size_t len);
 void reach_add_label(struct buf *out, const char *bucket);
 
 /* Finds what `account` can do in the bucket, and how much of that `before` cannot do. `before` may
- * be NULL, which can do nothing. */
+ * be NULL, which can do nothing. ST_TOO_LARGE means that the rules need too many samples. */
 enum status reach_measure(const struct reach *reach, const char *bucket,
                           const struct account *before, const struct account *account,
                           struct reach_result *result) MUST_CHECK;

@@ -144,7 +144,7 @@ static void finish(void *arg)
     struct inquiry *inquiry = arg;
     if (!inquiry->st)
         inquiry->send(inquiry->req, &inquiry->out);
-    else if (inquiry->st == ST_TIMEOUT)
+    else if (inquiry->st == ST_TIMEOUT || inquiry->st == ST_TOO_LARGE)
         http_reply_status(inquiry->req, ST_CONDITION,
                           "the policies are too large to examine in time");
     else if (inquiry->st == ST_LAGGING && !inquiry->out.len)

@@ -29,6 +29,7 @@ POLICIES = {"view": allow("GetObject", "photos/*"),
             "view-all": allow("GetObject", "*"),
             "keep": allow("GetObject PutObject DeleteObject", "photos/*"),
             "keep-less": allow("PutObject DeleteObject", "photos/*"),
+            "view-and-publish": allow("GetObject PutObjectAcl", "photos/*"),
             "hide": policy(statement("s3:*", "arn:aws:s3:::payroll/*", "Deny"))}
 
 # These commands set up a row. '@' is the name of that row's access key, group and policy.
@@ -151,6 +152,8 @@ class Edits(GainsTest):
              "ALL buckets: read, read versions"),
             (DENIED, {"payroll": "read"}, "group remove @ @", "payroll: read"),
             (VIEWER, {"photos": "read"}, "policy set @ - <view", "photos: read"),
+            (["policy set @ - <view", "add @ --policy @"], {}, "policy set @ - <view-and-publish",
+             "photos: other actions"),
             (KEEPER, {}, "policy set @ - <keep-less"),
             (KEEPER, {"photos": "destroy_versions"}, "policy set @ - --meaning minio <keep-less",
              "photos: destroy versions"))
@@ -178,6 +181,7 @@ class Edits(GainsTest):
             (VIEWER, {"payroll": READING}, key,
              {"policies": [], "permissions": "read", "buckets": "payroll"}),
             (DENIED, {}, key, {}),
+            ([*DENIED, "add @ --update --status disabled"], {"photos": "read"}, key, {"status": "enabled"}),
             (DENIED, {"payroll": "read"}, key, {"groups": []}),
             (MEMBER, opened, "/group?name=", {"policies": ["view", "readonly"]}, "for 1 user:"),
             (["group add @ --policy view", *READER], {}, "/group?name=", {"policies": "readonly"},
@@ -245,6 +249,13 @@ class Slips(GainsTest):
                 self.assertIn(f"New access for {users}:\n  in ALL buckets: read", self.key(edit))
                 self.assertNotIn("New access", self.key(edit))
 
+    def test_a_gain_of_anonymous_is_for_everyone(self):
+        self.store.larder("key", "add", "anonymous", "--bucket", "photos")
+
+        output = self.key("add anonymous --update --bucket payroll")
+
+        self.assertIn("New access for everyone, even without an access key:\n  in payroll: read\n", output)
+
     def test_a_prefix_beside_a_bucket_gets_a_warning(self):
         output = self.key("add @ --bucket photos --prefix payroll/")
         self.assertIn("--update --prefix s3://photos/payroll/,", output)
@@ -295,7 +306,7 @@ class Slips(GainsTest):
         route = "/admin/accounts?access"
 
         self.expect(fetch("POST", self.store.url + route, b'{"name":"ann"}', basic("ann:" + SECRET)), 403)
-        for body in b"[", b'{"name":"ann","edit":"{}"}', b'{"access_key":"ann","buckets":["a/b"]}':
+        for body in b"[", b'{"name":"ann","edit":"{}"}', b'{"name":"ann","buckets":["a/b"]}':
             self.expect(self.store.request("POST", route, body), 400)
         self.assertIn("no access key 'bob'", self.key("show bob", status=1))
 

@@ -205,8 +205,8 @@ START_TEST(the_state_of_an_access_key)
 }
 END_TEST
 
-/* Replaces the policy that three users share, and describes what they may newly read. One of them
- * has expired, which must not hide its gains. */
+/* Replaces the policy that three users share, and describes what they may newly read, or else their
+ * other actions. One of them has expired, which must not hide its gains. */
 static enum status find_gains(struct reach reach, const char *before, const char *after,
                               struct buf *out)
 {
@@ -225,9 +225,12 @@ static enum status find_gains(struct reach reach, const char *before, const char
     struct access_report report = {0};
     enum status st = gains_find(
         reach, &table, &(struct access_question){.edit = edit.data, .group_edit = ""}, &report);
-    for (size_t i = 0; i < report.count; i++)
-        buf_addf(out, "%s %s %" PRIu64 ";", report.buckets[i].bucket,
-                 extent_names[report.buckets[i].extents[USE_READ]], report.buckets[i].users);
+    for (size_t i = 0; i < report.count; i++) {
+        const struct bucket_uses *gain = &report.buckets[i];
+        buf_addf(out, "%s %s %" PRIu64 ";", gain->bucket,
+                 gain->extents[USE_OTHER] ? "other" : extent_names[gain->extents[USE_READ]],
+                 gain->users);
+    }
     buf_adds(out, report.drops_limit ? "drops" : "");
 
     wire_memory_free(&report.memory);
@@ -262,6 +265,10 @@ START_TEST(the_gains_of_an_edit)
         {READ("b/${jwt:sub}/*"), READ("*/${jwt:sub}/*"), "* partly 0;drops"},
         {FOR_STAFF("b/*"), FOR_STAFF("b/*"), ""},
         {FOR_STAFF("b/*"), FOR_STAFF("*"), "* partly 0;drops"},
+        {READ("b/*"), READ("b/*") READ("c/*") READ("*/${jwt:sub}/*"), "c yes 3;* partly 0;drops"},
+        {READ("b/*"), READ("b/*") ALLOW(TO("BypassGovernanceRetention") ON("b/*")), "b other 3;"},
+        {READ("b/*"), READ("b/*") ALLOW(TO("DeleteBucket") ON("*")), "* other 3;drops"},
+        {ALLOW(TO("*") ON("*")), ALLOW(TO("PutObjectAcl") ON("b/*")), ""},
     };
     FOR_EACH (row, rows) {
         SCOPED_BUF gains = BUF_INIT;

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/access/credentials.h"
 #include "common/base/json.h"
 #include "tools/larder/api/accounts.h"
 #include "tools/larder/api/buckets/buckets.h"
@@ -142,7 +143,7 @@ static void add_gain(struct buf *out, const struct bucket_uses *gain, size_t cou
             continue;
 
         buf_addf(out, "%s%s", separator, use_names[use].words);
-        if (gain->extents[use] != EXTENT_YES)
+        if (gain->extents[use] != EXTENT_YES && use != USE_OTHER)
             buf_adds(out, gain->extents[use] == EXTENT_PARTLY ? " (partly)"
                                                               : " (under other conditions)");
         separator = ", ";
@@ -164,7 +165,10 @@ void preview_add_gains(struct buf *out, const struct preview *preview)
         return;
 
     buf_adds(out, "New access for ");
-    add_users(out, report->users);
+    if (strcmp(report->access_key, ANONYMOUS) == 0)
+        buf_adds(out, "everyone, even without an access key");
+    else
+        add_users(out, report->users);
     buf_addc(out, ':');
 
     const struct bucket_uses *gain = report->buckets, *end = gain + report->count;

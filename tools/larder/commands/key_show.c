@@ -22,7 +22,7 @@ static void add_cell(struct buf *out, enum bucket_use use, const char *text)
     if (width < strlen(extent_names[EXTENT_PARTLY]))
         width = strlen(extent_names[EXTENT_PARTLY]);
 
-    if (use + 1 < USE_COUNT)
+    if (use + 1 < USES_SHOWN)
         buf_addf(out, "  %-*s", (int)width, text);
     else
         buf_addf(out, "  %s\n", text);
@@ -37,7 +37,7 @@ static void add_table(struct buf *out, const struct access_report *report)
             width = strlen(access_row_name(uses));
 
     buf_addf(out, "\n%-*s", (int)width, "bucket");
-    for (enum bucket_use use = 0; use < USE_COUNT; use++)
+    for (enum bucket_use use = 0; use < USES_SHOWN; use++)
         add_cell(out, use, use_names[use].words);
     for (size_t i = heading; i < out->len; i++)
         out->data[i] = (char)toupper((unsigned char)out->data[i]);
@@ -48,7 +48,7 @@ static void add_table(struct buf *out, const struct access_report *report)
             continue;
 
         buf_addf(out, "%-*s", (int)width, access_row_name(uses));
-        for (enum bucket_use use = 0; use < USE_COUNT; use++) {
+        for (enum bucket_use use = 0; use < USES_SHOWN; use++) {
             add_cell(out, use, extent_names[uses->extents[use]]);
             has_partly |= uses->extents[use] == EXTENT_PARTLY;
         }

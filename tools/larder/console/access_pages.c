@@ -18,7 +18,7 @@ static void add_fact(struct buf *out, const char *label, const char *text)
 static void add_table(struct buf *out, const struct access_report *report)
 {
     html(out, "<section id=access class='card stacked'><table><thead><tr><th>Bucket");
-    for (enum bucket_use use = 0; use < USE_COUNT; use++)
+    for (enum bucket_use use = 0; use < USES_SHOWN; use++)
         html(out, "<th class=text>$t", use_names[use].title);
     html(out, "<tbody>");
 
@@ -28,7 +28,7 @@ static void add_table(struct buf *out, const struct access_report *report)
             continue;
 
         html(out, "\n<tr><td><b>$t</b>", access_row_name(uses));
-        for (enum bucket_use use = 0; use < USE_COUNT; use++) {
+        for (enum bucket_use use = 0; use < USES_SHOWN; use++) {
             html(out, "<td class=text data-label='$t'>", use_names[use].title);
             html(out, uses->extents[use] == EXTENT_NO ? "$t" : "<b>$t</b>",
                  extent_names[uses->extents[use]]);
