@@ -1,4 +1,6 @@
 """An upgrade deletes and revives no access key whose line was written by hand, and names doubtful lines."""
+import subprocess
+
 from access import basic
 from harness import build_release, fetch
 from store_secrets import ROOT, VARIABLES
@@ -13,7 +15,7 @@ dan secret read /photos/
 
 
 class HandWrittenLines(ServerTest):
-    def begin(self, release):
+    def begin(self, release, *commands):
         store = self.store = self.local_machine()
         store.program = build_release(release) + "/larder"
         store.start("a", env=VARIABLES)
@@ -25,6 +27,9 @@ class HandWrittenLines(ServerTest):
         stamp = self.stamp()
         store.start("a")
         store.until("the lines are stored", lambda: self.stamp() != stamp)
+        for command in commands:
+            subprocess.run([store.program, "key", *command.split(), "--store", store / "a"], check=True,
+                           capture_output=True, timeout=60)
         store.stop()
 
         store.program = LARDER
@@ -66,6 +71,13 @@ class HandWrittenLines(ServerTest):
     def test_from_a_release_that_guessed_marks(self):
         self.begin(WITH_GUESSES)
         self.assert_upgraded()
+
+    def test_a_guessed_mark_that_was_written_to_the_mirror_deletes_nothing(self):
+        self.begin(WITH_GUESSES, "add ann --update --expires 2999-01-01")
+
+        self.assertRegex(self.mirror.read_text(), "(?m)^ann .* #root-user$")
+        self.assertEqual(self.read("ann"), 200)
+        self.assertIn("reword the comment", self.store.logs())
 
     def test_a_revoked_root_password_stays_revoked(self):
         self.begin(BEFORE_MARKS)

@@ -48,6 +48,27 @@ class KeyCommandTest(unittest.TestCase):
 
         self.assertIn("no longer limited to /photos/", err)
 
+    def test_a_group_that_replaces_a_bucket_gets_a_warning(self):
+        self.file.write_text("app s read /photos/\npolicy#group#all s download #+iam policies=readonly\n")
+
+        _, err = self.key("add", "app", "--update", "--policy", "none", "--group", "all")
+
+        self.assertIn("no longer limited to /photos/", err)
+
+    def test_a_removal_warns_of_a_line_that_may_block_the_reload(self):
+        self.file.write_text("app s read\nann s read /photos/ #+iam policies=readonly\n")
+
+        _, err = self.key("remove", "app")
+
+        self.assertRegex(err, "line 1 .* refuses the whole file")
+
+    def test_a_comment_like_the_root_mark_does_not_prevent_a_removal(self):
+        self.file.write_text("app s read\nann s read # root-user\n")
+
+        self.key("remove", "ann")
+
+        self.assertEqual(self.file.read_text(), "app s read\n")
+
     def test_add_list_and_remove(self):
         out, err = self.key("add", "app")
         name, secret, permissions = self.file.read_text().split()

@@ -165,11 +165,14 @@ static void warn_of_dropped_limit(const struct key_command *key)
 {
     const struct account_text *before = &key->before.account;
     const char *policies = key->wanted.details[DETAIL_POLICIES];
-    if (!policies || !*policies || (!before->prefixes.len && before->permissions != RIGHT_POLICY))
+    const char *groups = key->wanted.details[DETAIL_GROUPS];
+    bool gets_policies = (policies && *policies) || (groups && *groups);
+    bool was_limited = before->prefixes.len || before->permissions == RIGHT_POLICY;
+    if (!gets_policies || !was_limited)
         return;
 
     SCOPED_BUF scope = BUF_INIT;
-    output_error("warning: '%s' is no longer limited to %s, but only by its new policies. A "
+    output_error("warning: '%s' is no longer limited to %s, but by its new policies or groups. A "
                  "built-in policy covers all buckets",
                  key->name, key_command_scope(before, &scope));
 }

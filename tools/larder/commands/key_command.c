@@ -31,6 +31,8 @@ static void survey_account(void *arg, const struct account_line *line)
     struct survey *survey = arg;
     const struct account *account = line->account;
     const char *name = account_name(account);
+    if (line->is_misleading)
+        survey->misleading_line = line->number;
     if (policy_entry_name(name))
         return;
 

@@ -22,6 +22,7 @@ struct survey {
     struct account_text account; /* The parts of that line. */
     size_t accounts, admins;     /* The number of all accounts, and of those with admin. */
     unsigned child_line;         /* The line of one of that account's service accounts, or 0. */
+    unsigned misleading_line;    /* The number of such a line (account_slips.h), or 0. */
     size_t name_width;           /* The length of the longest name. */
     bool any_expires; /* An account expires or is disabled, so a list needs that column. */
 };

@@ -12,6 +12,7 @@
 #include "common/access/credentials_edit.h"
 #include "common/base/file_advice.h"
 #include "tools/larder/server/security/mirror.h"
+#include "tools/larder/terminal/output.h"
 
 bool key_file_is_mirror(const char *path)
 {
@@ -72,11 +73,16 @@ static bool is_acceptable(struct key_command *key, bool removing)
 }
 
 /* Checks that the account's secret key can be revoked. The store can keep a root password revoked
- * only if it has received that password. */
+ * only if it has received that password. Outside a mirror, a similar mark is just a comment. */
 static bool can_revoke(struct key_command *key)
 {
     const struct account_text *account = &key->before.account;
-    if (!account_marks_resemble_root(buf_text(&account->comment)))
+    const char *comment = buf_text(&account->comment);
+    bool is_mirror =
+        key_file_is_mirror(key->path) || account_stamp_revision(buf_text(&key->edited.content));
+    bool may_be_root =
+        is_mirror ? account_marks_resemble_root(comment) : strcmp(comment, ACCOUNT_ROOT_MARK) == 0;
+    if (!may_be_root)
         return true;
 
     struct account_stamp stamp = {0};
@@ -108,6 +114,11 @@ static bool save(struct key_command *key, const char *line)
     if (!key_command_survey(key, &content, &key->after) || !is_acceptable(key, !line))
         return false;
 
+    if (key->after.misleading_line && !key_file_is_mirror(key->path))
+        output_error("warning: line %u of %s may cover all buckets; see 'larder key list'. If that "
+                     "line is new or has changed, a running larder-master refuses the whole file, "
+                     "including this change",
+                     key->after.misleading_line, key->path);
     return edited_file_replace(&key->edited, &content, &key->why);
 }
 

@@ -239,6 +239,9 @@ struct survey {
     /* The numbers of the line with the key's name, and of a line that marks another name as the
      * root key. They are 0 if there is no such line. */
     unsigned own_line, former_line;
+    /* Such a line, if it lacks the admin permission. It may be a root key that was limited, but
+     * release 1.6.0 has also stored ordinary comments as the mark. */
+    unsigned doubtful_line;
     /* The key's own line has the mark in any spelling, has the given secret key, and needs no
      * change at all. */
     bool is_marked, has_secret, is_current;
@@ -257,10 +260,13 @@ static void survey_account(void *arg, const struct account_line *line)
     bool seems_marked = account_marks_resemble_root(line->comment);
     bool may_do_all = account_may(account, RIGHT_KEYS, "/", 1) && !account_expires_ms(account);
     if (strcmp(account_name(account), survey->key->name) != 0) {
-        if (is_marked)
+        bool is_admin = account_may(account, RIGHT_ADMIN, "/", 1);
+        if (is_marked && is_admin)
             survey->former_line = line->number;
+        else if (is_marked)
+            survey->doubtful_line = line->number;
         else
-            survey->has_similar |= seems_marked && account_may(account, RIGHT_ADMIN, "/", 1);
+            survey->has_similar |= seems_marked && is_admin;
         return;
     }
 
@@ -305,6 +311,10 @@ static bool edit_accounts(const struct root_key *key, const char *mark, struct b
         survey = (struct survey){.key = key};
         if (credentials_scan_eager(content, MIRROR_NAME, survey_account, &survey, why))
             return false;
+
+        /* A doubtful line can be the former root key only if no other line was. */
+        if (!survey.former_line && !survey.is_marked && !has_removed)
+            survey.former_line = survey.doubtful_line;
         if (survey.former_line && !replace_line(content, survey.former_line, NULL, why))
             return false;
         has_removed |= survey.former_line != 0;
@@ -315,7 +325,7 @@ static bool edit_accounts(const struct root_key *key, const char *mark, struct b
     outcome->has_taken_over |= survey.own_line && !survey.is_marked;
     outcome->has_replaced_secret |= survey.is_marked && !survey.has_secret;
     outcome->has_lifted_limits |= survey.is_marked && survey.is_limited;
-    outcome->has_kept_similar |= survey.has_similar;
+    outcome->has_kept_similar |= survey.has_similar || survey.doubtful_line;
     outcome->has_added |= !survey.own_line && survey.has_accounts && !has_removed;
 
     SCOPED_BUF line = BUF_INIT;
@@ -337,7 +347,7 @@ static void report(const struct root_key *key)
                      "permissions",
                      key->origin);
     if (key->outcome.has_kept_similar)
-        output_error("warning: another administrator's line in " MIRROR_NAME
+        output_error("warning: another access key's line in " MIRROR_NAME
                      " has a comment like '" ACCOUNT_ROOT_MARK
                      "'. If that is a former root access key, remove it with 'larder key remove'. "
                      "Otherwise, reword the comment");
