@@ -231,19 +231,21 @@ static enum status edit(const struct account_request *request, struct account_ta
     return st;
 }
 
-/* Adds a new access key. That cannot lock anyone out, so only its own line needs a check. */
-static enum status add_key(const struct account_request *request, struct account_table *table,
-                           struct buf *why)
+/* Checks the entry's new line, if it has one. The reason omits the line's number, because the user
+ * has edited no file. */
+static enum status check_line(const struct account_table *table, const char *name, struct buf *why)
 {
-    enum status st = edit(request, table, why);
-    if (st)
-        return st;
-
-    SCOPED_ACCOUNT_TEXT added = {0};
-    const char *line = account_table_line(table, request->name.data);
-    if (!line)
+    SCOPED_ACCOUNT_TEXT account = {0};
+    SCOPED_BUF fault = BUF_INIT;
+    const char *line = account_table_line(table, name);
+    if (table->failed)
         return ST_NO_MEMORY;
-    return account_request_read_line(&added, line, why) ? ST_OK : ST_BAD_REQUEST;
+    if (!line || account_request_read_line(&account, line, &fault))
+        return ST_OK;
+
+    const char *cause = strstr(buf_text(&fault), ": ");
+    buf_adds(why, cause ? cause + strlen(": ") : buf_text(&fault));
+    return ST_BAD_REQUEST;
 }
 
 /* Returns NULL, or why the request is invalid. It need not stem from account_request_parse(), so
@@ -308,14 +310,17 @@ enum status account_request_apply(const struct account_request *request,
     if (!account_links_check(request, table, others, why))
         return ST_CONDITION;
 
-    /* Any spelling of ANONYMOUS means that account, so it may collide with another line. */
-    if (!policy && !account_table_line(table, name) && strcasecmp(name, ANONYMOUS) != 0)
-        return add_key(request, table, why);
-
-    if (!count(&before, table, why))
+    /* A new access key cannot lock anyone out, so it needs no census. But any spelling of ANONYMOUS
+     * means that account, so it may collide with another line. */
+    bool is_new_key =
+        !policy && !account_table_line(table, name) && strcasecmp(name, ANONYMOUS) != 0;
+    if (!is_new_key && !count(&before, table, why))
         return ST_NO_MEMORY;
+
     enum status st = edit(request, table, why);
-    if (st)
+    if (!st)
+        st = check_line(table, name, why);
+    if (st || is_new_key)
         return st;
     if (!count(&after, table, why) || !count(&after, others, why))
         return ST_BAD_REQUEST;

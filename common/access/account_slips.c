@@ -104,7 +104,7 @@ const char *account_slips_root_warning(const char *line)
     bool covers_all = !root.prefixes.len || !strcmp(root.prefixes.data, " /");
     if (root.permissions & RIGHT_KEYS && covers_all && !root.expires_ms)
         return NULL;
-    return "this is the root access key, so the next start with --root-user or its variable "
-           "removes these limits. Use another access key, or remove that setting from every "
-           "machine";
+    return "this is the root access key, so a start with --root-user or its variable removes these "
+           "limits, unless the store has revoked the root password. Use another access key, or "
+           "remove that setting from every machine";
 }

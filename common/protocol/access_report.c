@@ -13,6 +13,11 @@ const struct use_name use_names[USE_COUNT] = {
     {"configure", "configure", "Configure"},
     {"other", "other actions", "Other actions"}};
 
+const struct power_name power_names[POWER_COUNT] = {{"manages_keys", "manage access keys"},
+                                                    {"administers", "administer the store"},
+                                                    {"reads_metrics", "read the metrics"},
+                                                    {"reads_ciphertext", "read ciphertext"}};
+
 const char *const extent_names[] = {"no", "possibly", "partly", "yes", NULL};
 
 static const char *const state_names[] = {"unknown",        "works",  "disabled", "parent-disabled",
@@ -59,6 +64,10 @@ void wire_access_report(struct wire *wire, struct access_report *report)
     wire_text_if_set(wire, "permissions", &report->permissions);
     wire_text_if_set(wire, "policies", &report->policies);
     wire_text_if_set(wire, "groups", &report->groups);
+    wire_text_if_set(wire, "disabled_group", &report->disabled_group);
+    wire_flag(wire, "own_policy", &report->has_own_policy);
+    for (enum power power = 0; power < POWER_COUNT; power++)
+        wire_flag(wire, power_names[power].member, &report->powers[power]);
     wire_uint_if_any(wire, "users", &report->users);
     wire_flag(wire, "drops_limit", &report->drops_limit);
 

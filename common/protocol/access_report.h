@@ -54,6 +54,13 @@ struct bucket_uses {
     uint64_t users; /* The number of access keys that have this gain. */
 };
 
+/* A *power* is a permission that concerns the store, and not the objects of a bucket. */
+enum power { POWER_KEYS, POWER_ADMIN, POWER_METRICS, POWER_CIPHERTEXT, POWER_COUNT };
+
+extern const struct power_name {
+    const char *member, *words; /* For JSON, and for sentences. */
+} power_names[POWER_COUNT];
+
 enum access_state {
     STATE_UNKNOWN,
     STATE_WORKS,
@@ -67,11 +74,14 @@ enum access_state {
 struct access_report {
     /* These describe an access key. The texts are empty if they do not apply. */
     const char *access_key, *parent, *permissions, *policies, *groups;
+    bool has_own_policy; /* A service account's document narrows the parent's permissions. */
     enum access_state state;
+    const char *disabled_group;
     const char *expires; /* The earliest time of the access key, its parent and its groups. */
     /* These describe an edit. If it is for everyone, `access_key` is also set, to ANONYMOUS. */
     uint64_t users;   /* The number of access keys that gain something. */
-    bool drops_limit; /* Rules that named certain buckets give way to a use of ANY_BUCKET. */
+    bool drops_limit; /* Users gain buckets from which their rules have kept them by name. */
+    bool powers[POWER_COUNT]; /* Those that the access key has, or that the users gain. */
     /* What the access key can do, with ANY_BUCKET last, or what the users gain. Equal gains follow
      * each other. */
     struct bucket_uses *buckets;

@@ -316,6 +316,19 @@ static void subtract_general_gain(struct reach_result *named, struct reach_resul
     }
 }
 
+/* Returns false if the access key gains no power. */
+static bool record_powers(struct access_report *report, const struct subject *subject)
+{
+    bool has_gained = false;
+    for (enum power power = 0; power < POWER_COUNT; power++) {
+        bool is_new = reach_has_power(&subject->reach, subject->after, power) &&
+                      !reach_has_power(&subject->reach, subject->before, power);
+        report->powers[power] |= is_new;
+        has_gained |= is_new;
+    }
+    return has_gained;
+}
+
 static enum status compare_cohort(struct comparison *comparison, const char *member, uint64_t users)
 {
     const struct subject subject = find_subject(comparison, member);
@@ -328,7 +341,7 @@ static enum status compare_cohort(struct comparison *comparison, const char *mem
         add_shared_buckets(&buckets, &comparison->reach);
 
     struct reach_result general, named;
-    bool has_gained = false;
+    bool has_gained = record_powers(comparison->report, &subject);
     enum status st = reach_measure(&subject.reach, SAMPLE_TEXT, before, after, &general);
     for (const struct item *bucket = buckets.first; !st && bucket; bucket = bucket->next) {
         st = reach_measure(&subject.reach, bucket->text, before, after, &named);
@@ -343,21 +356,35 @@ static enum status compare_cohort(struct comparison *comparison, const char *mem
     return buckets.failed ? ST_NO_MEMORY : st;
 }
 
+static enum status drop_limit_if_gained(struct comparison *comparison,
+                                        const struct subject *subject, const char *bucket)
+{
+    struct reach_result result;
+    enum status st =
+        reach_measure(&subject->reach, bucket, subject->before, subject->after, &result);
+    comparison->report->drops_limit |= has_any(result.gains);
+    return st;
+}
+
 /* Sets `drops_limit` if the access key's rules have named buckets, and it gains a use of all other
- * buckets. An access key does not lose a limit by merely being enabled or extended. */
+ * buckets, or of a bucket that they name no longer, such as that of a removed Deny. An access key
+ * does not lose a limit by merely being enabled or extended. */
 static enum status check_limit(struct comparison *comparison, const char *name)
 {
     const struct subject subject = find_enabled_subject(comparison, name);
-    struct text_set buckets = {0};
-    add_named_buckets(&buckets, subject.before, subject.reach.claims);
-    tdestroy(buckets.tree, free_item);
-    if (!buckets.count)
-        return buckets.failed ? ST_NO_MEMORY : ST_OK;
+    struct text_set before = {0}, after = {0};
+    add_named_buckets(&before, subject.before, subject.reach.claims);
+    add_named_buckets(&after, subject.after, subject.reach.claims);
 
-    struct reach_result general;
-    enum status st =
-        reach_measure(&subject.reach, SAMPLE_TEXT, subject.before, subject.after, &general);
-    comparison->report->drops_limit |= has_any(general.gains);
+    enum status st = before.failed || after.failed ? ST_NO_MEMORY : ST_OK;
+    if (!st && before.count)
+        st = drop_limit_if_gained(comparison, &subject, SAMPLE_TEXT);
+    for (const struct item *bucket = before.first; !st && bucket; bucket = bucket->next)
+        if (!comparison->report->drops_limit && !tfind(bucket, &after.tree, by_text))
+            st = drop_limit_if_gained(comparison, &subject, bucket->text);
+
+    tdestroy(before.tree, free_item);
+    tdestroy(after.tree, free_item);
     return st;
 }
 
@@ -400,7 +427,7 @@ static enum status compare_all(struct comparison *comparison, const struct accou
 
     /* An empty report must mean that the edit gains no action at all. */
     enum status st = compare_cohorts(comparison);
-    if (!st && !comparison->gains.count) {
+    if (!st && !comparison->gains.count && !report->users) {
         comparison->reach.asks_other = true;
         st = compare_cohorts(comparison);
     }

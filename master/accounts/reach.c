@@ -42,6 +42,17 @@ static enum bucket_use use_of(enum action action)
     }
 }
 
+const char *reach_disabled_group(const struct account *account)
+{
+    const struct account *user = account_parent(account) ? account_parent(account) : account;
+    const char *group = NULL;
+
+    /* A disabled group is among its members' policies. */
+    for (size_t i = 0; !group && account_policy(user, i); i++)
+        group = text_after_prefix(account_policy_name(user, i), policy_entry_name(GROUP_ENTRY));
+    return group;
+}
+
 enum access_state reach_state(const struct reach *reach, const struct account *account)
 {
     if (!account)
@@ -58,12 +69,24 @@ enum access_state reach_state(const struct reach *reach, const struct account *a
     const char *policies = account_detail(user, DETAIL_POLICIES);
     if (account_is_disabled(account) || (policies && *policies && !account_policy(user, 0)))
         return STATE_BROKEN;
+    return reach_disabled_group(account) ? STATE_GROUP_DISABLED : STATE_WORKS;
+}
 
-    /* A disabled group is among its members' policies. */
-    for (size_t i = 0; account_policy(user, i); i++)
-        if (text_after_prefix(account_policy_name(user, i), policy_entry_name(GROUP_ENTRY)))
-            return STATE_GROUP_DISABLED;
-    return STATE_WORKS;
+bool reach_has_power(const struct reach *reach, const struct account *account, enum power power)
+{
+    if (reach_state(reach, account) != STATE_WORKS)
+        return false;
+
+    switch (power) {
+    case POWER_KEYS:
+        return account_may(account, RIGHT_KEYS, "/", 1);
+    case POWER_ADMIN:
+        return account_may(account, RIGHT_ADMIN, "/", 1);
+    case POWER_METRICS:
+        return account_may_read_metrics(account);
+    default:
+        return account_permissions(account) & RIGHT_CIPHERTEXT;
+    }
 }
 
 /* --- Samples --- */

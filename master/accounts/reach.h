@@ -40,6 +40,11 @@ struct reach_result {
 
 /* Returns STATE_UNKNOWN for NULL. */
 enum access_state reach_state(const struct reach *reach, const struct account *account);
+/* Returns the name of a disabled group that locks the account out, or NULL. */
+const char *reach_disabled_group(const struct account *account);
+/* Returns false if the account does not work, or is NULL. */
+bool reach_has_power(const struct reach *reach, const struct account *account,
+                     enum power power) MUST_CHECK;
 /* Appends, for strings_next(), the patterns "BUCKET[/NAME]" of the account's prefixes and policies.
  * `account` and `claims` may be NULL. */
 void reach_add_patterns(struct buf *patterns, const struct account *account, const char *claims);

@@ -48,6 +48,10 @@ static void describe_account(const struct inquiry *inquiry, struct access_report
     report->parent = account_detail(account, DETAIL_PARENT);
     report->policies = account_detail(user, DETAIL_POLICIES);
     report->groups = account_detail(user, DETAIL_GROUPS);
+    report->disabled_group = reach_disabled_group(account);
+    report->has_own_policy = account_detail(account, DETAIL_DOCUMENT) != NULL;
+    for (enum power power = 0; power < POWER_COUNT; power++)
+        report->powers[power] = reach_has_power(&inquiry->reach, account, power);
     if (account_expires_ms(account))
         report->expires =
             wire_copy(&report->memory, account_text_time(account_expires_ms(account), time));

@@ -21,6 +21,7 @@
 #include "common/base/json_writer.h"
 #include "common/base/log.h"
 #include "common/base/text.h"
+#include "common/format/objects/key.h"
 #include "common/http/server/http_request.h"
 #include "common/http/server/http_text.h"
 #include "common/protocol/access_report.h"
@@ -30,6 +31,8 @@
 #include "master/accounts/rotation.h"
 #include "master/admin/access_route.h"
 #include "master/admin/admin.h"
+#include "master/buckets/access_settings.h"
+#include "master/buckets/policy.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/http/input.h"
@@ -307,6 +310,40 @@ static void describe_import(struct account_import_report report, struct buf *out
     wire_end_line(&wire);
 }
 
+/* Warns if a bucket's policy or ACL grants something to the name of a new access key. That grant
+ * may be meant for a former access key of the same name. */
+static void warn_of_named_grants(const struct master *master, const char *name, struct buf *warning)
+{
+    const struct bucket_settings *at = bucket_settings_next(master, "");
+    while (at && !policy_allows_by_name(at->parsed[SETTING_POLICY], name) &&
+           !acl_granted(bucket_acl(at), name, false))
+        at = bucket_settings_next(master, at->bucket);
+    if (!at)
+        return;
+
+    buf_adds(warning, "the policy or ACL of the bucket '");
+    key_encode(warning, at->bucket, strlen(at->bucket));
+    buf_adds(warning, "' already grants access to this name. If that was meant for a former access "
+                      "key, remove the grant. 'larder key show NAME' lists all buckets");
+}
+
+static void add_warning(const struct editing *editing, const char *line, struct buf *out)
+{
+    const struct account_request *request = &editing->request;
+    const char *of_root = account_slips_root_warning(line);
+    bool adds_user = request->action == ACCOUNT_ADD && !policy_entry_name(request->name.data) &&
+                     !request->wanted.details[DETAIL_PARENT];
+
+    SCOPED_BUF warning = BUF_INIT;
+    if (of_root)
+        buf_adds(&warning, of_root);
+    else if (adds_user)
+        warn_of_named_grants(editing->change.worker->master, request->name.data, &warning);
+
+    if (warning.len)
+        json_put_text(out, "warning", warning.data);
+}
+
 /*
  * Logs a successful change, and writes the body of the response. A merge gets the lines of a
  * credentials file, and every other change gets JSON.
@@ -357,9 +394,8 @@ static void describe_result(const struct editing *editing, const struct account_
     else if (line)
         add_account(out, name, line);
 
-    const char *warning = line ? account_slips_root_warning(line) : NULL;
-    if (warning)
-        json_put_text(out, "warning", warning);
+    if (line)
+        add_warning(editing, line, out);
     if (line && request->generated)
         json_put_text(out, "secret_key", buf_text(&request->wanted.secret));
     json_close_object(out);

@@ -67,6 +67,7 @@ class HandWrittenLines(ServerTest):
         self.assertEqual([self.read(name) for name in ("ann", "ben", "dan")], [200] * 3)
         self.assertEqual(self.read("dan", "/payroll/a"), 403)
         self.assertNotIn("'ben'", self.store.larder("status"))
+        self.assertNotIn("has not changed 'dan'", self.store.logs())
 
     def test_from_a_release_that_guessed_marks(self):
         self.begin(WITH_GUESSES)

@@ -182,7 +182,7 @@ class Edits(GainsTest):
              {"policies": [], "permissions": "read", "buckets": "payroll"}),
             (DENIED, {}, key, {}),
             ([*DENIED, "add @ --update --status disabled"], {"photos": "read"}, key, {"status": "enabled"}),
-            (DENIED, {"payroll": "read"}, key, {"groups": []}),
+            (DENIED, {"payroll": "read"}, key, {"groups": []}, "in payroll: read"),
             (MEMBER, opened, "/group?name=", {"policies": ["view", "readonly"]}, "for 1 user:"),
             (["group add @ --policy view", *READER], {}, "/group?name=", {"policies": "readonly"},
              "future users"),
@@ -250,11 +250,36 @@ class Slips(GainsTest):
                 self.assertNotIn("New access", self.key(edit))
 
     def test_a_gain_of_anonymous_is_for_everyone(self):
-        self.store.larder("key", "add", "anonymous", "--bucket", "photos")
+        heading = "New access for everyone, even without an access key:\n"
 
-        output = self.key("add anonymous --update --bucket payroll")
+        self.assertIn(heading + "  in photos: read\n",
+                      self.store.larder("key", "add", "anonymous", "--bucket", "photos"))
+        self.assertIn(heading + "  in payroll: read\n", self.key("add anonymous --update --bucket payroll"))
 
-        self.assertIn("New access for everyone, even without an access key:\n  in payroll: read\n", output)
+    def test_powers_over_the_store_are_named(self):
+        self.key("add @ --permissions keys --bucket photos")
+        self.assertNotIn("manage access keys", self.key("show @"))
+
+        self.assertIn("in the STORE: manage access keys, administer the store\n",
+                      self.key("add @ --update --prefix /"))
+        self.assertRegex(self.key("show @"), "Can also: +manage access keys")
+
+        self.assertNotIn("New access", self.key("add @ --update --permissions admin"))
+        self.assertIn("for 1 user:\n  in the STORE: manage access keys\n",
+                      self.key("add @ --update --permissions keys"))
+
+    def test_a_new_access_key_that_a_bucket_names_gets_a_warning(self):
+        rule = statement("s3:GetObject", "arn:aws:s3:::payroll/*", Principal={"AWS": "ann"})
+        self.expect(self.root.put("/payroll", policy(rule).encode(), policy=""), 204)
+
+        self.assertRegex(self.key("add ann --bucket photos"), "warning: .* bucket 'payroll' already grants")
+        self.assertNotIn("warning", self.key("add bob --bucket photos"))
+
+    def test_a_report_names_the_disabled_group(self):
+        for command in *MEMBER, "group add @ --status disabled":
+            self.key(command)
+
+        self.assertIn("because the group 'ann' is disabled", self.key("show @"))
 
     def test_a_prefix_beside_a_bucket_gets_a_warning(self):
         output = self.key("add @ --bucket photos --prefix payroll/")

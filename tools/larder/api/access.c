@@ -80,17 +80,55 @@ void access_add_state(struct buf *out, const struct access_report *report)
         [STATE_UNKNOWN] = "the master refuses it",
         [STATE_DISABLED] = "it is disabled",
         [STATE_PARENT_DISABLED] = "its parent is disabled",
-        [STATE_GROUP_DISABLED] = "one of its groups is disabled",
         [STATE_BROKEN] = "its parent, or one of its groups or policies, is missing or invalid"};
 
+    if (strcmp(report->access_key, ANONYMOUS) == 0) {
+        buf_adds(out, "Clients without an access key have the following access.");
+        return;
+    }
+
+    buf_addf(out, "The access key '%s' ", report->access_key);
     if (report->state == STATE_EXPIRED)
-        buf_addf(out, "does not work, because it expired at %s", report->expires);
+        buf_addf(out, "does not work, because it expired at %s.", report->expires);
+    else if (report->state == STATE_GROUP_DISABLED)
+        buf_addf(out, "does not work, because the group '%s' is disabled.", report->disabled_group);
     else if (report->state != STATE_WORKS)
-        buf_addf(out, "does not work, because %s", causes[report->state]);
+        buf_addf(out, "does not work, because %s.", causes[report->state]);
     else if (*report->expires)
-        buf_addf(out, "works until %s", report->expires);
+        buf_addf(out, "works until %s.", report->expires);
     else
-        buf_adds(out, "works, and never expires");
+        buf_adds(out, "works, and never expires.");
+}
+
+/* Lists the report's powers. Administering the store includes the metrics. */
+static void add_powers(struct buf *out, const struct access_report *report)
+{
+    const char *separator = "";
+    for (enum power power = 0; power < POWER_COUNT; power++) {
+        if (!report->powers[power] || (power == POWER_METRICS && report->powers[POWER_ADMIN]))
+            continue;
+
+        buf_addf(out, "%s%s", separator, power_names[power].words);
+        separator = ", ";
+    }
+}
+
+void access_add_facts(struct buf *out, const struct access_report *report,
+                      void (*add)(struct buf *out, const char *label, const char *text))
+{
+    SCOPED_BUF powers = BUF_INIT;
+    add_powers(&powers, report);
+    out->failed |= !buf_ok(&powers);
+
+    const char *const facts[][2] = {{"Parent:", report->parent},
+                                    {"Permissions:", report->permissions},
+                                    {"Policies:", report->policies},
+                                    {"Groups:", report->groups},
+                                    {"Limited by:", report->has_own_policy ? "its own policy" : ""},
+                                    {"Can also:", buf_text(&powers)}};
+    for (size_t i = 0; i < sizeof facts / sizeof *facts; i++)
+        if (*facts[i][1])
+            add(out, facts[i][0], facts[i][1]);
 }
 
 static bool allows_anything(const struct bucket_uses *uses)
@@ -104,9 +142,15 @@ bool access_is_shown(const struct access_report *report, const struct bucket_use
     return uses == others || allows_anything(uses) || allows_anything(others);
 }
 
-const char *access_row_name(const struct bucket_uses *uses)
+const char *access_row_name(const struct access_report *report, const struct bucket_uses *uses)
 {
-    return strcmp(uses->bucket, ANY_BUCKET) == 0 ? "(other buckets)" : uses->bucket;
+    if (strcmp(uses->bucket, ANY_BUCKET) != 0)
+        return uses->bucket;
+
+    for (const struct bucket_uses *other = report->buckets; other < uses; other++)
+        if (access_is_shown(report, other))
+            return "(other buckets)";
+    return "(all buckets)";
 }
 
 /* --- Edits --- */
@@ -161,7 +205,7 @@ static void add_users(struct buf *out, uint64_t users)
 void preview_add_gains(struct buf *out, const struct preview *preview)
 {
     const struct access_report *report = &preview->report;
-    if (preview->has_failed || !report->count)
+    if (preview->has_failed || (!report->count && !report->users))
         return;
 
     buf_adds(out, "New access for ");
@@ -170,6 +214,12 @@ void preview_add_gains(struct buf *out, const struct preview *preview)
     else
         add_users(out, report->users);
     buf_addc(out, ':');
+
+    SCOPED_BUF powers = BUF_INIT;
+    add_powers(&powers, report);
+    out->failed |= !buf_ok(&powers);
+    if (powers.len)
+        buf_addf(out, "\n  in the STORE: %s", powers.data);
 
     const struct bucket_uses *gain = report->buckets, *end = gain + report->count;
     for (size_t lines = 0; gain < end && lines < GAINS_SHOWN; lines++) {

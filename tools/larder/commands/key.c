@@ -392,7 +392,7 @@ int key_run(int argc, char **argv)
         {"status", 0, OPTION_TEXT, &key.status, 0, 0, NULL, "WORD",
          "'enabled' or 'disabled' (default: enabled)"},
         {"expires", 0, OPTION_TEXT, &key.expires, 0, 0, NULL, "WHEN",
-         "a date (2030-01-31), a time, a duration (90d) or 'never' (default: never)"},
+         "a date (2030-01-31) or a time in UTC, a duration (90d) or 'never' (default: never)"},
         {"import-secret", 0, OPTION_TEXT, &key.import_secret, 0, 0, NULL, "FILE",
          "read an existing secret key from FILE, or from standard input for '-' (default: generate "
          "one)"},

@@ -190,6 +190,9 @@ static void print_notes(const struct key_command *key)
 
     /* The mirror of a secured store need not have all accounts. */
     bool is_whole = !key->client && !(local_config_secret() && key_file_is_mirror(key->path));
+    if (!key->client && !is_whole && key_store_names_gains(key))
+        output_note("Only a running store can tell whether this change gives anyone new access. "
+                    "Check that later with 'larder key show NAME'.");
     if (is_whole && !key->edited.exists)
         output_note("This is a new credentials file. A store that uses it is no longer open: every "
                     "client needs an access key, on loopback too. 'larder server' uses its file "

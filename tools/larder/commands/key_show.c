@@ -11,8 +11,7 @@
 
 static void add_fact(struct buf *out, const char *label, const char *text)
 {
-    if (*text)
-        buf_addf(out, "  %-13s %s\n", label, text);
+    buf_addf(out, "  %-13s %s\n", label, text);
 }
 
 /* Appends a cell of the table, and after the last column, the end of the line. */
@@ -33,8 +32,8 @@ static void add_table(struct buf *out, const struct access_report *report)
     const struct bucket_uses *end = report->buckets + report->count;
     size_t width = 0, heading = out->len;
     for (const struct bucket_uses *uses = report->buckets; uses < end; uses++)
-        if (access_is_shown(report, uses) && strlen(access_row_name(uses)) > width)
-            width = strlen(access_row_name(uses));
+        if (access_is_shown(report, uses) && strlen(access_row_name(report, uses)) > width)
+            width = strlen(access_row_name(report, uses));
 
     buf_addf(out, "\n%-*s", (int)width, "bucket");
     for (enum bucket_use use = 0; use < USES_SHOWN; use++)
@@ -47,7 +46,7 @@ static void add_table(struct buf *out, const struct access_report *report)
         if (!access_is_shown(report, uses))
             continue;
 
-        buf_addf(out, "%-*s", (int)width, access_row_name(uses));
+        buf_addf(out, "%-*s", (int)width, access_row_name(report, uses));
         for (enum bucket_use use = 0; use < USES_SHOWN; use++) {
             add_cell(out, use, extent_names[uses->extents[use]]);
             has_partly |= uses->extents[use] == EXTENT_PARTLY;
@@ -59,14 +58,9 @@ static void add_table(struct buf *out, const struct access_report *report)
 
 static void add_report(struct buf *out, const struct access_report *report)
 {
-    buf_addf(out, "The access key '%s' ", report->access_key);
     access_add_state(out, report);
-    buf_adds(out, ".\n");
-
-    add_fact(out, "Parent:", report->parent);
-    add_fact(out, "Permissions:", report->permissions);
-    add_fact(out, "Policies:", report->policies);
-    add_fact(out, "Groups:", report->groups);
+    buf_addc(out, '\n');
+    access_add_facts(out, report, add_fact);
     if (report->state == STATE_WORKS && report->count)
         add_table(out, report);
 }

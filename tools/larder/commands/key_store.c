@@ -92,9 +92,10 @@ static void warn_of_own_line(const struct key_command *key)
     mirror_free(&own);
 }
 
-/* Returns false if an update only replaces the secret key, or only disables the access key. */
-static bool may_gain(const struct key_command *key)
+bool key_store_names_gains(const struct key_command *key)
 {
+    if (!key->update && !key->rotate)
+        return key->is_anonymous;
     if (key->status && strcmp(key->status, STATUS_ENABLED) == 0)
         return true;
     return key->wanted.permissions || key->wanted.prefixes.len || key->policies.count ||
@@ -110,7 +111,7 @@ bool key_store_change(struct key_command *key, enum account_action action)
                                               key->wanted.secret.len && !key->import_secret,
                                           .force = key->force};
     struct accounts_call call = {.retries = !key->path, .warning = &key->warning};
-    if (action == ACCOUNT_UPDATE && may_gain(key))
+    if (action != ACCOUNT_REMOVE && key_store_names_gains(key))
         call.preview = &key->preview;
 
     bool ok = accounts_apply(key->client, &change, &call, &key->after.account, &key->why);

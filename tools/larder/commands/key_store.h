@@ -17,6 +17,9 @@ int key_store_choose(struct key_command *key, bool needs_store) MUST_CHECK;
 
 /* Returns the response, or NULL. If key->client is then NULL, the file is to be used instead. */
 struct json *key_store_call(struct key_command *key, struct accounts_call call) MUST_CHECK;
+/* Returns whether the gains of this `add` are to be named. They are not if it only replaces the
+ * secret key or disables the access key, or if it adds an access key other than ANONYMOUS. */
+bool key_store_names_gains(const struct key_command *key) MUST_CHECK;
 /* Sends the change of an account. If that fails, key->client has the same meaning. */
 bool key_store_change(struct key_command *key, enum account_action action) MUST_CHECK;
 /* Returns false if the change has not reached the whole store. */

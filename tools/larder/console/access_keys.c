@@ -134,6 +134,8 @@ static bool apply(struct visit *visit, enum account_action action, const char *n
     if (ok && sets_secret)
         (void)!accounts_add_missing_buckets(visit->session.client, wanted, &missing);
 
+    if (ok && sets_secret && warning.len)
+        visit->page.problem = visit_sentence(&warning);
     if (ok && sets_secret)
         page_secret_key(&visit->page, name, wanted->secret.data, may.report.s3, buf_text(&missing));
     else if (ok && warning.len)
@@ -257,7 +259,9 @@ static bool parse_form(const struct access_key_form *form, const struct json *li
     else if (form->groups.len && has_chosen_permissions)
         fault = "groups replace the permissions and buckets, so leave those two as they were";
     else if (form->policies.len && has_chosen_permissions)
-        fault = "policies replace the permissions and buckets, so leave those two as they were";
+        fault = "policies replace the permissions and buckets, and a built-in policy covers all "
+                "buckets. To keep those two, untick the policies. Otherwise, leave those two as "
+                "they were";
     if (fault) {
         buf_adds(why, fault);
         return false;

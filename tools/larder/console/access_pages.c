@@ -11,8 +11,7 @@
 
 static void add_fact(struct buf *out, const char *label, const char *text)
 {
-    if (*text)
-        html(out, "<p>$t: <b>$t</b></p>", label, text);
+    html(out, "<p>$t <b>$t</b></p>", label, text);
 }
 
 static void add_table(struct buf *out, const struct access_report *report)
@@ -27,7 +26,7 @@ static void add_table(struct buf *out, const struct access_report *report)
         if (!access_is_shown(report, uses))
             continue;
 
-        html(out, "\n<tr><td><b>$t</b>", access_row_name(uses));
+        html(out, "\n<tr><td><b>$t</b>", access_row_name(report, uses));
         for (enum bucket_use use = 0; use < USES_SHOWN; use++) {
             html(out, "<td class=text data-label='$t'>", use_names[use].title);
             html(out, uses->extents[use] == EXTENT_NO ? "$t" : "<b>$t</b>",
@@ -44,12 +43,9 @@ void page_access(struct page *page, const struct access_report *report)
     access_add_state(&state, report);
 
     page_begin(page, report->access_key);
-    html(out, "<section id=place><h1>$t</h1></section>\n<section><p>This access key $t.</p>",
-         report->access_key, buf_text(&state));
-    add_fact(out, "Parent", report->parent);
-    add_fact(out, "Permissions", report->permissions);
-    add_fact(out, "Policies", report->policies);
-    add_fact(out, "Groups", report->groups);
+    html(out, "<section id=place><h1>$t</h1></section>\n<section><p>$t</p>", report->access_key,
+         buf_text(&state));
+    access_add_facts(out, report, add_fact);
     html(out, "</section>\n");
 
     if (report->state == STATE_WORKS)
@@ -99,8 +95,7 @@ void access_confirm(struct visit *visit, const struct preview *preview)
         effect = "The master could not tell whether this change opens more buckets. A built-in "
                  "policy covers all buckets.";
     else if (preview->report.drops_limit)
-        effect = "Access is limited to certain buckets so far, and this change extends it to the "
-                 "others.";
+        effect = "Some buckets are out of reach so far, and this change opens them.";
 
     visit->request->status = 200;
     page_begin(&visit->page, "Confirm");

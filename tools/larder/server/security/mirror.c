@@ -24,16 +24,23 @@ enum { UNDONE_MAX = 200 }; /* The length after which no more names are listed. *
 struct rewrite {
     struct mirror *mirror;
     struct account_table file, store; /* The accounts in the mirror, and those in the store. */
-    char *rest;                       /* The lines of the file that have not been handled. */
+    const char *refused;  /* The store's ACCOUNTS_REFUSED line and what follows it, or NULL. */
+    char *rest;           /* The lines of the file that have not been handled. */
     const char *line_end; /* As in the parser, a CR separates lines only if the file has no LF. */
     unsigned number;      /* The number of lines that have been handled. */
     struct buf out;
 };
 
-static void note_undone(struct mirror *mirror, const char *name)
+/* A name that the store has refused is left out, because report_refusal() gives another cause. */
+static void note_undone(const struct rewrite *rewrite, const char *name)
 {
-    if (mirror->undone.len < UNDONE_MAX)
-        buf_addf(&mirror->undone, "%s'%s'", mirror->undone.len ? ", " : "", name);
+    struct buf *undone = &rewrite->mirror->undone;
+    SCOPED_BUF quoted = BUF_INIT;
+    buf_addf(&quoted, "'%s'", name);
+
+    bool is_refused = rewrite->refused && strstr(rewrite->refused, buf_text(&quoted));
+    if (!is_refused && undone->len < UNDONE_MAX)
+        buf_addf(undone, "%s%s", undone->len ? ", " : "", buf_text(&quoted));
 }
 
 /* Copies the lines before the one with this number, or all remaining lines if that is 0. The stamp
@@ -69,13 +76,14 @@ static void rewrite_account(void *arg, const struct account_line *given)
         is_same ||
         (stored && own && account_overrides_digest(stored) == account_overrides_digest(own));
     if (!has_applied && strcmp(name, WEB_SECRET_ENTRY) != 0)
-        note_undone(rewrite->mirror, name);
+        note_undone(rewrite, name);
 }
 
 /* Replaces `mirror->content` with what the file should contain. */
 static bool rewrite_content(struct mirror *mirror, const struct buf *stored)
 {
-    struct rewrite rewrite = {.mirror = mirror};
+    struct rewrite rewrite = {.mirror = mirror,
+                              .refused = strstr(buf_text(stored), "\n" ACCOUNTS_REFUSED)};
     SCOPED_BUF text = BUF_INIT;
     bool ok = text_decode(&text, buf_text(&mirror->content), mirror->content.len) &&
               !account_merge(&rewrite.file, &mirror->content, SOURCE_SEPARATE, &mirror->why) &&
@@ -96,7 +104,7 @@ static bool rewrite_content(struct mirror *mirror, const struct buf *stored)
 
         /* The store has undone a removal, unless the file had no accounts at all. */
         if (rewrite.file.first)
-            note_undone(mirror, entry->name);
+            note_undone(&rewrite, entry->name);
     }
 
     account_stamp_add(&rewrite.out, mirror->revision, &rewrite.store);

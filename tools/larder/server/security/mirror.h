@@ -24,7 +24,7 @@ struct mirror {
     /* The remaining members are the results. */
     struct buf content; /* What the file now contains. */
     uint64_t revision;  /* The revision of the store's accounts. */
-    struct buf undone;  /* The names for which the store did not follow the file, or "". */
+    struct buf undone;  /* The names for which the file was outdated, or "". */
     struct buf why;     /* The reason for a failure. */
     bool is_local;      /* The mirror could not be written. */
 };
