@@ -62,6 +62,7 @@ void wire_access_report(struct wire *wire, struct access_report *report)
     wire_text_if_set(wire, "expires", &report->expires);
     wire_text_if_set(wire, "parent", &report->parent);
     wire_text_if_set(wire, "permissions", &report->permissions);
+    wire_text_if_set(wire, "prefixes", &report->prefixes);
     wire_text_if_set(wire, "policies", &report->policies);
     wire_text_if_set(wire, "groups", &report->groups);
     wire_text_if_set(wire, "disabled_group", &report->disabled_group);

@@ -74,7 +74,8 @@ enum access_state {
 struct access_report {
     /* These describe an access key. The texts are empty if they do not apply. */
     const char *access_key, *parent, *permissions, *policies, *groups;
-    bool has_own_policy; /* A service account's document narrows the parent's permissions. */
+    const char *prefixes; /* They are percent-encoded, and separated by spaces. */
+    bool has_own_policy;  /* A service account's document narrows the parent's permissions. */
     enum access_state state;
     const char *disabled_group;
     const char *expires; /* The earliest time of the access key, its parent and its groups. */

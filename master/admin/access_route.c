@@ -56,11 +56,14 @@ static void describe_account(const struct inquiry *inquiry, struct access_report
         report->expires =
             wire_copy(&report->memory, account_text_time(account_expires_ms(account), time));
 
-    SCOPED_BUF permissions = BUF_INIT;
-    if (!account_has_policies(account))
+    SCOPED_BUF permissions = BUF_INIT, prefixes = BUF_INIT;
+    if (!account_detail(user, DETAIL_POLICIES)) {
         credentials_add_permissions(&permissions, account_permissions(account));
+        credentials_add_prefixes(&prefixes, account);
+    }
     report->permissions = wire_copy(&report->memory, buf_text(&permissions));
-    report->memory.failed |= !buf_ok(&permissions);
+    report->prefixes = wire_copy(&report->memory, prefixes.len ? prefixes.data + strlen(" ") : "");
+    report->memory.failed |= !buf_ok(&permissions) || !buf_ok(&prefixes);
 }
 
 static enum status add_row(const struct inquiry *inquiry, struct access_report *report,

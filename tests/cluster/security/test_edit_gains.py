@@ -309,6 +309,7 @@ class Slips(GainsTest):
         self.assertRegex(text_of(admin.get("/access-keys")), "by parent2999-06")
         for report in self.key("show job"), text_of(admin.get("/access-keys?show=job")):
             self.assertIn("works until 2999-06-15", report)
+            self.assertRegex(report, "Prefixes: +/photos/2030/")
             self.assertRegex(report, "photos( *partly){6} *no\n")
             self.assertNotIn("payroll", report)
 

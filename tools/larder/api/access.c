@@ -122,6 +122,7 @@ void access_add_facts(struct buf *out, const struct access_report *report,
 
     const char *const facts[][2] = {{"Parent:", report->parent},
                                     {"Permissions:", report->permissions},
+                                    {"Prefixes:", report->prefixes},
                                     {"Policies:", report->policies},
                                     {"Groups:", report->groups},
                                     {"Limited by:", report->has_own_policy ? "its own policy" : ""},

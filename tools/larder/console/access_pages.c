@@ -50,7 +50,7 @@ void page_access(struct page *page, const struct access_report *report)
 
     if (report->state == STATE_WORKS)
         add_table(out, report);
-    html(out, "</main>\n");
+    html(out, "<p><a href=/access-keys>All access keys</a></p></main>\n");
     out->failed |= !buf_ok(&state);
 }
 
