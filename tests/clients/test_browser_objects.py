@@ -141,6 +141,7 @@ class ObjectsTest(BrowserCase):
 
         self.set_offline(False)
         self.expect_uploaded("/team/many/", files)
+        self.assertGreater(self.browser.value("uploads.scrollTop"), 0)
 
     def test_every_response_of_an_upload_is_lost_once(self):
         files = {"empty": b"", "large": os.urandom(2 * MIB + 1)}

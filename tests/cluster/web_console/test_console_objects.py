@@ -69,6 +69,12 @@ class PageTest(TeamCase):
         self.expect(self.download({"Range": "bytes=1-", "If-Match": etag}), 412)
         self.expect(self.user.get(source), 412)
 
+    def test_a_missing_object_leads_to_its_folder(self):
+        page = self.expect(self.user.get(f"/object?key={self.folder}absent"), 404)
+
+        self.assertIn("There is no object with this name", text_of(page))
+        self.assertIn(f"/keys?prefix={self.folder}'", page.body.decode())
+
     def test_times_have_their_zone(self):
         self.put({"a": b"x"})
         for zone, shown in ("UTC0", "UTC"), ("IST-5:30", "+05:30"), ("NST3:30", "-03:30"):
@@ -158,6 +164,7 @@ class RenameTest(TeamCase):
         for old, new in (("a", ""), ("a", ".."), ("a", "a"), ("a", "b/"), ("a", "n" * 1023), ("d/", "d/"),
                          ("d/", "d/e")):
             self.expect(self.rename(old, new), 400)
+        self.assertIn("A folder has this name", text_of(self.rename("a", "d")))
         for prefix in "/", "/team/":
             self.expect(self.user.post("/rename", prefix=prefix, name="b"), 400)
         for old in "absent", "absent/":
@@ -206,5 +213,7 @@ class RenameTest(TeamCase):
         question = self.expect(self.rename("d/", "e"), 409)
         self.assertEqual(self.contents(), objects)
 
-        self.assertIn("1 stayed", text_of(self.finish(self.user.post(action_of(question)))))
+        result = text_of(self.finish(self.user.post(action_of(question))))
+        self.assertIn("1 stayed", result)
+        self.assertIn("new name is taken", result)
         self.assertEqual(self.contents(), {"d/a": b"1", "e/": b"", "e/a": b"3", "e/b": b"2"})

@@ -179,6 +179,8 @@ struct object_page {
 };
 
 void page_object(struct page *page, const struct object_page *object);
+/* Says that there is no such object, below the links to its folders. */
+void page_missing_object(struct page *page, const char *key);
 void page_share(struct page *page, const struct share *share);
 
 /* --- Buckets (bucket_pages.c) --- */

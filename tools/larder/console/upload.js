@@ -158,11 +158,17 @@ async function upload(item) {
   return ["failed", "bad", reason(response)];
 }
 
+// Scrolls the panel to the item, unless the user is pointing at the list.
+function follow(item) {
+  if (!panel.lastChild.matches(":hover")) panel.scrollTop = item.row.offsetTop - panel.clientHeight / 2;
+}
+
 async function work() {
   batch = {counts: {uploaded: 0, skipped: 0, canceled: 0, failed: 0}};
   while (queue.length) {
     const item = queue[0];
     showSummary();
+    if (!batch.canceled) follow(item);
     const [outcome, tone, text] = batch.canceled ? ["canceled", "plain", "Canceled"] :
       item.file ? await upload(item) : ["failed", "bad", "The browser could not read this."];
     batch.counts[outcome]++;
@@ -172,6 +178,7 @@ async function work() {
     queue.shift();
   }
   showSummary();
+  if (failures.length) panel.scrollTop = 0;
   batch = undefined;
 }
 

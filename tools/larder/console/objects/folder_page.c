@@ -232,7 +232,7 @@ static void add_no_match(struct buf *out, const struct folder *folder)
 
     if (!view->subfolders)
         html(out, " To search further, tick <em>Include subfolders</em>.");
-    if (strpbrk(view->filter, "*?[") && *view->filter != '*')
+    else if (strpbrk(view->filter, "*?[") && *view->filter != '*')
         html(out, " A pattern must match the entire name, so try <b>*$t</b>.", view->filter);
     html(out, "</p>");
 }

@@ -228,3 +228,10 @@ void page_share(struct page *page, const struct share *share)
     html(out, "<p class=buttons><a href='/object?key=$u'>Done</a></p></section></main>\n",
          share->key->bytes);
 }
+
+void page_missing_object(struct page *page, const char *key)
+{
+    page_begin_place(page, NULL, key);
+    html(&page->out, "<p class='card empty'>There is no object with this name. It may have been "
+                     "renamed or deleted.</p></main>\n");
+}

@@ -124,6 +124,9 @@ static void show_object(struct visit *visit, const struct key *key, const struct
                                 &object.properties);
         read_versions(visit, &object);
         page_object(&visit->page, &object);
+    } else if (visit->session.status == 404) {
+        visit->request->status = 404;
+        page_missing_object(&visit->page, visit->key);
     } else {
         visit_fail(visit, "read the object");
     }

@@ -76,8 +76,16 @@ void page_partly_renamed(struct page *page, const struct rename *rename)
     page_begin_health(page, "care", "Some objects were not renamed");
     html(&page->out,
          "<p>$n object$p moved to <a href='/keys?prefix=$u'>$t</a>, and $n stayed in "
-         "<a href='/keys?prefix=$u'>$t</a>. An object stays if its new name is taken or too long, "
-         "or if it is encrypted with a client's key.</p></section></main>\n",
+         "<a href='/keys?prefix=$u'>$t</a>. ",
          rename->renamed, rename->to.bytes, rename->to.bytes, rename->skipped, rename->from,
          rename->from);
+
+    if (rename->why_skipped)
+        html(&page->out, "$t<b>$t</b> stayed because $t.",
+             rename->skipped > 1 ? "For example, " : "", rename->last_skipped.bytes,
+             rename->why_skipped);
+    else
+        html(&page->out, "An object stays if its new name is taken or too long, or if it is "
+                         "encrypted with a client's key.");
+    html(&page->out, "</p></section></main>\n");
 }

@@ -11,6 +11,8 @@ struct rename {
     char name[KEY_CAPACITY + 1];   /* The new name within `parent`. */
     struct key to;
     uint64_t renamed, skipped; /* The folder's objects so far. */
+    struct key last_skipped;
+    const char *why_skipped; /* It is NULL unless this request has skipped an object. */
 };
 
 /* Asks for the new name. */

@@ -33,7 +33,8 @@ struct found_object {
 enum move_result {
     MOVE_DONE,
     MOVE_NAME_TAKEN,
-    MOVE_IMPOSSIBLE, /* The object is encrypted, or its new key would be too long. */
+    MOVE_NAME_TOO_LONG,
+    MOVE_ENCRYPTED,
     MOVE_NOT_COPIED, /* For this result and the next, the session has the reason. */
     MOVE_NOT_DELETED
 };
@@ -106,7 +107,7 @@ static enum move_result move_object(struct session *session, const char *from, c
     if (!find_object(session, from, &source))
         return MOVE_NOT_COPIED;
     if (source.is_encrypted)
-        return MOVE_IMPOSSIBLE;
+        return MOVE_ENCRYPTED;
     if (!copy_object(session, from, to, source.size, replaced))
         return is_name_taken(session) ? MOVE_NAME_TAKEN : MOVE_NOT_COPIED;
 
@@ -166,6 +167,12 @@ static void rename_object(struct visit *visit, const struct rename *rename)
         return;
     }
 
+    if (!exists && object_list_find_folder(session->client, to, rename->to.len) == OBJECT_FOUND) {
+        refuse_name(visit, rename, 409,
+                    "A folder has this name. To move the object into it, use 'larder mv'.");
+        return;
+    }
+
     enum move_result result = move_object(session, rename->from, to, exists ? &existing : NULL);
     if (result == MOVE_DONE)
         visit_return(visit, "/object", "key", to, "rename");
@@ -175,7 +182,7 @@ static void rename_object(struct visit *visit, const struct rename *rename)
         refuse_name(visit, rename, 409,
                     "An object with this name already exists, and the master does not overwrite "
                     "objects. Delete it first, or choose another name.");
-    else if (result == MOVE_IMPOSSIBLE)
+    else if (result == MOVE_ENCRYPTED)
         visit_refuse(visit, 400, "The object is encrypted",
                      "It is encrypted with a client's key. Rename it through S3, with that key.");
     else
@@ -183,6 +190,16 @@ static void rename_object(struct visit *visit, const struct rename *rename)
 }
 
 /* --- A folder --- */
+
+static void note_skipped(struct rename *rename, const struct key *key, enum move_result result)
+{
+    static const char *const reasons[] = {[MOVE_NAME_TAKEN] = "its new name is taken",
+                                          [MOVE_NAME_TOO_LONG] = "its new name would be too long",
+                                          [MOVE_ENCRYPTED] = "it is encrypted with a client's key"};
+    rename->skipped++;
+    rename->last_skipped = *key;
+    rename->why_skipped = reasons[result];
+}
 
 /* Moves or skips one object of the folder. On failure, it renders an error page and returns false.
  */
@@ -194,7 +211,7 @@ static bool move_member(struct visit *visit, struct rename *rename,
     struct key to;
     buf_addf(&text, "%s%s", rename->to.bytes, from + strlen(rename->from));
 
-    enum move_result result = MOVE_IMPOSSIBLE;
+    enum move_result result = MOVE_NAME_TOO_LONG;
     if (buf_ok(&text) && !key_from_bytes(&to, text.data, text.len))
         result = move_object(&visit->session, from, to.bytes, NULL);
 
@@ -210,8 +227,10 @@ static bool move_member(struct visit *visit, struct rename *rename,
         report_failure(visit, rename, from, result);
         return false;
     }
-    rename->renamed += result == MOVE_DONE;
-    rename->skipped += result != MOVE_DONE;
+    if (result == MOVE_DONE)
+        rename->renamed++;
+    else
+        note_skipped(rename, &object->key, result);
     return true;
 }
 
