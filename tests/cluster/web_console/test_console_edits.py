@@ -146,10 +146,12 @@ class RefusalTest(ClusterTest):
             self.assertIn("--protect", text_of(self.expect(response, 502)))
             self.assertNotIn("--credentials", text_of(response))
         self.assertEqual(store.get("/kept/a").body, b"old")
+
+        # The status 503 makes the browser repeat the upload.
         store.master.stop()
-        for response in (user.upload("/b", b"x"), user.delete_folder("/kept/"),
-                         user.post("/create-bucket", name="other")):
-            self.assertIn("does not respond", text_of(self.expect(response, 502)))
+        for response, status in ((user.upload("/b", b"x"), 503), (user.delete_folder("/kept/"), 502),
+                                 (user.post("/create-bucket", name="other"), 502)):
+            self.assertIn("does not respond", text_of(self.expect(response, status)))
 
 
 def fill_and_delete_a_bucket(test, user):
