@@ -250,14 +250,13 @@ bool name_filter_matches_glob(const struct name_filter *filter, const char *path
 {
     uint32_t folded[FOLDED_CAPACITY + 1];
     fold(path, folded);
-    size_t len = u32_strlen(folded);
-    if (u32_endswith(folded, U"/") && !u32_endswith(filter->text, U"/"))
-        len--;
+    bool ignores_last_slash = u32_endswith(folded, U"/") && !u32_endswith(filter->text, U"/");
 
-    for (size_t i = 0; i <= len; i++)
-        if (folded[i] == '/')
-            folded[i] = 0;
-    return matches_components(filter, folded, folded + len + 1);
+    uint32_t *end = folded;
+    for (; *end; end++)
+        if (*end == '/')
+            *end = 0;
+    return matches_components(filter, folded, ignores_last_slash ? end : end + 1);
 }
 
 size_t name_visible_character(const char *name)
