@@ -217,7 +217,7 @@ class List(CopyTest):
     def test_a_restore_names_what_was_never_copied(self):
         self.set_up("report")
         self.put({"report/1": b"1", "a//b": b"2", "../@larder/up": b"4", "new": b"3"})
-        self.night(exit_status=1)
+        self.assertIn("both the object /docs/report and the folder", self.night(exit_status=1))
         self.assertTrue(self.nights()[-1].name.endswith("-incomplete"))
         self.assertFalse((self.target / "@larder/up").exists())
         self.delete("report", "report/1", "new")

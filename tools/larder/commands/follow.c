@@ -753,6 +753,15 @@ static enum comparison make_equal(struct follower *follower, struct extras *extr
     return has_deleted && has_copied ? COMPARED : COMPARISON_FAILED;
 }
 
+static void explain_clash(const struct key *clash)
+{
+    SCOPED_BUF key = BUF_INIT;
+    key_encode(&key, clash->bytes, clash->len);
+    output_error("a directory cannot hold both the object %s and the folder of that name. Rename "
+                 "the object with 'larder mv'",
+                 buf_text(&key));
+}
+
 static enum comparison run_comparison(struct follower *follower, struct extras *extras,
                                       struct source_survey *survey)
 {
@@ -765,6 +774,8 @@ static enum comparison run_comparison(struct follower *follower, struct extras *
         return COMPARISON_FAILED;
 
     enum comparison result = make_equal(follower, extras, survey);
+    if (result == COMPARISON_FAILED && follower->remotes.is_local && survey->clash.len)
+        explain_clash(&survey->clash);
     if (!job || result == COMPARISON_REFUSED)
         return result;
     if (!job->end_comparison(job->arg, &follower->remotes, result == COMPARED))

@@ -8,7 +8,6 @@
 #include "common/base/log.h"
 #include "common/base/table.h"
 #include "common/format/bucket_name.h"
-#include "common/format/objects/key.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/object_list.h"
 #include "tools/larder/follow/follow_extras.h"
@@ -57,6 +56,19 @@ static bool knows_all_keys(struct client *client, const struct buf *prefix)
     return false;
 }
 
+/* Sets `clash` if a folder of `key` has the name of an object. */
+static void find_clash(struct key key, size_t prefix_len, const struct extras *listed,
+                       struct key *clash)
+{
+    char *name = key.bytes + prefix_len;
+    for (char *slash; !clash->len && (slash = strrchr(name, '/'));) {
+        *slash = '\0';
+        key.len = (size_t)(slash - key.bytes);
+        if (extras_source_has(listed, name))
+            *clash = key;
+    }
+}
+
 static bool survey_objects(struct client *client, const struct buf *prefix,
                            const struct extras *listed, struct source_survey *survey)
 {
@@ -73,6 +85,8 @@ static bool survey_objects(struct client *client, const struct buf *prefix,
         common += kind == SOURCE_KEY_ENCODED || extras_source_has(listed, name);
         survey->outside_keys += kind == SOURCE_KEY_OUTSIDE;
 
+        if (kind == SOURCE_KEY_PLAIN)
+            find_clash(object.key, prefix->len, listed, &survey->clash);
         if (kind == SOURCE_KEY_PLAIN && object.encrypted_size)
             buf_addf(survey->encrypted, "%s\n", name);
         survey->has_encoded_encrypted |= kind == SOURCE_KEY_ENCODED && object.encrypted_size;

@@ -8,6 +8,7 @@
 
 #include "common/base/attr.h"
 #include "common/base/buf.h"
+#include "common/format/objects/key.h"
 
 struct extras;
 
@@ -32,6 +33,7 @@ struct source_survey {
     size_t impossible_keys, outside_keys;
     struct buf *encrypted; /* The caller sets this. It gets encrypted objects' names, as lines. */
     bool has_encoded_encrypted; /* Some are left out, because rclone spells them differently. */
+    struct key clash; /* The first object that has the name of a folder, if `len` is not 0. */
 };
 
 /* Lists the source, and logs the first few keys that rclone cannot copy. Prints an error and
