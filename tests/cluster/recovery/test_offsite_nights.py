@@ -114,7 +114,7 @@ class Nights(CopyTest):
         (self.target / "@larder/list").unlink()
         self.assertIn("no list yet", self.offsite("check", exit_status=1))
         self.assertIn("keeps no old versions", self.offsite("restore", "--at", "1d", exit_status=1))
-        self.assertIn("is mounted", self.offsite("check", self.target / "nowhere", "--at", "1d", exit_status=1))
+        self.assertIn("is mounted", self.offsite("check", self.target / "no", "--at", "1d", exit_status=1))
 
         # Without a history, the job overwrites only a file that is older than its object. The link
         # comes in a later second than the object, and must not make the file seem newer.
