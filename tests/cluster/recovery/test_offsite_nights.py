@@ -205,6 +205,23 @@ class List(CopyTest):
         self.assertNotIn("verified", self.offsite("restore", "docs/short", "--salvage", exit_status=1))
         self.assertEqual(self.contents()["short"], b"con")
 
+    def test_a_file_that_a_power_cut_has_truncated_replaces_nothing(self):
+        """The job has copied two objects, but neither synced their files nor saved its list."""
+        stored = self.set_up("listed")
+        earlier_list = (self.target / "@larder/list").read_bytes()
+        stored |= self.put({"torn": b"complete content", "sound": b"original"}, {"x-amz-meta-mtime": "1000"})
+        self.night()
+        (self.target / "@larder/list").unlink()
+        (self.target / "@larder/list").write_bytes(earlier_list)
+
+        os.truncate(self.target / "docs/torn", 4)
+        os.utime(self.target / "docs/torn", (1000, 1000))
+        self.put({"sound": b"a later and longer content"})
+
+        output = self.offsite("restore", "--overwrite", "--yes", exit_status=1)
+        self.assertIn("incomplete in the copy: /docs/torn", output)
+        self.assertEqual(self.contents(), stored)
+
     def test_odd_names_are_checked_without_a_store(self):
         names = [*ODD_NAMES, "\u240a", "\u2400\u2421\x7f\t", "\uff0f", "\uff0e", "a\u201b\u201bb", "#a;b\\"]
         self.set_up(*names)

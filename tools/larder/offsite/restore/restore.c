@@ -492,6 +492,8 @@ static bool restore_bucket(struct restore *restore, struct bucket *bucket)
 {
     bool overwrites = restore->options->overwrite;
     bucket->objects.refuses_corrupt = restore->audit.corrupt && !restore->options->salvage;
+    bucket->objects.refuses_truncated =
+        (restore->audit.unchecked || !has_list(restore)) && !restore->options->salvage;
     if (!bucket->is_new)
         return restore_objects_copy(&bucket->objects, overwrites, &restore->counts);
 

@@ -75,20 +75,36 @@ static bool run_selected(const struct restore_objects *objects, struct rclone_ru
     return good && buf_ok(&line);
 }
 
+/* --- Tables of hashes, whose items of `size` bytes each begin with one --- */
+
+static uint64_t hash_name(const struct restore_objects *objects, const char *name)
+{
+    return hash_bytes(objects->seed, name, strlen(name));
+}
+
+static void sort_hashes(struct buf *table, size_t size)
+{
+    if (table->len)
+        qsort(table->data, table->len / size, size, hash_order);
+}
+
+static const void *find_hash(const struct buf *table, size_t size, uint64_t hash)
+{
+    return table->len ? bsearch(&hash, table->data, table->len / size, size, hash_order) : NULL;
+}
+
 /* --- The survey --- */
 
 static void note_present(void *arg, const char *name)
 {
     struct restore_objects *objects = arg;
-    uint64_t hash = hash_bytes(objects->seed, name, strlen(name));
+    uint64_t hash = hash_name(objects, name);
     buf_add(&objects->present, &hash, sizeof hash);
 }
 
 static bool was_present(const struct restore_objects *objects, const char *name)
 {
-    uint64_t hash = hash_bytes(objects->seed, name, strlen(name));
-    size_t count = objects->present.len / sizeof hash;
-    return count && bsearch(&hash, objects->present.data, count, sizeof hash, hash_order);
+    return find_hash(&objects->present, sizeof(uint64_t), hash_name(objects, name)) != NULL;
 }
 
 /* Counts an object of TARGET, from a line "SIZE;NAME". */
@@ -137,11 +153,105 @@ bool restore_objects_survey(struct restore_objects *objects, bool bucket_exists)
     objects->seed = hash_seed();
     if (bucket_exists && !list(objects, &objects->to, "--format=p", note_present))
         return false;
-    if (objects->present.len)
-        qsort(objects->present.data, objects->present.len / sizeof(uint64_t), sizeof(uint64_t),
-              hash_order);
+    sort_hashes(&objects->present, sizeof(uint64_t));
 
     return list(objects, &objects->from, "--format=sp", note_saved);
+}
+
+/* --- Files that a power cut has truncated --- */
+
+/*
+ * A file that was not synced yet can lose its end, and keep its time. The list cannot judge such a
+ * file, but it must not replace the intact object. It is recognized because it has that object's
+ * time, and is shorter.
+ */
+struct sifting {
+    const struct restore_objects *objects;
+    struct buf stored;    /* A struct timed_size for each of the store's objects, sorted. */
+    struct buf sound;     /* The names of the files that may replace their objects, as lines. */
+    struct buf truncated; /* The sorted hashes of the other names. */
+};
+
+struct timed_size {
+    uint64_t hash; /* Of the time and the name. */
+    uint64_t size;
+};
+
+static bool is_unchecked(const struct restore_objects *objects, const char *name)
+{
+    const struct list_entry *entry = find_entry(objects, name);
+    return !entry || entry->verdict == FILE_UNCHECKED;
+}
+
+/* Parses a line "SIZE;TIME;NAME". Returns the name, or NULL if the line has another form. */
+static const char *parse_timed_size(const struct restore_objects *objects, const char *line,
+                                    struct timed_size *parsed)
+{
+    if (!decimal_next(&line, &parsed->size) || *line++ != ';')
+        return NULL;
+
+    parsed->hash = hash_bytes(objects->seed, line, strlen(line));
+    const char *separator = strchr(line, ';');
+    return separator ? separator + 1 : NULL;
+}
+
+static void note_stored(void *arg, const char *line)
+{
+    struct sifting *sifting = arg;
+    struct timed_size object;
+    if (parse_timed_size(sifting->objects, line, &object))
+        buf_add(&sifting->stored, &object, sizeof object);
+}
+
+static void sift_file(void *arg, const char *line)
+{
+    struct sifting *sifting = arg;
+    const struct restore_objects *objects = sifting->objects;
+    struct timed_size file;
+    const char *name = parse_timed_size(objects, line, &file);
+    if (!name)
+        return;
+
+    const struct timed_size *object = find_hash(&sifting->stored, sizeof file, file.hash);
+    if (!object || file.size >= object->size || !is_unchecked(objects, name)) {
+        buf_addf(&sifting->sound, "%s\n", name);
+        return;
+    }
+
+    uint64_t hash = hash_name(objects, name);
+    buf_add(&sifting->truncated, &hash, sizeof hash);
+    say("incomplete in the copy: /%s/%s\n", folder_of(objects), name);
+}
+
+static bool list_named(struct sifting *sifting, const struct buf *path, const struct buf *names,
+                       rclone_listed *each)
+{
+    struct rclone_run run = {
+        .names = names->data, .names_len = names->len, .on_line = each, .arg = sifting};
+    return run_selected(
+        sifting->objects, &run,
+        RCLONE_WORDS("lsf", "--recursive", "--files-only", "--format=stp", "--", path->data));
+}
+
+/* Divides `names` into `sound` and `truncated`. */
+static bool sift(struct sifting *sifting, const struct buf *names)
+{
+    const struct restore_objects *objects = sifting->objects;
+    if (!objects->refuses_truncated) {
+        buf_add(&sifting->sound, names->data, names->len);
+        return buf_ok(&sifting->sound);
+    }
+
+    bool is_listed = list_named(sifting, &objects->to, names, note_stored);
+    sort_hashes(&sifting->stored, sizeof(struct timed_size));
+    if (is_listed)
+        is_listed = list_named(sifting, &objects->from, names, sift_file);
+    sort_hashes(&sifting->truncated, sizeof(uint64_t));
+
+    if (!is_listed && !interrupt_seen())
+        output_error("rclone could not list the objects to overwrite in /%s/", folder_of(objects));
+    return is_listed && buf_ok(&sifting->stored) && buf_ok(&sifting->sound) &&
+           buf_ok(&sifting->truncated);
 }
 
 /* --- Copying and verifying --- */
@@ -153,8 +263,9 @@ struct pass {
     /* With --overwrite, this gets the names of the existing objects that differ or cannot be read.
      * Otherwise it is NULL, and those objects are kept. */
     struct buf *to_replace;
-    bool has_replaced;         /* Every object should be identical by now. */
-    uint64_t compared, errors; /* The objects compared, and the errors that rclone has logged. */
+    bool has_replaced; /* Every object should be identical by now, except for `truncated`. */
+    const struct buf *truncated; /* See struct sifting. May be NULL. */
+    uint64_t compared, errors;   /* The objects compared, and the errors that rclone has logged. */
     struct restore_counts counts;
 };
 
@@ -223,8 +334,11 @@ static void copy_absent(const struct restore_objects *objects)
 
 /* Before release 1.63, rclone writes a new file in place, and can leave it incomplete. If there is
  * a list, the audit has found such files already. */
-static bool is_cut_short(const struct restore_objects *objects, const char *name)
+static bool is_cut_short(const struct pass *pass, const char *name)
 {
+    const struct restore_objects *objects = pass->objects;
+    if (pass->truncated && find_hash(pass->truncated, sizeof(uint64_t), hash_name(objects, name)))
+        return true;
     return !objects->list && objects->is_own_directory &&
            offsite_ends_with_write(objects->from.data, name);
 }
@@ -245,7 +359,7 @@ static void on_compared(void *arg, const char *line)
 
     if (is_refused(pass->objects, find_entry(pass->objects, name))) {
         pass->counts.refused += !is_old;
-    } else if (*line != '+' && is_cut_short(pass->objects, name)) {
+    } else if (*line != '+' && is_cut_short(pass, name)) {
         pass->counts.cut_short++;
         if (!pass->has_replaced)
             say("incomplete in the copy: /%s/%s\n", folder, name);
@@ -291,21 +405,23 @@ static bool compare(struct pass *pass)
     return false;
 }
 
-/* Overwrites the named objects, and repeats the comparison `pass`. rclone must list the folders,
- * because in release 1.60 a lookup by name finds the latest version, in spite of --at. */
-static bool replace(struct pass *pass, const struct buf *names)
+/* Overwrites the objects whose files are sound, and repeats the comparison `pass`. rclone must list
+ * the folders, because in release 1.60 a lookup by name finds the latest version, in spite of --at.
+ */
+static bool replace(struct pass *pass, const struct sifting *sifted)
 {
     const struct restore_objects *objects = pass->objects;
-    struct rclone_run run = {
-        .names = names->data, .names_len = names->len, .file_owner = objects->file_owner};
-    if (!buf_ok(names))
-        return false;
-    bool good = rclone_run(&run, RCLONE_WORDS("copy", "--metadata", "--no-unicode-normalization",
-                                              "--ignore-times", "--no-traverse=false", "--",
-                                              objects->from.data, objects->to.data));
+    struct rclone_run run = {.names = sifted->sound.data,
+                             .names_len = sifted->sound.len,
+                             .file_owner = objects->file_owner};
+    bool good = true;
+    if (run.names_len)
+        good = rclone_run(&run, RCLONE_WORDS("copy", "--metadata", "--no-unicode-normalization",
+                                             "--ignore-times", "--no-traverse=false", "--",
+                                             objects->from.data, objects->to.data));
 
     uint64_t untouched = pass->counts.identical;
-    *pass = (struct pass){objects, .has_replaced = true};
+    *pass = (struct pass){objects, .has_replaced = true, .truncated = &sifted->truncated};
     good &= compare(pass);
 
     /*
@@ -316,6 +432,22 @@ static bool replace(struct pass *pass, const struct buf *names)
         pass->counts.restored += pass->counts.identical - untouched;
         pass->counts.identical = untouched;
     }
+    return good;
+}
+
+static bool sift_and_replace(struct pass *pass, const struct buf *names)
+{
+    struct sifting sifting = {.objects = pass->objects};
+    bool good = buf_ok(names);
+    if (good)
+        good = sift(&sifting, names);
+    if (good)
+        good = replace(pass, &sifting);
+
+    pass->truncated = NULL;
+    buf_free(&sifting.stored);
+    buf_free(&sifting.sound);
+    buf_free(&sifting.truncated);
     return good;
 }
 
@@ -332,7 +464,7 @@ bool restore_objects_copy(const struct restore_objects *objects, bool overwrites
         copy_absent(objects);
     bool good = compare(&pass);
     if (good && (names.len || !buf_ok(&names)))
-        good = replace(&pass, &names);
+        good = sift_and_replace(&pass, &names);
 
     total->restored += pass.counts.restored;
     total->identical += pass.counts.identical;

@@ -13,7 +13,8 @@ struct restore_objects {
     char file_owner[24]; /* The value of HEADER_FILE_OWNER, or "" unless the job wrote to a disk. */
     /* TARGET's list, or NULL. The survey notes the files in it. */
     struct copy_list *list;
-    bool refuses_corrupt; /* The list has corrupt files, and they must not be restored. */
+    bool refuses_corrupt;   /* The list has corrupt files, and they must not be restored. */
+    bool refuses_truncated; /* A file may be unchecked, and must not replace a longer original. */
 
     uint64_t count;                /* The selected objects in TARGET. */
     uint64_t absent, absent_bytes; /* Those that the store lacks. */
