@@ -43,7 +43,8 @@ class ConsoleWithTls(BrowserCase, ServerTest):
 
         browser.do("url", url=self.console.url + "/keys?prefix=/photos/")
         self.type("[type=file]", str(self.store / "cat.bin"))
-        browser.until("the store has the object", lambda: self.store.s3().get("/photos/cat.bin").body == content)
+        browser.until("the store has the object",
+                      lambda: self.store.s3().get("/photos/cat.bin").body == content)
 
         browser.do("url", url=self.console.url + "/object?key=/photos/cat.bin")
         self.click("[href^='/download']")

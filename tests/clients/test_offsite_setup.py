@@ -252,7 +252,9 @@ class Setup(Site, ServerTest):
         secret = re.search(r"Secret key: +(\S+)", self.shell(bucket, store=second))[1]
         self.shell(remotes.replace("OFFSITE_URL", second.settings["s3"]).replace("WRITER_SECRET", secret))
         self.assertIn("TARGET keeps old versions", self.shell(setup, store=second))
-        self.shell("env -u LARDER_STORE larder offsite run --once")  # Like the service, it still finds the CA.
+
+        # The service has no LARDER_STORE, and must still find the CA.
+        self.shell("env -u LARDER_STORE larder offsite run --once")
 
         before = second.larder("ls", "--versions", "copy/")
         wrong = "export RCLONE_CONFIG_VAULT_PASSWORD=$(rclone obscure wrong) LARDER_CONFIG_DIR=$HOME/new\n"

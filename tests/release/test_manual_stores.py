@@ -102,8 +102,9 @@ class ManualStores(DrillSteps, BootedTest, NetworkTest):
         store = self.machines["store1"]
 
         self.follow("production", "Step 2", "Step 4")
+        has_failover = re.compile("(?s)ready\n.*if any one machine fails")
         poll("the cluster has formed", 180, every=1,
-             condition=lambda: re.match("(?s)ready\n.*if any one machine fails", store.shell("larder status || :")))
+             condition=lambda: has_failover.match(store.shell("larder status || :")))
 
         added = self.follow("production", "Connect clients", "Give the store one address")
         return store.sign_in(re.search(r"Secret key: +(\S+)", added)[1])

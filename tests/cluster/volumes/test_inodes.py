@@ -15,7 +15,8 @@ class Inodes(ClusterTest):
         c = self.c = self.new_cluster(volumes=0, replicas=1, subvolumes=1, start=False)
         self.disk = Path(c.path("disk"))
         self.disk.mkdir()
-        if subprocess.run(["mount", "-t", "tmpfs", "-o", f"size=64m,nr_inodes={MANY_INODES}", "none", self.disk],
+        options = f"size=64m,nr_inodes={MANY_INODES}"
+        if subprocess.run(["mount", "-t", "tmpfs", "-o", options, "none", self.disk],
                           stderr=subprocess.DEVNULL, check=False).returncode:
             self.skipTest("needs mounts, which are not allowed here")
         self.addCleanup(subprocess.run, ["umount", "-l", self.disk], stderr=subprocess.DEVNULL, check=False)
