@@ -11,7 +11,7 @@
 #include "common/format/json_key.h"
 #include "tools/larder/api/info.h"
 #include "tools/larder/api/object_list.h"
-#include "tools/larder/api/search/name_filter.h"
+#include "tools/larder/commands/objects/shown_key.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
 
@@ -130,20 +130,6 @@ static void add_record_columns(const struct key_printer *printer, const struct i
              is_under_replicated ? "!" : " ");
 }
 
-/* Percent-encodes a key, except for its visible characters beyond ASCII. As an argument, the result
- * still names the same key. */
-static void add_readable_key(const struct key *key, struct buf *out)
-{
-    for (const char *at = key->bytes; *at;) {
-        size_t len = name_visible_character(at);
-        if (len > 1)
-            buf_add(out, at, len);
-        else
-            key_encode(out, at, 1);
-        at += len ? len : 1;
-    }
-}
-
 static bool has_escape(const char *text)
 {
     for (const char *at = strchr(text, '%'); at; at = strchr(at + 1, '%'))
@@ -179,7 +165,7 @@ static void add_line(const struct key_printer *printer, const struct info *info,
     if (printer->raw || printer->null)
         buf_add(out, info->key.bytes, info->key.len);
     else if (printer->on_terminal)
-        add_readable_key(&info->key, out);
+        shown_key_add(out, info->key.bytes, info->key.len);
     else
         key_encode(out, info->key.bytes, info->key.len);
     buf_addc(out, printer->null ? '\0' : '\n');
