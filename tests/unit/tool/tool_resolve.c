@@ -148,6 +148,17 @@ START_TEST(a_later_upload_does_not_get_the_md5_of_a_stale_file_of_its_size)
 }
 END_TEST
 
+START_TEST(the_etags_tell_two_pending_uploads_apart)
+{
+    joined(0, "", LATE_MD5_SIZE_MIN, 1)->etag = 1;
+    joined(1, "", LATE_MD5_SIZE_MIN, 2)->etag = 2;
+
+    chooses("1");
+
+    ck_assert(got.record.md5_pending && got.conflict);
+}
+END_TEST
+
 START_TEST(the_replicas_of_one_upload_share_the_first_md5)
 {
     joined(0, "", LATE_MD5_SIZE_MIN, 1)->created *= 2;  /* It was copied with its time. */
@@ -430,6 +441,7 @@ int main(void)
                                   an_empty_copy_is_damaged,
                                   a_pending_md5_does_not_lose_to_a_stale_file,
                                   a_later_upload_does_not_get_the_md5_of_a_stale_file_of_its_size,
+                                  the_etags_tell_two_pending_uploads_apart,
                                   the_replicas_of_one_upload_share_the_first_md5,
                                   the_majority_of_md5s_decides,
                                   of_equal_numbers_the_newer_is_taken,

@@ -39,9 +39,19 @@ static bool is_later_upload(const struct scan_file *file, const struct scan_file
            other->modified && file->modified > after_ms && file->created > after_ms;
 }
 
+/* Tells two objects apart although an MD5 is pending. */
+static bool are_different_uploads(const struct scan_file *a, const struct scan_file *b)
+{
+    if (!content_awaits_md5(a) && !content_awaits_md5(b))
+        return false;
+    if (a->etag && b->etag)
+        return a->etag != b->etag;
+    return is_later_upload(a, b) || is_later_upload(b, a);
+}
+
 bool content_matches(const struct scan_file *file, const struct scan_file *chosen)
 {
-    if (is_later_upload(file, chosen) || is_later_upload(chosen, file))
+    if (are_different_uploads(file, chosen))
         return false;
 
     const char *md5 = scan_object_md5(file), *wanted = scan_object_md5(chosen);

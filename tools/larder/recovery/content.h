@@ -36,7 +36,7 @@ const struct scan_file *content_vote(const struct version *version, const char *
                                      bool is_partial);
 
 /* Returns whether `file` shows the same content as `chosen`. If either has no MD5, only the sizes
- * are compared, and for a pending MD5 also the times. */
+ * are compared, and for a pending MD5 also the ETags or the times. */
 bool content_matches(const struct scan_file *file, const struct scan_file *chosen);
 
 /* Returns whether `file` shows different content from `chosen`. A file that has lost its MD5

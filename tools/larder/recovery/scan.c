@@ -20,7 +20,9 @@
 
 #include "common/base/buf.h"
 #include "common/base/table.h"
+#include "common/base/text.h"
 #include "common/format/leveldb/ldb.h"
+#include "common/format/objects/stored_headers.h"
 #include "common/format/objects/version.h"
 #include "common/format/placement/placement.h"
 #include "tools/larder/terminal/output.h"
@@ -434,6 +436,15 @@ static enum status read_file(const struct scan_reader *reader, const char *tail,
     return ST_OK;
 }
 
+/* Returns the value of scan_file.etag. */
+static uint64_t multipart_etag(const char *headers)
+{
+    size_t len = 0;
+    uint64_t etag;
+    const char *text = headers ? stored_headers_find(headers, STORED_MULTIPART, &len) : NULL;
+    return len >= MD5_HEX && hex_decode((unsigned char *)&etag, text, sizeof etag) ? etag : 0;
+}
+
 /* Adds the entry at the iterator to `group`. */
 static enum status read_entry(const struct scan_reader *reader, const char *tail, size_t tail_len,
                               struct scan_group *group)
@@ -445,6 +456,7 @@ static enum status read_entry(const struct scan_reader *reader, const char *tail
     if (st)
         return st;
 
+    file.etag = multipart_etag(file.headers);
     file.headers = NULL;
     if (tail[0] == SCAN_FILE)
         return scan_list_add(&group->files, &file);

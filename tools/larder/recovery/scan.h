@@ -63,6 +63,7 @@ struct scan_file {
     /* The Content-Type and the stored headers as lines, or NULL if the volume did not report them.
      * The struct does not own them, and the files of a group never have them. */
     const char *headers;
+    uint64_t etag; /* In a group, the beginning of a multipart object's S3 ETag, or else 0. */
     enum naming naming;
     struct label label;
     /* A fragment has neither of these if it has lost its attributes. */
