@@ -99,9 +99,12 @@ static inline uint64_t scan_object_size(const struct scan_file *file)
     return file->has_manifest ? file->manifest.size : file->size;
 }
 
-/* Returns whether the objects of two such files have the same size and the same recorded MD5. */
+/* Returns whether the objects of two such files have the same size and the same recorded MD5.
+ * Without an MD5, their ETags must not differ either. */
 static inline bool scan_files_match(const struct scan_file *a, const struct scan_file *b)
 {
+    if (!scan_object_md5(a)[0] && a->etag && b->etag && a->etag != b->etag)
+        return false;
     return scan_object_size(a) == scan_object_size(b) &&
            strcmp(scan_object_md5(a), scan_object_md5(b)) == 0;
 }
