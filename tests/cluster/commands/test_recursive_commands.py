@@ -71,7 +71,11 @@ class Tool:
         self.assertEqual(self.values("app/3"), FILES)
         self.assertIn(f" {2 * len(FILES)} keys /app/\n", self.tool("du", "app"))
         self.tool("rm", "-r", "app/2", "app/3/")
-        self.assertEqual(self.tool("du", "app").split(), ["0B", "0", "keys", "/app/"])
+
+        # Nobody has created the bucket, so it ends with its last object.
+        total, note = self.tool("du", "app").splitlines()
+        self.assertEqual(total.split(), ["0B", "0", "keys", "/app/"])
+        self.assertIn("no such bucket", note)
 
     def proxy(self, meddle):
         """Returns the URL of a proxy for the master. If meddle(method, path) returns a status, the proxy
