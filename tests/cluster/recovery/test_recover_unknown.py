@@ -430,7 +430,8 @@ class Quarantine(UnknownTest):
 
         said = self.recovers(1, "--all-unknown", old)
         self.assertRegex(said, f"unknown +{corrupt} .*quarantine")
-        self.assertNotRegex(said, "/deleted|/rewritten")
+        self.assertRegex(said, "unknown +/rewritten .*quarantine")  # Its writer found the key missing.
+        self.assertNotIn("/deleted", said)
         self.assertIn("would lose its tags, lock and ACL", said)
         self.assertRegex(said, "(?s)cannot bring back.*out of the old volume.*remount,rw")
         self.expect(self.s3.get(self.k), 404)
