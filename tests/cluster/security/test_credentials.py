@@ -215,7 +215,8 @@ class ToolTest(ClusterTest):
                         ["put", "/a", file_with(bytes(8 << 20))], ["bench", "--count", "1", c.url]):
             with self.subTest(command[0]):
                 self.assertIn("LARDER_ACCESS_KEY", tool(c, None, *command, status=1))
-        self.assertIn("may not read", tool(c, "app", "ls", status=1))
+        self.assertIn("may not list the whole store", tool(c, "app", "ls", status=1))
+        self.assertIn("may not read", tool(c, "app", "ls", "other/", status=1))
         self.assertIn("secret key is wrong", tool(c, "root", "ls", password="x", status=1))
         self.assertIn("LARDER_SECRET_KEY is not set", tool(c, "root", "ls", password="", status=2))
         self.assertIn("different cluster secret", tool(c, None, "ls", *Secret().options, status=1))
