@@ -442,8 +442,6 @@ int key_run(int argc, char **argv)
         "  larder key add gallery --bucket docs\n"
         "  # See what it can do.\n"
         "  larder key show gallery\n"
-        "  # Give it a new secret key.\n"
-        "  larder key add gallery --rotate\n"
         "  # Create a read-only access key that expires in 90 days.\n"
         "  larder key add auditor --permissions read --expires 90d",
         options, sizeof options / sizeof options[0]};
