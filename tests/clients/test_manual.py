@@ -124,7 +124,8 @@ class ManTest(TreeTest):
             text = subprocess.check_output([os.path.join(BIN, command[0]), *command[1:], "--help"], text=True)
             options = set(re.findall(r"(?m)^ +(?:-., )?(--[a-z0-9-]+)", text))
             self.assertIn("--version", options)
-            own, _, common = self.page(page).rpartition(" Option Meaning ")[2].partition(" common options ")
+            tables = self.page(page).rpartition(" Options Option Meaning ")[2]
+            own, _, common = tables.partition(" common options ")
             common = set(re.findall(r"--[a-z0-9-]+", common))
             self.assertLessEqual(options, {*own.split(), *common})
             self.assertIn("--version", common)
