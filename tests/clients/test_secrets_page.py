@@ -192,7 +192,9 @@ class SmallStores(SecretsTest):
             new_secret(["store1"]), follow(["store1"], WITHOUT), on("store1", """
                 says 'all is well' larder verify; intact; expect 1 differ cmp $CA ca.pem; add_users
                 says 200 status_of -u app:$(secret_key_of app) https://store1:9000/objects/1
-                says 403 status_of https://store1:9000/objects/1; run_night"""))
+                says 403 status_of https://store1:9000/objects/1
+                expect 1 "Run 'larder offsite setup'" larder offsite run --once
+                larder offsite setup /var/backups/copy --nightly --local; run_night"""))
 
     def test_two_machines_that_joined_with_a_token(self):
         """A backup of the index from before the leak brings back no secret key."""
