@@ -213,7 +213,10 @@ static void sift_file(void *arg, const char *line)
         return;
 
     const struct timed_size *object = find_hash(&sifting->stored, sizeof file, file.hash);
-    if (!object || file.size >= object->size || !is_unchecked(objects, name)) {
+    bool is_truncated = object && file.size < object->size && is_unchecked(objects, name);
+
+    /* If a write was the file's last change, rclone has not given it the object's time. */
+    if (!is_truncated || offsite_ends_with_write(objects->from.data, name)) {
         buf_addf(&sifting->sound, "%s\n", name);
         return;
     }
