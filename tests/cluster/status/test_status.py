@@ -142,7 +142,7 @@ class VerdictTest(ClusterTest):
             self.wait_refused(c, 507)
             self.wait_said(c, "writes are refused: ", " 2 volumes are full ")
             _, rest = self.verdict(c, 1)
-            self.assertIn("larder add-volume", rest)
+            self.assertRegex(rest, "'Add a disk' in larder-disks.*'larder uploads'")
             for volume in c.volumes:
                 os.unlink(volume.dir + "/other")
             c.wait_master_ready()
