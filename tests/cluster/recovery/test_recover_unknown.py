@@ -374,6 +374,13 @@ class Versions(UnknownTest):
             if self.k + "\1" in key:
                 flip_in_file(str(path), 1)
 
+        self.assertRegex(self.recovers(1, "--all-unknown", old), f"unknown +{replaced} .*a later object")
+        self.assertEqual(self.tags(replaced), [])
+
+        # The administrator does not need the earlier object.
+        for key, path in list(self.keys_in(f"{old}/{c.volumes[0].name}")):
+            if replaced in key:
+                path.unlink()
         self.erase(self.recovers(0, "--all-unknown", old))
         self.survives_a_rebuild()
         self.is_locked(version)
@@ -495,22 +502,27 @@ class Deletions(UnknownTest):
 class PendingMd5(UnknownTest, LateTest):
     upload = S3Test.upload
 
+    def old_disk_with(self, key, name):
+        """Copies only the object, because the store is still removing its parts."""
+        path = self.c.path(name) + file_path(key)
+        os.makedirs(os.path.dirname(path))
+        shutil.copy2(files_of(self.c, key)[0].path, path)
+        self.assertNotIn("user.larder.md5", os.listxattr(path))
+        return self.c.path(name)
+
     def test_the_block_digest_verifies_the_file(self):
         c = self.one_replica()
         self.b = self.plain_bucket("/plain")
         unfinished = self.postpone_md5s(c)
         key = self.pending(c)
-        for name in "good", "bad":
-            os.makedirs(os.path.dirname(c.path(name) + file_path(key)))
-            copy = shutil.copy2(files_of(c, key)[0].path, c.path(name) + file_path(key))
-            self.assertNotIn("user.larder.md5", os.listxattr(copy))
-        flip_in_file(copy, 7)
+        bad, good = self.old_disk_with(key, "bad"), self.old_disk_with(key, "good")
+        flip_in_file(bad + file_path(key), 7)
         unfinished.close()
         self.values[key] = WHOLE
         self.forget(key)
 
-        self.assertIn("the file is corrupt", self.recovers(1, "--all-unknown", c.path("bad")))
-        self.erase(self.recovers(0, "--all-unknown", c.path("good")))
+        self.assertIn("the file is corrupt", self.recovers(1, "--all-unknown", bad))
+        self.erase(self.recovers(0, "--all-unknown", good))
         self.values[key] = WHOLE
         self.survives_a_rebuild()
 
@@ -519,7 +531,7 @@ class PendingMd5(UnknownTest, LateTest):
         self.b = self.plain_bucket("/plain")
         unfinished = self.postpone_md5s(c)
         key = self.pending(c)
-        bad, good = (self.copy_of(c.volumes[0], name) for name in ("bad", "good"))
+        bad, good = self.old_disk_with(key, "bad"), self.old_disk_with(key, "good")
         flip_in_file(bad + file_path(key), 7)
         os.unlink(files_of(c, key)[0].path)
         unfinished.close()
