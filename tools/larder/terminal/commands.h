@@ -14,6 +14,7 @@ enum {
     EXIT_TROUBLE = 2 /* A usage error, or a check that could not be completed. */
 };
 
+int init_run(int argc, char **argv);
 int server_run(int argc, char **argv);
 int config_run(int argc, char **argv);
 int put_run(int argc, char **argv);
@@ -39,6 +40,8 @@ int add_volume_run(int argc, char **argv);
 int disk_run(int argc, char **argv);
 int token_run(int argc, char **argv);
 int join_run(int argc, char **argv);
+int take_over_run(int argc, char **argv);
+int secrets_run(int argc, char **argv);
 int drain_run(int argc, char **argv);
 int remove_volume_run(int argc, char **argv);
 int ok_to_stop_run(int argc, char **argv);

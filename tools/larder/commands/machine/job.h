@@ -37,6 +37,7 @@ struct job_options {
     unsigned replicas;       /* The --replicas of `larder disk remove`, or 0. */
     char *listen;            /* The --listen of `larder token`, or NULL. */
     const struct buf *token; /* The token that `larder join` has read, or NULL. */
+    const void *details;     /* What only one command needs, in a struct of that command. */
 };
 
 struct job {
