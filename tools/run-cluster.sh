@@ -3,7 +3,7 @@
 # --help lists the options.
 # Prints what each file said where it failed, and last: "cluster: N passed, N failed".
 #   LARDER_BIN       where the programs are (default: bin/)
-#   CLUSTER_JOBS     files of tests at a time (default: five a processor)
+#   CLUSTER_JOBS     files of tests at a time (default: five a processor, at most 16)
 #   CLUSTER_ROUNDS   rounds of kill -9 (default 10)
 #   CLUSTER_SMALL    smaller values and fewer of them, for sanitizers
 #   CLUSTER_SEED     the seed of the random tests, or "new" (default: a fixed one)

@@ -28,7 +28,7 @@ Without arguments, it runs the first tier, which tests every feature within ten 
   --full      run the full suite: every test, with sanitizers, and the style checks
   --failed    run only the tests that failed last time, and the steps that were interrupted
   --repeat N  run each unit, cluster, client and fault test N times
-  --stall     pause the servers of the cluster tests at random
+  --stall     pause the cluster tests and their servers at random
   --part K/N  divide the step 'cluster' into N parts, and run only part K
 $(fmt <<<"The first tier's steps are: $quick_steps")
 $(fmt <<<"The second tier's steps are: $shared_steps $chosen_steps")
@@ -238,11 +238,18 @@ start()
     } &
 }
 
+# parallel N: prints how many tests run at a time, at N per core. More than 16 would wait for the same disk.
+parallel()
+{
+    local count=$(($1 * $(nproc)))
+    echo $((count < 16 ? count : 16))
+}
+
 # unit KIND STEP MAKE...: runs C tests.
 # shellcheck disable=SC2317 # called by start
 unit()
 {
-    step "$@" "UNIT_JOBS=${UNIT_JOBS:-$((2 * $(nproc)))}" "REPEAT=$repeat" "FAILED=$(again "$2" && echo 1)"
+    step "$@" "UNIT_JOBS=${UNIT_JOBS:-$(parallel 2)}" "REPEAT=$repeat" "FAILED=$(again "$2" && echo 1)"
 }
 
 # suite KIND STEP MODE FOLDER [ARGUMENT]...: runs the tests in tests/FOLDER with the programs of build/MODE.
@@ -281,7 +288,7 @@ first_tier()
 {
     wanted quick-unit && step needed quick-unit-build tools/internal/make-with-progress.sh "$jobs" unit-build 3>&1
     start unit counted quick-unit nice -n 5 make unit
-    CLUSTER_JOBS=${CLUSTER_JOBS:-$((8 * $(nproc)))} suite counted quick-cluster release cluster quick
+    CLUSTER_JOBS=${CLUSTER_JOBS:-$(parallel 8)} suite counted quick-cluster release cluster quick
     FAULTS_SECURE=1 start suite counted quick-faults release faults quick
     start suite counted quick-clients release clients quick
     start step counted model nice -n 5 make model
@@ -312,7 +319,7 @@ wanted cluster ci-cluster clients ci-clients coded-s3 && step needed earlier-rel
 start compute
 computing=$!
 suite counted cluster san-address,undefined cluster together --part "$part"
-CLUSTER_JOBS=${CLUSTER_JOBS:-$((7 * $(nproc)))} suite counted ci-cluster release cluster ci
+CLUSTER_JOBS=${CLUSTER_JOBS:-$(parallel 7)} suite counted ci-cluster release cluster ci
 suite counted ci-clients release clients ci
 suite counted ci-faults release faults ci
 if ! wait "$computing"; then

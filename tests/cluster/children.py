@@ -19,8 +19,8 @@ import unittest
 
 import surroundings
 
-# Most files wait most of the time: for timers, disks and each other.
-JOBS = 5 * len(os.sched_getaffinity(0))
+# Most files wait most of the time: for timers, disks and each other. More than 16 would wait for one disk.
+JOBS = min(5 * len(os.sched_getaffinity(0)), 16)
 NICE = ["nice", "-n", "5"]  # Such a process gets a third of the CPU time of another one.
 
 _running, _lock, _ending = set(), threading.Lock(), False

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Runs check programs, UNIT_JOBS (default: four a processor, since they wait for disks and timers most
-# of the time) at a time. Limits are for what hangs, not for slow machines: 1800 s a program, and
+# Runs check programs, UNIT_JOBS at a time. The default is four per core and at most 16, since they mostly
+# wait for disks and timers. Limits are for what hangs, not for slow machines: 1800 s a program, and
 # ten times what a test allows itself.
 # Usage: run-unit.sh [--repeat N] [--failed] PROGRAM...
 # --failed runs only those of the programs whose last run failed, as build/failed/unit lists them.
@@ -75,7 +75,7 @@ passed=0
 failed=0
 for _ in $(seq "$repeat"); do
     rm -f "$dir"/*.count
-    xargs -P "${UNIT_JOBS:-$((4 * $(nproc)))}" -n 1 "$0" --one "$dir" <"$dir/programs"
+    xargs -P "${UNIT_JOBS:-$(($(nproc) < 4 ? 4 * $(nproc) : 16))}" -n 1 "$0" --one "$dir" <"$dir/programs"
     while read -r program; do
         name=$(echo "$program" | tr / _)
         cat "$dir/$name.said"

@@ -56,7 +56,7 @@ def parse(folder, arguments):
     parser.add_argument("--for-seconds", type=int, metavar="N",
                         help="repeat them in random order, and begin no further test after N seconds")
     parser.add_argument("--failed", action="store_true", help="run the tests whose last run failed")
-    parser.add_argument("--stall", action="store_true", help="pause servers at random")
+    parser.add_argument("--stall", action="store_true", help="pause servers and whole tests at random")
     parser.add_argument("--speed-limits", action="store_true",
                         help="run the tests that have a speed limit, one at a time, and enforce it")
     options = parser.parse_intermixed_args(arguments)

@@ -1,4 +1,6 @@
-"""Stall mode (--stall): pauses masters and volume servers at random, as a starved machine would.
+"""Stall mode (--stall): pauses processes at random, as a starved machine would.
+
+Most stalls pause one master or volume server. The others pause the test itself, with all its processes.
 
 A test that fails only in this mode depends on the machine's speed, or has found a bug.
 """
@@ -7,14 +9,19 @@ import os
 import pathlib
 import random
 import signal
+import subprocess
+import sys
 import threading
 import time
 import weakref
+
+import pause_tree
 
 ENABLED = bool(os.environ.get("TEST_STALL"))
 GAP = (0.25, 1.5)  # The range of seconds between two stalls.
 # No option changes how long a master may be silent: after a second, its volumes count it as inactive.
 SECONDS = {"larder-volume": 3.0, "larder-master": 0.7}
+TREE_SECONDS, TREE_SHARE = 3.0, 0.25
 
 _lock = threading.Lock()  # Held during a stall.
 _suspensions = []
@@ -72,11 +79,21 @@ def _stall_one():
         os.close(handle)
 
 
+def _stall_tree():
+    print("[stalled the whole test for %g s]" % TREE_SECONDS, flush=True)
+    subprocess.run([sys.executable, "-B", pause_tree.__file__, str(os.getpid()), str(TREE_SECONDS)],
+                   stdin=subprocess.DEVNULL, check=False)
+
+
 def _stall_for_ever():
     while True:
         time.sleep(random.uniform(*GAP))
         with _lock, contextlib.suppress(ProcessLookupError):
-            if not _suspensions:
+            if _suspensions:
+                continue
+            if random.random() < TREE_SHARE:
+                _stall_tree()
+            else:
                 _stall_one()
 
 

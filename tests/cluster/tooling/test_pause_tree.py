@@ -1,0 +1,39 @@
+"""Stall mode's pause_tree.py stops a whole tree of processes, and resumes only those that it has stopped."""
+import os
+import signal
+import subprocess
+import sys
+import unittest
+
+import pause_tree
+from harness import poll
+
+
+class PauseTreeTest(unittest.TestCase):
+    def start(self, *argv, **options):
+        process = self.enterContext(subprocess.Popen(argv, start_new_session=True, **options))
+        self.addCleanup(self.end_session, process)
+        return process
+
+    def end_session(self, leader):
+        if leader.poll() is None:
+            os.killpg(leader.pid, signal.SIGKILL)
+
+    def test_a_process_that_was_stopped_before_stays_stopped(self):
+        parent = self.start("sh", "-c", "sleep 600 & echo $!; sleep 600 & echo $!; wait",
+                            stdout=subprocess.PIPE)
+        child, stopped_child = int(parent.stdout.readline()), int(parent.stdout.readline())
+        os.kill(stopped_child, signal.SIGSTOP)
+        poll("one child has stopped", 60, lambda: not pause_tree.is_running(stopped_child))
+
+        # The pause reaches the parent and its other child.
+        pauser = self.start(sys.executable, "-B", pause_tree.__file__, str(parent.pid), "600",
+                            stderr=subprocess.DEVNULL)
+        poll("the tree has stopped", 60, lambda: not any(map(pause_tree.is_running, (parent.pid, child))))
+
+        # An interrupted pause ends as well.
+        pauser.terminate()
+        pauser.wait()
+        self.assertTrue(pause_tree.is_running(parent.pid))
+        self.assertTrue(pause_tree.is_running(child))
+        self.assertFalse(pause_tree.is_running(stopped_child))
