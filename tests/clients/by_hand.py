@@ -1,6 +1,6 @@
 """Scripts for the jobs of larder-by-hand(7), in which the package's service stands for `larder server`."""
 import procedures
-from machines import START, STOP, on, runbook
+from machines import HOSTS, START, STOP, on, runbook
 
 PAGE = "tools/manual/internals/larder-by-hand.7.md"
 CONF = "/etc/larder/server.conf"
@@ -23,6 +23,24 @@ def set_up(options):
 
 def make_directory(mount):
     return f"install -d -o larder -g larder -m 750 {mount}/larder"
+
+
+def prepare(hosts):
+    """Installs the package on machines with two disks, and lists all three machines in server.conf."""
+    return "".join(on(host, f"""
+        {INSTALL}
+        printf '%s\\n' 'machines = store1,store2,store3' 'secret = /etc/larder/secret' \\
+            'secrets-dir = /var/lib/larder/secrets' 'dir = /mnt/disk1/larder,/mnt/disk2/larder' >{CONF}""")
+                   for host in hosts)
+
+
+def found():
+    """Gives the three prepared machines a new cluster secret, and starts them."""
+    create_secret = on("store1", """
+        cd /etc/larder
+        (umask 027; openssl rand -hex 32 >secret)
+        for host in store2 store3; do scp -p secret $host:$PWD; done""")
+    return create_secret + "".join(on(host, f"chgrp larder /etc/larder/secret; {START}") for host in HOSTS)
 
 
 def scrub(host):

@@ -1,7 +1,8 @@
 """`larder recover` with the package's service, on one machine with replicas and on three with a code."""
+import by_hand
 import procedures
 from jobs import VERIFY, JobsTest
-from machines import HOSTS, PRODUCTION, on, runbook, section
+from machines import HOSTS, on, runbook
 
 PAGE, HEADING = "tools/manual/larder-recovery.7.md", "Before you erase an old disk"
 
@@ -25,10 +26,10 @@ class Recover(JobsTest):
         """Two machines lose their fragments. All three have the same paths, and at most one is the leader."""
         fragments = "find /mnt/disk?/larder/volume/?? -type f -name '*of2+1'"
         self.check(
-            *(self.installed(host, 2) for host in HOSTS), self.blocks(section(PRODUCTION, "Step 2"), HOSTS),
+            *(self.installed(host, 2) for host in HOSTS), by_hand.prepare(HOSTS),
             *(on(host, "printf 'erasure = 2+1\\nmaster-config = /etc/m\\n' >>/etc/larder/server.conf; "
                        "echo 'grace = 0' >/etc/m") for host in HOSTS),
-            self.blocks(section(PRODUCTION, "Step 3"), HOSTS),
+            by_hand.found(),
             on("store1", "await larder status '| grep any.one.machine.fails'; fill; larder rebalance"),
             *(on(host, "await '! find /mnt/*/larder/volume/?? -size 1500000c | grep .'") for host in HOSTS),
             on("store2", "for n in 1 2; do cp -a /mnt/disk$n/larder/volume{,.old-1}; done"),
