@@ -12,8 +12,8 @@ class BrowserVersionTest(S3Test):
     SHARED = True
 
     def test_a_deleted_and_overwritten_object_comes_back(self):
-        key = f"{self.b}/{NAME}"
-        self.ok(self.s3.put(self.b, b"<VersioningConfiguration><Status>Enabled</Status>"
+        key = f"{self.bucket}/{NAME}"
+        self.ok(self.s3.put(self.bucket, b"<VersioningConfiguration><Status>Enabled</Status>"
                                     b"</VersioningConfiguration>", versioning=""))
         first = self.ok(self.s3.put(key, b"first")).headers["x-amz-version-id"]
         self.ok(self.s3.put(key, b"second"))
@@ -22,7 +22,7 @@ class BrowserVersionTest(S3Test):
         home = self.enterContext(tempfile.TemporaryDirectory(ignore_cleanup_errors=True))
         browser = self.enterContext(Browser(home))
 
-        browser.do("url", url=f"{console.url}/keys?prefix={self.b}/")
+        browser.do("url", url=f"{console.url}/keys?prefix={self.bucket}/")
         browser.choose("Deleted objects")
         browser.shows(NAME)
         browser.choose("Restore " + key)
@@ -33,7 +33,7 @@ class BrowserVersionTest(S3Test):
                       lambda: browser.value("document.querySelectorAll('tbody tr').length") == 3)
         self.assertEqual(self.ok(self.s3.get(key)).body, b"first")
 
-        browser.do("url", url=f"{console.url}/keys?prefix={self.b}/")
+        browser.do("url", url=f"{console.url}/keys?prefix={self.bucket}/")
         browser.choose("Bucket settings")
         browser.shows("Browse objects")
         browser.choose("Versioning")

@@ -200,7 +200,7 @@ class InstallTest(CloneTest):
 
 class NotifyTest(ClusterTest):
     def setUp(self):
-        self.c = self.new_cluster(volumes=1, start=False)
+        self.cluster = self.new_cluster(volumes=1, start=False)
 
     def start(self, server, name):
         with mock.patch.dict(os.environ, NOTIFY_SOCKET=name):
@@ -213,7 +213,8 @@ class NotifyTest(ClusterTest):
         return manager
 
     def test_ready_when_it_listens_and_stopping_at_the_end(self):
-        for server, name in zip(self.c.servers(), (self.c.path("notify"), "@" + self.c.dir)):
+        for server, name in zip(self.cluster.servers(),
+                                (self.cluster.path("notify"), "@" + self.cluster.dir)):
             manager = self.manager(name)
             self.start(server, name)
             self.assertEqual(manager.recv(100), b"READY=1")
@@ -223,26 +224,26 @@ class NotifyTest(ClusterTest):
             self.assertEqual(manager.recv(100), b"STOPPING=1")
 
     def test_a_master_waits_for_a_volume_that_starts_after_it(self):
-        manager = self.manager(self.c.path("notify"))
-        self.start(self.c.master, self.c.path("notify"))
-        self.c.master.wait_ready()
-        self.c.volumes[0].start(wait=False)
+        manager = self.manager(self.cluster.path("notify"))
+        self.start(self.cluster.master, self.cluster.path("notify"))
+        self.cluster.master.wait_ready()
+        self.cluster.volumes[0].start(wait=False)
         self.assertEqual(manager.recv(100), b"READY=1")
-        self.expect(self.c.put("/k", "x"), 201)
+        self.expect(self.cluster.put("/k", "x"), 201)
 
     def test_not_ready_where_the_start_fails(self):
-        manager = self.manager(self.c.path("notify"))
+        manager = self.manager(self.cluster.path("notify"))
         manager.setblocking(False)
-        for server in self.c.servers():
+        for server in self.cluster.servers():
             with socket.create_server(("127.0.0.1", server.port)):
-                self.start(server, self.c.path("notify"))
+                self.start(server, self.cluster.path("notify"))
                 self.assertEqual(server.process.wait(60 * patience()), 1)
             server.process = None
             self.assertRaises(BlockingIOError, manager.recv, 100)
 
     def test_a_manager_that_is_not_there_is_only_logged(self):
-        for server, name in zip(self.c.servers(), ("missing", "long" * 50)):
-            self.start(server, self.c.path(name))
+        for server, name in zip(self.cluster.servers(), ("missing", "long" * 50)):
+            self.start(server, self.cluster.path(name))
             server.wait_ready()
             server.stop()
             self.assertIn("unset NOTIFY_SOCKET", server.log_text())

@@ -39,15 +39,15 @@ class AccessTest(ClientTest):
     def setUp(self):
         super().setUp()
         self.s3, self.ann, self.anyone = self.client(KEY), self.client("ann"), self.client("")
-        self.b = {"Bucket": self.bucket}
-        self.s3.create_bucket(**self.b)
+        self.in_bucket = {"Bucket": self.bucket}
+        self.s3.create_bucket(**self.in_bucket)
         for key in ("a", "pub/b"):
-            self.s3.put_object(**self.b, Key=key, Body=b"v")
+            self.s3.put_object(**self.in_bucket, Key=key, Body=b"v")
 
     def refused(self, code, call, **arguments):
         import botocore.exceptions
         with self.assertRaises(botocore.exceptions.ClientError) as caught:
-            call(**{**self.b, **arguments})
+            call(**{**self.in_bucket, **arguments})
         self.assertEqual(caught.exception.response["Error"]["Code"], code, caught.exception)
         return caught.exception.response["Error"]["Message"]
 
@@ -63,7 +63,7 @@ class AccessTest(ClientTest):
         return json.dumps({"Version": "2012-10-17", "Statement": statements})
 
     def set_policy(self, *statements):
-        self.s3.put_bucket_policy(**self.b, Policy=self.document(*statements))
+        self.s3.put_bucket_policy(**self.in_bucket, Policy=self.document(*statements))
 
     def native(self, path, *args):
         """Returns the status of a request to the native API, which is unsigned by default."""
@@ -71,13 +71,13 @@ class AccessTest(ClientTest):
 
     def expect_public(self, key, public=True):
         if public:
-            self.assertEqual(self.anyone.get_object(**self.b, Key=key)["Body"].read(), b"v")
+            self.assertEqual(self.anyone.get_object(**self.in_bucket, Key=key)["Body"].read(), b"v")
         else:
             self.denied(self.anyone.get_object, Key=key)
         self.assertEqual(self.native("/%s/%s" % (self.bucket, key)), 200 if public else 401)
 
     def is_public(self):
-        return self.s3.get_bucket_policy_status(**self.b)["PolicyStatus"]["IsPublic"]
+        return self.s3.get_bucket_policy_status(**self.in_bucket)["PolicyStatus"]["IsPublic"]
 
     @staticmethod
     def grants(acl):
@@ -85,26 +85,26 @@ class AccessTest(ClientTest):
 
     def block(self, *switches):
         self.s3.put_public_access_block(
-            **self.b, PublicAccessBlockConfiguration=dict.fromkeys(switches, True))
+            **self.in_bucket, PublicAccessBlockConfiguration=dict.fromkeys(switches, True))
 
     def set_ownership(self, ownership, **arguments):
         self.s3.put_bucket_ownership_controls(
-            **{**self.b, **arguments}, OwnershipControls={"Rules": [{"ObjectOwnership": ownership}]})
+            **{**self.in_bucket, **arguments}, OwnershipControls={"Rules": [{"ObjectOwnership": ownership}]})
 
     def test_a_policy_makes_a_prefix_public_until_it_is_deleted(self):
         self.refused("NoSuchBucketPolicy", self.client("writer").get_bucket_policy)
-        self.client("writer").delete_bucket_policy(**self.b)
+        self.client("writer").delete_bucket_policy(**self.in_bucket)
         self.expect_public("pub/b", False)
         self.assertFalse(self.is_public())
         text = self.document(
             self.statement("s3:GetObject", "/pub/*"),
             self.statement("s3:ListBucket", "", Condition={"StringLike": {"s3:prefix": "pub/*"}}))
         self.program("aws", "s3api", "put-bucket-policy", "--bucket", self.bucket, "--policy", text)
-        self.assertEqual(self.s3.get_bucket_policy(**self.b)["Policy"], text)
+        self.assertEqual(self.s3.get_bucket_policy(**self.in_bucket)["Policy"], text)
         self.assertTrue(self.is_public())
         self.expect_public("pub/b")
         self.expect_public("a", False)
-        self.assertEqual(self.anyone.list_objects_v2(**self.b, Prefix="pub/")["KeyCount"], 1)
+        self.assertEqual(self.anyone.list_objects_v2(**self.in_bucket, Prefix="pub/")["KeyCount"], 1)
         self.denied(self.anyone.list_objects_v2)
         self.denied(self.anyone.put_object, Key="pub/c")
         self.denied(self.anyone.get_object, Key="pub/b", VersionId="null")
@@ -112,16 +112,16 @@ class AccessTest(ClientTest):
         self.denied(self.client("writer").get_bucket_policy)
         self.denied(self.client("writer").delete_bucket_policy)
         self.denied(self.client("writer").put_bucket_policy, Policy=text)
-        self.s3.delete_bucket_policy(**self.b)
+        self.s3.delete_bucket_policy(**self.in_bucket)
         self.expect_public("pub/b", False)
 
     def test_a_deny_binds_administrators_and_the_native_api(self):
         self.set_policy(self.statement("s3:*", "*", "Deny",
                                        Condition={"Bool": {"aws:SecureTransport": False}}))
-        self.addCleanup(self.s3.delete_bucket_policy, **self.b)
+        self.addCleanup(self.s3.delete_bucket_policy, **self.in_bucket)
         self.denied(self.s3.get_object, Key="a")
         self.denied(self.s3.list_objects)
-        errors = self.s3.delete_objects(**self.b, Delete={"Objects": [{"Key": "a"}]})["Errors"]
+        errors = self.s3.delete_objects(**self.in_bucket, Delete={"Objects": [{"Key": "a"}]})["Errors"]
         self.assertEqual([e["Code"] for e in errors], ["AccessDenied"])
         self.assertIn("policy denies", errors[0]["Message"])
         for args in ((), ("-X", "DELETE"), ("-X", "UNLINK"), ("-X", "PUT", "-d", "w")):
@@ -146,13 +146,13 @@ class AccessTest(ClientTest):
         self.denied(self.ann.get_object, Key="a")
         self.denied(self.ann.copy_object, Key="in/c", CopySource=self.bucket + "/pub/b")
         for key in ("a", "pub/b"):
-            self.s3.put_object_tagging(**self.b, Key=key,
+            self.s3.put_object_tagging(**self.in_bucket, Key=key,
                                        Tagging={"TagSet": [{"Key": "kind", "Value": "shared file"}]})
-        self.ann.get_object(**self.b, Key="a")
+        self.ann.get_object(**self.in_bucket, Key="a")
         self.expect_public("a", False)
-        self.ann.copy_object(**self.b, Key="in/c", CopySource=self.bucket + "/pub/b")
+        self.ann.copy_object(**self.in_bucket, Key="in/c", CopySource=self.bucket + "/pub/b")
         self.denied(self.ann.copy_object, Key="in/c", CopySource=self.bucket + "/a")
-        self.ann.put_object(**self.b, Key="in/d", Tagging="kind=plain")
+        self.ann.put_object(**self.in_bucket, Key="in/d", Tagging="kind=plain")
         self.denied(self.ann.put_object, Key="in/d", Tagging="kind=secret")
         self.denied(self.ann.put_object, Key="out")
 
@@ -161,22 +161,22 @@ class AccessTest(ClientTest):
             self.statement("s3:ListBucket", "", "Deny"), self.statement("s3:GetObject", "/a", "Deny"),
             self.statement("s3:PutObject", effect="Deny",
                            Condition={"StringNotEquals": {"s3:RequestObjectTag/kind": "plain"}}))
-        self.addCleanup(self.s3.delete_bucket_policy, **self.b)
+        self.addCleanup(self.s3.delete_bucket_policy, **self.in_bucket)
         for query, status in (("a?record", 403), ("?unlinked", 403), ("?list&unlinked", 403), ("?list", 200)):
             path = "/%s/%s&versions" % (self.bucket, query)
             self.assertEqual(self.native(path, "-u", KEY + ":" + SECRET), status, path)
         self.denied(self.s3.get_object_attributes, Key="a", ObjectAttributes=["ETag"])
         copy = {"Key": "c", "CopySource": self.bucket + "/pub/b", "Tagging": "kind=plain"}
         self.denied(self.s3.copy_object, **copy)
-        self.s3.copy_object(**self.b, **copy, TaggingDirective="REPLACE")
+        self.s3.copy_object(**self.in_bucket, **copy, TaggingDirective="REPLACE")
 
     def test_download_does_not_read_versions(self):
         fetcher = self.client("fetcher")
-        fetcher.get_object(**self.b, Key="a", VersionId="null")
-        self.s3.put_bucket_versioning(**self.b, VersioningConfiguration={"Status": "Enabled"})
-        second = self.s3.put_object(**self.b, Key="a", Body=b"w")["VersionId"]
-        fetcher.get_object(**self.b, Key="a")
-        self.s3.delete_object(**self.b, Key="a")
+        fetcher.get_object(**self.in_bucket, Key="a", VersionId="null")
+        self.s3.put_bucket_versioning(**self.in_bucket, VersioningConfiguration={"Status": "Enabled"})
+        second = self.s3.put_object(**self.in_bucket, Key="a", Body=b"w")["VersionId"]
+        fetcher.get_object(**self.in_bucket, Key="a")
+        self.s3.delete_object(**self.in_bucket, Key="a")
         for version in ("null", second):
             for call in (fetcher.get_object, fetcher.get_object_tagging, fetcher.get_object_retention):
                 self.denied(call, Key="a", VersionId=version)
@@ -197,17 +197,17 @@ class AccessTest(ClientTest):
     def test_only_an_administrator_deletes_a_protected_bucket(self):
         writer = self.client("writer")
         for key in ("a", "pub/b"):
-            writer.delete_object(**self.b, Key=key)
+            writer.delete_object(**self.in_bucket, Key=key)
         self.block("BlockPublicAcls")
         self.denied(self.ann.delete_objects, Delete={"Objects": [{"Key": "a"}]})
         self.assertIn("admin permission", self.denied(writer.delete_bucket))
-        self.s3.delete_bucket(**self.b)
+        self.s3.delete_bucket(**self.in_bucket)
         body = ("<CreateBucketConfiguration><Tags><Tag><Key>k</Key><Value>v</Value></Tag></Tags>"
                 "</CreateBucketConfiguration>")
         self.assertEqual(curl("-X", "PUT", "-u", "writer:secret-of-writer", "-d", body,
                               "%s/%s" % (self.cluster.s3_url, self.bucket)).status, 403)
-        writer.create_bucket(**self.b)
-        writer.delete_bucket(**self.b)
+        writer.create_bucket(**self.in_bucket)
+        writer.delete_bucket(**self.in_bucket)
 
     def test_what_is_not_implemented_is_refused(self):
         good = self.statement("s3:GetObject")
@@ -225,23 +225,24 @@ class AccessTest(ClientTest):
         self.refused("NoSuchKey", self.s3.put_object_acl, Key="none", ACL="private")
 
     def test_bucket_acls(self):
-        self.client("writer").put_bucket_acl(**self.b, ACL="private")
+        self.client("writer").put_bucket_acl(**self.in_bucket, ACL="private")
         self.denied(self.client("writer").put_bucket_acl, ACL="public-read")
-        self.s3.create_bucket(**self.b, ACL="public-read")
+        self.s3.create_bucket(**self.in_bucket, ACL="public-read")
         self.denied(self.anyone.list_objects)
-        self.s3.put_bucket_acl(**self.b, ACL="authenticated-read")
-        self.ann.head_bucket(**self.b)
+        self.s3.put_bucket_acl(**self.in_bucket, ACL="authenticated-read")
+        self.ann.head_bucket(**self.in_bucket)
         self.denied(self.anyone.list_objects)
-        self.s3.put_bucket_acl(**self.b, ACL="public-read-write")
-        acl = self.s3.get_bucket_acl(**self.b)
+        self.s3.put_bucket_acl(**self.in_bucket, ACL="public-read-write")
+        acl = self.s3.get_bucket_acl(**self.in_bucket)
         self.assertEqual(self.grants(acl), [(EVERYONE, "READ"), (EVERYONE, "WRITE"), (KEY, "FULL_CONTROL")])
-        self.anyone.put_object(**self.b, Key="c", Body=b"v")
-        self.assertEqual(len(self.anyone.list_objects(**self.b)["Contents"]), 3)
+        self.anyone.put_object(**self.in_bucket, Key="c", Body=b"v")
+        self.assertEqual(len(self.anyone.list_objects(**self.in_bucket)["Contents"]), 3)
         self.expect_public("a", False)
         self.refused("NoSuchKey", self.anyone.get_object, Key="none")
         grant = {"Grantee": {"Type": "CanonicalUser", "ID": "ann"}, "Permission": "READ_ACP"}
-        self.s3.put_bucket_acl(**self.b, AccessControlPolicy={"Owner": acl["Owner"], "Grants": [grant]})
-        self.assertEqual(self.grants(self.ann.get_bucket_acl(**self.b)), [("ann", "READ_ACP")])
+        self.s3.put_bucket_acl(**self.in_bucket,
+                               AccessControlPolicy={"Owner": acl["Owner"], "Grants": [grant]})
+        self.assertEqual(self.grants(self.ann.get_bucket_acl(**self.in_bucket)), [("ann", "READ_ACP")])
         self.denied(self.ann.list_objects)
         self.s3.create_bucket(Bucket=self.bucket + "-new", ACL="public-read")
         self.anyone.list_objects(Bucket=self.bucket + "-new")
@@ -249,7 +250,7 @@ class AccessTest(ClientTest):
     def test_canned_acls_without_effect_are_accepted_as_in_earlier_releases(self):
         writer, other = self.client("writer"), {"Bucket": self.bucket + "-other"}
         for acl in ("public-read", "Private", "aws-exec-read", "publicRead"):
-            writer.put_object(**self.b, Key="a", Body=b"v", ACL=acl)
+            writer.put_object(**self.in_bucket, Key="a", Body=b"v", ACL=acl)
             self.expect_public("a", False)
         for client, acl in ((writer, "public-read"), (self.s3, "log-delivery-write"),
                             (self.s3, "publicRead")):
@@ -260,78 +261,78 @@ class AccessTest(ClientTest):
     def test_a_writer_can_create_a_bucket_with_acls_off_but_not_on(self):
         writer, other = self.client("writer"), {"Bucket": self.bucket + "-other"}
         self.assertIn("admin", self.denied(writer.create_bucket, **other, ObjectOwnership="ObjectWriter"))
-        for bucket in (other, self.b):
+        for bucket in (other, self.in_bucket):
             writer.create_bucket(**bucket, ObjectOwnership="BucketOwnerEnforced")
         self.assertEqual(writer.get_bucket_ownership_controls(**other)["OwnershipControls"],
                          {"Rules": [{"ObjectOwnership": "BucketOwnerEnforced"}]})
         self.refused("OwnershipControlsNotFoundError", writer.get_bucket_ownership_controls)
 
     def test_the_acl_of_an_upload_counts_only_if_acls_are_on(self):
-        public = {**self.b, "ACL": "public-read"}
-        self.s3.put_bucket_acl(**self.b, ACL="private")
+        public = {**self.in_bucket, "ACL": "public-read"}
+        self.s3.put_bucket_acl(**self.in_bucket, ACL="private")
         self.s3.put_object(**public, Key="early", Body=b"v")
         self.set_ownership("ObjectWriter")
         self.expect_public("early", False)
         self.s3.put_object(**public, Key="put", Body=b"v")
         self.s3.copy_object(**public, Key="copy", CopySource=self.bucket + "/a")
-        self.s3.copy_object(**self.b, Key="private", CopySource=self.bucket + "/put")
-        upload = {**self.b, "Key": "parts"}
+        self.s3.copy_object(**self.in_bucket, Key="private", CopySource=self.bucket + "/put")
+        upload = {**self.in_bucket, "Key": "parts"}
         upload["UploadId"] = self.s3.create_multipart_upload(**public, Key="parts")["UploadId"]
         part = {"PartNumber": 1, "ETag": self.s3.upload_part(**upload, PartNumber=1, Body=b"v")["ETag"]}
         self.s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [part]})
         for key in ("put", "copy", "parts", "private"):
             self.expect_public(key, key != "private")
-        self.s3.put_object(**self.b, Key="put", Body=b"v")
+        self.s3.put_object(**self.in_bucket, Key="put", Body=b"v")
         self.expect_public("put", False)
 
         self.set_ownership("BucketOwnerEnforced")
-        self.assertEqual(self.s3.get_bucket_ownership_controls(**self.b)["OwnershipControls"],
+        self.assertEqual(self.s3.get_bucket_ownership_controls(**self.in_bucket)["OwnershipControls"],
                          {"Rules": [{"ObjectOwnership": "BucketOwnerEnforced"}]})
         self.expect_public("copy", False)
-        self.s3.put_object(**self.b, Key="c", ACL="bucket-owner-full-control")
+        self.s3.put_object(**self.in_bucket, Key="c", ACL="bucket-owner-full-control")
         for call in (self.s3.put_object, self.s3.put_object_acl):
             self.refused("AccessControlListNotSupported", call, Key="a", ACL="public-read")
         self.refused("InvalidBucketAclWithObjectOwnership", self.s3.create_bucket, Bucket="contradiction",
                      ACL="public-read", ObjectOwnership="BucketOwnerEnforced")
-        self.s3.delete_bucket_ownership_controls(**self.b)
+        self.s3.delete_bucket_ownership_controls(**self.in_bucket)
         self.refused("OwnershipControlsNotFoundError", self.s3.get_bucket_ownership_controls)
 
     def test_object_acls(self):
         self.denied(self.client("dropper").put_object_acl, Key="a", ACL="public-read")
         self.program("aws", "s3api", "put-object-acl", "--bucket", self.bucket, "--key", "a",
                      "--acl", "public-read")
-        self.assertEqual(self.grants(self.s3.get_object_acl(**self.b, Key="a")),
+        self.assertEqual(self.grants(self.s3.get_object_acl(**self.in_bucket, Key="a")),
                          [(EVERYONE, "READ"), (KEY, "FULL_CONTROL")])
         self.expect_public("a")
         self.denied(self.anyone.get_object_acl, Key="a")
-        self.s3.put_object_acl(**self.b, Key="a", GrantRead='id="ann", id=writer')
+        self.s3.put_object_acl(**self.in_bucket, Key="a", GrantRead='id="ann", id=writer')
         self.expect_public("a", False)
-        self.ann.get_object(**self.b, Key="a")
-        self.s3.put_object_acl(**self.b, Key="a", ACL="private")
+        self.ann.get_object(**self.in_bucket, Key="a")
+        self.s3.put_object_acl(**self.in_bucket, Key="a", ACL="private")
         self.denied(self.ann.get_object, Key="a")
 
     def test_public_access_block(self):
         self.refused("NoSuchPublicAccessBlockConfiguration", self.s3.get_public_access_block)
         self.set_policy(self.statement("s3:GetObject", "/pub/*"))
-        self.s3.put_object_acl(**self.b, Key="a", ACL="public-read")
+        self.s3.put_object_acl(**self.in_bucket, Key="a", ACL="public-read")
         self.block("BlockPublicAcls", "BlockPublicPolicy")
-        self.assertEqual(self.s3.get_public_access_block(**self.b)["PublicAccessBlockConfiguration"],
+        self.assertEqual(self.s3.get_public_access_block(**self.in_bucket)["PublicAccessBlockConfiguration"],
                          {"BlockPublicAcls": True, "IgnorePublicAcls": False, "BlockPublicPolicy": True,
                           "RestrictPublicBuckets": False})
         self.denied(self.s3.put_bucket_acl, ACL="authenticated-read")
         self.denied(self.s3.put_object_acl, Key="a", ACL="public-read")
         self.denied(self.s3.put_object, Key="c", ACL="public-read")
-        self.denied(self.s3.put_bucket_policy, Policy=self.s3.get_bucket_policy(**self.b)["Policy"])
+        self.denied(self.s3.put_bucket_policy, Policy=self.s3.get_bucket_policy(**self.in_bucket)["Policy"])
         self.denied(self.s3.put_bucket_policy, Policy=self.document(self.statement("s3:PutObject")))
         for switch, hidden in (("BlockPublicAcls", None), ("IgnorePublicAcls", "a"),
                                ("RestrictPublicBuckets", "pub/b")):
             self.block(switch)
             for key in ("a", "pub/b"):
                 self.expect_public(key, key != hidden)
-            grants = self.grants(self.s3.get_object_acl(**self.b, Key="a"))
+            grants = self.grants(self.s3.get_object_acl(**self.in_bucket, Key="a"))
             self.assertEqual((EVERYONE, "READ") in grants, hidden != "a")
         self.assertIn("public access block", self.denied(self.anyone.get_object, Key="pub/b"))
-        self.s3.delete_public_access_block(**self.b)
+        self.s3.delete_public_access_block(**self.in_bucket)
         self.expect_public("pub/b")
 
 

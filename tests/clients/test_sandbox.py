@@ -21,13 +21,14 @@ const attempt = (...request) => fetch(...request).then(r => r.text(), () => 'ref
 class SandboxTest(ClusterTest):
     def setUp(self):
         credentials = file_with("%s admin\nanonymous - read /public/\n" % ADMIN.replace(":", " "))
-        self.c = self.new_cluster(volumes=2, replicas=1, master_options=["--credentials", credentials])
+        self.cluster = self.new_cluster(volumes=2, replicas=1, master_options=["--credentials", credentials])
 
     def put(self, key, body, content_type):
-        self.expect(self.c.request("PUT", key, body, {**basic(ADMIN), "Content-Type": content_type}), 201)
+        self.expect(self.cluster.request("PUT", key, body, {**basic(ADMIN), "Content-Type": content_type}),
+                    201)
 
     def test_pages_run_but_cannot_use_the_password(self):
-        c = self.c
+        c = self.cluster
         page = PAGE.replace(b"VOLUME", c.volumes[0].url.encode())
         self.put("/private/secret", b"classified", "text/plain")
         self.put("/public/data", b"for everyone", "text/plain")
@@ -46,17 +47,18 @@ class SandboxTest(ClusterTest):
                             rb'"draining": ?true|: ?"draining"')
 
     def test_forged_posts_are_refused(self):
-        url, volume = self.c.url + "/admin/drain", self.c.volumes[0].url.encode()
+        url, volume = self.cluster.url + "/admin/drain", self.cluster.volumes[0].url.encode()
         for origin in ("null", "https://elsewhere.test"):
             self.expect(fetch("POST", url, volume, {**basic(ADMIN), "Origin": origin}), 403)
         poll("the master's own origin is accepted", 10 * SLOW,
-             lambda: fetch("POST", url, volume, {**basic(ADMIN), "Origin": self.c.url}).status < 300)
+             lambda: fetch("POST", url, volume, {**basic(ADMIN), "Origin": self.cluster.url}).status < 300)
 
     def test_only_media_is_relayed_without_a_sandbox(self):
         types = {"video/mp4": False, "application/pdf": False, "image/svg+xml": True, "text/plain": True,
                  "video/mp4, text/html": True, "video/x+xml": True}
         for number, (content_type, sandboxed) in enumerate(types.items()):
             self.put("/public/%d" % number, b"x", content_type)
-            headers = self.expect(self.c.request("GET", "/public/%d" % number, query="relay"), 200).headers
+            headers = self.expect(self.cluster.request("GET", "/public/%d" % number, query="relay"),
+                                  200).headers
             self.assertEqual(headers["x-content-type-options"], "nosniff")
             self.assertEqual("content-security-policy" in headers, sandboxed, content_type)

@@ -23,48 +23,48 @@ class Kills(DepositTest):
         self.prepare()
 
     def prepare(self):
-        self.c.settle()
-        self.use(self.c)
+        self.cluster.settle()
+        self.use(self.cluster)
         self.await_deposits()
-        self.ok(self.s3.put(self.k, OLD))
+        self.ok(self.s3.put(self.object_key, OLD))
 
     def adopt_partly(self):
         """Returns the connection of an upload whose commit waits for the last volume, which is paused."""
-        connection = self.deposit_only(self.k)
-        self.c.volumes[-1].pause()
+        connection = self.deposit_only(self.object_key)
+        self.cluster.volumes[-1].pause()
         self.leader.resume()
         poll("two volumes have the new file", 30 * SLOW,
-             lambda: len(files_by_version(self.c, self.k)["null"]) == 3 + 2)
+             lambda: len(files_by_version(self.cluster, self.object_key)["null"]) == 3 + 2)
         return connection
 
     def kill_master(self, master):
         """A leader's lease always outlasts the second for which it still counts as the disks' owner."""
         def has_active_owner(volume):
-            return self.c.admin("/admin/health?owners", volume)["subvolumes"][""]["heard"]
+            return self.cluster.admin("/admin/health?owners", volume)["subvolumes"][""]["heard"]
         master.kill()
         if master is self.leader:
             poll("the disks are free", 30 * SLOW, every=0.1, condition=lambda: not any(
-                has_active_owner(volume) for volume in self.c.volumes if not volume.paused))
-        self.c.end_lease(master)
+                has_active_owner(volume) for volume in self.cluster.volumes if not volume.paused))
+        self.cluster.end_lease(master)
 
     def recovers(self, victim, *allowed):
         """The key must have one of the allowed objects, with all its replicas, on every master."""
         victim.start()
         self.verify()
-        body = self.ok(self.at_leader().get(self.k)).body
+        body = self.ok(self.at_leader().get(self.object_key)).body
         self.assertTrue(body in allowed, f"the object has {len(body)} bytes")
-        self.has(self.k, body)
-        self.assertEqual(len(self.c.record(self.k)["volumes"]), 3)
+        self.has(self.object_key, body)
+        self.assertEqual(len(self.cluster.record(self.object_key)["volumes"]), 3)
 
     def test_the_follower(self):
         self.begin()
         self.adopt_partly()
         self.kill_master(self.follower)
-        self.c.volumes[-1].resume()
+        self.cluster.volumes[-1].resume()
         self.recovers(self.follower, OLD, BODY)
 
         self.prepare()
-        self.deposit_only(self.k)
+        self.deposit_only(self.object_key)
         self.kill_master(self.follower)
         self.leader.resume()
         self.recovers(self.follower, OLD, BODY)
@@ -74,7 +74,7 @@ class Kills(DepositTest):
 
     def test_the_leader(self):
         self.begin(masters=3)
-        began, connection = time.monotonic(), self.deposit_only(self.k)
+        began, connection = time.monotonic(), self.deposit_only(self.object_key)
         self.kill_master(self.leader)
         response = connection.answer()
         if time.monotonic() - began < HOLD_SECONDS:  # The follower waits no longer for a new leader.
@@ -85,23 +85,23 @@ class Kills(DepositTest):
         connection = self.adopt_partly()
         self.kill_master(self.leader)
         self.expect(connection.answer(), 503)
-        self.c.volumes[-1].resume()
+        self.cluster.volumes[-1].resume()
         self.recovers(self.leader, OLD)
         self.await_no_temporary_files()
 
     def test_the_follower_becomes_the_leader_during_the_body(self):
         self.begin()
         with self.counting(adopted=1):
-            connection = self.held(self.k, BODY)
+            connection = self.held(self.object_key, BODY)
             self.kill_master(self.leader)
-            self.c.settle()
+            self.cluster.settle()
             self.ok(self.finish(connection))
         self.recovers(self.leader, BODY)
 
     def test_a_volume_server(self):
         self.use(self.new_masters())
-        victim = self.c.volumes[-1]
-        for interrupt in lambda: self.deposit_only(self.k), self.adopt_partly:
+        victim = self.cluster.volumes[-1]
+        for interrupt in lambda: self.deposit_only(self.object_key), self.adopt_partly:
             self.prepare()
             connection = interrupt()
             victim.kill()
@@ -112,7 +112,7 @@ class Kills(DepositTest):
 
     def test_too_many_volume_servers(self):
         self.begin()
-        connection, (_, first, second) = self.deposit_only(self.k), self.c.volumes
+        connection, (_, first, second) = self.deposit_only(self.object_key), self.cluster.volumes
         first.kill()
         second.kill()
         self.leader.resume()
@@ -127,30 +127,30 @@ class Delays(DepositTest):
         self.use(self.new_masters(volumes=1, master_options=["--voltimeout=100s"]))
         self.await_deposits()
         with self.counting(discarded=1):
-            connection = self.held(self.k, BODY)
-            self.c.volumes[0].pause()
+            connection = self.held(self.object_key, BODY)
+            self.cluster.volumes[0].pause()
             connection.send(BODY[-1:])
             self.assertFalse(connection.closed(55))  # Clients give up after a minute.
             self.follower.pause()
-            self.c.volumes[0].resume()
-            self.patiently(lambda: self.at_leader().put(self.k, b"newer"), 200)
+            self.cluster.volumes[0].resume()
+            self.patiently(lambda: self.at_leader().put(self.object_key, b"newer"), 200)
             self.follower.resume()
             self.expect(connection.answer(), 503)
-        self.has(self.k, b"newer")
+        self.has(self.object_key, b"newer")
 
     def test_a_client_that_gives_up_leaves_nothing(self):
         self.use(self.new_masters(volumes=1, master_options=["--voltimeout=100s"]))
         self.await_deposits()
-        self.ok(self.s3.put(self.k, OLD))
+        self.ok(self.s3.put(self.object_key, OLD))
         with self.counting(discarded=1):
-            connection = self.held(self.k, BODY)
-            self.c.volumes[0].pause()
+            connection = self.held(self.object_key, BODY)
+            self.cluster.volumes[0].pause()
             connection.send(BODY[-1:])
             self.assertFalse(connection.closed(8))
             connection.close()
-            self.c.volumes[0].resume()
-            poll("the deposit is discarded", 30 * SLOW, lambda: count(self.c.volumes, "discarded"))
-        self.has(self.k, OLD)
+            self.cluster.volumes[0].resume()
+            poll("the deposit is discarded", 30 * SLOW, lambda: count(self.cluster.volumes, "discarded"))
+        self.has(self.object_key, OLD)
 
 
 class Disks(DepositTest):
@@ -166,20 +166,20 @@ class Disks(DepositTest):
 
     def lose_power(self, kind):
         self.begin(kind)
-        servers = self.c.volumes + self.c.masters
+        servers = self.cluster.volumes + self.cluster.masters
         for body in BODY, PART[:2 * MIB + 1]:  # Only the first goes through the page cache.
             self.await_deposits()
             with self.counting(adopted=1):
-                self.ok(self.s3.put(self.k, body, {"x-amz-meta-a": "b"}))
+                self.ok(self.s3.put(self.object_key, body, {"x-amz-meta-a": "b"}))
             for server in servers:
                 server.asked = True  # Its end is not a crash.
             self.disks.power_off(servers, random.Random(means.seed()))
-            for master in self.c.masters:
-                self.c.end_lease(master)
+            for master in self.cluster.masters:
+                self.cluster.end_lease(master)
             start_together(servers)
             self.verify()
-            self.has(self.k, body, {"x-amz-meta-a": "b"})
-            self.use(self.c)
+            self.has(self.object_key, body, {"x-amz-meta-a": "b"})
+            self.use(self.cluster)
 
     def test_power_loss_on_ext4(self):
         self.lose_power("ext4")
@@ -190,17 +190,17 @@ class Disks(DepositTest):
     def test_a_deposit_fills_the_disk(self):
         reserve = 40 * MIB
         self.begin("ext4", volume_options=[f"--reserve={reserve}"])
-        full = self.c.volumes[0]
+        full = self.cluster.volumes[0]
         disk = os.statvfs(full.dir)
         with open(os.path.dirname(full.dir) + "/filler", "wb") as filler:
             # A disk is full if less than 1/32 of the reserve is left beyond the reserve.
             os.posix_fallocate(filler.fileno(), 0,
                                disk.f_bavail * disk.f_frsize - reserve - reserve // 64 - len(PART))
-        connection = self.held(self.k, PART)
+        connection = self.held(self.object_key, PART)
         poll("the leader sees a full disk", 30 * SLOW, every=0.1,
-             condition=lambda: '"full"' in json.dumps(self.c.admin("/admin/volumes")))
+             condition=lambda: '"full"' in json.dumps(self.cluster.admin("/admin/volumes")))
         with self.counting(adopted=1):
             self.ok(self.finish(connection, PART))
-        self.has(self.k, PART)
+        self.has(self.object_key, PART)
         with self.counting():
-            self.expect(self.s3.put(self.b + "/more", PART), 507)
+            self.expect(self.s3.put(self.bucket + "/more", PART), 507)

@@ -26,12 +26,12 @@ class FlippedBitsTest(S3Test):
     def setUp(self):
         self.seed = means.seed()
         self.rng = random.Random(self.seed)
-        self.c = self.store(volumes=3, volume_options=ON_ANY_EXT4)
+        self.cluster = self.store(volumes=3, volume_options=ON_ANY_EXT4)
         self.objects = {str(i): self.rng.randbytes(9 * MIB) for i in range(OBJECTS)}
 
     def aws(self, *args):
         """Does not retry, so that every error would show."""
-        env = {"PATH": os.environ["PATH"], "HOME": self.c.dir, "AWS_EC2_METADATA_DISABLED": "true",
+        env = {"PATH": os.environ["PATH"], "HOME": self.cluster.dir, "AWS_EC2_METADATA_DISABLED": "true",
                "AWS_ACCESS_KEY_ID": "any", "AWS_SECRET_ACCESS_KEY": "any", "AWS_DEFAULT_REGION": "us-east-1",
                "AWS_MAX_ATTEMPTS": "1"}
         done = subprocess.run([AWS, "--endpoint-url", "http://" + self.s3.host, "s3", *args], env=env,
@@ -41,26 +41,27 @@ class FlippedBitsTest(S3Test):
     def store_with_flipped_bits(self):
         """In each object, two of the three replicas are corrupt, or one of the fragments."""
         for number, (name, data) in enumerate(self.objects.items()):
-            key = "%s/old/%s" % (self.b, name)
+            key = "%s/old/%s" % (self.bucket, name)
             self.ok(self.s3.put(key, data))
-            fragments.await_conversion(self.c)
-            for path in self.rng.sample(files_of(self.c, key), 1 if os.environ.get("TEST_CODED") else 2):
+            fragments.await_conversion(self.cluster)
+            for path in self.rng.sample(files_of(self.cluster, key),
+                                        1 if os.environ.get("TEST_CODED") else 2):
                 damage(path, self.rng, "flip")
             if number == OBJECTS // 2:
-                for folder in glob.glob(self.c.dir + "/volume*/*/.larder/checksums"):
+                for folder in glob.glob(self.cluster.dir + "/volume*/*/.larder/checksums"):
                     shutil.rmtree(folder)
 
     def expect_intact_replicas(self, folder):
         """Reads the files on the disks, without larder."""
         expected = sorted(3 * [hashlib.md5(data).digest() for data in self.objects.values()])
-        fragments.await_conversion(self.c)
+        fragments.await_conversion(self.cluster)
 
         def intact():
-            paths = files_of(self.c, "%s/%s/" % (self.b, folder))
+            paths = files_of(self.cluster, "%s/%s/" % (self.bucket, folder))
             try:
                 return expected == sorted(
-                    hashlib.md5(fragments.object_in(self.c, volume, path)).digest()
-                    for volume in self.c.volumes for path in self.c.files(volume)
+                    hashlib.md5(fragments.object_in(self.cluster, volume, path)).digest()
+                    for volume in self.cluster.volumes for path in self.cluster.files(volume)
                     if os.path.join(volume.dir, path) in paths)
             except FileNotFoundError:  # it has just been moved to the quarantine
                 return False
@@ -71,16 +72,17 @@ class FlippedBitsTest(S3Test):
 
     def test_ranged_reads(self):
         self.store_with_flipped_bits()
-        self.aws("cp", "--recursive", "s3:/%s/old" % self.b, self.c.path("down"))
+        self.aws("cp", "--recursive", "s3:/%s/old" % self.bucket, self.cluster.path("down"))
         for name, data in self.objects.items():
-            self.assertTrue(pathlib.Path(self.c.path("down", name)).read_bytes() == data, self.seed)
-        self.assertEqual(self.c.larder("scrub", "--wait").returncode, 0)  # for replicas that nobody read
+            self.assertTrue(pathlib.Path(self.cluster.path("down", name)).read_bytes() == data, self.seed)
+        self.assertEqual(self.cluster.larder("scrub", "--wait").returncode,
+                         0)  # for replicas that nobody read
         self.expect_intact_replicas("old")
         self.record("aws s3 cp")
 
     def test_part_copies(self):
         self.store_with_flipped_bits()
-        self.aws("mv", "--recursive", "s3:/%s/old" % self.b, "s3:/%s/new" % self.b)
+        self.aws("mv", "--recursive", "s3:/%s/old" % self.bucket, "s3:/%s/new" % self.bucket)
         self.expect_intact_replicas("new")
         self.record("aws s3 mv")
 
@@ -88,33 +90,34 @@ class FlippedBitsTest(S3Test):
         """Each part is corrupt on a different volume, so that only one volume can join them. With
         these sizes, no part is written in place."""
         for name, data in self.objects.items():
-            key, parts = "%s/joined/%s" % (self.b, name), [data[:5 * MIB + 1], data[5 * MIB + 1:]]
+            key, parts = "%s/joined/%s" % (self.bucket, name), [data[:5 * MIB + 1], data[5 * MIB + 1:]]
             upload = self.upload(key, parts)
-            paths = files_of(self.c, "/admin/s3/p" + self.b)
-            for part, volume in zip(parts, self.rng.sample(self.c.volumes, 2)):
+            paths = files_of(self.cluster, "/admin/s3/p" + self.bucket)
+            for part, volume in zip(parts, self.rng.sample(self.cluster.volumes, 2)):
                 here = [p for p in paths if p.startswith(volume.dir + "/")]
                 path, = (p for p in here if os.path.getsize(p) == len(part))
                 damage(path, self.rng, "flip")
             self.ok(self.s3.complete(key, upload, parts))
             self.has(key, data)
-            self.wait_no_uploads(self.c)
+            self.wait_no_uploads(self.cluster)
         self.expect_intact_replicas("joined")
         self.record("CompleteMultipartUpload")
 
     def test_joins_without_reading(self):
         """Two replicas may inherit a corrupt block, from a shared file on ext4 or from a part on XFS."""
-        key, data = self.b + "/joined/0", self.objects["0"]
+        key, data = self.bucket + "/joined/0", self.objects["0"]
         self.objects, parts = {"0": data}, [data[:5 * MIB], data[5 * MIB:]]
         upload = self.upload(key, parts)
-        for volume in self.rng.sample(self.c.volumes, 2):
+        for volume in self.rng.sample(self.cluster.volumes, 2):
             shared = glob.glob(volume.dir + "/*/.larder/parts/*/data")
-            own = [path for path in files_of(self.c, "/admin/s3/p") if path.startswith(volume.dir + "/")]
+            own = [path for path in files_of(self.cluster, "/admin/s3/p")
+                   if path.startswith(volume.dir + "/")]
             damage((shared or own)[0], self.rng, "flip")
 
         self.ok(self.s3.complete(key, upload, parts))
         self.has(key, data)
-        self.wait_no_uploads(self.c)
-        self.assertEqual(self.c.larder("scrub", "--wait").returncode, 0)
+        self.wait_no_uploads(self.cluster)
+        self.assertEqual(self.cluster.larder("scrub", "--wait").returncode, 0)
         self.expect_intact_replicas("joined")
 
 

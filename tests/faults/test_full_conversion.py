@@ -58,7 +58,7 @@ class FullConversionTest(CodedSpaceTest):
         self.leave_free(c, RESERVE, *c.volumes)
 
         def upload():
-            return self.s3.put(self.b + "/more", content(2, 2 * SIZE))
+            return self.s3.put(self.bucket + "/more", content(2, 2 * SIZE))
         poll("the upload gets 503", 30 * SLOW, lambda: upload().status == 503, every=0.2)
         self.refused(upload(), 503, "SlowDown")
         trap.release()

@@ -19,7 +19,7 @@ class MasterPowerTest(EventTest):
         self.enter(c.master)
         self.postpone_md5s(c)
         busy = self.keep_busy(c.master)  # With TEST_CODED=1, the upload postpones nothing.
-        key = self.b + "/k"
+        key = self.bucket + "/k"
         # The power fails right after the response, before a later commit can sync the index.
         self.put_in_parts(key, PARTS)
         disks.power_off([c.master], rng)

@@ -26,9 +26,9 @@ class MovingSecrets(ServerTest):
     def setUp(self):
         means.need_strace()
         self.disks = disks_for(self, "ext4")
-        self.dirs = self.a, self.b, self.keys = [pathlib.Path(self.disks.place(name)) for name in "abk"]
+        self.dirs = self.a, self.bucket, self.keys = [pathlib.Path(self.disks.place(name)) for name in "abk"]
         self.store = self.local_machine()
-        self.store.options += [self.a, self.b, "--tls"]
+        self.store.options += [self.a, self.bucket, "--tls"]
         self.keys.mkdir()
 
     def create(self, *options):
@@ -72,13 +72,13 @@ class MovingSecrets(ServerTest):
     def test_off_the_disks(self):
         before = self.create()
         for now in self.interruptions("--secrets-dir", self.keys):
-            self.assertEqual((now, private_files(self.a, self.b)), (before, []))
+            self.assertEqual((now, private_files(self.a, self.bucket)), (before, []))
 
     def test_back_to_the_disks(self):
         before = self.create("--secrets-dir", self.keys)
         for now in self.interruptions("--secrets-dir", ""):
             self.assertEqual(now, before)
-            self.assertTrue((self.b / "security-copy/secret").exists())
+            self.assertTrue((self.bucket / "security-copy/secret").exists())
 
     def replace(self, home, *options):
         before = self.create()
@@ -88,7 +88,7 @@ class MovingSecrets(ServerTest):
             self.assertEqual(len(self.store.record()["revoked"]), 2 * 16)
             previous = (home / "security/previous-secret").read_bytes()
             self.assertEqual(previous, base64.b64decode(before["secret"]))
-            for path in self.a / "security/ca.pem", self.b / "security-copy/ca.pem":
+            for path in self.a / "security/ca.pem", self.bucket / "security-copy/ca.pem":
                 self.assertEqual(path.read_text(), now["ca"])
 
     def test_a_new_ca(self):

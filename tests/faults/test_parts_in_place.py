@@ -346,7 +346,7 @@ class NearlyFull(S3Test):
         start_together(cluster.volumes)
         cluster.start_master()
         self.enter(cluster.master)
-        self.key, self.parts = self.b + "/large", [content(number) for number in range(5)] + [b"end"]
+        self.key, self.parts = self.bucket + "/large", [content(number) for number in range(5)] + [b"end"]
         return cluster
 
     def send_part(self, upload, number):

@@ -26,11 +26,11 @@ def tagging(tags):
 
 class SettingsTest(S3Test):
     def set_tags(self, tags, s3=None, bucket=None):
-        self.expect((s3 or self.s3).put(bucket or self.b, tagging(tags), tagging=""), 204)
+        self.expect((s3 or self.s3).put(bucket or self.bucket, tagging(tags), tagging=""), 204)
 
     def tags(self, s3=None, bucket=None):
         """Returns the bucket's tags, or the status of a failed request."""
-        response = (s3 or self.s3).get(bucket or self.b, tagging="")
+        response = (s3 or self.s3).get(bucket or self.bucket, tagging="")
         if response.status != 200:
             return response.status
         return dict(zip(texts(response, "TagSet/Tag/Key"), texts(response, "TagSet/Tag/Value")))
@@ -49,7 +49,7 @@ class OneMaster(SettingsTest):
     def test_documents(self):
         self.assertEqual(self.tags(), 404)
         body = '<?xml version="1.0" encoding="UTF-16"?>\r\n' + tagging({"größe": "1"}).decode()
-        self.expect(self.s3.put(self.b, body.encode("utf-16"), tagging=""), 204)
+        self.expect(self.s3.put(self.bucket, body.encode("utf-16"), tagging=""), 204)
         wrong_md5 = {"Content-MD5": b64(hashlib.md5(b"other").digest())}
         for body, headers, code in (
                 (b"", None, "MalformedXML"), (b"<Tagging>", None, "MalformedXML"),
@@ -61,9 +61,9 @@ class OneMaster(SettingsTest):
                 (tagging({"a": "1"}), wrong_md5, "BadDigest"),
                 (tagging({"a": "1"}), {"Content-MD5": "zz"}, "InvalidDigest"),
                 (tagging({"a": "1"}), {"x-amz-checksum-crc32": "AAAAAA=="}, "BadDigest")):
-            self.refused(self.s3.put(self.b, body, headers, tagging=""), 400, code)
+            self.refused(self.s3.put(self.bucket, body, headers, tagging=""), 400, code)
         self.assertEqual(self.tags(), {"größe": "1"})
-        self.refused(self.s3.put(self.b + "x", tagging({}), tagging=""), 404, "NoSuchBucket")
+        self.refused(self.s3.put(self.bucket + "x", tagging({}), tagging=""), 404, "NoSuchBucket")
 
     def test_largest_tag_set(self):
         tags = {"%02d" % i + "字" * 126: "字" * 256 for i in range(50)}
@@ -72,30 +72,30 @@ class OneMaster(SettingsTest):
 
     def test_settings_begin_and_end_with_the_bucket(self):
         self.set_tags({"a": "1"})
-        self.ok(self.s3.put(self.b, b""))
+        self.ok(self.s3.put(self.bucket, b""))
         self.assertEqual(self.tags(), {"a": "1"})
         body = b"<CreateBucketConfiguration><Tags>%s</Tags></CreateBucketConfiguration>"
         initial = body % tag_elements({"b": "2"}).encode()
-        self.refused(self.s3.put(self.b, initial), 409, "BucketAlreadyOwnedByYou")
-        self.expect(self.s3.delete(self.b), 204)
-        self.ok(self.s3.put(self.b, b""))
+        self.refused(self.s3.put(self.bucket, initial), 409, "BucketAlreadyOwnedByYou")
+        self.expect(self.s3.delete(self.bucket), 204)
+        self.ok(self.s3.put(self.bucket, b""))
         self.assertEqual(self.tags(), 404)
-        self.expect(self.s3.delete(self.b), 204)
-        self.refused(self.s3.put(self.b, body % tag_elements({"": "2"}).encode()), 400, "InvalidTag")
-        self.expect(self.s3.head(self.b), 404)
+        self.expect(self.s3.delete(self.bucket), 204)
+        self.refused(self.s3.put(self.bucket, body % tag_elements({"": "2"}).encode()), 400, "InvalidTag")
+        self.expect(self.s3.head(self.bucket), 404)
         for _ in range(2):
-            self.ok(self.s3.put(self.b, initial))
+            self.ok(self.s3.put(self.bucket, initial))
         self.assertEqual(self.tags(), {"b": "2"})
 
     def test_concurrent_changes_keep_other_settings(self):
         enabled = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
-        url = self.cluster.master.url + "/admin/settings" + self.b
+        url = self.cluster.master.url + "/admin/settings" + self.bucket
         with ThreadPoolExecutor(8) as pool:
             changes = [pool.submit(self.set_tags, {"n": str(i)}) for i in range(16)]
             self.expect(fetch("PUT", url, json.dumps({"versioning": enabled}).encode()), 204)
             for change in changes:
                 change.result()
-        self.assertEqual(texts(self.s3.get(self.b, versioning=""), "Status"), ["Enabled"])
+        self.assertEqual(texts(self.s3.get(self.bucket, versioning=""), "Status"), ["Enabled"])
         self.assertEqual(list(self.tags()), ["n"])
         for body in (b"{", b'{"unknown":"x"}', b'{"versioning":""}'):
             self.expect(fetch("PUT", url, body), 400)
@@ -106,14 +106,14 @@ class Recovery(SettingsTest, BackupTest):
         c = self.store(volumes=2)
         self.set_tags({"a": "old"})
         self.set_tags({"a": "new"})
-        lost = self.b + "-lost"
+        lost = self.bucket + "-lost"
         self.ok(self.s3.put(lost, b""))
         self.set_tags({"b": "1"}, bucket=lost)
         c.settle()
         c.master.stop()
         shutil.rmtree(c.path("index"))
         stored = {}
-        for path in files_of(c, "/admin/s3/c" + self.b):
+        for path in files_of(c, "/admin/s3/c" + self.bucket):
             stored[path] = spoil(path, c.path("hidden%d" % len(stored)))
         self.assertTrue(stored)
         done = self.run_tool(c, 1, "rebuild", "--db", c.path("index"), "--replicas", "2", "--subvolumes", "2",
@@ -124,8 +124,8 @@ class Recovery(SettingsTest, BackupTest):
         with racing():  # Requests must be refused from the first moment.
             c.start_master()
         self.assertEqual(self.tags(), 503)
-        self.refused(self.s3.put(self.b + "/k", b"v"), 503, "ServiceUnavailable")
-        self.ok(self.s3.put(self.b + "-other", b""))
+        self.refused(self.s3.put(self.bucket + "/k", b"v"), 503, "ServiceUnavailable")
+        self.ok(self.s3.put(self.bucket + "-other", b""))
         self.assertEqual(self.tags(bucket=lost), 503)
         self.expect(fetch("DELETE", c.master.url + "/admin/stored/admin/s3/c" + lost), 200)
         self.assertEqual(self.tags(bucket=lost), 404)
@@ -136,7 +136,7 @@ class Recovery(SettingsTest, BackupTest):
 
     def test_restore(self):
         c = self.store(volumes=2)
-        later = self.b + "-later"
+        later = self.bucket + "-later"
         self.set_tags({"a": "old"})
         backup, _ = self.backup(c)
         self.set_tags({"a": "new"})
@@ -144,7 +144,7 @@ class Recovery(SettingsTest, BackupTest):
         self.set_tags({"b": "1"}, bucket=later)
         self.lose_index(c)
         self.start_restored(c, backup)
-        self.refused(self.s3.put(self.b, tagging({"a": "x"}), tagging=""), 503, "ServiceUnavailable")
+        self.refused(self.s3.put(self.bucket, tagging({"a": "x"}), tagging=""), 503, "ServiceUnavailable")
         self.repair(c)
         self.wait_tags({"a": "new"})
         self.wait_tags({"b": "1"}, bucket=later)
@@ -169,7 +169,7 @@ class Sharded(SettingsTest, ShardsTest):
 
     def bucket_at(self, shard, shards):
         """Creates a bucket whose settings the given shard stores."""
-        name = next(name for name in map((self.b + "-{}").format, range(999))
+        name = next(name for name in map((self.bucket + "-{}").format, range(999))
                     if owner("/admin/s3/c" + name, shards) == shard)
         self.ok(self.s3.put(name, b""))
         return name
@@ -229,10 +229,10 @@ class Sharded(SettingsTest, ShardsTest):
 
         # A copy that has reached only one shard, as after a crash, spreads with the heartbeats.
         value = json.dumps({"number": 1, "tagging": tagging({"late": "1"}).decode()})
-        lonely = self.b + "-lonely"
+        lonely = self.bucket + "-lonely"
         self.ok(self.s3.put(lonely, b""))
         self.expect(fetch("PUT", second.url + "/admin/settings-copies",
-                          ("%s 0 %s\n%s 0 %s\n" % (lonely[1:], value, self.b[1:], value)).encode()), 204)
+                          ("%s 0 %s\n%s 0 %s\n" % (lonely[1:], value, self.bucket[1:], value)).encode()), 204)
         poll("the copy", 10 * SLOW, lambda: self.tags(bucket=lonely) == {"late": "1"})
         self.assertEqual([self.tags(each) for each in endpoints], [{"before": "join"}] * 2)
 

@@ -17,7 +17,7 @@ NOT_FOUND = "ServerSideEncryptionConfigurationNotFoundError"
 class Encryption(ShardedS3Test):
     def configure(self, rule):
         body = "<ServerSideEncryptionConfiguration><Rule>%s</Rule></ServerSideEncryptionConfiguration>" % rule
-        return self.s3.put(self.b, body.encode(), encryption="")
+        return self.s3.put(self.bucket, body.encode(), encryption="")
 
     def confirmations(self, key):
         """Returns the values of the header in the responses to all requests about an object's data."""
@@ -32,7 +32,7 @@ class Encryption(ShardedS3Test):
 
     def test_confirmed_only_while_all_disks_are_encrypted(self):
         c = self.store(volumes=2, volume_options=["--encrypted-disks"])
-        self.refused(self.s3.get(self.b, encryption=""), 404, NOT_FOUND)
+        self.refused(self.s3.get(self.bucket, encryption=""), 404, NOT_FOUND)
         poll("the volumes' reports", 10 * SLOW, lambda: self.configure(AES).status == 200)
         self.ok(self.configure(METHOD % ("AES256", "<KMSMasterKeyID/>") +
                                "<BucketKeyEnabled>true</BucketKeyEnabled>"
@@ -43,26 +43,26 @@ class Encryption(ShardedS3Test):
         for rule in ("<Other/>", "<ApplyServerSideEncryptionByDefault/>", AES + "</Rule><Rule>" + AES,
                      AES + "<BucketKeyEnabled>maybe</BucketKeyEnabled>"):
             self.refused(self.configure(rule), 400, "MalformedXML")
-        stored = self.ok(self.s3.get(self.b, encryption=""))
+        stored = self.ok(self.s3.get(self.bucket, encryption=""))
         self.assertEqual([text(stored, "Rule/" + path) for path in (
             "ApplyServerSideEncryptionByDefault/SSEAlgorithm", "BucketKeyEnabled",
             "BlockedEncryptionTypes/EncryptionType")], ["AES256", "true", "SSE-C"])
-        self.assertEqual(self.confirmations(self.b + "/k"), {"AES256"})
-        self.refused(self.s3.put(self.b + "/k", b"v", {HEADER: "aws:kms"}), 501, "NotImplemented")
-        self.expect(self.s3.delete(self.b, encryption=""), 204)
-        self.refused(self.s3.get(self.b, encryption=""), 404, NOT_FOUND)
+        self.assertEqual(self.confirmations(self.bucket + "/k"), {"AES256"})
+        self.refused(self.s3.put(self.bucket + "/k", b"v", {HEADER: "aws:kms"}), 501, "NotImplemented")
+        self.expect(self.s3.delete(self.bucket, encryption=""), 204)
+        self.refused(self.s3.get(self.bucket, encryption=""), 404, NOT_FOUND)
         self.ok(self.configure(AES))
 
         c.volumes[1].stop()
         c.volumes[1].argv.remove("--encrypted-disks")
         c.volumes[1].start()
-        poll("the volume's report", 10 * SLOW, lambda: self.s3.get(self.b, encryption="").status == 404)
+        poll("the volume's report", 10 * SLOW, lambda: self.s3.get(self.bucket, encryption="").status == 404)
         c.settle()
         refusal = self.configure(AES)
         self.refused(refusal, 501, "NotImplemented")
         self.assertIn("--encrypted-disks", text(refusal, "Message"))
-        self.assertEqual(self.confirmations(self.b + "/k"), {None})
-        self.expect(self.s3.delete(self.b, encryption=""), 204)
+        self.assertEqual(self.confirmations(self.bucket + "/k"), {None})
+        self.expect(self.s3.delete(self.bucket, encryption=""), 204)
 
     def test_a_forwarded_write_is_confirmed(self):
         self.sharded(2, volume_options=["--encrypted-disks"])
@@ -72,16 +72,16 @@ class Encryption(ShardedS3Test):
 
 class Policies(ShardedS3Test):
     def rule(self, effect, operator, value, **more):
-        return statement("s3:PutObject", f"arn:aws:s3:::{self.b[1:]}/*", effect,
+        return statement("s3:PutObject", f"arn:aws:s3:::{self.bucket[1:]}/*", effect,
                          Condition={operator: {"s3:" + HEADER: value}}, **more)
 
     def deny(self, operator, value):
-        return self.s3.put(self.b, policy(self.rule("Deny", operator, value, Principal="*")).encode(),
+        return self.s3.put(self.bucket, policy(self.rule("Deny", operator, value, Principal="*")).encode(),
                            policy="")
 
     def expect_uploads(self, s3, key, allowed, denied):
         def attempts(headers):
-            return [s3.put(key, b"v", headers), s3.copy(self.b + "/source", key, headers),
+            return [s3.put(key, b"v", headers), s3.copy(self.bucket + "/source", key, headers),
                     s3.post(key, None, headers, uploads="")]
 
         for headers in denied:
@@ -90,15 +90,15 @@ class Policies(ShardedS3Test):
         for headers in allowed:
             *_, created = map(self.ok, attempts(headers))
             upload = text(created, "UploadId")
-            self.ok(s3.copy(self.b + "/source", key, uploadId=upload, partNumber=1))
+            self.ok(s3.copy(self.bucket + "/source", key, uploadId=upload, partNumber=1))
             self.ok(s3.put(key, b"part", uploadId=upload, partNumber=1))
             self.ok(s3.complete(key, upload, [b"part"]))
             self.has(key, b"part")
 
     def test_accepted_only_with_encrypted_disks_but_always_enforced(self):
         c = self.store(*credentials(self), account=ROOT, volumes=1, volume_options=["--encrypted-disks"])
-        key, asking, silent = self.b + "/k", [{HEADER: "AES256"}, {HEADER: "aes256"}], [{}, {HEADER: ""}]
-        self.ok(self.s3.put(self.b + "/source", b"v"))
+        key, asking, silent = self.bucket + "/k", [{HEADER: "AES256"}, {HEADER: "aes256"}], [{}, {HEADER: ""}]
+        self.ok(self.s3.put(self.bucket + "/source", b"v"))
         narrow = policy(self.rule("Allow", "StringEquals", "AES256"), statement("s3:GetObject", "*"))
         poll("the volume's report", 10 * SLOW, lambda: ask(self.s3, Policy=narrow).status == 200)
         session = Session.of(self.s3, Policy=narrow)
@@ -121,8 +121,8 @@ class Policies(ShardedS3Test):
         for refusal in self.deny("StringNotEquals", "AES256"), ask(self.s3, Policy=narrow):
             self.assertRegex(self.expect(refusal, 501).body.decode(), HEADER + ".*--encrypted-disks")
         with mock.patch.dict(os.environ, LARDER_ACCESS_KEY=ROOT[0], LARDER_SECRET_KEY=ROOT[1]):
-            self.assertIn(b"--encrypted-disks", c.larder("bucket", self.b[1:], "--public", "on").stderr)
+            self.assertIn(b"--encrypted-disks", c.larder("bucket", self.bucket[1:], "--public", "on").stderr)
         self.expect(self.deny("Null", "true"), 204)  # This one is not new.
         self.expect_uploads(self.s3, key, asking, silent)
-        self.expect(self.s3.delete(self.b, policy=""), 204)
+        self.expect(self.s3.delete(self.bucket, policy=""), 204)
         self.expect_uploads(session, key, asking, silent)

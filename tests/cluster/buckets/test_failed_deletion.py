@@ -226,15 +226,16 @@ class LeftMarkTest(LockTest, MastersTest):
 
     def leave_mark(self, master):
         """Leaves what a master leaves if it dies between deleting the marker and clearing the settings."""
-        self.b, self.k = "/marked", "/marked/k"
+        self.bucket, self.object_key = "/marked", "/marked/k"
         left = {"versioning": VERSIONING.decode(), "object-lock": RETENTION.decode(),
                 "deleting": str(int(time.time() * 1000))}
-        self.expect(fetch("PUT", master.url + "/admin/settings" + self.b, json.dumps(left).encode()), 204)
-        self.ok(self.s3.head(self.b))
+        self.expect(fetch("PUT", master.url + "/admin/settings" + self.bucket, json.dumps(left).encode()),
+                    204)
+        self.ok(self.s3.head(self.bucket))
 
     def await_undo(self, master):
         poll("the deletion to be undone", 60 * SLOW, lambda: "event=deletion-undone" in master.log_text())
-        self.ok(self.s3.head(self.b))
+        self.ok(self.s3.head(self.bucket))
         self.is_locked(self.put())
 
     def test_a_rebuild_finds_the_mark(self):

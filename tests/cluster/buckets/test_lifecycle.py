@@ -19,38 +19,41 @@ class OneMaster(LifecycleTest):
             self.put(name, headers=TAGGED)
         for size in (2, 3, 4):
             self.put("size/%d" % size, b"x" * size)
-        self.expect(self.s3.delete(self.b + "/tag/removed", tagging=""), 204)
-        self.ok(self.s3.put(self.b + "/tag/later", b"<Tagging><TagSet>%s</TagSet></Tagging>" % TAG.encode(),
+        self.expect(self.s3.delete(self.bucket + "/tag/removed", tagging=""), 204)
+        self.ok(self.s3.put(self.bucket + "/tag/later",
+                            b"<Tagging><TagSet>%s</TagSet></Tagging>" % TAG.encode(),
                             tagging=""))
-        uploads = {name: self.upload(self.b + "/" + name, [b"part"]) for name in ("age/u", "old/u", "up/u")}
+        uploads = {name: self.upload(self.bucket + "/" + name, [b"part"])
+                   for name in ("age/u", "old/u", "up/u")}
         self.set_rules(
             rule(days(1), "age/"), rule(PAST, "date/"), rule(PAST.replace("2020", "2999"), "future/"),
             rule(PAST, "off/", status="Disabled"), rule(days(99999) + abort(99999), "old/"),
             rule(PAST, "tag/", TAG), rule(abort(1), "up/"),
             rule(PAST, "size/", "<ObjectSizeGreaterThan>2</ObjectSizeGreaterThan>"
                                 "<ObjectSizeLessThan>4</ObjectSizeLessThan>"))
-        self.ok(self.s3.get(self.b, lifecycle="", withUpdatedAt="true"))  # This is how mc reads the rules.
+        self.ok(self.s3.get(self.bucket, lifecycle="",
+                            withUpdatedAt="true"))  # This is how mc reads the rules.
         self.wait_listed(["future/1", "off/1", "old/1", "size/2", "size/4", "tag/plain", "tag/removed"])
-        poll("the parts to be deleted", 20 * SLOW, lambda: not files_of(c, "/admin/s3/p%s/up/" % self.b))
-        self.assertEqual(texts(self.s3.get(self.b, uploads=""), "Upload/UploadId"),
+        poll("the parts to be deleted", 20 * SLOW, lambda: not files_of(c, "/admin/s3/p%s/up/" % self.bucket))
+        self.assertEqual(texts(self.s3.get(self.bucket, uploads=""), "Upload/UploadId"),
                          [uploads["age/u"], uploads["old/u"]])
         self.put("age/2")
-        poll("a later pass", 20 * SLOW, lambda: self.s3.head(self.b + "/age/2").status == 404)
+        poll("a later pass", 20 * SLOW, lambda: self.s3.head(self.bucket + "/age/2").status == 404)
 
     def test_versions_and_locks(self):
         c = self.store(*SHORT_DAY, volumes=1)
-        self.b += "-locked"
-        self.ok(self.s3.put(self.b, b"", {"x-amz-bucket-object-lock-enabled": "true"}))
+        self.bucket += "-locked"
+        self.ok(self.s3.put(self.bucket, b"", {"x-amz-bucket-object-lock-enabled": "true"}))
         self.put("all")
         self.put("all")
         held = self.put("held")
-        self.ok(self.s3.put(self.b + "/held", b"<LegalHold><Status>ON</Status></LegalHold>",
+        self.ok(self.s3.put(self.bucket + "/held", b"<LegalHold><Status>ON</Status></LegalHold>",
                             **{"legal-hold": ""}))
         self.put("held")
         kept = [self.put("kept") for _ in range(5)]
         hidden = self.put("marker/needed")
         for name in ("marker/needed", "marker/lone"):
-            self.expect(self.s3.delete(self.b + "/" + name), 204)
+            self.expect(self.s3.delete(self.bucket + "/" + name), 204)
         expiring = days(1) + noncurrent(NoncurrentDays=1)
         self.set_rules(rule(expiring, "all"), rule(expiring, "held"), rule(MARKERS, "marker/"),
                        rule(noncurrent(NoncurrentDays=1, NewerNoncurrentVersions=2), "kept"))
@@ -68,7 +71,7 @@ class Recovery(LifecycleTest, BackupTest):
         self.set_rules(rule(days(1), terms=TAG))
         c.master.stop()
         shutil.rmtree(c.path("index"))
-        [path] = files_of(c, self.b + "/a-lost")
+        [path] = files_of(c, self.bucket + "/a-lost")
         os.truncate(path, 0)  # The rebuild then records no metadata for it.
         self.run_tool(c, 1, "rebuild", "--db", c.path("index"), "--replicas", "1", "--subvolumes", "2",
                       "--volumes", ",".join(c.names()))
@@ -76,7 +79,7 @@ class Recovery(LifecycleTest, BackupTest):
         c.master.argv += SHORT_DAY
         c.start_master()
         self.wait_log(c.master, "expired=1 .* failed=1")
-        self.assertEqual([self.s3.head(self.b + name).status for name in ("/b-tagged", "/c-plain")],
+        self.assertEqual([self.s3.head(self.bucket + name).status for name in ("/b-tagged", "/c-plain")],
                          [404, 200])
 
     def test_restored_rules_are_not_used(self):
@@ -101,12 +104,13 @@ class Sharded(LifecycleTest, ShardsTest):
         store.join([])
         self.set_rules(rule(days(99999) + abort(99999)), rule(days(2) + abort(1), "short/"))
         for i in range(8):
-            self.assertIn("x-amz-expiration", self.ok(self.s3.put("%s/long/%d" % (self.b, i), b"v")).headers)
+            self.assertIn("x-amz-expiration",
+                          self.ok(self.s3.put("%s/long/%d" % (self.bucket, i), b"v")).headers)
             self.put("short/%d" % i)
-            self.ok(self.s3.post("%s/short/%d" % (self.b, i), uploads=""))
+            self.ok(self.s3.post("%s/short/%d" % (self.bucket, i), uploads=""))
         self.wait_listed(["long/%d" % i for i in range(8)])
         poll("the uploads to end", 20 * SLOW,
-             lambda: not texts(self.s3.get(self.b, uploads=""), "Upload/Key"))
+             lambda: not texts(self.s3.get(self.bucket, uploads=""), "Upload/Key"))
 
 
 class Clustered(LifecycleTest, MastersTest):
@@ -120,8 +124,8 @@ class Clustered(LifecycleTest, MastersTest):
         self.enter(follower)
         self.put("k")
         self.set_rules(rule(PAST, "k"), rule(days(1) + abort(1)))
-        self.assertIn("x-amz-expiration", self.ok(self.s3.put(self.b + "/new", b"v")).headers)
-        self.assertIn("x-amz-abort-date", self.ok(self.s3.post(self.b + "/new", uploads="")).headers)
+        self.assertIn("x-amz-expiration", self.ok(self.s3.put(self.bucket + "/new", b"v")).headers)
+        self.assertIn("x-amz-abort-date", self.ok(self.s3.post(self.bucket + "/new", uploads="")).headers)
         self.wait_log(leader, "expired=1 ")
-        self.expect(endpoint_of(follower).head(self.b + "/k"), 404)
+        self.expect(endpoint_of(follower).head(self.bucket + "/k"), 404)
         self.assertNotIn("expired=", follower.log_text())

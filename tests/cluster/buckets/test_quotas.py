@@ -26,13 +26,13 @@ class QuotaTest(S3Test):
         """Returns the bucket's bytes in this master's index, or None until it has counted them."""
         url = master.url + "/admin/totals?quotas"
         response = self.expect(fetch("GET", url, None, basic("root:root-secret")), 200, 503)
-        return json.loads(response.body)["quotas"].get(self.b[1:]) if response.status == 200 else None
+        return json.loads(response.body)["quotas"].get(self.bucket[1:]) if response.status == 200 else None
 
     def wait_usage(self, master, expected):
         poll("a usage of %s" % expected, 20 * SLOW, lambda: self.usage(master) == expected)
 
     def limit(self, master, size, used=0):
-        self.ok(self.s3.put(self.b, quota(size), quota=""))
+        self.ok(self.s3.put(self.bucket, quota(size), quota=""))
         self.wait_usage(master, used)
 
     def full(self, response):
@@ -47,135 +47,136 @@ class Enforcement(QuotaTest):
     def setUp(self):
         self.master = self.cluster.master
         self.enter(self.master)
-        self.k = self.b + "/k"
+        self.object_key = self.bucket + "/k"
 
     def test_documents(self):
-        self.refused(self.s3.get(self.b, quota=""), 404, "NoSuchQuotaConfiguration")
-        self.ok(self.s3.put(self.b, quota("\n 1000 \n").decode().encode("utf-16"), quota=""))
+        self.refused(self.s3.get(self.bucket, quota=""), 404, "NoSuchQuotaConfiguration")
+        self.ok(self.s3.put(self.bucket, quota("\n 1000 \n").decode().encode("utf-16"), quota=""))
         for size in ("0", "-1", "10G", "1.5", "1 0", "", 2 ** 63, "9" * 30):
-            self.refused(self.s3.put(self.b, quota(size), quota=""), 400, "InvalidArgument")
+            self.refused(self.s3.put(self.bucket, quota(size), quota=""), 400, "InvalidArgument")
         for body in (b"", b"<BucketQuota/>", b"<Other/>", quota("1</Bytes><Bytes>2")):
-            self.refused(self.s3.put(self.b, body, quota=""), 400, "MalformedXML")
-        self.assertEqual(int(text(self.ok(self.s3.get(self.b, quota="")), "Bytes")), 1000)
-        self.expect(self.s3.delete(self.b, quota=""), 204)
-        self.refused(self.s3.get(self.b, quota=""), 404, "NoSuchQuotaConfiguration")
+            self.refused(self.s3.put(self.bucket, body, quota=""), 400, "MalformedXML")
+        self.assertEqual(int(text(self.ok(self.s3.get(self.bucket, quota="")), "Bytes")), 1000)
+        self.expect(self.s3.delete(self.bucket, quota=""), 204)
+        self.refused(self.s3.get(self.bucket, quota=""), 404, "NoSuchQuotaConfiguration")
 
     def test_the_native_port_heeds_headers_in_the_query(self):
-        url = self.master.url + "/admin/buckets" + self.b + "?quota&x-amz-checksum-crc32="
+        url = self.master.url + "/admin/buckets" + self.bucket + "?quota&x-amz-checksum-crc32="
         self.assertIn(b"BadDigest", self.expect(fetch("PUT", url + "AAAAAQ%3D%3D", quota(5)), 400).body)
-        self.refused(self.s3.get(self.b, quota=""), 404, "NoSuchQuotaConfiguration")
+        self.refused(self.s3.get(self.bucket, quota=""), 404, "NoSuchQuotaConfiguration")
 
     def test_every_way_of_adding_bytes_is_refused(self):
-        c, new = self.cluster, self.b + "/new"
-        self.ok(self.s3.put(self.k, b"x" * 60))
+        c, new = self.cluster, self.bucket + "/new"
+        self.ok(self.s3.put(self.object_key, b"x" * 60))
         self.limit(self.master, 100, used=60)
         upload = self.upload(new)
-        for request in (lambda: self.s3.put(new, b"x" * 41), lambda: self.s3.copy(self.k, new),
+        for request in (lambda: self.s3.put(new, b"x" * 41), lambda: self.s3.copy(self.object_key, new),
                         lambda: self.s3.put(new, b"x" * 41, uploadId=upload, partNumber=1),
-                        lambda: self.s3.copy(self.k, new, uploadId=upload, partNumber=1),
-                        lambda: self.s3.post(self.b, FORM % (b"x" * 41),
+                        lambda: self.s3.copy(self.object_key, new, uploadId=upload, partNumber=1),
+                        lambda: self.s3.post(self.bucket, FORM % (b"x" * 41),
                                              {"Content-Type": "multipart/form-data; boundary=B"})):
             self.full(request())
-        for response in (c.put(new, b"x" * 41), c.request("PUT", new, b"", query="from=" + self.k),
+        for response in (c.put(new, b"x" * 41), c.request("PUT", new, b"", query="from=" + self.object_key),
                          c.curl(new, "-T", "-", data=b"x" * 41)):
             self.assertRegex(self.expect(response, 403).body.decode(),
                              "quota of the bucket '%s', which is 100 bytes.*holds 60 bytes.*Delete"
-                             % self.b[1:])
+                             % self.bucket[1:])
         with self.s3.begin("PUT", new, b"x" * 41, {"Expect": "100-continue"}) as connection:
             self.full(connection.answer())
         self.assertIn("alone is larger", text(self.s3.put(new, b"x" * 101), "Message"))
-        self.assertEqual(c.list(self.b + "/")["keys"], [self.k])
+        self.assertEqual(c.list(self.bucket + "/")["keys"], [self.object_key])
         self.expect(c.curl(new, "-T", "-", data=b"x" * 40), 201)
         self.assertEqual(self.usage(self.master), 100)
-        self.ok(self.s3.put(self.b + "-other"))
-        self.ok(self.s3.copy(self.k, self.b + "-other/k"))
+        self.ok(self.s3.put(self.bucket + "-other"))
+        self.ok(self.s3.copy(self.object_key, self.bucket + "-other/k"))
 
     def test_only_growth_is_refused_above_the_quota(self):
         for name in "abc":
-            self.ok(self.s3.put(self.b + "/" + name, b"x" * 50))
+            self.ok(self.s3.put(self.bucket + "/" + name, b"x" * 50))
         self.limit(self.master, 100, used=150)
-        self.full(self.s3.put(self.k, b"x"))
-        self.full(self.s3.put(self.b + "/a", b"x" * 51))
+        self.full(self.s3.put(self.object_key, b"x"))
+        self.full(self.s3.put(self.bucket + "/a", b"x" * 51))
         for _ in range(5):
-            self.ok(self.s3.put(self.b + "/a", b"y" * 50))
-        self.ok(self.s3.put(self.b + "/empty", b""))
+            self.ok(self.s3.put(self.bucket + "/a", b"y" * 50))
+        self.ok(self.s3.put(self.bucket + "/empty", b""))
         tags = b"<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
-        self.ok(self.s3.put(self.b + "/a", tags, tagging=""))
-        self.expect(self.s3.put(self.b, tags, tagging=""), 204)
-        self.expect(self.cluster.request("UNLINK", self.b + "/c"), 204)
+        self.ok(self.s3.put(self.bucket + "/a", tags, tagging=""))
+        self.expect(self.s3.put(self.bucket, tags, tagging=""), 204)
+        self.expect(self.cluster.request("UNLINK", self.bucket + "/c"), 204)
         self.assertEqual(self.usage(self.master), 150)
-        self.soon(lambda: self.cluster.delete(self.b + "/c"), 204)
-        self.ok(self.s3.post(self.b, delete_document(["a", "empty"]), delete=""))
-        self.ok(self.s3.put(self.k, b"x" * 50))
-        self.full(self.s3.put(self.b + "/more", b"x"))
-        self.expect(self.s3.delete(self.b, quota=""), 204)
-        self.ok(self.s3.put(self.b + "/more", b"x"))
+        self.soon(lambda: self.cluster.delete(self.bucket + "/c"), 204)
+        self.ok(self.s3.post(self.bucket, delete_document(["a", "empty"]), delete=""))
+        self.ok(self.s3.put(self.object_key, b"x" * 50))
+        self.full(self.s3.put(self.bucket + "/more", b"x"))
+        self.expect(self.s3.delete(self.bucket, quota=""), 204)
+        self.ok(self.s3.put(self.bucket + "/more", b"x"))
 
     def test_concurrent_uploads_share_the_quota(self):
         self.limit(self.master, 1 << 20)
         with tempfile.TemporaryDirectory() as folder:
             for number in range(30):
                 pathlib.Path(folder, str(number)).write_bytes(b"x" * 400000)
-            done = self.cluster.larder("put", "-r", folder, self.b + "/")
+            done = self.cluster.larder("put", "-r", folder, self.bucket + "/")
         self.assertEqual(done.returncode, 1, done)
         self.assertIn(b"would exceed the quota", done.stderr)
         self.assertEqual(self.usage(self.master), 800000)
-        self.ok(self.s3.put(self.k, b"x" * ((1 << 20) - 800000)))
+        self.ok(self.s3.put(self.object_key, b"x" * ((1 << 20) - 800000)))
 
     def test_failed_and_stalled_uploads_release_their_space(self):
         self.limit(self.master, 100)
         body, expect = b"x" * 100, {"Expect": "100-continue"}
-        self.expect(self.s3.put(self.k, body, {"Content-MD5": "A" * 22 + "=="}), 400)
-        self.expect(self.s3.put(self.k, body, {"If-Match": '"other"'}), 404, 412)
-        with self.s3.begin("PUT", self.k, body, expect) as abandoned:
+        self.expect(self.s3.put(self.object_key, body, {"Content-MD5": "A" * 22 + "=="}), 400)
+        self.expect(self.s3.put(self.object_key, body, {"If-Match": '"other"'}), 404, 412)
+        with self.s3.begin("PUT", self.object_key, body, expect) as abandoned:
             self.expect(abandoned.answer(), 100)
-        with self.s3.begin("PUT", self.k, body, expect) as stalled:
+        with self.s3.begin("PUT", self.object_key, body, expect) as stalled:
             self.expect(stalled.answer(), 100)
-            self.ok(self.s3.put(self.k, body))
+            self.ok(self.s3.put(self.object_key, body))
             self.ok(stalled.send(body).answer())
-        self.expect(self.s3.delete(self.k), 204)
-        self.ok(self.s3.put(self.b + "/other", body))
+        self.expect(self.s3.delete(self.object_key), 204)
+        self.ok(self.s3.put(self.bucket + "/other", body))
 
     def test_old_versions_count(self):
-        self.ok(self.s3.put(self.k, b"x" * 10))
-        self.ok(self.s3.put(self.b, VERSIONING % b"Enabled", versioning=""))
-        self.ok(self.s3.put(self.k, b"x" * 30))
+        self.ok(self.s3.put(self.object_key, b"x" * 10))
+        self.ok(self.s3.put(self.bucket, VERSIONING % b"Enabled", versioning=""))
+        self.ok(self.s3.put(self.object_key, b"x" * 30))
         self.limit(self.master, 100, used=40)
-        version = self.ok(self.s3.put(self.k, b"x" * 60)).headers["x-amz-version-id"]
-        self.full(self.s3.put(self.k, b"x"))
-        marker = self.expect(self.s3.delete(self.k), 204).headers["x-amz-version-id"]
-        self.full(self.s3.put(self.k, b"x"))
-        self.assertRegex(text(self.s3.put(self.k, b"x"), "Message"),
-                         "'larder rm -r --old-versions %s/', or ask .* SIZE'" % self.b[1:])
+        version = self.ok(self.s3.put(self.object_key, b"x" * 60)).headers["x-amz-version-id"]
+        self.full(self.s3.put(self.object_key, b"x"))
+        marker = self.expect(self.s3.delete(self.object_key), 204).headers["x-amz-version-id"]
+        self.full(self.s3.put(self.object_key, b"x"))
+        self.assertRegex(text(self.s3.put(self.object_key, b"x"), "Message"),
+                         "'larder rm -r --old-versions %s/', or ask .* SIZE'" % self.bucket[1:])
         for doomed, left in ((marker, 100), (version, 40), ("null", 30)):
-            self.expect(self.s3.delete(self.k, versionId=doomed), 204)
+            self.expect(self.s3.delete(self.object_key, versionId=doomed), 204)
             self.assertEqual(self.usage(self.master), left)
-        self.ok(self.s3.put(self.b, VERSIONING % b"Suspended", versioning=""))
-        self.full(self.s3.put(self.k, b"x" * 71))
+        self.ok(self.s3.put(self.bucket, VERSIONING % b"Suspended", versioning=""))
+        self.full(self.s3.put(self.object_key, b"x" * 71))
         for _ in range(2):
-            self.ok(self.s3.put(self.k, b"x" * 70))
+            self.ok(self.s3.put(self.object_key, b"x" * 70))
         self.assertEqual(self.usage(self.master), 100)
 
     def test_parts_count_until_their_upload_ends(self):
-        abandoned = self.upload(self.b + "/abandoned", [b"x" * 7])
+        abandoned = self.upload(self.bucket + "/abandoned", [b"x" * 7])
         size = len(PART) + 10
         self.limit(self.master, size, used=7)
-        upload = self.upload(self.k, [PART, b"end"])
-        self.ok(self.s3.put(self.k, b"END", uploadId=upload, partNumber=2))
-        self.full(self.s3.put(self.b + "/more", b"x"))
-        self.ok(self.s3.complete(self.k, upload, [PART, b"END"]))
-        self.expect(self.s3.delete(self.b + "/abandoned", uploadId=abandoned), 204)
+        upload = self.upload(self.object_key, [PART, b"end"])
+        self.ok(self.s3.put(self.object_key, b"END", uploadId=upload, partNumber=2))
+        self.full(self.s3.put(self.bucket + "/more", b"x"))
+        self.ok(self.s3.complete(self.object_key, upload, [PART, b"END"]))
+        self.expect(self.s3.delete(self.bucket + "/abandoned", uploadId=abandoned), 204)
         self.wait_usage(self.master, size - 7)
-        self.ok(self.s3.put(self.b + "/more", b"x" * 7))
+        self.ok(self.s3.put(self.bucket + "/more", b"x" * 7))
 
     def test_metrics(self):
-        self.ok(self.s3.put(self.k, b"x" * 60))
+        self.ok(self.s3.put(self.object_key, b"x" * 60))
         self.limit(self.master, 100, used=60)
-        self.full(self.s3.put(self.b + "/more", b"x" * 41))
+        self.full(self.s3.put(self.bucket + "/more", b"x" * 41))
         self.expect(self.cluster.put('/a "b"\\/k', b"abc"), 201)
         expected = {'larder_bucket_%s{bucket="%s"} %d' % sample for sample in (
-            ("bytes", self.b[1:], 60), ("objects", self.b[1:], 1), ("quota_bytes", self.b[1:], 100),
-            ("quota_refusals_total", self.b[1:], 1), ("bytes", "a%20%22b%22%5C", 3))}
+            ("bytes", self.bucket[1:], 60), ("objects", self.bucket[1:], 1),
+            ("quota_bytes", self.bucket[1:], 100),
+            ("quota_refusals_total", self.bucket[1:], 1), ("bytes", "a%20%22b%22%5C", 3))}
         poll("the metrics", 30 * SLOW, lambda: expected <= set(self.metrics().splitlines()), every=0.1)
 
     def test_metrics_prefer_quotas_and_then_large_buckets(self):
@@ -189,7 +190,7 @@ class Enforcement(QuotaTest):
             return len(names) >= 1000 and "zzz-large" in names and names
         names = poll("the metrics", 30 * SLOW, shown, every=0.1)
         self.assertEqual((len(names), len(set(names))), (1000, 1000))
-        self.assertIn(self.b[1:], names)
+        self.assertIn(self.bucket[1:], names)
 
     def metrics(self):
         return self.expect(fetch("GET", self.master.url + "/admin/metrics"), 200).body.decode()
@@ -201,27 +202,27 @@ class Permissions(QuotaTest):
         self.limit(c.master, 100)
         policy = {"Version": "2012-10-17", "Statement": [{
             "Effect": "Allow", "Principal": "*", "Action": "s3:*",
-            "Resource": ["arn:aws:s3:::" + self.b[1:] + tail for tail in ("", "/*")]}]}
-        self.expect(self.s3.put(self.b, json.dumps(policy).encode(), policy=""), 204)
-        upload = self.upload(self.b + "/k")
+            "Resource": ["arn:aws:s3:::" + self.bucket[1:] + tail for tail in ("", "/*")]}]}
+        self.expect(self.s3.put(self.bucket, json.dumps(policy).encode(), policy=""), 204)
+        upload = self.upload(self.bucket + "/k")
         for account in (OWNER, APP, None):
             s3 = endpoint_of(c.master, account=account)
-            self.assertEqual(text(self.ok(s3.get(self.b, quota="")), "Bytes"), "100")
-            for response in (s3.put(self.b, quota(200), quota=""), s3.delete(self.b, quota=""),
-                             s3.delete(self.b)):
+            self.assertEqual(text(self.ok(s3.get(self.bucket, quota="")), "Bytes"), "100")
+            for response in (s3.put(self.bucket, quota(200), quota=""), s3.delete(self.bucket, quota=""),
+                             s3.delete(self.bucket)):
                 self.refused(response, 403, "AccessDenied")
                 self.assertIn("admin permission for the whole store", text(response, "Message"))
-            self.full(s3.put(self.b + "/k", b"x" * 101))
-        self.ok(self.s3.get(self.b + "/k", uploadId=upload))
-        self.expect(fetch("PUT", c.master.url + "/admin/settings" + self.b, b'{"quota":""}',
+            self.full(s3.put(self.bucket + "/k", b"x" * 101))
+        self.ok(self.s3.get(self.bucket + "/k", uploadId=upload))
+        self.expect(fetch("PUT", c.master.url + "/admin/settings" + self.bucket, b'{"quota":""}',
                           basic("owner:owner-secret")), 403)
         policy["Statement"][0].update(Effect="Deny", Action="s3:Get*")
         owner = endpoint_of(c.master, account=OWNER)
-        self.expect(owner.put(self.b, json.dumps(policy).encode(), policy=""), 204)
-        self.ok(self.s3.put(self.b, quota(50), quota=""))
-        self.expect(self.s3.delete(self.b), 204)
-        self.ok(self.s3.put(self.b))
-        self.ok(self.s3.put(self.b + "/k", b"x" * 101))
+        self.expect(owner.put(self.bucket, json.dumps(policy).encode(), policy=""), 204)
+        self.ok(self.s3.put(self.bucket, quota(50), quota=""))
+        self.expect(self.s3.delete(self.bucket), 204)
+        self.ok(self.s3.put(self.bucket))
+        self.ok(self.s3.put(self.bucket + "/k", b"x" * 101))
 
 
 class Sharded(QuotaTest, ShardedS3Test):
@@ -257,10 +258,10 @@ class Followers(QuotaTest, MastersTest):
         self.enter(leader)
         self.limit(follower, 100)
         for size in (70, 90):
-            self.ok(self.s3.put(self.b + "/k", b"x" * size))
+            self.ok(self.s3.put(self.bucket + "/k", b"x" * size))
         self.wait_usage(follower, 90)
         leader.stop()
         self.assertIs(c.writer(), follower)
-        self.full(self.patiently(lambda: endpoint_of(follower).put(self.b + "/more", b"x" * 11), 403))
+        self.full(self.patiently(lambda: endpoint_of(follower).put(self.bucket + "/more", b"x" * 11), 403))
         leader.start()
         self.wait_usage(leader, 90)

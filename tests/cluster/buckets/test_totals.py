@@ -31,30 +31,35 @@ class BucketTest(S3Test):
             self.assertEqual(done.returncode, 0, done)
             return [line.split() for line in done.stdout.decode().splitlines()]
 
-        self.ok(self.s3.put(self.b, VERSIONING, versioning=""))
+        self.ok(self.s3.put(self.bucket, VERSIONING, versioning=""))
         for key, body in (("/a/x", b"old"), ("/a/x", b"newer"), ("/gone/x", b"deleted")):
-            self.ok(self.s3.put(self.b + key, body))
-        self.expect(self.s3.delete(self.b + "/gone/x"), 204)
-        self.upload(self.b + "/open/x", [b"part"])
+            self.ok(self.s3.put(self.bucket + key, body))
+        self.expect(self.s3.delete(self.bucket + "/gone/x"), 204)
+        self.upload(self.bucket + "/open/x", [b"part"])
         objects = {"objects": 1, "bytes": 5}
         versions = {**objects, "versions": 2, "version_bytes": 10}
         page = current(lambda: json.loads(ask("root", "/admin/status").body)["buckets"])
         self.assertEqual(page["folders"],
-                         [{"prefix": self.b + "/", **versions, "parts": 1, "part_bytes": 4, "uploads": 1}])
-        self.assertIn([self.b + "/", "1", "5B", "10B", "4B"], larder("status"))
-        self.assertEqual(larder("du", "--versions", "--quick", self.b), larder("du", "--versions", self.b))
+                         [{"prefix": self.bucket + "/", **versions, "parts": 1, "part_bytes": 4,
+                           "uploads": 1}])
+        self.assertIn([self.bucket + "/", "1", "5B", "10B", "4B"], larder("status"))
+        self.assertEqual(larder("du", "--versions", "--quick", self.bucket),
+                         larder("du", "--versions", self.bucket))
 
-        page = json.loads(self.ok(ask("reader", self.b + "/?list&totals")).body)
-        self.assertEqual((page["total"], page["folders"]), (objects, [{"prefix": self.b + "/a/", **objects}]))
-        self.assertEqual(json.loads(ask("reader", self.b + "/?list&totals&versions").body)["total"], versions)
-        for name, path in (("other", self.b + "/?list&totals"), ("other", "/?list&totals"),
+        page = json.loads(self.ok(ask("reader", self.bucket + "/?list&totals")).body)
+        self.assertEqual((page["total"], page["folders"]),
+                         (objects, [{"prefix": self.bucket + "/a/", **objects}]))
+        self.assertEqual(json.loads(ask("reader", self.bucket + "/?list&totals&versions").body)["total"],
+                         versions)
+        for name, path in (("other", self.bucket + "/?list&totals"), ("other", "/?list&totals"),
                            ("reader", "/admin/totals")):
             self.expect(ask(name, path), 403)
-        for path in (self.b + "?list&totals", self.b + "/a/?list&totals", "/?list&totals&delimiter=/",
+        for path in (self.bucket + "?list&totals", self.bucket + "/a/?list&totals",
+                     "/?list&totals&delimiter=/",
                      "/admin/totals?figures=11", "/admin/totals?prefix=a/"):
             self.expect(ask("root", path), 400)
 
-        self.ok(self.s3.put(self.b + "/a/y", b"12"))
+        self.ok(self.s3.put(self.bucket + "/a/y", b"12"))
         self.assertEqual(larder("du", "-b")[-1], ["7", "2", "keys", "/"])
 
 

@@ -9,10 +9,10 @@ PLAIN = ["--no-encrypted-disks"]
 class Undeclared(ShardedS3Test, ToolTest):
     def encrypt_bucket(self):
         poll("the volumes' reports", 10 * SLOW,
-             lambda: self.s3.put(self.b, DEFAULT_ENCRYPTION, encryption="").status == 200)
+             lambda: self.s3.put(self.bucket, DEFAULT_ENCRYPTION, encryption="").status == 200)
 
     def assert_not_added(self, c, *args):
-        self.assertIn(f"the bucket {self.b[1:]} has default encryption",
+        self.assertIn(f"the bucket {self.bucket[1:]} has default encryption",
                       self.run_tool(c, 1, "add-volume", *args).stderr.decode())
 
     def await_status(self, c, text):
@@ -34,13 +34,13 @@ class Undeclared(ShardedS3Test, ToolTest):
         self.await_status(c, "--encrypted-disks is missing on the volume " + member.address)
         self.run_tool(c, 0, "add-volume", member.address)
         self.run_tool(c, 0, "status")
-        self.assertNotIn(self.b[1:].encode(), fetch("GET", c.url + "/admin/ready").body)
+        self.assertNotIn(self.bucket[1:].encode(), fetch("GET", c.url + "/admin/ready").body)
 
         member.stop()
         member.argv += ["--dir", c.path("replacement")]
         member.start()
         self.assert_not_added(c, "--replace", member.address)
-        self.expect(self.s3.delete(self.b, encryption=""), 204)
+        self.expect(self.s3.delete(self.bucket, encryption=""), 204)
         self.run_tool(c, 0, "add-volume", "--replace", member.address)
 
     def test_a_listed_volume_stays_empty(self):
@@ -53,7 +53,7 @@ class Undeclared(ShardedS3Test, ToolTest):
         for volume in plain, webdav:
             self.await_status(c, volume.address + ": this new volume is not used")
         for number in range(20):
-            self.ok(self.s3.put(f"{self.b}/{number}", b"v"))
+            self.ok(self.s3.put(f"{self.bucket}/{number}", b"v"))
         c.larder("rebalance")
         self.assertFalse(c.files(plain) or c.files(webdav))
 

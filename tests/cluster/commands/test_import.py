@@ -16,7 +16,7 @@ from terminals import on_terminal
 class Import(ImportTest, ShardedS3Test):
     def setUp(self):
         self.old = self.notifying_store()
-        self.source, self.bucket = self.s3, self.b
+        self.source, self.source_bucket = self.s3, self.bucket
 
     def destination(self, *options, account=None):
         self.receiver = Receiver(self)
@@ -28,14 +28,15 @@ class Import(ImportTest, ShardedS3Test):
 
     def give_variety(self):
         keys = [
-            self.bucket + "/" + name for name in (*ODD_KEYS, "/leading", "a//b", "../up", ".", "k" * 1024)
+            self.source_bucket + "/" + name
+            for name in (*ODD_KEYS, "/leading", "a//b", "../up", ".", "k" * 1024)
         ]
         for key in keys:
             self.give(key, key.encode(), HEADERS)
-        self.give(self.bucket + "/nothing")
-        self.give(self.bucket + "/large", PART)
-        self.give_parts(self.bucket + "/parts", [PART + b"x", PART, b"end"], HEADERS)
-        return keys + [self.bucket + name for name in ("/nothing", "/large", "/parts")]
+        self.give(self.source_bucket + "/nothing")
+        self.give(self.source_bucket + "/large", PART)
+        self.give_parts(self.source_bucket + "/parts", [PART + b"x", PART, b"end"], HEADERS)
+        return keys + [self.source_bucket + name for name in ("/nothing", "/large", "/parts")]
 
     def check_two_runs(self):
         keys = self.give_variety()
@@ -54,8 +55,8 @@ class Import(ImportTest, ShardedS3Test):
 
     def test_a_source_with_tls(self):
         self.destination()
-        self.give(self.b + "/small", b"x", HEADERS)
-        self.give_parts(self.b + "/parts", [PART, b"end"])
+        self.give(self.bucket + "/small", b"x", HEADERS)
+        self.give_parts(self.bucket + "/parts", [PART, b"end"])
         authority = Authority()
         url = self.relay(lambda _, body: body, authority.issue())
         for bundle, status in ("", 1), (Authority().cert, 1), (authority.dir + "/absent", 2):
@@ -65,16 +66,16 @@ class Import(ImportTest, ShardedS3Test):
             misnamed = self.relay(lambda _, body: body, authority.issue("DNS:other.example"))
             self.assertIn("certificate", self.run_import(url=misnamed, status=1))
             self.run_import(url=url, copied=2)
-        self.assert_arrived(self.b + "/small", self.b + "/parts")
+        self.assert_arrived(self.bucket + "/small", self.bucket + "/parts")
 
     def test_another_source_leaves_the_first_ones_objects_alone(self):
         self.destination()
-        keys = [self.bucket + name for name in ("/both", "/first")]
+        keys = [self.source_bucket + name for name in ("/both", "/first")]
         for key in keys:
             self.give(key, b"first")
         self.run_import(copied=2)
         first, self.source = self.source, endpoint_of(self.new_cluster(**with_endpoint(volumes=1)).master)
-        self.give(self.bucket)
+        self.give(self.source_bucket)
         self.give(keys[0], b"second")
         self.assertIn("another URL", self.run_import("--delete", status=1, copied=0, deleted=0))
         self.source = first
@@ -83,15 +84,15 @@ class Import(ImportTest, ShardedS3Test):
     def test_a_policy_that_the_source_has_withdrawn(self):
         self.destination()
         public = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject",
-                  "Resource": f"arn:aws:s3:::{self.bucket[1:]}/*"}
-        self.give(self.bucket, json.dumps({"Statement": [public]}).encode(), policy="")
+                  "Resource": f"arn:aws:s3:::{self.source_bucket[1:]}/*"}
+        self.give(self.source_bucket, json.dumps({"Statement": [public]}).encode(), policy="")
         self.run_import()
-        self.expect(self.source.request("DELETE", self.bucket, policy=""), 204)
+        self.expect(self.source.request("DELETE", self.source_bucket, policy=""), 204)
         self.assertIn("still in force", self.run_import())
         self.assertIn("would remove", self.run_import("--replace-settings", "--dry-run"))
-        self.ok(self.s3.get(self.bucket, policy=""))
+        self.ok(self.s3.get(self.source_bucket, policy=""))
         self.run_import("--replace-settings")
-        self.expect(self.s3.get(self.bucket, policy=""), 404)
+        self.expect(self.s3.get(self.source_bucket, policy=""), 404)
 
     def test_with_shards(self):
         self.master_url = self.sharded(2).url
@@ -107,16 +108,16 @@ class Import(ImportTest, ShardedS3Test):
     def test_an_import_by_an_earlier_release_continues(self):
         self.destination()
         for name in ("/same", "/changed", "/ours"):
-            self.give(self.b + name, b"old")
+            self.give(self.bucket + name, b"old")
         self.run_import(programs=build_release("bcd1197c"), copied=3)
-        self.ok(self.s3.put(self.b + "/ours", b"our"))
-        self.give(self.b + "/changed", b"new")
+        self.ok(self.s3.put(self.bucket + "/ours", b"our"))
+        self.give(self.bucket + "/changed", b"new")
         self.run_import(status=1, copied=1, unchanged=1, kept=1)
-        self.assert_arrived(self.b + "/same", self.b + "/changed")
-        self.has(self.b + "/ours", b"our")
+        self.assert_arrived(self.bucket + "/same", self.bucket + "/changed")
+        self.has(self.bucket + "/ours", b"our")
 
     def test_a_second_run_keeps_what_was_written_to_larder(self):
-        store, b = self.destination(), self.b
+        store, b = self.destination(), self.bucket
         for name in "bytes tags type same gone ours both retagged rewritten gone-but-ours".split():
             self.give(b + "/" + name, b"old")
         self.run_import("--dry-run", to_copy=10)
@@ -169,54 +170,54 @@ class Import(ImportTest, ShardedS3Test):
                     "Effect": "Allow",
                     "Principal": "*",
                     "Action": "s3:GetObject",
-                    "Resource": "arn:aws:s3:::%s/*" % self.b[1:],
+                    "Resource": "arn:aws:s3:::%s/*" % self.bucket[1:],
                 }
             ]
         }
-        self.give(self.b + "/key", b"x")
-        self.give(self.b, json.dumps(policy).encode(), policy="")
-        self.give(self.b, tagging(b"old"), tagging="")
+        self.give(self.bucket + "/key", b"x")
+        self.give(self.bucket, json.dumps(policy).encode(), policy="")
+        self.give(self.bucket, tagging(b"old"), tagging="")
         self.run_import()
         self.assertNotIn("Not carried", self.run_import())
-        self.expect(self.s3.delete(self.b, policy=""), 204)
-        self.expect(self.s3.put(self.b, tagging(b"our"), tagging=""), 200, 204)
+        self.expect(self.s3.delete(self.bucket, policy=""), 204)
+        self.expect(self.s3.put(self.bucket, tagging(b"our"), tagging=""), 200, 204)
         self.assertEqual(self.run_import().count("use --replace-settings"), 2)
-        self.expect(self.s3.get(self.b, policy=""), 404)
+        self.expect(self.s3.get(self.bucket, policy=""), 404)
         self.run_import("--replace-settings")
-        self.assertEqual(json.loads(self.s3.get(self.b, policy="").body), policy)
-        self.assertEqual(text(self.s3.get(self.b, tagging=""), "TagSet/Tag/Value"), "old")
+        self.assertEqual(json.loads(self.s3.get(self.bucket, policy="").body), policy)
+        self.assertEqual(text(self.s3.get(self.bucket, tagging=""), "TagSet/Tag/Value"), "old")
 
     def test_corrupt_bytes_are_not_stored(self):
         self.destination()
-        self.give(self.b + "/small", b"intact")
-        self.give(self.b + "/large", PART + b"intact")
-        self.give_parts(self.b + "/parts", [b"intact" + PART, b"end"])
+        self.give(self.bucket + "/small", b"intact")
+        self.give(self.bucket + "/large", PART + b"intact")
+        self.give_parts(self.bucket + "/parts", [b"intact" + PART, b"end"])
         url = self.relay(lambda _, body: body.replace(b"intact", b"broken"))
         output = self.run_import(url=url, status=1, copied=0, errors=3, different=3)
         self.assertEqual(output.count("do not match its ETag"), 3)
-        self.assertIsNone(text(self.s3.get(self.b), "Contents/Key"))
+        self.assertIsNone(text(self.s3.get(self.bucket), "Contents/Key"))
         self.assertIn("3 objects could not be verified", self.run_import("--ignore-etags", copied=3))
 
     def test_writes_during_the_import(self):
         def interfere(request, body):
-            if request == "GET %s/raced" % self.b:
-                self.s3.put(self.b + "/raced", b"our")
-                self.source.put(self.b + "/late", b"x")
+            if request == "GET %s/raced" % self.bucket:
+                self.s3.put(self.bucket + "/raced", b"our")
+                self.source.put(self.bucket + "/late", b"x")
             return body
 
         self.destination()
-        self.give(self.b + "/raced", b"old")
+        self.give(self.bucket + "/raced", b"old")
         output = self.run_import(url=self.relay(interfere), status=1, kept=1, different=1)
-        self.assertIn("missing %s/late" % self.b, output)
-        self.has(self.b + "/raced", b"our")
+        self.assertIn("missing %s/late" % self.bucket, output)
+        self.has(self.bucket + "/raced", b"our")
 
     def test_an_equal_object_without_a_stamp_has_arrived(self):
         store = self.destination()
-        self.give_parts(self.b + "/parts", [b"same"])
-        self.ok(self.s3.put(self.b))
-        self.ok(self.s3.put(self.b + "/parts", b"else"))
+        self.give_parts(self.bucket + "/parts", [b"same"])
+        self.ok(self.s3.put(self.bucket))
+        self.ok(self.s3.put(self.bucket + "/parts", b"else"))
         self.run_import(status=1, kept=1)
-        self.ok(self.s3.put(self.b + "/parts", b"same"))
+        self.ok(self.s3.put(self.bucket + "/parts", b"same"))
         self.run_import(unchanged=1)
         with mock.patch.dict(os.environ, self.environment()):
             self.assertIn(

@@ -24,11 +24,12 @@ class FolderTest(S3Test):
         self.ok(self.s3.put(path, text.encode(), {"Content-MD5": digest}, **query))
 
     def versioning(self, status="Enabled"):
-        self.document(self.b, f"<VersioningConfiguration><Status>{status}</Status></VersioningConfiguration>",
+        self.document(self.bucket,
+                      f"<VersioningConfiguration><Status>{status}</Status></VersioningConfiguration>",
                       versioning="")
 
     def write(self, name, body, headers=None):
-        return self.ok(self.s3.put(f"{self.b}/{name}", body, headers)).headers.get("x-amz-version-id")
+        return self.ok(self.s3.put(f"{self.bucket}/{name}", body, headers)).headers.get("x-amz-version-id")
 
     def larder(self, *args, status=0):
         done = self.cluster.larder(*args)
@@ -36,7 +37,7 @@ class FolderTest(S3Test):
         return (done.stdout + done.stderr).decode()
 
     def versions(self, prefix=""):
-        return json.loads(self.larder("ls", "--versions", "--json", f"{self.b}/{prefix}"))["versions"]
+        return json.loads(self.larder("ls", "--versions", "--json", f"{self.bucket}/{prefix}"))["versions"]
 
     def moment(self):
         """Returns a time after all versions so far, and before all later ones."""
@@ -74,74 +75,74 @@ class SharedStoreTest(FolderTest):
 
     def test_deleted_objects_come_back(self):
         self.write("d/hidden", b"hidden")
-        self.larder("unlink", self.b + "/d/hidden")
+        self.larder("unlink", self.bucket + "/d/hidden")
         self.versioning()
         for name in ["d/" + name for name in NAMES] + ["d2/a"]:
             self.write(name, b"old")
             self.write(name, name.encode())
-        self.larder("rm", "-r", self.b + "/d", self.b + "/d2")
+        self.larder("rm", "-r", self.bucket + "/d", self.bucket + "/d2")
         self.write("d/live", b"old")
         self.write("d/live", b"new")
         before = self.versions()
-        self.assertEqual(sorted(self.larder("undo", "-rn", "--raw", self.b + "/d").splitlines()),
-                         sorted(f"{self.b}/d/{name}" for name in NAMES + ["hidden"]))
+        self.assertEqual(sorted(self.larder("undo", "-rn", "--raw", self.bucket + "/d").splitlines()),
+                         sorted(f"{self.bucket}/d/{name}" for name in NAMES + ["hidden"]))
         self.assertEqual(self.versions(), before)
-        self.assertIn("5 restored", self.on_terminal("undo", "-r", "s3:/" + self.b + "/d"))
+        self.assertIn("5 restored", self.on_terminal("undo", "-r", "s3:/" + self.bucket + "/d"))
         after = self.versions()
-        self.assertIn("Nothing had to be restored", self.larder("undo", "-r", self.b + "/d/"))
+        self.assertIn("Nothing had to be restored", self.larder("undo", "-r", self.bucket + "/d/"))
         self.assertEqual(self.versions(), after)
         for name in NAMES:
-            self.has(f"{self.b}/d/{name}", b"d/" + name.encode())
-        self.has(self.b + "/d/live", b"new")
-        self.has(self.b + "/d/hidden", b"hidden")
-        self.expect(self.s3.get(self.b + "/d2/a"), 404)
-        self.assertIn("no key begins", self.larder("undo", "-r", self.b + "/typo", status=1))
+            self.has(f"{self.bucket}/d/{name}", b"d/" + name.encode())
+        self.has(self.bucket + "/d/live", b"new")
+        self.has(self.bucket + "/d/hidden", b"hidden")
+        self.expect(self.s3.get(self.bucket + "/d2/a"), 404)
+        self.assertIn("no key begins", self.larder("undo", "-r", self.bucket + "/typo", status=1))
 
     def test_a_point_in_time(self):
         self.versioning()
         names = ["deleted", "overwritten", "both", "retyped", "unchanged"]
         for name in names + ["gone"]:
             self.write(name, b"then", {"Content-Type": "text/then"})
-        self.larder("rm", self.b + "/gone")
+        self.larder("rm", self.bucket + "/gone")
         then = self.moment()
         for name in ("overwritten", "both", "new"):
             self.write(name, b"late", {"Content-Type": "text/then"})
         self.write("retyped", b"then", {"Content-Type": "text/late"})
-        self.larder("rm", self.b + "/deleted", self.b + "/both")
+        self.larder("rm", self.bucket + "/deleted", self.bucket + "/both")
         objects = {v["version"] + v["key"] for v in self.versions() if not v["marker"]}
-        self.assertIn("was copied", self.larder("undo", self.b + "/both", "--at", then))
-        self.assertIn("already as it was", self.larder("undo", self.b + "/both", "--at", then))
+        self.assertIn("was copied", self.larder("undo", self.bucket + "/both", "--at", then))
+        self.assertIn("already as it was", self.larder("undo", self.bucket + "/both", "--at", then))
         self.assertIn("no version from that time",
-                      self.larder("undo", self.b + "/new", "--at", then, status=1))
+                      self.larder("undo", self.bucket + "/new", "--at", then, status=1))
         for _ in range(3):
-            self.assertIn("Kept 1 object without", self.larder("undo", "-r", self.b, "--at", then))
+            self.assertIn("Kept 1 object without", self.larder("undo", "-r", self.bucket, "--at", then))
             for name in names:
-                self.has(f"{self.b}/{name}", b"then", {"content-type": "text/then"})
-            self.has(self.b + "/new", b"late")
-            self.expect(self.s3.get(self.b + "/gone"), 404)
+                self.has(f"{self.bucket}/{name}", b"then", {"content-type": "text/then"})
+            self.has(self.bucket + "/new", b"late")
+            self.expect(self.s3.get(self.bucket + "/gone"), 404)
             now = {v["version"] + v["key"] for v in self.versions() if not v["marker"]}
             self.assertEqual((len(now), objects - now), (len(objects) + 3, set()))
-            self.larder("rm", self.b + "/overwritten")
+            self.larder("rm", self.bucket + "/overwritten")
 
     def test_a_refused_key_does_not_stop_the_others(self):
         self.versioning()
         for name in "ab":
             self.write(name, b"then")
         then = self.moment()
-        self.larder("rm", self.b + "/b")
+        self.larder("rm", self.bucket + "/b")
         self.versioning("Suspended")
         self.write("a", b"only copy")
-        self.assertRegex(self.larder("undo", "-r", self.b, "--at", then, status=1),
+        self.assertRegex(self.larder("undo", "-r", self.bucket, "--at", then, status=1),
                          "/a: versioning is suspended.*\n1 restored .*1 failed")
-        self.has(self.b + "/a", b"only copy")
-        self.has(self.b + "/b", b"then")
+        self.has(self.bucket + "/a", b"only copy")
+        self.has(self.bucket + "/b", b"then")
 
     def test_without_versioning(self):
         for name in "ab":
             self.write(name, b"data")
-        self.larder("rm", self.b + "/a")
-        for args in (["-r", self.b], ["-r", self.b, "--at", "1h"], [self.b + "/a"]):
-            self.assertIn(f"'larder bucket {self.b[1:]} --versioning on'",
+        self.larder("rm", self.bucket + "/a")
+        for args in (["-r", self.bucket], ["-r", self.bucket, "--at", "1h"], [self.bucket + "/a"]):
+            self.assertIn(f"'larder bucket {self.bucket[1:]} --versioning on'",
                           self.larder("undo", *args, status=1))
 
     def test_unlinked_keys_with_any_name(self):
@@ -157,7 +158,7 @@ class SharedStoreTest(FolderTest):
         self.assertEqual([self.cluster.get(key).body for key in keys], keys)
 
     def test_the_request_for_an_unlinked_key(self):
-        key, other = self.b + "/a", self.b + "/b"
+        key, other = self.bucket + "/a", self.bucket + "/b"
         self.write("a", b"data")
         self.expect(fetch("PUT", f"{self.cluster.url}{key}?from={key}&unlinked", b""), 404)
         self.larder("unlink", key)
@@ -182,50 +183,52 @@ class SharedStoreTest(FolderTest):
         self.versioning()
         for name in ("a", "a", "a\x01", "ab"):
             self.write(name, b"four")
-        self.larder("rm", self.b + "/a")
-        before, args = self.versions(), ["rm", "--versions", self.b + "/a"]
+        self.larder("rm", self.bucket + "/a")
+        before, args = self.versions(), ["rm", "--versions", self.bucket + "/a"]
         self.assertRegex(self.larder(*args, status=2), r"3 versions \(12B\) and 1 delete marker .*\n.*--yes")
-        self.assertIn(f"null {self.b}/a\n", self.larder(*args, "--dry-run"))
+        self.assertIn(f"null {self.bucket}/a\n", self.larder(*args, "--dry-run"))
         self.assertIn("nothing was destroyed", self.on_terminal(*args, answer=b"\n", status=1))
         self.assertEqual(self.versions(), before)
         self.assertIn("4 destroyed (12B)", self.on_terminal(
             *args, answer=b"Yes\n", at_prompt=lambda: (self.moment(), self.write("a", b"not counted"))))
         self.assertEqual(sorted(v["size"] for v in self.versions()), [4, 4, 11])
-        self.assertIn("needs -r", self.larder("rm", "-y", "--versions", self.b, status=1))
+        self.assertIn("needs -r", self.larder("rm", "-y", "--versions", self.bucket, status=1))
 
     def test_destroying_a_folder(self):
         self.versioning()
         for name in 2 * (["d/" + name for name in NAMES] + ["d/gone", "d2"]):
             self.write(name, b"old")
         self.write("d/a", b"current")
-        self.larder("rm", self.b + "/d/gone")
-        self.larder("rm", "-r", "--old-versions", "--yes", self.b + "/d")
+        self.larder("rm", self.bucket + "/d/gone")
+        self.larder("rm", "-r", "--old-versions", "--yes", self.bucket + "/d")
         self.assertEqual([(v["latest"], v["marker"]) for v in self.versions("d/")],
                          [(True, False)] * len(NAMES))
-        self.has(self.b + "/d/a", b"current")
-        self.assertIn("no old versions", self.larder("rm", "-r", "--old-versions", self.b + "/d"))
-        self.larder("rm", "-r", "--versions", "--yes", self.b + "/d")
-        self.assertEqual([v["key"] for v in self.versions()], [self.b + "/d2"] * 2)
+        self.has(self.bucket + "/d/a", b"current")
+        self.assertIn("no old versions", self.larder("rm", "-r", "--old-versions", self.bucket + "/d"))
+        self.larder("rm", "-r", "--versions", "--yes", self.bucket + "/d")
+        self.assertEqual([v["key"] for v in self.versions()], [self.bucket + "/d2"] * 2)
 
     def test_an_object_that_was_current_at_the_prompt_is_kept(self):
         self.versioning()
         for name in "aabbcc":
             self.write(name, name.encode())
         self.assertIn("3 destroyed", self.on_terminal(
-            "rm", "-r", "--old-versions", self.b, answer=b"y\n",
-            at_prompt=lambda: (self.moment(), self.larder("rm", self.b + "/a"), self.write("b", b"late"))))
+            "rm", "-r", "--old-versions", self.bucket, answer=b"y\n",
+            at_prompt=lambda: (self.moment(), self.larder("rm", self.bucket + "/a"),
+                               self.write("b", b"late"))))
         self.assertEqual([v["size"] for v in self.versions()], [0, 1, 4, 1, 1])
 
     def test_locked_versions_are_reported_and_stay_hidden(self):
-        self.b += "-locked"
-        self.ok(self.s3.put(self.b, None, {"x-amz-bucket-object-lock-enabled": "true"}))
+        self.bucket += "-locked"
+        self.ok(self.s3.put(self.bucket, None, {"x-amz-bucket-object-lock-enabled": "true"}))
         for name in "abcdefghijkl":
             version = self.write(name, b"held")
-            self.document(f"{self.b}/{name}", "<LegalHold><Status>ON</Status></LegalHold>", legal_hold="")
+            self.document(f"{self.bucket}/{name}", "<LegalHold><Status>ON</Status></LegalHold>",
+                          legal_hold="")
             self.write(name, b"free")
-        self.larder("rm", "-r", self.b)
-        errors = self.larder("rm", "-ry", "--jobs", "1", "--versions", self.b, status=1)
-        self.assertRegex(errors, f"version {version} of {self.b}/l: .*legal hold")
+        self.larder("rm", "-r", self.bucket)
+        errors = self.larder("rm", "-ry", "--jobs", "1", "--versions", self.bucket, status=1)
+        self.assertRegex(errors, f"version {version} of {self.bucket}/l: .*legal hold")
         self.assertIn("12 destroyed (48B), 12 failed", errors)
         self.assertEqual([v["marker"] for v in self.versions()], [True, False] * 12)
 
@@ -234,33 +237,33 @@ class SharedStoreTest(FolderTest):
         self.write("a", b"first")
         then = self.moment()
         for _ in range(1001):
-            self.expect(self.s3.delete(self.b + "/a"), 204)
+            self.expect(self.s3.delete(self.bucket + "/a"), 204)
         self.write("b", b"")
-        self.larder("rm", self.b + "/b")
-        self.assertEqual(self.larder("undo", "-rn", self.b), f"{self.b}/a\n{self.b}/b\n")
-        self.assertEqual(self.larder("undo", "-rn", self.b, "--at", then), f"{self.b}/a\n")
+        self.larder("rm", self.bucket + "/b")
+        self.assertEqual(self.larder("undo", "-rn", self.bucket), f"{self.bucket}/a\n{self.bucket}/b\n")
+        self.assertEqual(self.larder("undo", "-rn", self.bucket, "--at", then), f"{self.bucket}/a\n")
 
 
 class UnlinkedTest(FolderTest, RebuildTest):
     def test_the_object_survives_a_failure_and_a_rebuild(self):
         c = self.cluster = self.store("--min-replicas", "2", volumes=2, replicas=2)
-        self.b = self.plain_bucket("/plain")
+        self.bucket = self.plain_bucket("/plain")
         bodies = {"small": b"data", "large": os.urandom(2 << 20), "empty": b""}
         for name, body in bodies.items():
             self.write(name, body, {"x-amz-meta-a": "b", "Content-Type": "text/css"})
-        self.ok(self.s3.put(self.b + "/small", tagging("v"), tagging=""))
-        self.larder("unlink", "-r", self.b)
+        self.ok(self.s3.put(self.bucket + "/small", tagging("v"), tagging=""))
+        self.larder("unlink", "-r", self.bucket)
         c.volumes[0].stop()
-        key = self.b + "/small"
+        key = self.bucket + "/small"
         self.assertGreaterEqual(fetch("PUT", f"{c.url}{key}?from={key}&unlinked", b"").status, 502)
         self.expect(self.s3.get(key), 404)
         self.start_volumes(c, c.volumes[:1])
         c.settle()
-        self.larder("undo", "-r", self.b)
+        self.larder("undo", "-r", self.bucket)
         self.rebuild(c)
         c.settle()
         for name, body in bodies.items():
-            self.has(f"{self.b}/{name}", body, {"x-amz-meta-a": "b", "content-type": "text/css"})
+            self.has(f"{self.bucket}/{name}", body, {"x-amz-meta-a": "b", "content-type": "text/css"})
         self.assertEqual(self.tags(key), ["v"])
 
 
@@ -271,7 +274,7 @@ class AccessTest(FolderTest):
                                       volumes=1)
         os.environ["LARDER_CREDENTIALS"] = accounts
         self.addCleanup(os.environ.pop, "LARDER_CREDENTIALS")
-        key = self.b + "/a"
+        key = self.bucket + "/a"
         self.assertEqual(c.larder("put", key, "--no-md5", data=b"then").returncode, 0)
         self.larder("unlink", key)
         for name in ("reader", "writer"):
@@ -283,11 +286,11 @@ class AccessTest(FolderTest):
         then = self.moment()
         self.write("a2", b"late")
         for _ in range(2):
-            self.larder("undo", "-r", self.b, "--at", then)
+            self.larder("undo", "-r", self.bucket, "--at", then)
             self.assertEqual([v["md5"] for v in self.versions("a2")], [md5(b"then"), md5(b"late"), ""])
         for number in range(12):
             self.write(str(number), b"data")
-        self.assertRegex(self.larder("rm", "-ry", "--versions", "--jobs", "1", self.b, "--credentials",
+        self.assertRegex(self.larder("rm", "-ry", "--versions", "--jobs", "1", self.bucket, "--credentials",
                                      file_with("reader secret\n"), status=1), "10 failed.*\n.*gave up")
 
 
@@ -296,16 +299,16 @@ class ShardTest(FolderTest, ShardsTest):
         self.cluster = self.new_store(Shards, **with_endpoint(volumes=1))
         self.cluster.join([])
         self.enter(self.cluster.master)
-        hidden, deleted = ([self.cluster.key_of(shard, self.b + name) for shard in self.cluster.shards]
+        hidden, deleted = ([self.cluster.key_of(shard, self.bucket + name) for shard in self.cluster.shards]
                            for name in ("/hidden", "/deleted"))
         for key in hidden + deleted:
             self.ok(self.s3.put(key, b"data"))
         self.larder("unlink", *hidden)
         self.versioning()
         self.larder("rm", *deleted)
-        self.larder("undo", "-r", self.b)
+        self.larder("undo", "-r", self.bucket)
         for key in hidden + deleted:
             self.has(key, b"data")
             self.assertEqual(fetch("GET", self.larder("share", key).split()[0]).body, b"data")
-        self.larder("rm", "-ry", "--versions", self.b)
+        self.larder("rm", "-ry", "--versions", self.bucket)
         self.assertEqual(self.versions(), [])

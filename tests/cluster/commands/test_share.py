@@ -24,7 +24,7 @@ class SecuredTest(S3Test):
 
     def setUp(self):
         self.enter(self.cluster.master, account=("root", "secret"))
-        self.key = self.b + "/a"
+        self.key = self.bucket + "/a"
         self.ok(self.s3.put(self.key, b"data"))
 
     def share(self, *args, name="cdn", status=0):
@@ -37,8 +37,8 @@ class SecuredTest(S3Test):
 
     def test_any_name(self):
         for name in ("a b+c", "'\"<&>?#[1]", "100%41", "日本語/ü", "x//y/", "x/../y", "../x", "x/.", ".."):
-            self.ok(self.s3.put(f"{self.b}/{name}", name.encode()))
-            url = self.share(f"s3:/{self.b}/{name}")
+            self.ok(self.s3.put(f"{self.bucket}/{name}", name.encode()))
+            url = self.share(f"s3:/{self.bucket}/{name}")
             self.assertRegex(url, r"^[\w:/.~%?&=-]+$")
             self.assertEqual(download(url), (name.encode(), 200))
         self.assertIn("loopback", self.warnings)
@@ -56,7 +56,7 @@ class SecuredTest(S3Test):
             self.assertIn(cause, self.share(self.key, "--expires", text, status=2))
 
     def test_a_version(self):
-        self.ok(self.s3.put(self.b, b"<VersioningConfiguration><Status>Enabled</Status>"
+        self.ok(self.s3.put(self.bucket, b"<VersioningConfiguration><Status>Enabled</Status>"
                                     b"</VersioningConfiguration>", versioning=""))
         self.ok(self.s3.put(self.key, b"newer"))
         self.assertEqual(download(self.share(self.key, "--version-id", "null", name="root")), (b"data", 200))
@@ -68,7 +68,7 @@ class SecuredTest(S3Test):
         self.assertIn("Credential=cdn/", self.share(self.key, "--secret", self.secret))
 
     def test_refusals(self):
-        self.assertIn("no such object", self.share(self.b + "/missing", status=1))
+        self.assertIn("no such object", self.share(self.bucket + "/missing", status=1))
         self.assertIn("403", self.share(self.key, name="unknown", status=1))
         for key in ("top", "x" * 64 + "/a"):
             self.cluster.larder("put", "--secret", self.secret, key, data=b"x").check_returncode()

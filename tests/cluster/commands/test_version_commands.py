@@ -28,7 +28,8 @@ class VersionCommandTest(S3Test):
         self.assertIn(response.status, (200, 204), response)
 
     def versioning(self, status="Enabled"):
-        self.document(self.b, f"<VersioningConfiguration><Status>{status}</Status></VersioningConfiguration>",
+        self.document(self.bucket,
+                      f"<VersioningConfiguration><Status>{status}</Status></VersioningConfiguration>",
                       versioning="")
 
     def write(self, key, body, headers=None):
@@ -54,7 +55,7 @@ class CommandTest(VersionCommandTest):
     SHARED = True
 
     def test_each_command_acts_on_the_named_version(self):
-        key = self.b + "/a"
+        key = self.bucket + "/a"
         self.write(key, b"zero", {"Content-Type": "text/zero"})
         self.versioning()
         one, marker, two = self.write(key, b"one"), self.remove(key), self.write(key, b"second")
@@ -71,35 +72,37 @@ class CommandTest(VersionCommandTest):
             self.assertIn(f"key:        {key}\n", shown)
             self.assertIn(f"there, {len(body)} bytes", shown)
             self.assertIn(f"{version} ({state})", shown)
-        self.assertEqual(self.larder("du", "-b", self.b).split(), ["6", "1", "key", self.b + "/"])
-        self.assertEqual(self.larder("du", "-b", "--versions", self.b).split(),
-                         ["13", "3", "versions", self.b + "/"])
+        self.assertEqual(self.larder("du", "-b", self.bucket).split(), ["6", "1", "key", self.bucket + "/"])
+        self.assertEqual(self.larder("du", "-b", "--versions", self.bucket).split(),
+                         ["13", "3", "versions", self.bucket + "/"])
         self.assertTrue(json.loads(self.larder("stat", "-j", key, "--version-id", marker))["marker"])
         self.assertIn("(delete marker)", self.larder("stat", key, "--version-id", marker))
         self.assertIn("delete marker", self.larder("get", key, "--version-id", marker, status=1))
         for _ in range(2):
-            self.larder("cp", "--version-id", "null", key, self.b + "/copy")
-        copy = self.ok(self.s3.get(self.b + "/copy"))
+            self.larder("cp", "--version-id", "null", key, self.bucket + "/copy")
+        copy = self.ok(self.s3.get(self.bucket + "/copy"))
         self.assertEqual((copy.body, copy.headers["content-type"]), (b"zero", "text/zero"))
         self.larder("rm", "--version-id", one, key)
         self.assertEqual([version for version, _ in self.states(key)], [two, marker, "null"])
-        for args in (["get", key], ["stat", key], ["rm", key], ["undo", key], ["cp", key, self.b + "/x"]):
+        for args in (["get", key], ["stat", key], ["rm", key], ["undo", key],
+                     ["cp", key, self.bucket + "/x"]):
             self.assertIn("no such version", self.larder(*args, "--version-id", one, status=1), args)
 
     def test_usage_errors(self):
-        key = self.b + "/a"
+        key = self.bucket + "/a"
         self.write(key, b"kept")
         for version in ("", "12", "latest", "1v&unlink"):
             self.assertIn("not a version ID", self.larder("rm", key, "--version-id", version, status=2))
-        for args in (["rm", "-r", self.b], ["rm", key, key], ["get", "-r", self.b, "x"], ["unlink", key],
-                     ["mv", key, key + "2"], ["cp", "-r", self.b, "/other/"]):
+        for args in (["rm", "-r", self.bucket], ["rm", key, key], ["get", "-r", self.bucket, "x"],
+                     ["unlink", key],
+                     ["mv", key, key + "2"], ["cp", "-r", self.bucket, "/other/"]):
             self.assertIn("version-id", self.larder(*args, "--version-id", "null", status=2))
         self.assertIn("no earlier version", self.larder("undo", key, status=1))
         self.assertEqual(self.content(key), b"kept")
 
     def test_undo(self):
         self.versioning()
-        key = self.b + "/a"
+        key = self.bucket + "/a"
         for neighbour in ("\x01", "b"):
             self.write(key + neighbour, b"other")
         one, two = self.write(key, b"one"), self.write(key, b"two")
@@ -116,7 +119,7 @@ class CommandTest(VersionCommandTest):
 
     def test_undo_does_not_destroy_the_null_version(self):
         self.versioning()
-        key = self.b + "/a"
+        key = self.bucket + "/a"
         self.write(key, b"one")
         self.versioning("Suspended")
         self.assertEqual(self.remove(key), "null")
@@ -157,7 +160,7 @@ class CommandTest(VersionCommandTest):
                 server.shutdown()
 
     def test_stat_skips_the_legal_hold_without_object_lock(self):
-        key, paths = self.b + "/a", []
+        key, paths = self.bucket + "/a", []
         self.write(key, b"one", {"x-amz-tagging": "team=a"})
         with self.relay(lambda request: paths.append(request.path)) as address:
             self.assertIn("\ntag:        team=a\n", self.larder("stat", "-m", address, key))
@@ -177,7 +180,7 @@ class CommandTest(VersionCommandTest):
 
     def test_undo_keeps_a_concurrent_write(self):
         self.versioning()
-        overwritten, deleted, null = (self.b + "/" + name for name in "abc")
+        overwritten, deleted, null = (self.bucket + "/" + name for name in "abc")
         for key in (overwritten, overwritten, deleted, null):
             self.write(key, os.urandom(8))
         self.remove(deleted)
@@ -203,28 +206,29 @@ class CommandTest(VersionCommandTest):
 
     def test_deletes_say_that_versions_stay(self):
         for name in "abcd":
-            self.write(f"{self.b}/{name}", b"data")
-        self.assertNotIn(b"take up space", self.on_terminal("rm", self.b + "/d"))
+            self.write(f"{self.bucket}/{name}", b"data")
+        self.assertNotIn(b"take up space", self.on_terminal("rm", self.bucket + "/d"))
         self.versioning()
-        for args in (["rm", self.b + "/a"], ["mv", self.b + "/b", self.b + "/e"], ["rm", "-r", self.b]):
+        for args in (["rm", self.bucket + "/a"], ["mv", self.bucket + "/b", self.bucket + "/e"],
+                     ["rm", "-r", self.bucket]):
             self.assertIn(b"still take up space", self.on_terminal(*args))
 
     def test_a_refusal_names_the_lock(self):
-        self.b += "-locked"
-        self.ok(self.s3.put(self.b, None, {"x-amz-bucket-object-lock-enabled": "true"}))
-        key = self.b + "/a"
+        self.bucket += "-locked"
+        self.ok(self.s3.put(self.bucket, None, {"x-amz-bucket-object-lock-enabled": "true"}))
+        key = self.bucket + "/a"
         version = self.write(key, b"")
         self.document(key, "<LegalHold><Status>ON</Status></LegalHold>", legal_hold="")
         self.assertIn("legal hold", self.larder("rm", key, "--version-id", version, status=1))
         self.larder("rm", key)
         self.larder("undo", key)
         self.assertEqual(self.states(key), [(version, "current")])
-        self.assertIn("Object lock:\n  ObjectLockEnabled: Enabled\n", self.larder("bucket", self.b))
+        self.assertIn("Object lock:\n  ObjectLockEnabled: Enabled\n", self.larder("bucket", self.bucket))
 
     def test_stat_shows_the_tags_and_lock_of_each_version(self):
-        self.b += "-locked"
-        self.ok(self.s3.put(self.b, None, {"x-amz-bucket-object-lock-enabled": "true"}))
-        key, until = self.b + "/a", "2099-01-01T00:00:00"
+        self.bucket += "-locked"
+        self.ok(self.s3.put(self.bucket, None, {"x-amz-bucket-object-lock-enabled": "true"}))
+        key, until = self.bucket + "/a", "2099-01-01T00:00:00"
         old = self.write(key, b"one", {"x-amz-tagging": "team=a%20b&empty="})
         self.document(key, "<LegalHold><Status>ON</Status></LegalHold>", legal_hold="")
         self.document(key, f"<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>{until}Z</RetainUntilDate>"
@@ -250,34 +254,34 @@ class CommandTest(VersionCommandTest):
         self.assertNotIn("delete marker", self.larder("stat", key + "-absent", status=1))
 
     def test_bucket_settings(self):
-        self.assertIn("Versioning: not configured\n", self.larder("bucket", self.b[1:]))
+        self.assertIn("Versioning: not configured\n", self.larder("bucket", self.bucket[1:]))
         self.versioning()
-        self.document(self.b, "<Tagging><TagSet><Tag><Key>team</Key><Value>a b</Value></Tag>"
+        self.document(self.bucket, "<Tagging><TagSet><Tag><Key>team</Key><Value>a b</Value></Tag>"
                               "</TagSet></Tagging>", tagging="")
-        shown = self.larder("bucket", "s3:/" + self.b)
-        for key in (self.b + "/", self.b + "/plain", self.b + "-No_Bucket/a"):
+        shown = self.larder("bucket", "s3:/" + self.bucket)
+        for key in (self.bucket + "/", self.bucket + "/plain", self.bucket + "-No_Bucket/a"):
             self.expect(self.cluster.put(key, "x"), 201)
             self.assertRegex(self.larder("stat", key), r"md5: +\w+\n(version:.*\n)?copies:")
         self.assertIn("ACL:\n  private\n", shown)
         self.assertIn("Versioning:\n  Status: Enabled\n", shown)
         self.assertIn("Tags:\n  TagSet\n    Tag\n      Key: team\n      Value: a b\n", shown)
-        settings = json.loads(self.larder("bucket", "--json", self.b + "/"))["settings"]
-        self.assertEqual(settings["tagging"].encode(), self.ok(self.s3.get(self.b, tagging="")).body)
+        settings = json.loads(self.larder("bucket", "--json", self.bucket + "/"))["settings"]
+        self.assertEqual(settings["tagging"].encode(), self.ok(self.s3.get(self.bucket, tagging="")).body)
         self.assertIsNone(settings["cors"])
         self.assertIn("bucket does not exist", self.larder("bucket", "missing", status=1))
-        self.assertIn("not the name of a bucket", self.larder("bucket", self.b + "/key", status=2))
+        self.assertIn("not the name of a bucket", self.larder("bucket", self.bucket + "/key", status=2))
 
     def test_console(self):
         self.versioning()
-        key = f"{self.b}/folder/{MARKUP}"
+        key = f"{self.bucket}/folder/{MARKUP}"
         one, two = self.write(key, b"one"), self.write(key, b"two")
-        self.document(self.b, "<CORSConfiguration><CORSRule><ID>&lt;b>x</ID>"
+        self.document(self.bucket, "<CORSConfiguration><CORSRule><ID>&lt;b>x</ID>"
                               "<AllowedMethod>GET</AllowedMethod>"
                               "<AllowedOrigin>*</AllowedOrigin></CORSRule></CORSConfiguration>", cors="")
         console = self.enterContext(Console(self.cluster))
         user = User(console)
         self.assertIn("no space is freed", text_of(user.get("/delete?key=" + quote(key))))
-        page, = console.links(f"/keys?prefix={self.b}/folder/", "/object")
+        page, = console.links(f"/keys?prefix={self.bucket}/folder/", "/object")
         self.assertEqual([user.get(link).body for link in console.links(page, "/download")],
                          [b"two", b"two", b"one"])
         page = page.replace("/object", "/versions", 1)
@@ -285,9 +289,9 @@ class CommandTest(VersionCommandTest):
         self.assertEqual(user.post("/restore", key=key, version="one").status, 400)
         marker = self.remove(key)
         self.assertEqual(user.post("/restore", key=key, version=one, newest=two).status, 409)
-        self.assertEqual(self.states(self.b)[0], (marker, "deleted"))
-        deleted, = console.links(f"/deleted?prefix={self.b}/", "/deleted")
-        for path, text in ((page, MARKUP), (deleted, MARKUP), (f"/bucket?prefix={self.b}/", "ID: <b>x")):
+        self.assertEqual(self.states(self.bucket)[0], (marker, "deleted"))
+        deleted, = console.links(f"/deleted?prefix={self.bucket}/", "/deleted")
+        for path, text in ((page, MARKUP), (deleted, MARKUP), (f"/bucket?prefix={self.bucket}/", "ID: <b>x")):
             body = user.get(path).body.decode()
             self.assertNotIn(text, body)
             self.assertIn(text, unescape(body))
@@ -296,9 +300,9 @@ class CommandTest(VersionCommandTest):
 
     def test_console_pages_through_a_long_history(self):
         self.versioning()
-        written = [self.write(self.b + "/a", b"x") for _ in range(201)]
+        written = [self.write(self.bucket + "/a", b"x") for _ in range(201)]
         console = self.enterContext(Console(self.cluster))
-        first = f"/versions?key={self.b}/a"
+        first = f"/versions?key={self.bucket}/a"
         second, = console.links(first, "/versions")
         links = console.links(first, "/download") + console.links(second, "/download")
         self.assertEqual([link.rpartition("=")[2] for link in links], written[::-1])
@@ -312,16 +316,17 @@ class PermissionTest(VersionCommandTest):
         root, reader, other, cdn = (["--credentials", file_with(name + " secret\n")]
                                     for name in ("root", "reader", "other", "cdn"))
         self.versioning()
-        key = self.b + "/a"
+        key = self.bucket + "/a"
         one = self.write(key, b"one")
         self.write(key, b"two")
         statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject",
-                     "Resource": f"arn:aws:s3:::{self.b[1:]}/public/*"}
-        self.document(self.b, json.dumps({"Version": "2012-10-17", "Statement": [statement]}), policy="")
-        self.assertIn("/public/*", self.larder(*root, "bucket", self.b))
-        self.assertIn("Policy: this access key may not read it\n", self.larder(*reader, "bucket", self.b))
-        self.assertNotIn("policy", json.loads(self.larder(*reader, "bucket", "-j", self.b))["settings"])
-        self.larder(*other, "bucket", self.b, status=1)
+                     "Resource": f"arn:aws:s3:::{self.bucket[1:]}/public/*"}
+        self.document(self.bucket, json.dumps({"Version": "2012-10-17", "Statement": [statement]}), policy="")
+        self.assertIn("/public/*", self.larder(*root, "bucket", self.bucket))
+        self.assertIn("Policy: this access key may not read it\n",
+                      self.larder(*reader, "bucket", self.bucket))
+        self.assertNotIn("policy", json.loads(self.larder(*reader, "bucket", "-j", self.bucket))["settings"])
+        self.larder(*other, "bucket", self.bucket, status=1)
         self.assertEqual(self.larder(*reader, "get", key, "--version-id", one), "one")
         for account in (reader, cdn):
             refusal = self.larder(*account, "stat", key, "--version-id", one, status=1)
@@ -332,7 +337,7 @@ class PermissionTest(VersionCommandTest):
         self.assertEqual(self.content(key), b"one")
         self.expect(fetch("GET", f"{self.cluster.url}/admin/buckets{key}?tagging"), 403)
         statement.update(Effect="Deny", Action="s3:GetObjectTagging", Resource=f"arn:aws:s3:::{key[1:]}")
-        self.document(self.b, json.dumps({"Version": "2012-10-17", "Statement": [statement]}), policy="")
+        self.document(self.bucket, json.dumps({"Version": "2012-10-17", "Statement": [statement]}), policy="")
         self.assertRegex(self.larder(*root, "stat", key), "tags, lock: not known: .*policy")
         self.assertIn("policy", json.loads(self.larder(*root, "stat", "-j", key))["not_known"])
 
@@ -344,7 +349,7 @@ class ShardTest(VersionCommandTest, ShardsTest):
         self.enter(self.cluster.master)
         self.versioning()
         for shard in self.cluster.shards:
-            key = self.cluster.key_of(shard, self.b + "/key")
+            key = self.cluster.key_of(shard, self.bucket + "/key")
             one = self.write(key, b"one", {"x-amz-tagging": "n=1"})
             self.write(key, b"two")
             self.assertEqual(self.larder("get", key, "--version-id", one), "one")
@@ -354,4 +359,4 @@ class ShardTest(VersionCommandTest, ShardsTest):
             self.larder("rm", key)
             self.larder("undo", key)
             self.assertEqual(self.content(key), b"one")
-            self.assertIn("Status: Enabled", self.larder("bucket", "-m", shard.url, self.b))
+            self.assertIn("Status: Enabled", self.larder("bucket", "-m", shard.url, self.bucket))

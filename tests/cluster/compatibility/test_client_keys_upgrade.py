@@ -40,7 +40,7 @@ class Fence(S3Test):
         """The body has the wrong MD5, so an early attempt does not mark the store."""
         headers = {**keyed(), "Content-MD5": "A" * 22 + "=="}
         poll("encryption is refused", 60 * SLOW,
-             lambda: advice in self.s3.put(self.b + "/probe", TEXT, headers).body)
+             lambda: advice in self.s3.put(self.bucket + "/probe", TEXT, headers).body)
 
     def fails(self, argv, message):
         done = subprocess.run(argv, capture_output=True, text=True, timeout=60 * SLOW)
@@ -54,9 +54,9 @@ class OneMaster(Fence, Recovery):
         self.fails(command_of(earlier(), server), message)
 
     def test_every_earlier_program_refuses_a_marked_store(self):
-        c = self.c = self.new_cluster(**with_endpoint("--client-keys", volumes=1, subvolumes=1))
+        c = self.cluster = self.new_cluster(**with_endpoint("--client-keys", volumes=1, subvolumes=1))
         S3Test.enter(self, c.master)  # A versioned bucket would add another mark.
-        key, larder = self.b + "/k", earlier() + "/larder"
+        key, larder = self.bucket + "/k", earlier() + "/larder"
         self.ok(self.s3.put(key, TEXT, keyed()))
         backup = self.backup(c)[0]
         self.fails([larder, "verify", "--repair", "-m", c.url], "412")
@@ -77,7 +77,7 @@ class OneMaster(Fence, Recovery):
 
     def test_an_earlier_volume_receives_no_encrypted_object(self):
         c = self.store("--client-keys", volumes=3)
-        old, key = c.volumes[0], self.b + "/k"
+        old, key = c.volumes[0], self.bucket + "/k"
         switch(old, earlier())
         self.await_refusal(b"too old for encrypted objects")
         old.stop()
@@ -98,17 +98,17 @@ class OneMaster(Fence, Recovery):
 
     def test_a_file_without_attributes_is_not_served_without_a_master(self):
         c = self.store("--client-keys", volumes=1)
-        self.ok(self.s3.put(self.b + "/k", TEXT, keyed()))
-        path, = files_of(c, self.b + "/k")
+        self.ok(self.s3.put(self.bucket + "/k", TEXT, keyed()))
+        path, = files_of(c, self.bucket + "/k")
         c.master.stop()
         strip(path)
         self.expect(fetch("GET", url_of(c, path), follow=False), 302, 307, 503)
 
     def test_a_volume_that_knows_no_master_recognizes_ciphertext(self):
         c = self.store("--client-keys", volumes=1, subvolumes=2)
-        self.ok(self.s3.put(self.b + "/k", TEXT, keyed()))
-        self.ok(self.s3.put(self.b + "/plain", TEXT * 10))
-        encrypted, plain = (files_of(c, self.b + name)[0] for name in ("/k", "/plain"))
+        self.ok(self.s3.put(self.bucket + "/k", TEXT, keyed()))
+        self.ok(self.s3.put(self.bucket + "/plain", TEXT * 10))
+        encrypted, plain = (files_of(c, self.bucket + name)[0] for name in ("/k", "/plain"))
         c.master.stop()
         c.volumes[0].stop()
         strip(encrypted, plain)
@@ -130,17 +130,17 @@ class Followers(Fence, MastersTest):
         switch(follower, BIN)
         self.await_refusal(b"BadDigest")
         follower.stop()
-        self.await_stored(self.b + "/k")
+        self.await_stored(self.bucket + "/k")
         with racing():
             switch(follower, earlier())
-        self.expect(endpoint_of(follower).get(self.b + "/k"), 503)
+        self.expect(endpoint_of(follower).get(self.bucket + "/k"), 503)
 
 
 class Sharded(Fence, ShardedS3Test):
     def test_an_earlier_shard_delays_encryption_and_later_cannot_copy(self):
         store = self.sharded(1, "--client-keys")
         second = store.join(["--client-keys", "--s3", str(free_port())])
-        key, target = (store.key_of(shard, self.b + "/k") for shard in (store.master, second))
+        key, target = (store.key_of(shard, self.bucket + "/k") for shard in (store.master, second))
         switch(second, earlier())
         self.await_refusal(b"NotImplemented")
         switch(second, BIN)

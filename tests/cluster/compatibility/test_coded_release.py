@@ -19,17 +19,17 @@ LONG_KEY = "/" + "long" * 180  # The names of its fragments are split into direc
 
 class CodedStore(Recovery):
     def run_release(self, programs):
-        self.c.client.close()
-        for server in self.c.master, *self.c.volumes:
+        self.cluster.client.close()
+        for server in self.cluster.master, *self.cluster.volumes:
             server.stop()
             server.argv = from_release(programs, server.argv)
-        start_together(self.c.volumes)
-        self.c.start_master()
-        self.c.settle()
+        start_together(self.cluster.volumes)
+        self.cluster.start_master()
+        self.cluster.settle()
 
     def begin_earlier(self, store):
         """Has the earlier release store two coded objects, and one that keeps its replicas."""
-        self.c, self.code, self.values, self.earlier = store, "2+1", {}, build_release(EARLIER)
+        self.cluster, self.code, self.values, self.earlier = store, "2+1", {}, build_release(EARLIER)
         self.run_release(self.earlier)
         self.write_coded("/short", LONG_KEY)
         self.write("/replicas")
@@ -40,10 +40,11 @@ class CodedStore(Recovery):
             self.new_cluster(**with_endpoint(*OPTIONS, volumes=3, subvolumes=1, start=False)))
 
     def earlier_command(self, *args):
-        subprocess.run([self.earlier + "/larder", *args, "-m", self.c.url], check=True, timeout=120 * SLOW)
+        subprocess.run([self.earlier + "/larder", *args, "-m", self.cluster.url], check=True,
+                       timeout=120 * SLOW)
 
     def earlier_backup(self, version):
-        path = self.c.path("backup")
+        path = self.cluster.path("backup")
         self.earlier_command("backup", path)
         self.assertEqual(self.read(path)[:12], b"LARDERCP" + version.to_bytes(4, "big"))
         return path
@@ -107,8 +108,8 @@ class CodedStore(Recovery):
     def test_backup_4(self):
         c = self.earlier_store()
         self.enter(c.master)
-        self.ok(versioning(self.s3, self.b))
-        key, versions = self.b + "/key", {}
+        self.ok(versioning(self.s3, self.bucket))
+        key, versions = self.bucket + "/key", {}
         for body in content("old", SIZE), content("new", SIZE):
             versions[self.ok(self.s3.put(key, body)).headers["x-amz-version-id"]] = body
         backup = self.earlier_backup(4)

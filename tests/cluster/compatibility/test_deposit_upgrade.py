@@ -35,8 +35,8 @@ class MixedReleases(DepositTest):
                 self.switch(server, release)
                 c.settle()
                 self.use(c)
-                self.ok(self.s3.put(self.k, BODY))
-                keys.append(self.k)
+                self.ok(self.s3.put(self.object_key, BODY))
+                keys.append(self.object_key)
                 self.assertEqual([count([first], end) for end in (None, "adopted", "discarded")], [0, 0, 0])
         self.switch(second, self.new)
         self.await_deposits()
@@ -51,7 +51,7 @@ class MixedReleases(DepositTest):
         self.start(c)
         for _ in c.masters:  # Each release leads once.
             self.await_deposits()
-            self.has(self.b + "/probe", BODY)
+            self.has(self.bucket + "/probe", BODY)
             self.leader.stop()
             self.assertIs(c.writer(), self.follower)
             self.leader.start()
@@ -62,30 +62,30 @@ class MixedReleases(DepositTest):
     def begin(self):
         self.start(self.prepare())
         self.await_deposits()
-        self.ok(self.s3.put(self.k, b"old"))
+        self.ok(self.s3.put(self.object_key, b"old"))
 
     def fails_cleanly(self, response):
         self.expect(response, 503)
-        self.c.settle()
-        self.has(self.k, b"old")
+        self.cluster.settle()
+        self.has(self.object_key, b"old")
         self.await_no_temporary_files()
-        self.ok(self.s3.put(self.k, BODY))
-        self.has(self.k, BODY)
+        self.ok(self.s3.put(self.object_key, BODY))
+        self.has(self.object_key, BODY)
 
     def test_the_leader_is_downgraded_during_an_upload(self):
         self.begin()
-        connection = self.held(self.k, BODY)
+        connection = self.held(self.object_key, BODY)
         self.follower.pause()  # It would otherwise become the leader.
         self.switch(self.leader, self.old)
-        poll("the old release leads", 30 * SLOW, lambda: self.c.state(self.leader)["role"] == "writer")
+        poll("the old release leads", 30 * SLOW, lambda: self.cluster.state(self.leader)["role"] == "writer")
         self.follower.resume()
-        self.c.settle()
+        self.cluster.settle()
         self.fails_cleanly(self.finish(connection))
 
     def test_the_volume_servers_are_downgraded_before_the_adoption(self):
         self.begin()
-        connection = self.deposit_only(self.k)
-        for volume in self.c.volumes:
+        connection = self.deposit_only(self.object_key)
+        for volume in self.cluster.volumes:
             self.switch(volume, self.old)
         self.leader.resume()
         self.fails_cleanly(connection.answer())

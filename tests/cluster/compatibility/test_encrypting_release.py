@@ -71,7 +71,7 @@ class SingleSignOn(WebIdentityTest):
     def run_master_of(self, programs):
         self.master.stop()
         self.master.argv = from_release(programs, self.master.argv)
-        self.c.start_master()
+        self.cluster.start_master()
 
     def import_policies(self, programs, policies):
         source = Cluster(**with_endpoint("--credentials", file_with("minio its-secret admin\n"), volumes=1))

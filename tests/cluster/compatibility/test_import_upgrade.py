@@ -23,13 +23,13 @@ class Stamps(ImportTest):
         for key in RELEASED, CONFIRMED:
             self.give(key, key.encode(), LOCK)
         self.give_parts(PARTS, [b"part"], HEADERS)
-        self.c = self.new_cluster(**with_endpoint(volumes=1, subvolumes=1, start=False))
-        self.master_url = self.c.url
+        self.cluster = self.new_cluster(**with_endpoint(volumes=1, subvolumes=1, start=False))
+        self.master_url = self.cluster.url
         self.run_release(self.earlier)
         self.run_import(programs=self.earlier, copied=6)
 
     def run_release(self, programs, rebuilds=False):
-        c = self.c
+        c = self.cluster
         c.client.close()
         for server in c.master, *c.volumes:
             server.stop()

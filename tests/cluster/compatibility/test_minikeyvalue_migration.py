@@ -10,32 +10,32 @@ class SubvolumesTest(ClusterTest):
     """--subvolumes must be the number that the store was created with, which only its records show."""
 
     def setUp(self):
-        self.c = self.new_cluster(volumes=2, replicas=2)
-        self.c.master.stop()
+        self.cluster = self.new_cluster(volumes=2, replicas=2)
+        self.cluster.master.stop()
         self.keys = [b"/key/%d" % i for i in range(50)]
 
     def write_index(self, *numbers):
         """Writes an index whose keys are placed with each of these numbers of subvolumes in turn."""
-        names = self.c.names()
-        minikeyvalue.write_index(self.c.path("index"), {
+        names = self.cluster.names()
+        minikeyvalue.write_index(self.cluster.path("index"), {
             key: minikeyvalue.record(placement(key, names, numbers[i % len(numbers)])[:2], b"x")
             for i, key in enumerate(self.keys)})
 
     def start_with(self, number):
         """Starts a master with this --subvolumes. Returns its log if it refuses to start, and otherwise
         None."""
-        with open(self.c.path("master.log"), "w", encoding="utf-8"):
-            self.c.subvolumes = number
-        self.c.master = self.c.new_master()
-        self.c.master.start(wait=False)
+        with open(self.cluster.path("master.log"), "w", encoding="utf-8"):
+            self.cluster.subvolumes = number
+        self.cluster.master = self.cluster.new_master()
+        self.cluster.master.start(wait=False)
         try:
-            self.c.master.wait_ready()
+            self.cluster.master.wait_ready()
         except AssertionError:
-            self.c.master.process.wait(30)
-            said = self.c.master.log_text()
-            self.c.master = None
+            self.cluster.master.process.wait(30)
+            said = self.cluster.master.log_text()
+            self.cluster.master = None
             return said
-        self.c.master.stop()
+        self.cluster.master.stop()
         return None
 
     def test_another_number_is_refused(self):

@@ -287,10 +287,10 @@ class VersionedUpgradeTest(EveryRelease, HistoryTest, ShardsTest):
         store.settle()
         self.enter(store.master)
         key = self.fill()[0]
-        documents = [(self.b, *item) for item in self.SETTINGS.items()]
+        documents = [(self.bucket, *item) for item in self.SETTINGS.items()]
         documents += [(key, *item) for item in self.PROPERTIES.items()]
         for path, name, body in documents:
-            body = body.replace(b"BUCKET", self.b[1:].encode())
+            body = body.replace(b"BUCKET", self.bucket[1:].encode())
             self.expect(self.s3.put(path, body, **{name: ""}), 200, 204)
 
         def read_documents():

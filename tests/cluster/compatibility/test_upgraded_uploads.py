@@ -16,8 +16,8 @@ class UpgradedUploads(S3Test):
     def test_a_downgrade_never_joins_stubs(self):
         cluster = self.store(volumes=1, replicas=1, volume_options=ON_ANY_EXT4)
         [volume] = cluster.volumes
-        self.put_in_parts(self.b + "/finished", PARTS)
-        upload = self.upload(self.b + "/open", PARTS)
+        self.put_in_parts(self.bucket + "/finished", PARTS)
+        upload = self.upload(self.bucket + "/open", PARTS)
         has_stubs = bool(uploads_on(volume))
 
         volume.stop()
@@ -25,8 +25,8 @@ class UpgradedUploads(S3Test):
         volume.start()
         cluster.settle()
 
-        self.has(self.b + "/finished", b"".join(PARTS))
-        response = self.s3.complete(self.b + "/open", upload, PARTS)
+        self.has(self.bucket + "/finished", b"".join(PARTS))
+        response = self.s3.complete(self.bucket + "/open", upload, PARTS)
         self.assertEqual(text(response, "Code"), "InvalidPart" if has_stubs else None)
 
     def test_parts_in_files_of_their_own(self):
@@ -46,7 +46,7 @@ class UpgradedUploads(S3Test):
         start_together(cluster.volumes)
         cluster.start_master()
         self.enter(cluster.master)
-        uploads = [self.upload(f"{self.b}/{server.name}", PARTS[:1]) for server in servers]
+        uploads = [self.upload(f"{self.bucket}/{server.name}", PARTS[:1]) for server in servers]
         for volume in cluster.volumes:
             self.assertEqual(bool(uploads_on(volume)), places_parts and is_on_ext4(volume))
 
@@ -56,7 +56,7 @@ class UpgradedUploads(S3Test):
             server.argv = command
             server.start()
             cluster.settle()
-            self.finish(f"{self.b}/{server.name}", upload)
+            self.finish(f"{self.bucket}/{server.name}", upload)
 
         self.wait_no_uploads(cluster)
         cluster.larder("verify", "--deep").check_returncode()

@@ -69,7 +69,7 @@ def rewrite(path, frames, label):
 
 class Altered(CiphertextTest):
     def path_of(self, case):
-        (file,) = files_of(self.c, f"{self.b}/{case}")
+        (file,) = files_of(self.cluster, f"{self.bucket}/{case}")
         return file.path
 
     def segments(self, case):
@@ -86,7 +86,7 @@ class Altered(CiphertextTest):
         return True
 
     def check(self, case, value, is_intact):
-        name, copy, output = f"{self.b}/{case}", f"{self.b}/copy of {case}", self.c.path(case)
+        name, copy, output = f"{self.bucket}/{case}", f"{self.bucket}/copy of {case}", self.cluster.path(case)
         self.assertEqual(self.succeeds(self.s3.get(name, keyed()), value), is_intact)
         for first in (0, FRAME_TEXT - 1, FRAME_TEXT, 2 * FRAME_TEXT, len(PART) - 1, len(PART)):
             answer = self.get_range(name, first, first + 1)
@@ -103,15 +103,15 @@ class Altered(CiphertextTest):
         self.assertEqual((done.returncode, os.path.exists(output)), (0 if is_intact else 1, is_intact), done)
 
     def test_after_a_rebuild(self):
-        c = self.c = self.keyed_store()
+        c = self.cluster = self.keyed_store()
         cases = {**FRAME_CASES, **LABEL_CASES, "moved": (SINGLE[::-1], None), "control": (PARTS, None)}
         earlier, values = {}, {}
         for case, (value, _) in cases.items():
             if "spliced" in case:
-                self.put_keyed(f"{self.b}/{case}", SINGLE[::-1] if value is SINGLE else
+                self.put_keyed(f"{self.bucket}/{case}", SINGLE[::-1] if value is SINGLE else
                                [(number, part[::-1]) for number, part in value])
                 earlier[case] = self.segments(case)
-            values[case] = self.put_keyed(f"{self.b}/{case}", value)
+            values[case] = self.put_keyed(f"{self.bucket}/{case}", value)
         c.settle()
         c.wait_idle()
         c.master.stop()
@@ -130,5 +130,5 @@ class Altered(CiphertextTest):
         self.assertTrue(self.verify(c)["ok"])  # Only the encryption can notice the changes.
         for case, value in values.items():
             with self.subTest(case):
-                self.assertIsNotNone(c.record(f"{self.b}/{case}"))
+                self.assertIsNotNone(c.record(f"{self.bucket}/{case}"))
                 self.check(case, value, is_intact=case == "control")

@@ -115,10 +115,10 @@ class ListingTest(S3Test, ShardsTest):
         other = c.join(["--client-keys"])
         c.wait_settled()
         self.enter(c.master)
-        self.ok(self.s3.put(c.key_of(other, self.b + "/a"), b"plain", keyed()))
-        listed, = json.loads(fetch("GET", c.url + self.b + "/a?list&sizes").body)["values"]
+        self.ok(self.s3.put(c.key_of(other, self.bucket + "/a"), b"plain", keyed()))
+        listed, = json.loads(fetch("GET", c.url + self.bucket + "/a?list&sizes").body)["values"]
         self.assertEqual((listed["size"], listed["encrypted_size"]), (5, 5 + FRAME_OVERHEAD))
-        self.assertEqual(texts(self.s3.get(self.b), "Contents/ETag"), [f'"{listed["md5"]}"'])
+        self.assertEqual(texts(self.s3.get(self.bucket), "Contents/ETag"), [f'"{listed["md5"]}"'])
 
 
 class FollowerTest(DepositTest):
@@ -129,9 +129,9 @@ class FollowerTest(DepositTest):
     def test_a_restore_through_a_follower(self):
         self.use(self.cluster, account=ROOT)
         self.await_deposits()
-        self.ok(self.s3.put(self.k, BODY, keyed()))
+        self.ok(self.s3.put(self.object_key, BODY, keyed()))
         self.s3.account = BACKUP
-        got = self.ok(self.s3.get(self.k))
-        self.refused(self.s3.put(self.k, got.body), 400, "InvalidArgument")
-        self.ok(self.s3.put(self.k, got.body, {LABEL: got.headers[LABEL]}))
-        self.assertTrue(self.s3.get(self.k, keyed()).body == BODY)
+        got = self.ok(self.s3.get(self.object_key))
+        self.refused(self.s3.put(self.object_key, got.body), 400, "InvalidArgument")
+        self.ok(self.s3.put(self.object_key, got.body, {LABEL: got.headers[LABEL]}))
+        self.assertTrue(self.s3.get(self.object_key, keyed()).body == BODY)

@@ -127,8 +127,8 @@ class Vector(unittest.TestCase):
 class Replicas(CiphertextTest):
     def test_versions_with_a_long_name(self):
         c = self.keyed_store()
-        name = self.b + "/" + "é?" * 300
+        name = self.bucket + "/" + "é?" * 300
         document = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
-        self.ok(self.s3.put(self.b, document, versioning=""))
+        self.ok(self.s3.put(self.bucket, document, versioning=""))
         values = [self.put_keyed(name, value) for value in (b"old", b"new")]
         self.assertEqual([larder_decrypt(file.path).stdout for file in files_of(c, name)], values)

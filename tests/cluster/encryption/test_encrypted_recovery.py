@@ -15,7 +15,7 @@ from s3 import PART, texts
 class Recovery(CiphertextTest):
     def setUp(self):
         self.random, self.objects = random.Random(seed(1)), {}
-        self.c = self.keyed_store(volumes=3, replicas=2)
+        self.cluster = self.keyed_store(volumes=3, replicas=2)
 
     def part(self, extra):
         return self.random.randbytes(extra) + PART
@@ -25,10 +25,10 @@ class Recovery(CiphertextTest):
         parts = [value] if isinstance(value, bytes) else [part for _, part in sorted(dict(value).items())]
         edges = {start + at for start, part in zip(itertools.accumulate(map(len, parts), initial=0), parts)
                  for at in (0, FRAME_TEXT, len(part) // FRAME_TEXT * FRAME_TEXT, len(part))}
-        self.objects[self.b + name] = self.put_keyed(self.b + name, value), sorted(edges)
+        self.objects[self.bucket + name] = self.put_keyed(self.bucket + name, value), sorted(edges)
 
     def check_reads(self, ranges):
-        self.assertEqual(texts(self.s3.get(self.b), "Contents/Size"),
+        self.assertEqual(texts(self.s3.get(self.bucket), "Contents/Size"),
                          [str(len(self.objects[name][0])) for name in sorted(self.objects)])
         for name, (value, edges) in self.objects.items():
             self.same(self.ok(self.s3.get(name, keyed())).body, value, name)
@@ -41,7 +41,7 @@ class Recovery(CiphertextTest):
 
     def check_files(self):
         for name, (value, _) in self.objects.items():
-            files = files_of(self.c, name)
+            files = files_of(self.cluster, name)
             paths, is_coded = [file.path for file in files], files[0].label != "replica"
             stored = b"".join(map(self.read, paths[:2 if is_coded else 1]))
             (label,) = set(map(label_of, paths))
@@ -51,17 +51,17 @@ class Recovery(CiphertextTest):
             self.same(done.stdout, value, name)
 
     def lose_and_repair(self):
-        self.c.settle()
-        before = {name: files_of(self.c, name) for name in self.objects}
+        self.cluster.settle()
+        before = {name: files_of(self.cluster, name) for name in self.objects}
         for files in before.values():
             os.remove(files[0].path)
-        self.repair(self.c, "--settle", "1ms")
+        self.repair(self.cluster, "--settle", "1ms")
         for name, files in before.items():
-            wait_labels(self.c, name, [file.label for file in files])
+            wait_labels(self.cluster, name, [file.label for file in files])
 
     def go_through_life(self, ranges):
         """Returns the backup, which is taken after the repairs and the conversion."""
-        c = self.c
+        c = self.cluster
         self.check_reads(ranges)
         self.lose_and_repair()
         self.check_reads(ranges)
@@ -99,24 +99,24 @@ class Recovery(CiphertextTest):
     def test_sizes_that_do_not_fit_into_the_label(self):
         """Long part numbers with gaps fill the label with the fewest bytes."""
         self.add("/unequal", [(1000 + 2 * n, self.part(n)) for n in range(22)])
-        self.assertNotIn("x", label_of(files_of(self.c, self.b + "/unequal")[0].path))
+        self.assertNotIn("x", label_of(files_of(self.cluster, self.bucket + "/unequal")[0].path))
         self.assertIn(b"Larder-Segments: ", self.go_through_life(ranges=5))
 
         # The master has learned the sizes, so a range no longer needs the start of the object.
-        name = self.b + "/unequal"
-        for file in files_of(self.c, name):
+        name = self.bucket + "/unequal"
+        for file in files_of(self.cluster, name):
             flip_in_file(file.path, 100)
         self.same(self.expect(self.get_range(name, "", 9), 206).body, PART[-9:])
 
     def test_ranges_salvage_a_corrupt_object(self):
-        name = self.b + "/corrupt"
+        name = self.bucket + "/corrupt"
         value = self.put_keyed(name, self.part(1))
-        self.c.settle()
-        for file in files_of(self.c, name):
+        self.cluster.settle()
+        for file in files_of(self.cluster, name):
             flip_in_file(file.path, 2 << 20)
-        self.c.larder("scrub", "--wait")
+        self.cluster.larder("scrub", "--wait")
 
-        done = self.run_tool(self.c, 1, "get", "--salvage", name, self.c.path("out"))
+        done = self.run_tool(self.cluster, 1, "get", "--salvage", name, self.cluster.path("out"))
         self.assertIn(b"--range", done.stderr)
         self.same(self.get_range(name, 0, 999999).body, value[:1000000])
         self.same(self.get_range(name, 3 << 20, "").body, value[3 << 20:])

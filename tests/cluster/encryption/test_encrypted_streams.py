@@ -12,91 +12,95 @@ from s3 import MIB, PART, b64, texts
 
 class Streams(CiphertextTest):
     def setUp(self):
-        self.c = self.keyed_store("--threads=1")
-        self.k = self.b + "/k"
+        self.cluster = self.keyed_store("--threads=1")
+        self.object_key = self.bucket + "/k"
 
     def files_below(self, prefix):
-        return [self.c.path("volume1", path) for path in self.c.files(self.c.volumes[0])
+        return [self.cluster.path("volume1", path) for path in self.cluster.files(self.cluster.volumes[0])
                 if parse_path(path)[0].startswith(prefix.encode())]
 
     def stores_nothing(self):
         poll("no file is left", 30 * SLOW, lambda: not (
-            temporary_files(self.c.volumes) or files_of(self.c, self.k) or self.files_below("/admin/s3/p")))
-        self.expect(self.s3.head(self.k, keyed()), 404)
+            temporary_files(self.cluster.volumes) or files_of(self.cluster, self.object_key)
+            or self.files_below("/admin/s3/p")))
+        self.expect(self.s3.head(self.object_key, keyed()), 404)
 
     def stalled_download(self):
         connection = self.enterContext(Raw(self.s3.port, 60 * SLOW, rcvbuf=FRAME_TEXT))
-        connection.send(self.s3.request_head("GET", self.k, None, keyed()))
+        connection.send(self.s3.request_head("GET", self.object_key, None, keyed()))
         connection.buffer = connection.sock.recv(1)
         return connection
 
     def test_equal_uploads_have_distinct_salts(self):
-        part, salts = {"uploadId": self.upload(self.k, fields=keyed()), "partNumber": 1}, set()
+        part, salts = {"uploadId": self.upload(self.object_key, fields=keyed()), "partNumber": 1}, set()
         for _ in range(3):
-            self.ok(self.s3.put(self.k, b"same", keyed()))
-            self.ok(self.s3.put(self.k, b"same", keyed(), **part))
-            self.ok(self.s3.copy(self.k, self.k + "-copy", {**keyed(), **keyed(source=True)}))
-            self.c.settle()
-            salts |= {self.read(path)[24:40] for prefix in (self.k, "/admin/s3/p")
+            self.ok(self.s3.put(self.object_key, b"same", keyed()))
+            self.ok(self.s3.put(self.object_key, b"same", keyed(), **part))
+            self.ok(self.s3.copy(self.object_key, self.object_key + "-copy",
+                                 {**keyed(), **keyed(source=True)}))
+            self.cluster.settle()
+            salts |= {self.read(path)[24:40] for prefix in (self.object_key, "/admin/s3/p")
                       for path in self.files_below(prefix)}
         self.assertEqual(len(salts), 9)
 
     def test_a_wrong_digest_stores_nothing(self):
-        upload = self.upload(self.k, fields=keyed())
+        upload = self.upload(self.object_key, fields=keyed())
         for size in (0, 1, FRAME_TEXT, MIB + 1):
             for header, length in (("Content-MD5", 16), ("x-amz-checksum-crc32", 4),
                                    ("x-amz-checksum-sha256", 32)):
                 for query in ({}, {"uploadId": upload, "partNumber": 1}):
                     fields = {**keyed(), header: b64(b"x" * length)}
-                    self.refused(self.s3.put(self.k, PART[:size], fields, **query), 400, "BadDigest")
-        self.assertEqual(texts(self.ok(self.s3.get(self.k, keyed(), uploadId=upload)), "Part/Size"), [])
+                    self.refused(self.s3.put(self.object_key, PART[:size], fields, **query), 400, "BadDigest")
+        self.assertEqual(texts(self.ok(self.s3.get(self.object_key, keyed(), uploadId=upload)), "Part/Size"),
+                         [])
         self.stores_nothing()
 
     def test_a_copy_does_not_encrypt_a_wrong_replica(self):
         """The replica has the attributes of its content, so only the index's MD5 exposes it."""
-        right, wrong = self.b + "/right", self.b + "/wrong"
+        right, wrong = self.bucket + "/right", self.bucket + "/wrong"
         for name in right, wrong:
             self.ok(self.s3.put(name, name.encode()))
-        os.replace(files_of(self.c, wrong)[0].path, files_of(self.c, right)[0].path)
-        self.assertEqual(texts(self.s3.copy(right, self.k, keyed()), "ETag"), [])
+        os.replace(files_of(self.cluster, wrong)[0].path, files_of(self.cluster, right)[0].path)
+        self.assertEqual(texts(self.s3.copy(right, self.object_key, keyed()), "ETag"), [])
         self.stores_nothing()
 
     def test_stalled_and_aborted_uploads(self):
         for sent in (0, 1, FRAME_TEXT, FRAME_TEXT + 1, len(PART) - 1):
             fields = {**keyed(), "Expect": "100-continue"}
-            with self.s3.begin("PUT", self.k + "-slow", PART, fields) as slow:
+            with self.s3.begin("PUT", self.object_key + "-slow", PART, fields) as slow:
                 self.expect(slow.answer(), 100)
                 slow.send(PART[:sent])
-                with self.s3.begin("PUT", self.k, PART, fields) as aborted:
+                with self.s3.begin("PUT", self.object_key, PART, fields) as aborted:
                     self.expect(aborted.answer(), 100)
                     aborted.send(PART[:sent])
-                self.expect(self.s3.head(self.k, keyed()), 404)
+                self.expect(self.s3.head(self.object_key, keyed()), 404)
                 self.ok(slow.send(PART[sent:]).answer())
-            self.same(self.s3.get(self.k + "-slow", keyed()).body, PART)
+            self.same(self.s3.get(self.object_key + "-slow", keyed()).body, PART)
         self.stores_nothing()
 
     def test_a_volume_that_stalls_an_upload(self):
         value, sent = PART * 6, 0
-        with self.s3.begin("PUT", self.k, value, {**keyed(), "Expect": "100-continue"}) as connection:
+        with self.s3.begin("PUT", self.object_key, value,
+                           {**keyed(), "Expect": "100-continue"}) as connection:
             self.expect(connection.answer(), 100)
-            self.c.volumes[0].pause()
+            self.cluster.volumes[0].pause()
             connection.sock.settimeout(0.3)
             with self.assertRaises(TimeoutError):
                 while sent < len(value):
                     sent += connection.sock.send(value[sent:sent + MIB])
-            self.c.volumes[0].resume()
+            self.cluster.volumes[0].resume()
             connection.sock.settimeout(60 * SLOW)
             self.ok(connection.send(value[sent:]).answer())
-        self.same(self.s3.get(self.k, keyed()).body, value)
+        self.same(self.s3.get(self.object_key, keyed()).body, value)
 
     def test_stalled_and_aborted_downloads(self):
-        value = self.put_keyed(self.k, PART * 4)
+        value = self.put_keyed(self.object_key, PART * 4)
         self.stalled_download().close()
         slow, aborted, orphaned, _ = (self.stalled_download() for _ in range(4))
-        self.same(self.s3.get(self.k, keyed()).body, value)
+        self.same(self.s3.get(self.object_key, keyed()).body, value)
         aborted.close()
         self.same(self.ok(slow.answer()).body, value)
-        self.c.volumes[0].kill()
+        self.cluster.volumes[0].kill()
         body = self.ok(orphaned.answer()).body
         self.same(body, value[:len(body)])
 
@@ -105,13 +109,14 @@ class Streams(CiphertextTest):
             self.skipTest("runs in builds without sanitizers, which hold on to freed memory")
         peaks = []
         for value in (PART, PART * 16):
-            self.put_keyed(self.k, value)
+            self.put_keyed(self.object_key, value)
             slow = self.stalled_download()
-            self.ok(self.s3.copy(self.k, self.k + "-copy", {**keyed(), **keyed(source=True)}))
+            self.ok(self.s3.copy(self.object_key, self.object_key + "-copy",
+                                 {**keyed(), **keyed(source=True)}))
             self.same(slow.answer().body, value)
-            peaks.append(self.c.master.peak_memory())
+            peaks.append(self.cluster.master.peak_memory())
         self.assertLess(peaks[1] - peaks[0], 16 * MIB)
-        self.c.settle()
-        done = larder_decrypt(files_of(self.c, self.k)[0].path,
+        self.cluster.settle()
+        done = larder_decrypt(files_of(self.cluster, self.object_key)[0].path,
                               preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_DATA, (16 * MIB,) * 2))
         self.same(done.stdout, value, done.stderr)

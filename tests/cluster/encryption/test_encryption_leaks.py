@@ -30,7 +30,7 @@ class Leaks(CiphertextTest, DepositTest):
         secrets = []
         for way, algorithm in (("small", "sha256"), ("small", "crc32"), ("deposit", "sha256"),
                                ("open", "sha256"), ("joined", "sha256"), ("joined", "crc32")):
-            path = f"{self.b}/{name}-{way}-{algorithm}"
+            path = f"{self.bucket}/{name}-{way}-{algorithm}"
             value = content(path, 100 if way == "small" else len(BODY))
             sums, query = digests(value), {}
             secrets += [("text", value[:30]), ("text", value[-30:]), *sums.items(),

@@ -59,14 +59,14 @@ class KeyedTest(S3Test):
         return self.s3.post(path, body, headers, uploadId=upload)
 
     def submit(self, path, fields, headers=None, **query):
-        fields = {"key": path[len(self.b) + 1:], **fields, "file": "from a form"}
+        fields = {"key": path[len(self.bucket) + 1:], **fields, "file": "from a form"}
         body = "".join('--B\r\nContent-Disposition: form-data; name="%s"\r\n\r\n%s\r\n' % field
                        for field in fields.items()) + "--B--\r\n"
         headers = {"Content-Type": "multipart/form-data; boundary=B", **(headers or {})}
-        return S3(self.s3.port, tls=self.s3.tls).post(self.b, body.encode(), headers, **query)
+        return S3(self.s3.port, tls=self.s3.tls).post(self.bucket, body.encode(), headers, **query)
 
     def block(self, kind):
-        return self.s3.put(self.b, blocking(kind), encryption="")
+        return self.s3.put(self.bucket, blocking(kind), encryption="")
 
     def check_writes(self, source, target):
         self.confirmed(self.submit(target, keyed()), status=204)
@@ -96,11 +96,11 @@ class OneMaster(KeyedTest, LifecycleTest):
 
     def setUp(self):
         self.enter(self.cluster.master, account=ROOT)
-        self.k = self.b + "/k"
-        self.await_keys(self.k)
+        self.object_key = self.bucket + "/k"
+        self.await_keys(self.object_key)
 
     def test_reads(self):
-        s3, k = self.s3, self.k
+        s3, k = self.s3, self.object_key
         self.refused(s3.get(k, {**keyed(), "Range": "bytes=0-"}), 416, "InvalidRange")
         digests = {"Content-MD5": b64(hashlib.md5(BODY).digest()), CRC: crc32(BODY)}
         stored = self.confirmed(s3.put(k, BODY, {**keyed(), **digests})).headers
@@ -124,7 +124,7 @@ class OneMaster(KeyedTest, LifecycleTest):
         self.reads(k, BODY)
 
     def test_keys_that_do_not_suit(self):
-        s3, k = self.s3, self.k
+        s3, k = self.s3, self.object_key
         for stored, sent, *error in ((KEY, None, 400, "InvalidRequest"), (None, KEY, 400, "InvalidRequest"),
                                      (KEY, OTHER_KEY, 403, "AccessDenied")):
             self.ok(s3.put(k, b"v", sending(stored)))
@@ -141,10 +141,10 @@ class OneMaster(KeyedTest, LifecycleTest):
                 self.refused(self.complete(k, upload, keyed(sent)), 400, "InvalidRequest")
 
     def test_forms_and_copies(self):
-        self.check_writes(self.k, self.k + "2")
+        self.check_writes(self.object_key, self.object_key + "2")
 
     def test_multipart_uploads(self):
-        s3, k, parts = self.s3, self.k, [PART, b"end"]
+        s3, k, parts = self.s3, self.object_key, [PART, b"end"]
         whole = {"x-amz-checksum-algorithm": "CRC32", "x-amz-checksum-type": "FULL_OBJECT"}
         for choice, last in ({}, {}), (whole, {}), (whole, {**keyed(), CRC: crc32(PART + b"end")}):
             upload = self.create(k, headers=choice)
@@ -165,36 +165,38 @@ class OneMaster(KeyedTest, LifecycleTest):
                          [str(len(PART) + 3), "2"])
 
     def test_a_part_without_a_checksum_and_a_repeated_completion(self):
-        upload = self.create(self.k, headers={"x-amz-checksum-algorithm": "CRC32"})
-        etag = self.ok(self.s3.put(self.k, b"v", keyed(), uploadId=upload, partNumber=1)).headers["etag"]
+        upload = self.create(self.object_key, headers={"x-amz-checksum-algorithm": "CRC32"})
+        etag = self.ok(self.s3.put(self.object_key, b"v", keyed(), uploadId=upload,
+                                   partNumber=1)).headers["etag"]
         body = (f"<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>{etag}</ETag></Part>"
                 "</CompleteMultipartUpload>").encode()
         for key, status in (KEY, 200), (KEY, 200), (OTHER_KEY, 403):
-            self.expect(self.s3.post(self.k, body, keyed(key), uploadId=upload), status)
-        self.reads(self.k, b"v")
+            self.expect(self.s3.post(self.object_key, body, keyed(key), uploadId=upload), status)
+        self.reads(self.object_key, b"v")
 
     def test_each_version_keeps_its_key(self):
         self.versioning()
         old = self.put("k", b"old", keyed())
         self.put("k", b"newer", keyed(OTHER_KEY))
-        self.reads(self.k, b"old", versionId=old)
-        self.refused(self.s3.get(self.k, keyed()), 403, "AccessDenied")
+        self.reads(self.object_key, b"old", versionId=old)
+        self.refused(self.s3.get(self.object_key, keyed()), 403, "AccessDenied")
         self.assertEqual(self.listed("Version/Size"), ["5", "3", "0"])
-        self.expect(self.s3.delete(self.k), 204)
-        self.refused(self.s3.get(self.k, keyed()), 404, "NoSuchKey")
-        source = {"x-amz-copy-source": f"{self.k}?versionId={old}", **keyed(source=True)}
+        self.expect(self.s3.delete(self.object_key), 204)
+        self.refused(self.s3.get(self.object_key, keyed()), 404, "NoSuchKey")
+        source = {"x-amz-copy-source": f"{self.object_key}?versionId={old}", **keyed(source=True)}
         self.put("k", None, {**source, **keyed()})
-        self.reads(self.k, b"old")
+        self.reads(self.object_key, b"old")
 
     def test_presigned_urls(self):
         for count in range(4):
             query, headers = dict([*keyed().items()][:count]), dict([*keyed().items()][count:])
-            self.confirmed(self.s3.put(self.k, b"%d" % count, headers, expires=60, **query))
-            self.assertEqual(self.ok(self.s3.get(self.k, headers, expires=60, **query)).body, b"%d" % count)
-            self.refused(self.s3.get(self.k, expires=60), 400, "InvalidRequest")
+            self.confirmed(self.s3.put(self.object_key, b"%d" % count, headers, expires=60, **query))
+            self.assertEqual(self.ok(self.s3.get(self.object_key, headers, expires=60, **query)).body,
+                             b"%d" % count)
+            self.refused(self.s3.get(self.object_key, expires=60), 400, "InvalidRequest")
 
     def test_a_refusal_stores_nothing_and_quotes_no_key(self):
-        s3, k = self.s3, self.b + "/refused"
+        s3, k = self.s3, self.bucket + "/refused"
         stranger = endpoint_of(self.cluster.master, account=(ROOT[0], "another-secret"))
         cases = [(s3.put(k, b"v", expires=60, **{ALGORITHM: "AES256"}), 400, "InvalidArgument"),
                  (s3.put(k, b"v", {**keyed(), SSE: "AES256"}), 400, "InvalidArgument"),
@@ -222,10 +224,10 @@ class OneMaster(KeyedTest, LifecycleTest):
             self.assertNotIn(max(re.findall(r"\w+", keyed()[name]), key=len), seen)
 
     def test_a_bucket_blocks_only_new_encrypted_objects(self):
-        s3, k = self.s3, self.k
+        s3, k = self.s3, self.object_key
         upload = self.create(k)
         self.ok(self.block(b"SSE-C"))
-        self.assertIn(b"SSE-C", self.ok(s3.get(self.b, encryption="")).body)
+        self.assertIn(b"SSE-C", self.ok(s3.get(self.bucket, encryption="")).body)
         self.ok(s3.copy(k, k + "2", keyed(source=True)))
         for response in (s3.put(k, b"v", keyed()), s3.copy(k + "2", k, keyed()), self.submit(k, keyed()),
                          s3.post(k, None, keyed(), uploads=""),
@@ -236,16 +238,16 @@ class OneMaster(KeyedTest, LifecycleTest):
         self.confirmed(s3.put(k, b"v", keyed()))
 
     def test_a_policy_demands_a_key(self):
-        self.expect(self.s3.put(self.b, json.dumps({"Statement": {
+        self.expect(self.s3.put(self.bucket, json.dumps({"Statement": {
             "Effect": "Deny", "Principal": "*", "Action": "s3:PutObject",
-            "Resource": f"arn:aws:s3:::{self.b[1:]}/*",
+            "Resource": f"arn:aws:s3:::{self.bucket[1:]}/*",
             "Condition": {"Null": {"s3:" + ALGORITHM: True}}}}).encode(), policy=""), 204)
-        self.refused(self.s3.put(self.k, b"v"), 403, "AccessDenied")
-        self.refused(self.s3.post(self.k, uploads=""), 403, "AccessDenied")
-        upload = self.create(self.k)
-        self.send_parts(self.k, upload, [b"v"])
-        self.ok(self.complete(self.k, upload))
-        self.reads(self.k, b"v")
+        self.refused(self.s3.put(self.object_key, b"v"), 403, "AccessDenied")
+        self.refused(self.s3.post(self.object_key, uploads=""), 403, "AccessDenied")
+        upload = self.create(self.object_key)
+        self.send_parts(self.object_key, upload, [b"v"])
+        self.ok(self.complete(self.object_key, upload))
+        self.reads(self.object_key, b"v")
 
     def test_lifecycle_rules_see_the_plain_size(self):
         self.put("four", b"1234", keyed())
@@ -257,16 +259,16 @@ class OneMaster(KeyedTest, LifecycleTest):
 class OtherStores(KeyedTest, ShardedS3Test):
     def test_without_the_option(self):
         self.store(volumes=1)
-        for response in self.s3.put(self.b + "/k", b"v", keyed()), self.block(b"NONE"):
+        for response in self.s3.put(self.bucket + "/k", b"v", keyed()), self.block(b"NONE"):
             self.refused(response, 501, "NotImplemented")
             self.assertIn("--client-keys", text(response, "Message"))
 
     def test_a_key_overrides_default_encryption(self):
         self.store("--client-keys", volumes=1, volume_options=["--encrypted-disks"])
-        self.await_keys(self.b + "/k")
-        self.ok(self.s3.put(self.b, DEFAULT_ENCRYPTION, encryption=""))
-        self.confirmed(self.s3.put(self.b + "/k", b"v", keyed()))
-        self.reads(self.b + "/k", b"v")
+        self.await_keys(self.bucket + "/k")
+        self.ok(self.s3.put(self.bucket, DEFAULT_ENCRYPTION, encryption=""))
+        self.confirmed(self.s3.put(self.bucket + "/k", b"v", keyed()))
+        self.reads(self.bucket + "/k", b"v")
 
     def test_shards(self):
         self.sharded(1, "--client-keys").join(["--client-keys"])
@@ -283,33 +285,34 @@ class Follower(KeyedTest, DepositTest):
         options = ["--client-keys", "--webhooks", targets_file(app=receiver)]
         self.use(self.new_masters(master_options=options, subvolumes=2))
         self.await_deposits()
-        self.await_keys(self.k)
-        self.ok(self.s3.put(self.b, document(rule("app")), notification=""))
+        self.await_keys(self.object_key)
+        self.ok(self.s3.put(self.bucket, document(rule("app")), notification=""))
         with self.counting(adopted=1):
             digests = {"Content-MD5": b64(hashlib.md5(BODY).digest()), CRC: crc32(BODY)}
-            self.confirmed(self.s3.put(self.k, BODY, {**keyed(), **digests}))
-        self.refused(self.s3.put(self.k, BODY, {**keyed(), "Content-MD5": b64(bytes(16))}), 400, "BadDigest")
-        self.reads(self.k, BODY)
-        upload = self.create(self.k + "2")
+            self.confirmed(self.s3.put(self.object_key, BODY, {**keyed(), **digests}))
+        self.refused(self.s3.put(self.object_key, BODY, {**keyed(), "Content-MD5": b64(bytes(16))}), 400,
+                     "BadDigest")
+        self.reads(self.object_key, BODY)
+        upload = self.create(self.object_key + "2")
         with self.counting(adopted=2):
-            self.send_parts(self.k + "2", upload, [PART, BODY])
-        self.ok(self.complete(self.k + "2", upload))
-        self.reads(self.k + "2", PART + BODY)
-        for key in self.k, self.k + "2":
+            self.send_parts(self.object_key + "2", upload, [PART, BODY])
+        self.ok(self.complete(self.object_key + "2", upload))
+        self.reads(self.object_key + "2", PART + BODY)
+        for key in self.object_key, self.object_key + "2":
             self.assertEqual({BODY[:32] in pathlib.Path(file).read_bytes()
-                              for file in files_of(self.c, key)}, {False})
+                              for file in files_of(self.cluster, key)}, {False})
         self.assertEqual([event.object["size"] for event in receiver.wait(2)], [len(BODY), len(PART + BODY)])
-        self.check_writes(self.k, self.k + "2")
+        self.check_writes(self.object_key, self.object_key + "2")
 
     def test_with_tls(self):
         tls = Authority().options()
         self.use(self.new_masters(master_options=["--client-keys", *tls], volume_options=tls), tls=True)
         self.await_deposits()
-        self.await_keys(self.k)
+        self.await_keys(self.object_key)
         with self.counting(adopted=1):
-            self.confirmed(self.s3.put(self.k, BODY, keyed()))
-        self.reads(self.k, BODY)
-        self.check_writes(self.k, self.k + "2")
+            self.confirmed(self.s3.put(self.object_key, BODY, keyed()))
+        self.reads(self.object_key, BODY)
+        self.check_writes(self.object_key, self.object_key + "2")
 
 
 class WithoutTls(NetworkTest, KeyedTest, ShardedS3Test):
@@ -319,8 +322,9 @@ class WithoutTls(NetworkTest, KeyedTest, ShardedS3Test):
         for proxy, scheme, status in (("10.9.0.1", "https", 400), (self.HOST, "http", 400),
                                       (self.HOST, "https", 200)):
             self.store("--client-keys", "--listen=0.0.0.0", "--trusted-proxy", proxy, volumes=1)
-            self.await_keys(self.b + "/k")
-            head = self.s3.request_head("GET", self.b + "/k", None, {**keyed(), "X-Forwarded-Proto": scheme})
+            self.await_keys(self.bucket + "/k")
+            head = self.s3.request_head("GET", self.bucket + "/k", None,
+                                        {**keyed(), "X-Forwarded-Proto": scheme})
             with Raw(self.s3.port, host=self.HOST) as connection:
                 response = self.expect(connection.send(head).answer(), status)
             self.assertEqual(b"without TLS" in response.body, status == 400)

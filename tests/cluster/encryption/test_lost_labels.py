@@ -18,37 +18,37 @@ ACCOUNTS = "anonymous - read,write,admin\nbackup pw read,ciphertext\n"
 
 class LostLabels(CiphertextTest):
     def setUp(self):
-        self.c = self.keyed_store("--credentials", file_with(ACCOUNTS), volumes=2, replicas=2)
-        self.name = self.b + "/secret"
+        self.cluster = self.keyed_store("--credentials", file_with(ACCOUNTS), volumes=2, replicas=2)
+        self.name = self.bucket + "/secret"
         self.value = self.put_keyed(self.name, content(1, FRAME_TEXT + 1))
 
     def paths(self, name):
-        self.c.settle()
-        return [file.path for file in files_of(self.c, name)]
+        self.cluster.settle()
+        return [file.path for file in files_of(self.cluster, name)]
 
     def assert_refused(self, name):
-        backup = endpoint_of(self.c.master, account=("backup", "pw"))
+        backup = endpoint_of(self.cluster.master, account=("backup", "pw"))
         self.assertIn(WHY, self.expect(self.s3.get(name), 400).body)
         self.assertIn(WHY, self.expect(self.s3.get(name, keyed()), 500).body)
         self.assertIn(WHY, self.expect(backup.get(name), 400).body)
         self.assertIn(WHY, self.s3.copy(name, name + " copy").body)
-        self.assertGreaterEqual(self.c.get(name).status, 400)
+        self.assertGreaterEqual(self.cluster.get(name).status, 400)
 
     def findings(self):
-        return sorted((found["problem"], found["key"]) for found in self.verify(self.c, 1)["findings"])
+        return sorted((found["problem"], found["key"]) for found in self.verify(self.cluster, 1)["findings"])
 
     def test_the_objects_are_refused_until_they_are_stored_again(self):
-        others = {self.b + "/empty": b"", self.b + "/joined": [(3, b"part")]}
+        others = {self.bucket + "/empty": b"", self.bucket + "/joined": [(3, b"part")]}
         values = {name: self.put_keyed(name, value) for name, value in others.items()}
         values[self.name] = self.value
-        plain = self.b + "/text"
+        plain = self.bucket + "/text"
         self.ok(self.s3.put(plain, self.value))
         for name in *values, plain:
             strip(*self.paths(name))
 
-        self.assertEqual(self.rebuild(self.c, status=1).count(WHY), len(values))
+        self.assertEqual(self.rebuild(self.cluster, status=1).count(WHY), len(values))
         self.assertEqual(self.findings(), [("label", name) for name in values])
-        self.assertEqual(texts(self.s3.get(self.b), "Contents/Size"),
+        self.assertEqual(texts(self.s3.get(self.bucket), "Contents/Size"),
                          [str(len(value)) for value in (*values.values(), self.value)])
         self.has(plain, self.value)
 
@@ -56,47 +56,47 @@ class LostLabels(CiphertextTest):
             self.assert_refused(name)
             self.put_keyed(name, larder_decrypt(self.paths(name)[0]).stdout)
             self.same(self.ok(self.s3.get(name, keyed())).body, value)
-        self.assertTrue(self.verify(self.c)["ok"])
+        self.assertTrue(self.verify(self.cluster)["ok"])
 
     def test_a_repair_keeps_the_doubt_and_the_original_attributes_end_it(self):
         kept, repaired = self.paths(self.name)
         original = {name: os.getxattr(kept, name) for name in os.listxattr(kept)}
         strip(kept, repaired)
-        self.rebuild(self.c, status=1)
+        self.rebuild(self.cluster, status=1)
 
         os.remove(repaired)
-        self.repair(self.c, "--settle", "1ms", status=1)
-        wait_labels(self.c, self.name, ["replica"] * 2)
+        self.repair(self.cluster, "--settle", "1ms", status=1)
+        wait_labels(self.cluster, self.name, ["replica"] * 2)
         self.assertEqual(label_of(repaired), "lost")
         self.same(larder_decrypt(repaired).stdout, self.value)
 
-        self.rebuild(self.c, status=1)
+        self.rebuild(self.cluster, status=1)
         self.assert_refused(self.name)
         self.assertEqual(self.findings(), [("label", self.name)])
 
         strip(kept)
         for name, value in original.items():
             os.setxattr(kept, name, value)
-        self.rebuild(self.c)
+        self.rebuild(self.cluster)
         self.same(self.ok(self.s3.get(self.name, keyed())).body, self.value)
-        self.assertTrue(self.verify(self.c)["ok"])
+        self.assertTrue(self.verify(self.cluster)["ok"])
 
     def test_verify_reports_a_label_that_only_the_index_has_lost(self):
-        self.ok(self.s3.put(self.b, versioning("Enabled"), versioning=""))
+        self.ok(self.s3.put(self.bucket, versioning("Enabled"), versioning=""))
         latest = self.put_keyed(self.name, b"latest")
         paths = self.paths(self.name)
-        original = save(files_of(self.c, self.name))
+        original = save(files_of(self.cluster, self.name))
         strip(*paths)
-        self.rebuild(self.c, status=1)
+        self.rebuild(self.cluster, status=1)
 
         put_back(original)
         self.assertEqual(self.findings(), [("label", self.name)] * 2)
-        self.assertIn("rebuild the index", self.verify(self.c, 1)["findings"][0]["detail"])
+        self.assertIn("rebuild the index", self.verify(self.cluster, 1)["findings"][0]["detail"])
 
-        self.rebuild(self.c)
+        self.rebuild(self.cluster)
         self.same(self.ok(self.s3.get(self.name, keyed())).body, latest)
         self.same(self.ok(self.s3.get(self.name, keyed(), versionId="null")).body, self.value)
-        self.assertTrue(self.verify(self.c)["ok"])
+        self.assertTrue(self.verify(self.cluster)["ok"])
 
     def test_a_master_that_asks_the_volumes_for_the_metadata(self):
         paths = self.paths(self.name)
@@ -104,7 +104,7 @@ class LostLabels(CiphertextTest):
         strip(*paths)
         for path in paths:
             os.truncate(path, 0)  # The rebuild then records no metadata.
-        self.assertNotIn(WHY, self.rebuild(self.c, status=1))
+        self.assertNotIn(WHY, self.rebuild(self.cluster, status=1))
 
         for path in paths:
             pathlib.Path(path).write_bytes(stored)
@@ -117,34 +117,35 @@ class LostLabels(CiphertextTest):
         strip(*paths)
         for path in paths:
             pathlib.Path(path).write_bytes(bytes(len(stored)))
-        self.rebuild(self.c)
+        self.rebuild(self.cluster)
         for path in paths:
             pathlib.Path(path).write_bytes(stored)
         self.expect(self.s3.get(self.name), 503)
         self.expect(self.s3.get(self.name, {"Range": "bytes=100-"}), 503)
 
         os.remove(repaired)
-        self.repair(self.c, "--settle", "1ms", status=1)
-        wait_labels(self.c, self.name, ["replica"] * 2)
+        self.repair(self.cluster, "--settle", "1ms", status=1)
+        wait_labels(self.cluster, self.name, ["replica"] * 2)
         self.assertEqual(label_of(repaired), "lost")
         os.remove(kept)
         self.assertGreaterEqual(self.s3.get(self.name).status, 400)
 
     def test_a_copy_keeps_a_label_that_only_the_index_has_lost(self):
         kept, repaired = self.paths(self.name)
-        original = save(files_of(self.c, self.name)[:1])
+        original = save(files_of(self.cluster, self.name)[:1])
         strip(kept, repaired)
-        self.rebuild(self.c, status=1)
+        self.rebuild(self.cluster, status=1)
 
         put_back(original)
         os.remove(repaired)
-        self.repair(self.c, "--settle", "1ms", status=1)
-        wait_labels(self.c, self.name, ["replica"] * 2)
+        self.repair(self.cluster, "--settle", "1ms", status=1)
+        wait_labels(self.cluster, self.name, ["replica"] * 2)
         self.assertEqual(label_of(repaired), label_of(kept))
 
     def test_fragments_that_return_bring_their_label(self):
-        c = self.c = self.keyed_store("--erasure=2+1", "--erasure-above=64", "--grace=0", *PAUSED, volumes=3)
-        name = self.b + "/coded"
+        c = self.cluster = self.keyed_store("--erasure=2+1", "--erasure-above=64", "--grace=0", *PAUSED,
+                                            volumes=3)
+        name = self.bucket + "/coded"
         self.put_keyed(name, self.value)
         convert(c, name, "2+1")
         wait_labels(c, name, labels_of("2+1"))
@@ -161,19 +162,19 @@ class LostLabels(CiphertextTest):
 
     def test_the_index_knows_better(self):
         strip(*self.paths(self.name))
-        self.run_tool(self.c, 0, "verify")
+        self.run_tool(self.cluster, 0, "verify")
         self.same(self.ok(self.s3.get(self.name, keyed())).body, self.value)
 
     def test_a_plain_object_that_looks_like_ciphertext(self):
         stored = self.read(self.paths(self.name)[0])
-        self.ok(self.s3.put(self.b + "/copy", stored))
-        strip(self.paths(self.b + "/copy")[0])
-        self.rebuild(self.c)
-        self.has(self.b + "/copy", stored)
+        self.ok(self.s3.put(self.bucket + "/copy", stored))
+        strip(self.paths(self.bucket + "/copy")[0])
+        self.rebuild(self.cluster)
+        self.has(self.bucket + "/copy", stored)
 
         # These disks have never had an encrypted object.
-        self.c = self.keyed_store()
-        self.ok(self.s3.put(self.b + "/copy", stored))
-        strip(*self.paths(self.b + "/copy"))
-        self.rebuild(self.c)
-        self.has(self.b + "/copy", stored)
+        self.cluster = self.keyed_store()
+        self.ok(self.s3.put(self.bucket + "/copy", stored))
+        strip(*self.paths(self.bucket + "/copy"))
+        self.rebuild(self.cluster)
+        self.has(self.bucket + "/copy", stored)

@@ -30,22 +30,22 @@ class WithoutKey(S3Test):
 
     def setUp(self):
         super().setUp()
-        self.c, self.key = self.cluster, self.b + "/secret.png"
+        self.key = self.bucket + "/secret.png"
         self.dir = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.ok(self.s3.put(self.key, TEXT, keyed()))
 
     def run_tool(self, *args, status=0):
-        done = self.c.larder(*args)
+        done = self.cluster.larder(*args)
         self.assertEqual(done.returncode, status, done)
         self.assertEqual(WHY in done.stderr, bool(status), done)
         return done.stdout.decode()
 
     def assert_intact(self, value=TEXT):
         self.assertEqual(self.ok(self.s3.get(self.key, keyed())).body, value)
-        self.assertIn(WHY, self.expect(self.c.get(self.key), 400).body)
+        self.assertIn(WHY, self.expect(self.cluster.get(self.key), 400).body)
 
     def test_native_requests(self):
-        url = self.c.url + self.key
+        url = self.cluster.url + self.key
         self.assertIn(WHY, self.expect(fetch("GET", url + "?relay"), 400).body)
         self.assertIn(WHY, self.expect(fetch("PUT", f"{url}2?from={self.key}", b""), 400).body)
         self.assertIn(b"S3 port", self.expect(fetch("PUT", url, b"plain", keyed()), 501).body)
@@ -61,23 +61,24 @@ class WithoutKey(S3Test):
     def test_commands_that_need_the_content_fail(self):
         file = self.dir / "secret.png"
         for args in (("get", self.key, file), ("get", "--salvage", self.key, file),
-                     ("get", "--version-id", "null", self.key, file), ("get", "-r", self.b, self.dir),
-                     ("cp", self.key, "/copy"), ("mv", self.key, "/copy"), ("mv", "-r", self.b, "/copy"),
+                     ("get", "--version-id", "null", self.key, file), ("get", "-r", self.bucket, self.dir),
+                     ("cp", self.key, "/copy"), ("mv", self.key, "/copy"), ("mv", "-r", self.bucket, "/copy"),
                      ("share", self.key)):
             self.run_tool(*args, status=1)
         self.assertEqual(os.listdir(self.dir), [])
         file.write_bytes(TEXT)
-        self.run_tool("sync", self.dir, self.b, status=1)
+        self.run_tool("sync", self.dir, self.bucket, status=1)
         self.assert_intact()
 
     def test_release_1_4_0_gets_nothing(self):
-        done = subprocess.run([build_release("7081097b") + "/larder", "get", "-m", self.c.url, self.key],
+        done = subprocess.run([build_release("7081097b") + "/larder", "get", "-m", self.cluster.url,
+                               self.key],
                               capture_output=True, timeout=120 * SLOW)
         self.assertEqual((done.returncode, done.stdout), (1, b""))
         self.assertIn(b"400", done.stderr)
 
     def test_commands_show_the_plain_size(self):
-        for args in ("ls", "--sizes", self.b + "/"), ("du", "-b", self.b), ("stat", self.key):
+        for args in ("ls", "--sizes", self.bucket + "/"), ("du", "-b", self.bucket), ("stat", self.key):
             self.assertRegex(self.run_tool(*args), rf"\b{len(TEXT)}\b")
         self.assertEqual(json.loads(self.run_tool("stat", "--json", self.key))["encryption"], "SSE-C")
         self.run_tool("verify", "--deep")
@@ -93,12 +94,12 @@ class WithoutKey(S3Test):
                 document += "</CompleteMultipartUpload>"
                 self.ok(self.s3.post(self.key, document.encode(), uploadId=upload))
             self.assertIn("encrypted:", self.run_tool("stat", self.key))
-            self.expect(self.c.request("UNLINK", self.key), 204)
+            self.expect(self.cluster.request("UNLINK", self.key), 204)
             self.run_tool("undo", self.key)
             self.assert_intact(b"".join(parts))
 
     def test_versions(self):
-        self.ok(self.s3.put(self.b, VERSIONING, versioning=""))
+        self.ok(self.s3.put(self.bucket, VERSIONING, versioning=""))
         self.run_tool("rm", self.key)
         self.run_tool("undo", self.key)
         self.assert_intact()
@@ -111,15 +112,15 @@ class WithoutKey(S3Test):
         self.has(self.key, b"plain")
 
     def test_console(self):
-        user, query = User(self.enterContext(Console(self.c))), "?key=" + self.key
+        user, query = User(self.enterContext(Console(self.cluster))), "?key=" + self.key
         page = self.ok(user.get("/object" + query))
         self.assertIn(WHY.decode(), text_of(page))
         self.assertNotIn(b"/share", page.body)
         self.expect(user.post("/tags" + query, name0="a", value0="b"), 303)
         self.assert_intact()
         refusals = [user.get("/download" + query), user.get("/preview" + query),
-                    user.get(f"/zip?prefix={self.b}/"), user.post("/share" + query, seconds=900)]
-        self.ok(self.s3.put(self.b, VERSIONING, versioning=""))
+                    user.get(f"/zip?prefix={self.bucket}/"), user.post("/share" + query, seconds=900)]
+        self.ok(self.s3.put(self.bucket, VERSIONING, versioning=""))
         self.ok(self.s3.put(self.key, b"plain"))
         self.assertIn(WHY.decode(), text_of(self.expect(user.post("/restore" + query), 409)))
         for response in refusals:
@@ -127,7 +128,7 @@ class WithoutKey(S3Test):
             self.assertNotIn("content-disposition", response.headers)
 
     def test_a_zip_download_is_refused_before_it_begins(self):
-        user, prefix = User(self.enterContext(Console(self.c))), self.b + "/"
+        user, prefix = User(self.enterContext(Console(self.cluster))), self.bucket + "/"
         self.ok(self.s3.put(prefix + "a/", b"", keyed()))
         self.ok(self.s3.put(prefix + "a/large", PART))
         self.ok(self.s3.put(prefix + "large", PART))
@@ -142,9 +143,9 @@ class WithoutKey(S3Test):
         self.assertEqual((archive.namelist(), archive.testzip()), (["a/", "a/large"], None))
 
     def test_an_encrypted_marker_does_not_stop_the_download_of_its_folder(self):
-        self.ok(self.s3.put(self.b + "/a/b/", b"", keyed()))
-        self.ok(self.s3.put(self.b + "/a/b/plain", TEXT))
-        self.run_tool("get", "-r", self.b + "/a", self.dir)
+        self.ok(self.s3.put(self.bucket + "/a/b/", b"", keyed()))
+        self.ok(self.s3.put(self.bucket + "/a/b/plain", TEXT))
+        self.run_tool("get", "-r", self.bucket + "/a", self.dir)
         self.assertEqual([path.read_bytes() for path in self.dir.rglob("plain")], [TEXT])
 
 
@@ -154,7 +155,7 @@ class OtherStores(ImportTest):
         c = self.store("--client-keys", "--erasure", "2+1", *secret, volume_options=secret, volumes=3,
                        subvolumes=1, replicas=2)
         for name, value in ("/small", TEXT), ("/large", coding.content(1)):
-            key = self.b + name
+            key = self.bucket + name
             self.ok(self.s3.put(key, value, keyed()))
             if value != TEXT:
                 coding.convert(c, key, "2+1")
@@ -168,7 +169,7 @@ class OtherStores(ImportTest):
     def test_import_does_not_copy_the_ciphertext_that_a_backup_may_read(self):
         accounts = file_with("root pw keys\nbackup pw read / /admin/ciphertext\n")
         source = self.store("--client-keys", "--credentials", accounts, account=("root", "pw"), volumes=1)
-        key, self.source = self.b + "/secret", endpoint_of(source.master, account=("backup", "pw"))
+        key, self.source = self.bucket + "/secret", endpoint_of(source.master, account=("backup", "pw"))
         self.ok(self.s3.put(key, TEXT, keyed()))
         self.ok(self.source.get(key))
         self.master_url = self.store("--client-keys", volumes=1).url
@@ -177,18 +178,18 @@ class OtherStores(ImportTest):
     def test_import_names_encrypted_objects_and_keeps_their_copies(self):
         self.source = endpoint_of(self.new_cluster(**with_endpoint("--client-keys", volumes=1)).master)
         self.master_url = self.store("--client-keys", volumes=1).url
-        self.give(self.b)
-        self.give(self.b + "/replaced", b"plain")
-        self.ok(self.s3.put(self.b + "/own", TEXT, keyed()))
+        self.give(self.bucket)
+        self.give(self.bucket + "/replaced", b"plain")
+        self.ok(self.s3.put(self.bucket + "/own", TEXT, keyed()))
         self.run_import("--delete", copied=1, deleted=0)
         encrypted = {"/replaced": TEXT, "/new": TEXT, "/empty": b""}
         for name, value in encrypted.items():
-            self.give(self.b + name, value, keyed())
-        self.give(self.b + "/plain", b"plain")
+            self.give(self.bucket + name, value, keyed())
+        self.give(self.bucket + "/plain", b"plain")
         for option in "--dry-run", "--delete":
             output = self.run_import(option, status=1, deleted=0)
             for name in encrypted:
                 self.assertRegex(output, name + ".*" + WHY.decode())
         self.assertRegex(output, r"copied:? +1\b")
-        self.has(self.b + "/replaced", b"plain")
-        self.ok(self.s3.get(self.b + "/own", keyed()))
+        self.has(self.bucket + "/replaced", b"plain")
+        self.ok(self.s3.get(self.bucket + "/own", keyed()))

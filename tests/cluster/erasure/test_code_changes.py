@@ -16,11 +16,11 @@ class ChangeTest(ConversionTest):
     def test_files_in_their_grace_period_are_not_in_the_way(self):
         c = self.coded_store("2+1", "--grace", "1h")
         parts = [content(1, 5 << 20), content(2)]
-        self.put_in_parts(self.k, parts)
+        self.put_in_parts(self.object_key, parts)
         self.expect(c.put("/plain", content(3)), 201)
         for code in "2+1", "off", "2+1":
             self.restart_with(c, "--erasure", code)
-            for key, value in (self.k, b"".join(parts)), ("/plain", content(3)):
+            for key, value in (self.object_key, b"".join(parts)), ("/plain", content(3)):
                 self.expect(c.request("REBALANCE", key), 204)
                 self.assertEqual(labels_in_record(c, key), REPLICAS if code == "off" else labels_of(code))
                 self.reads(c, key, value)

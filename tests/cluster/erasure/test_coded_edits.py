@@ -37,7 +37,7 @@ class Edits(CodedTest):
 
     def test_unlink_and_undo(self):
         c = self.coded_store()
-        value = self.put_coded(c, key := self.b + "/k", **HEADERS)
+        value = self.put_coded(c, key := self.bucket + "/k", **HEADERS)
         self.soon(lambda: c.request("UNLINK", key), 204)
         self.expect(c.get(key), 404)
         self.assertEqual([f.label for f in files_of(c, key) if "unlinked" in attributes(f.path)], FRAGMENTS)
@@ -47,7 +47,7 @@ class Edits(CodedTest):
 
     def test_copies(self):
         c = self.coded_store()
-        key, copy, part, native, moved = (f"{self.b}/{n}" for n in range(5))
+        key, copy, part, native, moved = (f"{self.bucket}/{n}" for n in range(5))
         value = self.put_coded(c, key, **HEADERS)
         self.ok(self.s3.copy(key, copy))
         upload = self.upload(part)
@@ -64,7 +64,7 @@ class Edits(CodedTest):
     def test_a_multipart_object(self):
         c = self.coded_store()
         parts = [PART, PART[::-1], b"end"]  # The MD5 of an object of this size is computed late.
-        self.put_in_parts(key := self.b + "/k", parts, HEADERS)
+        self.put_in_parts(key := self.bucket + "/k", parts, HEADERS)
         convert(c, key, self.code)
         wait_labels(c, key, FRAGMENTS)
         self.has(key, b"".join(parts), {**HEADERS, "etag": joined_etag(parts)})
@@ -82,7 +82,7 @@ class Versions(CodedTest, HistoryTest, ShardedS3Test):
 
     def test_records_move_within_a_history(self):
         c = self.coded_store()
-        self.write_coded(c, key := self.b + "/k", 1)
+        self.write_coded(c, key := self.bucket + "/k", 1)
         self.set_versioning()
         self.write_coded(c, key, 2)
         newer = [self.write_coded(c, key, 3), self.write(key, None)]
@@ -110,22 +110,22 @@ class Versions(CodedTest, HistoryTest, ShardedS3Test):
         self.assertEqual(c.own_keys(shard), [key])
         wait_files(c, key, FRAGMENTS * 2)
         self.assert_histories()
-        self.ok(self.s3.copy(key, copy := c.key_of(c.master, self.b + "/copy")))
+        self.ok(self.s3.copy(key, copy := c.key_of(c.master, self.bucket + "/copy")))
         self.has(copy, content(2))
 
 
 class Locks(CodedTest, LockTest):
     def test_tags_and_a_legal_hold(self):
         c = self.coded_store()
-        stored = self.ok(self.s3.put(self.k, content(1), {HOLD: "ON", "x-amz-tagging": "a=1"}))
+        stored = self.ok(self.s3.put(self.object_key, content(1), {HOLD: "ON", "x-amz-tagging": "a=1"}))
         version = stored.headers["x-amz-version-id"]
-        convert(c, self.k, self.code)
-        wait_labels(c, self.k, FRAGMENTS)
-        paths = {file.path for file in files_of(c, self.k)}
-        self.denied(self.s3.delete(self.k, versionId=version))
-        self.assertEqual(text(self.ok(self.s3.get(self.k, tagging="")), "TagSet/Tag/Value"), "1")
-        self.expect(self.s3.delete(self.k, tagging=""), 204)
+        convert(c, self.object_key, self.code)
+        wait_labels(c, self.object_key, FRAGMENTS)
+        paths = {file.path for file in files_of(c, self.object_key)}
+        self.denied(self.s3.delete(self.object_key, versionId=version))
+        self.assertEqual(text(self.ok(self.s3.get(self.object_key, tagging="")), "TagSet/Tag/Value"), "1")
+        self.expect(self.s3.delete(self.object_key, tagging=""), 204)
         self.ok(self.hold("OFF"))
-        self.has(self.k, content(1), {HOLD: "OFF", "x-amz-tagging-count": None})
-        self.expect(self.s3.delete(self.k, versionId=version), 204)
+        self.has(self.object_key, content(1), {HOLD: "OFF", "x-amz-tagging-count": None})
+        self.expect(self.s3.delete(self.object_key, versionId=version), 204)
         poll("the fragments are gone", 60 * SLOW, lambda: not any(map(os.path.exists, paths)))

@@ -15,8 +15,8 @@ class Life(CodedTest):
 
     def test_from_conversion_to_lost_disks_and_a_rebuild(self):
         c = self.coded_store("4+2", "--erasure-pause", "0")
-        key, value, headers = self.b + "/large", content(1), {"x-amz-meta-owner": "ann"}
-        self.ok(self.s3.put(self.b + "/small", b"small"))
+        key, value, headers = self.bucket + "/large", content(1), {"x-amz-meta-owner": "ann"}
+        self.ok(self.s3.put(self.bucket + "/small", b"small"))
         headers["etag"] = self.ok(self.s3.put(key, value, headers)).headers["etag"]
 
         def is_readable():
@@ -26,7 +26,7 @@ class Life(CodedTest):
         wait_labels(c, key, labels_of("4+2"))
         files = files_of(c, key)
         self.assertLess(sum(os.path.getsize(file.path) for file in files), 1.55 * len(value))
-        self.assertEqual(labels_on_disks(c, self.b + "/small"), ["replica"] * 3)
+        self.assertEqual(labels_on_disks(c, self.bucket + "/small"), ["replica"] * 3)
         is_readable()
 
         lost = [file.volume for file in files[:2]]
@@ -52,9 +52,9 @@ class Life(CodedTest):
         is_readable()
 
     def test_old_versions_are_repaired_and_moved(self):
-        c, key = self.coded_store("2+1", "--erasure-pause", "0"), self.b + "/versioned"
+        c, key = self.coded_store("2+1", "--erasure-pause", "0"), self.bucket + "/versioned"
         self.ok(self.s3.put(key, content(0)))
-        self.ok(versioning(self.s3, self.b))
+        self.ok(versioning(self.s3, self.bucket))
         second = self.ok(self.s3.put(key, content(1))).headers["x-amz-version-id"]
         self.ok(self.s3.put(key, content(2)))
         poll("all versions are converted", 60 * SLOW,

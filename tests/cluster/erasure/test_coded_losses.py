@@ -64,16 +64,16 @@ class Rebuild(Recovery):
     def test_a_version_without_a_manifest_stays_listed_and_locked(self):
         c = self.begin()
         backup = self.earlier_index()
-        stored = self.ok(self.s3.put(self.k, content(1, SIZE), {MODE: "COMPLIANCE", UNTIL: LATE}))
+        stored = self.ok(self.s3.put(self.object_key, content(1, SIZE), {MODE: "COMPLIANCE", UNTIL: LATE}))
         version = stored.headers["x-amz-version-id"]
-        self.encode(self.k)
+        self.encode(self.object_key)
         c.master.stop()
-        strip(*[file.path for file in files_of(c, self.k)])
+        strip(*[file.path for file in files_of(c, self.object_key)])
         self.recover(backup, status=1)
-        self.assertIn(b"<Size>%d<" % SIZE, self.read_back(self.b, versions="").body)
-        self.expect(self.s3.get(self.k), 503)
-        self.denied(self.s3.delete(self.k, versionId=version))
-        self.assertEqual(labels_on_disks(c, self.k), CODED)
+        self.assertIn(b"<Size>%d<" % SIZE, self.read_back(self.bucket, versions="").body)
+        self.expect(self.s3.get(self.object_key), 503)
+        self.denied(self.s3.delete(self.object_key, versionId=version))
+        self.assertEqual(labels_on_disks(c, self.object_key), CODED)
 
 
 class Restore(Rebuild):

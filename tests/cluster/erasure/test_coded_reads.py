@@ -80,7 +80,7 @@ class ReadTest(CodedTest):
 class Reads(ReadTest):
     def test_while_volumes_fail(self):
         c = self.coded_store("4+2")
-        value = self.put_coded(c, key := self.b + "/k", **HEADERS)
+        value = self.put_coded(c, key := self.bucket + "/k", **HEADERS)
         self.reads_everywhere(c, key, value)
         expected = {**HEADERS, "etag": etag(value), "content-length": str(LARGE)}
         for response in c.request("HEAD", key), self.s3.head(key):
@@ -103,7 +103,7 @@ class Reads(ReadTest):
 
     def test_missing_fragments_never_give_404(self):
         c = self.coded_store()
-        value = self.put_coded(c, key := self.b + "/k")
+        value = self.put_coded(c, key := self.bucket + "/k")
         lost = files_of(c, key)[:2]
         for file in lost:
             os.rename(file.path, c.path(file.label))
@@ -114,7 +114,7 @@ class Reads(ReadTest):
 
     def test_an_avoided_server_remains_a_source(self):
         c = self.coded_store()
-        value = self.put_coded(c, key := self.b + "/k")
+        value = self.put_coded(c, key := self.bucket + "/k")
         first, second, third = (file.volume for file in files_of(c, key))
         take_down(c, second)
         redirect = self.expect(c.request("GET", key, query="avoid=" + first.address, follow=False), 302)
@@ -154,7 +154,7 @@ class Reads(ReadTest):
 class Downloads(ReadTest):
     def test_conversion_restarts_and_an_overwrite(self):
         c = self.coded_store()
-        self.converts_during_download(c, key := self.b + "/k")
+        self.converts_during_download(c, key := self.bucket + "/k")
         value = content(key, HUGE)
         download = self.begin_download(key)
         command = [BIN + "/larder", "get", "--master", c.url, key, "-"]
@@ -182,7 +182,7 @@ class Downloads(ReadTest):
         start_together(c.volumes)
         c.start_master()
         self.enter(c.master)
-        value = self.put_coded(c, key := self.b + "/k", HUGE)
+        value = self.put_coded(c, key := self.bucket + "/k", HUGE)
 
         def gathers_locally():
             before = metric(local, GATHERS)
@@ -198,7 +198,7 @@ class Downloads(ReadTest):
 class Indexes(ReadTest, BackupTest):
     def test_metadata_comes_from_the_fragments(self):
         c = self.coded_store()
-        value = self.put_coded(c, key := self.b + "/k", **HEADERS)
+        value = self.put_coded(c, key := self.bucket + "/k", **HEADERS)
         modified = self.s3.head(key).headers["last-modified"]
         c.master.stop()
         write_index(c.path("index"), {b"!i" + key.encode(): "unusable"})
@@ -208,7 +208,7 @@ class Indexes(ReadTest, BackupTest):
     def test_a_record_with_both_forms(self):
         """Every location fails for its replica, but can still gather."""
         c = self.coded_store()
-        value = self.put_coded(c, key := self.b + "/k")
+        value = self.put_coded(c, key := self.bucket + "/k")
         record = c.record(key)
         files = map("{}@{}".format, record["labels"] + ["replica"] * 3, record["volumes"] * 2)
         text = f"L2 live 0 {record['naming']} {md5(value)} {','.join(files)} {record['manifests'][0]}"
@@ -222,11 +222,11 @@ class Indexes(ReadTest, BackupTest):
     def test_a_restored_index(self):
         c = self.coded_store()
         long = "x" * 300  # Its fragments are not in the directory of its replicas.
-        kept = {key: self.put_coded(c, key) for key in (self.b + "/kept", self.b + "/kept" + long)}
+        kept = {key: self.put_coded(c, key) for key in (self.bucket + "/kept", self.bucket + "/kept" + long)}
         self.put_coded(c, "/unlinked")
         self.expect(c.put("/converted", content(1)), 201)
-        self.patiently(lambda: versioning(self.s3, self.b), 200)
-        self.ok(self.s3.put(replaced := self.b + "/" + long, b"old"))
+        self.patiently(lambda: versioning(self.s3, self.bucket), 200)
+        self.ok(self.s3.put(replaced := self.bucket + "/" + long, b"old"))
         path, _ = self.backup(c)
         self.soon(lambda: c.request("UNLINK", "/unlinked"), 204)
         self.ok(self.s3.put(replaced, content(2)))
@@ -247,7 +247,7 @@ class Modes(ReadTest, ShardedS3Test, MastersTest):
     def test_a_follower(self):
         c = self.new_masters(masters=2, etcds=1, subvolumes=1, master_options=[*CODED, "--grace", "0"])
         self.enter(c.writer())
-        value = self.put_coded(c, key := self.b + "/k")
+        value = self.put_coded(c, key := self.bucket + "/k")
         follower, = c.followers()
         self.s3 = endpoint_of(follower)
         self.wait_same(c)
@@ -257,7 +257,7 @@ class Modes(ReadTest, ShardedS3Test, MastersTest):
 
     def test_a_key_of_another_shard(self):
         c = self.sharded(2, *CODED, volumes=3)
-        key = c.key_of(c.joined[0], self.b + "/k")
+        key = c.key_of(c.joined[0], self.bucket + "/k")
         c.record = lambda key: json.loads(c.request("GET", key, query="record").body)
         self.converts_during_download(c, key)
         self.reads(c, key, content(key, HUGE))

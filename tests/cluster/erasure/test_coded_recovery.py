@@ -62,27 +62,29 @@ class Rebuild(Recovery):
     def test_versions_keep_their_metadata_and_locks(self):
         c = self.begin()
         headers = {MODE: "COMPLIANCE", UNTIL: LATE, "content-type": "text/odd", "x-amz-meta-a": "b"}
-        ids = [self.ok(self.s3.put(self.k, content(n, SIZE + n), headers)).headers["x-amz-version-id"]
+        ids = [self.ok(self.s3.put(self.object_key, content(n, SIZE + n),
+                                   headers)).headers["x-amz-version-id"]
                for n in range(2)]
-        self.ok(self.s3.put(self.k, tagging("kept"), tagging=""))
+        self.ok(self.s3.put(self.object_key, tagging("kept"), tagging=""))
         backup = self.earlier_index()
-        self.expect(self.s3.delete(self.k), 204)
-        ids.append(self.ok(self.s3.put(self.k, content(2, SIZE), headers)).headers["x-amz-version-id"])
+        self.expect(self.s3.delete(self.object_key), 204)
+        ids.append(self.ok(self.s3.put(self.object_key, content(2, SIZE),
+                                       headers)).headers["x-amz-version-id"])
         self.run_tool(c, 0, "rebalance")
         c.settle()
-        self.assertEqual(labels_on_disks(c, self.k), sorted(CODED * 3) + REPLICAS)
+        self.assertEqual(labels_on_disks(c, self.object_key), sorted(CODED * 3) + REPLICAS)
 
         def observe():
             names = [*headers, "etag", "last-modified", "content-length", "x-amz-tagging-count"]
-            responses = [self.read_back(self.k, versionId=version) for version in ids]
-            return (self.read_back(self.b, versions="").body,
+            responses = [self.read_back(self.object_key, versionId=version) for version in ids]
+            return (self.read_back(self.bucket, versions="").body,
                     [(r.body, [r.headers.get(name) for name in names]) for r in responses])
 
         before = observe()
         self.recover(backup)
         self.assertEqual(observe(), before)
         for version in ids:
-            self.denied(self.s3.delete(self.k, versionId=version))
+            self.denied(self.s3.delete(self.object_key, versionId=version))
         self.is_intact()
 
 
@@ -93,7 +95,7 @@ class Restore(Rebuild):
 class Sharded(Recovery, ShardsTest):
     def test_one_shard_is_rebuilt_and_then_all_are_merged(self):
         self.code, self.values = "2+1", {}
-        c = self.c = self.new_store(shards=2, volumes=3, subvolumes=1, master_options=[
+        c = self.cluster = self.new_store(shards=2, volumes=3, subvolumes=1, master_options=[
             "--erasure", self.code, "--erasure-above", "64", "--grace", "0", *PAUSED])
         for key in map(c.key_of, c.shards):
             self.values[key] = content(key, SIZE)

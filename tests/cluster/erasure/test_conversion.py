@@ -19,7 +19,7 @@ class JobTest(ConversionTest):
         c = self.coded_store("2+1", *SOON)
         watch = Watch(c)
         self.addCleanup(watch.close)
-        self.upload(self.k, [content("part")])
+        self.upload(self.object_key, [content("part")])
         self.expect(c.put("/at-the-limit", content(1, 1 << 20)), 201)
         self.expect(c.put("/large", content(2, (1 << 20) + 1)), 201)
         wait_labels(c, "/large", labels_of("2+1"))
@@ -91,12 +91,12 @@ class RebalanceTest(ConversionTest):
     def test_a_multipart_object_keeps_its_etag_and_parts(self):
         c = self.coded_store()
         parts = [content(1, 5 << 20), content(2, 4 << 20)]
-        self.put_in_parts(self.k, parts)
-        etag = self.ok(self.s3.head(self.k)).headers["etag"]
+        self.put_in_parts(self.object_key, parts)
+        etag = self.ok(self.s3.head(self.object_key)).headers["etag"]
         self.assertIn("1 to convert", self.run_tool(c, 0, "rebalance").stdout.decode())
-        self.assertEqual(labels_in_record(c, self.k), labels_of("2+1"))
-        self.has(self.k, b"".join(parts), {"etag": etag})
-        self.assertTrue(self.expect(self.s3.get(self.k, partNumber=2), 206).body == parts[1])
+        self.assertEqual(labels_in_record(c, self.object_key), labels_of("2+1"))
+        self.has(self.object_key, b"".join(parts), {"etag": etag})
+        self.assertTrue(self.expect(self.s3.get(self.object_key, partNumber=2), 206).body == parts[1])
 
     def test_the_option_is_forgotten_changed_and_turned_off(self):
         c = self.coded_store(volumes=4)

@@ -30,20 +30,20 @@ class YieldTest(ConversionTest):
 
     def test_the_job_yields_a_noncurrent_version_and_stops_with_the_master(self):
         c = self.relayed_store()
-        version = self.ok(self.s3.put(self.k, content(1))).headers["x-amz-version-id"]
+        version = self.ok(self.s3.put(self.object_key, content(1))).headers["x-amz-version-id"]
         self.put()
         self.expect(c.put("/other", content(2)), 201)
-        traps = [self.trap(PROVE, self.k), self.trap(PROVE, "/other")]
+        traps = [self.trap(PROVE, self.object_key), self.trap(PROVE, "/other")]
         with racing():
             self.restart_with(c, "--erasure", "2+1", *IMMEDIATE)
         for trap in traps:
             trap.wait()
-        self.expect(self.s3.delete(self.k, versionId=version), 204)
+        self.expect(self.s3.delete(self.object_key, versionId=version), 204)
         c.master.stop()
         self.assertNotIn("requests-cut-off", c.master.log_text())
         self.release_all()
         c.start_master()
-        wait_labels(c, self.k, REPLICAS)
+        wait_labels(c, self.object_key, REPLICAS)
         wait_labels(c, "/other", labels_of("2+1"))
 
     def test_a_delete_during_decoding_leaves_no_replica(self):

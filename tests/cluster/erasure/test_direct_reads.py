@@ -21,11 +21,11 @@ def corrupt(path, offset):
 
 class DirectReads(CodedTest):
     def prepare(self, size, *master_options, **options):
-        self.c = self.coded_store("2+1", *master_options, **options)
-        self.name = self.b + "/k"
-        self.value = self.put_coded(self.c, self.name, size)
-        self.files = files_of(self.c, self.name)
-        self.c.wait_idle()
+        self.cluster = self.coded_store("2+1", *master_options, **options)
+        self.name = self.bucket + "/k"
+        self.value = self.put_coded(self.cluster, self.name, size)
+        self.files = files_of(self.cluster, self.name)
+        self.cluster.wait_idle()
 
     def gathers(self, files=None):
         return sum(metric(file.volume, "larder_volume_gathers_total") for file in files or self.files)
@@ -41,7 +41,7 @@ class DirectReads(CodedTest):
 
     def overwrite(self):
         self.ok(self.s3.put(self.name, b"new"))
-        wait_labels(self.c, self.name, ["replica"] * 3)
+        wait_labels(self.cluster, self.name, ["replica"] * 3)
 
     def has_range(self, first, last):
         response = self.s3.get(self.name, {"Range": f"bytes={first}-{last}"})
@@ -53,7 +53,7 @@ class DirectReads(CodedTest):
         self.has(self.name, self.value)
         for first, last in (0, 0), (1, width - 1), (width - 1, width), (width, end), (end, end):
             self.has_range(first, last)
-        copy = self.b + "/copy"
+        copy = self.bucket + "/copy"
         self.ok(self.s3.put(copy, b"", {"x-amz-copy-source": self.name}))
         self.has(copy, self.value)
         return self.gathers() - before
@@ -64,11 +64,11 @@ class DirectReads(CodedTest):
 
     def test_volumes_of_an_earlier_release(self):
         self.prepare(HUGE + 1)
-        for volume in self.c.volumes:
+        for volume in self.cluster.volumes:
             volume.stop()
             volume.argv = from_release(build_release(EARLIER), volume.argv)
             volume.start()
-        self.c.catch_up()
+        self.cluster.catch_up()
         poll("the reads are direct", 30 * SLOW, lambda: self.reads_directly() == 0)
 
     def test_a_slow_reader_outlasts_the_idle_timeout_and_an_overwrite(self):
@@ -101,7 +101,7 @@ class DirectReads(CodedTest):
         lost.kill()
         poll("the volume is down", 30 * SLOW, lambda: any(
             v["name"] == lost.address and v["state"] == "down"
-            for v in self.c.admin("/admin/volumes")["volumes"]))
+            for v in self.cluster.admin("/admin/volumes")["volumes"]))
         before = self.gathers()
         self.has_range(LARGE // 2 + 1, LARGE - 1)
         self.assertEqual(self.gathers(), before)
@@ -135,7 +135,7 @@ class DirectReads(CodedTest):
             except FileNotFoundError:
                 return False
         poll("the fragment is repaired", 60 * SLOW, is_repaired, every=0.5)
-        wait_labels(self.c, self.name, labels_of(self.code))
+        wait_labels(self.cluster, self.name, labels_of(self.code))
 
     def test_a_missing_fragment_is_repaired(self):
         self.prepare(LARGE)

@@ -120,7 +120,7 @@ class LostAttributes(CodedTest):
 class LargeAttributes(CodedTest):
     def test_many_headers_and_a_long_key_survive_a_conversion_and_a_repair(self):
         c, value = self.coded_store(), content(1)
-        key = (self.b + "/").ljust(749, "k")
+        key = (self.bucket + "/").ljust(749, "k")
         headers = {"content-type": "text/" + "t" * 250, "x-amz-meta-empty": "",
                    **{"x-amz-meta-%02d" % n: "v" * 28 for n in range(63)}}
         self.ok(self.s3.put(key, value, headers))

@@ -28,7 +28,7 @@ RESTORING = {"Larder-Manifest": SEAL}
 
 class FragmentTest(VolumeTest):
     def use(self, cluster):
-        self.c, self.volume, self.name = cluster, cluster.volumes[0], self.path("object")
+        self.cluster, self.volume, self.name = cluster, cluster.volumes[0], self.path("object")
         self.replica = self.volume.url + self.put("object", OBJECT)
 
     def fragment(self, number):
@@ -213,15 +213,15 @@ class Files(FragmentTest):
         self.store_all()
         self.expect(self.ask("DELETE", self.fragment(1), {"Larder-Tombstone": "7"}), 204)
         self.assertEqual([self.on_disk(number).exists() for number in PIECES], [False, True, True])
-        self.assertEqual(self.c.admin("/admin/tombstones?place=/sv00", self.volume)["tombstones"],
+        self.assertEqual(self.cluster.admin("/admin/tombstones?place=/sv00", self.volume)["tombstones"],
                          [{"path": self.name[1:], "generation": 7}])
 
     def test_an_old_epoch_stores_and_seals_nothing(self):
-        owner = self.c.admin("/admin/health?owners", self.volume)["subvolumes"][""]["owner"]
+        owner = self.cluster.admin("/admin/health?owners", self.volume)["subvolumes"][""]["owner"]
         old = {"Larder-Turn": " ".join(owner.split()[1:3])}
         self.expect(self.cut(1, {**CONVERTING, **old}), 201)
-        self.c.master.stop()
-        self.c.start_master()
+        self.cluster.master.stop()
+        self.cluster.start_master()
         self.expect(self.seal(1, headers=old), 503)
         self.expect(self.seal(1), 403)
         self.expect(self.cut(2, {**CONVERTING, **old}), 503)
@@ -264,9 +264,9 @@ class Disks(FragmentTest):
         self.expect(self.cut(1), 201)
 
     def test_an_earlier_release_refuses_and_changes_nothing(self):
-        earlier, index = build_release(EARLIER), self.c.path("rebuilt")
+        earlier, index = build_release(EARLIER), self.cluster.path("rebuilt")
         self.expect(self.cut(1, RESTORING), 201)
-        self.c.master.stop()
+        self.cluster.master.stop()
         rebuild = subprocess.run([earlier + "/larder", "rebuild", "--db", index, "--replicas", "1",
                                   "--subvolumes", "1", "--volumes", self.volume.address],
                                  capture_output=True, text=True, timeout=120 * SLOW)
@@ -288,7 +288,8 @@ class Disks(FragmentTest):
         if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=10m", "larder-test", folder]).returncode:
             self.skipTest("mounts are not allowed here")
         self.addCleanup(subprocess.run, ["umount", "-l", folder], check=True)
-        self.volume = self.c.new_volume(directory=folder, options=["--master", self.c.url, "--reserve=16M"])
+        self.volume = self.cluster.new_volume(directory=folder,
+                                              options=["--master", self.cluster.url, "--reserve=16M"])
         self.expect(self.cut(1, RESTORING), 507)
         self.expect(self.pull(self.name, "%s %s" % (md5(OBJECT), self.replica),
                               {**CONVERTING, "Larder-Copy-Range": "0-9"}), 507)

@@ -62,7 +62,7 @@ class FragmentRemoval(CodedTest, ToolTest):
 
     def test_an_index_without_the_md5_gets_that_back_too(self):
         c = self.coded_store("2+1", "--orphan-after", "1ms")
-        key, value = self.b + "/late", content(1, 9 << 20)
+        key, value = self.bucket + "/late", content(1, 9 << 20)
         self.expect(c.put(key, value, Content_Type="image/png"), 201)
         self.save_index(c)  # The MD5 is computed a second later.
         convert(c, key, "2+1")

@@ -31,9 +31,9 @@ def removed_files_in_use(volume):
 
 class StalledDownloads(CodedTest):
     def prepare(self, size):
-        self.c = self.coded_store("4+2")
-        self.name = self.b + "/k"
-        self.value = self.put_coded(self.c, self.name, size)
+        self.cluster = self.coded_store("4+2")
+        self.name = self.bucket + "/k"
+        self.value = self.put_coded(self.cluster, self.name, size)
 
     def stall(self, port, request):
         connection = Raw(port, 60 * SLOW, rcvbuf=65536).send(request)
@@ -45,7 +45,7 @@ class StalledDownloads(CodedTest):
         return self.stall(self.s3.port, self.s3.request_head("GET", self.name))
 
     def stall_at_volume(self):
-        url = urlsplit(self.c.request("GET", self.name, follow=False).headers["location"])
+        url = urlsplit(self.cluster.request("GET", self.name, follow=False).headers["location"])
         return self.stall(url.port, f"GET {url.path}?{url.query} HTTP/1.1\r\nHost: x\r\n\r\n".encode())
 
     def wait_for_little_memory(self, downloads):
@@ -53,7 +53,7 @@ class StalledDownloads(CodedTest):
         samples = []
 
         def is_low():
-            samples.append(socket_memory([self.c.master, *self.c.volumes]) / len(downloads))
+            samples.append(socket_memory([self.cluster.master, *self.cluster.volumes]) / len(downloads))
             return len(samples) >= 4 and max(samples[-4:]) <= LIMIT
 
         try:
@@ -62,7 +62,7 @@ class StalledDownloads(CodedTest):
             print("KiB per download:", samples[-1] // 1024)
 
     def overwrite(self):
-        old = files_of(self.c, self.name)
+        old = files_of(self.cluster, self.name)
         self.ok(self.s3.put(self.name, b"new"))
         poll("the fragments are gone", 60 * SLOW, lambda: not any(os.path.exists(file.path) for file in old))
 
@@ -79,7 +79,7 @@ class StalledDownloads(CodedTest):
         for download in downloads:
             download.close()
         poll("the volumes have closed the fragments", 30 * SLOW,
-             lambda: not any(map(removed_files_in_use, self.c.volumes)))
+             lambda: not any(map(removed_files_in_use, self.cluster.volumes)))
 
     def test_small_fragments_and_redirected_clients(self):
         self.prepare(4 * MIB)
@@ -90,7 +90,7 @@ class StalledDownloads(CodedTest):
 
     def test_downloads_that_decode(self):
         self.prepare(16 * MIB)
-        for file in files_of(self.c, self.name)[0:3:2]:
+        for file in files_of(self.cluster, self.name)[0:3:2]:
             file.volume.kill()
         downloads = [self.stall_at_master() for _ in range(8)]
         self.wait_for_little_memory(downloads)
@@ -98,11 +98,11 @@ class StalledDownloads(CodedTest):
 
     def test_sources_of_an_earlier_release(self):
         self.prepare(16 * MIB)
-        for file in files_of(self.c, self.name)[1:3]:
+        for file in files_of(self.cluster, self.name)[1:3]:
             file.volume.stop()
             file.volume.argv = from_release(build_release(EARLIER), file.volume.argv)
             file.volume.start()
-        self.c.catch_up()
+        self.cluster.catch_up()
         downloads = [self.stall_at_master() for _ in range(12)]
         time.sleep(2)  # The gatherers ask for holds.
         self.overwrite()

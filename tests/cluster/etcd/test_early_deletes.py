@@ -8,19 +8,19 @@ from timing import has_speed_limit, speed_limit
 
 class EarlyDeletes(MastersTest):
     def setUp(self):
-        self.c = self.new_masters(masters=1, volumes=1, replicas=1)
+        self.cluster = self.new_masters(masters=1, volumes=1, replicas=1)
         self.client = Client()
         self.addCleanup(self.client.close)
 
     def send(self, method, path, body=None, headers=None):
-        return self.client.request(method, self.c.url + path, body, headers or {})
+        return self.client.request(method, self.cluster.url + path, body, headers or {})
 
     def put_and_delete(self):
         self.expect(self.send("PUT", "/k", b"x"), 201)
         self.expect(self.send("DELETE", "/k"), 204)
 
     def appends(self):
-        head = self.c.etcd("kv/range", key=base64_of(b"/larder/head"))[1]["kvs"][0]
+        head = self.cluster.etcd("kv/range", key=base64_of(b"/larder/head"))[1]["kvs"][0]
         return int(head["version"])
 
     @has_speed_limit
@@ -50,5 +50,5 @@ class EarlyDeletes(MastersTest):
             self.expect(self.send("PUT", "/k", b"y", {"If-Match": "*"}), 412)
             self.put_and_delete()
             self.expect(self.send("PUT", "/k", b"y", {"If-None-Match": "*"}), 201)
-            self.assertEqual(self.c.record("/k")["generation"], 0)
+            self.assertEqual(self.cluster.record("/k")["generation"], 0)
             self.expect(self.send("DELETE", "/k"), 204)

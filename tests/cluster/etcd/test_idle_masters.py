@@ -33,15 +33,15 @@ class IdleMastersTest(MastersTest):
         super().setUp()
         self.authority = Authority()
         self.tls = self.authority.options()
-        self.c = self.new_masters(masters=2, volumes=1, volume_options=self.authority.options(),
-                                  master_options=[*self.tls, "--log-level", "debug"])
+        self.cluster = self.new_masters(masters=2, volumes=1, volume_options=self.authority.options(),
+                                        master_options=[*self.tls, "--log-level", "debug"])
 
     def await_period(self, what, is_quiet):
         """One quiet period is enough, because starts and timeouts cause more work."""
         samples = []
 
         def has_passed():
-            samples.append(count_work(self.c))
+            samples.append(count_work(self.cluster))
             periods = (samples[-1] - earlier for earlier in samples)
             return any(work["LeaseKeepAlive"] >= RENEWALS and is_quiet(work) for work in periods)
         poll(what, 60 * SLOW, has_passed, every=0.5)
@@ -54,7 +54,7 @@ class IdleMastersTest(MastersTest):
         self.await_period("the masters make no handshakes", lambda work: not work["handshakes"])
         for path, option in zip(self.authority.issue("DNS:other.invalid"), ("--tls-cert", "--tls-key")):
             os.replace(path, self.tls[self.tls.index(option) + 1])
-        for master in self.c.masters:
+        for master in self.cluster.masters:
             poll(f"{master.name} rejects the certificate", 60 * SLOW,
                  lambda m=master: re.search("master-unreachable.*not for this address", log_of(m)))
 

@@ -84,7 +84,7 @@ def status_soon(port, method, head):
 @no_stalls
 class ReadsBesideCommitsTest(MastersTest):
     def setUp(self):
-        c = self.c = self.new_masters(masters=2, volumes=1, replicas=1, start=False)
+        c = self.cluster = self.new_masters(masters=2, volumes=1, replicas=1, start=False)
         self.relay = HoldingRelay(self, c.etcds[0].url)
         for master in c.masters:
             master.argv[master.argv.index("--cluster") + 1] = "http://" + self.relay.address
@@ -98,7 +98,7 @@ class ReadsBesideCommitsTest(MastersTest):
     def reads_pass(self, deletion):
         """Returns whether each read of another object is served before the leader gives up the commit. A
         read also waits if the leader's read lease has just run out, so it gets several attempts."""
-        for master in self.c.masters:
+        for master in self.cluster.masters:
             for request, status in ((s3(master, "GET", "/bucket/other"), 200),
                                     (s3(master, "HEAD", "/bucket/other"), 200),
                                     (s3(master, "GET", "/bucket/other", tagging=""), 200),
@@ -111,7 +111,7 @@ class ReadsBesideCommitsTest(MastersTest):
         return True
 
     def hold_a_deletion(self):
-        c = self.c
+        c = self.cluster
         c.put_soon(c.writer(), DELETED, "value", seconds=60)
         for master in c.masters:
             poll("%s is up to date" % master.name, 30 * SLOW,
@@ -141,7 +141,7 @@ class ReadsBesideCommitsTest(MastersTest):
 
     def needed_by_other(self):
         """Returns the sequence number that a read of /bucket/other needs, according to the leader."""
-        url = self.c.writer().url + "/admin/health?log-head=3860.3860"
+        url = self.cluster.writer().url + "/admin/health?log-head=3860.3860"
 
         def numbers():
             found = fetch("GET", url).headers["larder-log-head"].split()[1].split(".")
@@ -149,15 +149,15 @@ class ReadsBesideCommitsTest(MastersTest):
         return int(poll("the leader responds for each slot", 30 * SLOW, numbers)[0])
 
     def test_writes_of_objects_change_nothing_that_all_reads_wait_for(self):
-        endpoint = endpoint_of(self.c.writer())
+        endpoint = endpoint_of(self.cluster.writer())
         tags = b"<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
         versioning = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
         self.expect(endpoint.put("/versioned"), 200)
         earlier = self.needed_by_other()
         poll("versioning is on", 30 * SLOW,
              lambda: endpoint.put("/versioned", versioning, versioning="").status == 200)
-        self.c.url = self.c.writer().url
-        self.c.settle()
+        self.cluster.url = self.cluster.writer().url
+        self.cluster.settle()
         before = self.needed_by_other()
         self.assertGreater(before, earlier)
         for key in ("/bucket/key", "/versioned/key"):

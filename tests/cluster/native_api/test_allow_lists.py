@@ -34,26 +34,26 @@ class AllowListTest(S3Test):
 
     def setUp(self):
         super().setUp()
-        self.k = self.b + "/photo"
-        self.ok(self.s3.put(self.k, b"photo"))
+        self.object_key = self.bucket + "/photo"
+        self.ok(self.s3.put(self.object_key, b"photo"))
 
     def unsupported(self, answer, name):
         self.refused(answer, 501, "NotImplemented")
         self.assertIn(name, text(answer, "Message"))
-        self.has(self.k, b"photo")
+        self.has(self.object_key, b"photo")
 
     def test_unknown_operations(self):
-        s3, k = self.s3, self.k
+        s3, k = self.s3, self.object_key
         for name, more in (("annotation", {"annotationName": "a"}), ("inventedNextYear", {})):
             for answer in (s3.put(k, b"label", **{name: ""}), s3.delete(k, **{name: ""}),
-                           s3.get(k, **{name: ""}, **more), s3.get(self.b, **{name: ""}),
-                           s3.put(self.b + "-new", **{name: ""}), s3.delete(self.b, **{name: "1"})):
+                           s3.get(k, **{name: ""}, **more), s3.get(self.bucket, **{name: ""}),
+                           s3.put(self.bucket + "-new", **{name: ""}), s3.delete(self.bucket, **{name: "1"})):
                 self.unsupported(answer, name)
         self.unsupported(s3.delete(k, partNumber=1), "partNumber")
-        self.expect(s3.head(self.b + "-new"), 404)
+        self.expect(s3.head(self.bucket + "-new"), 404)
 
     def test_headers_that_would_be_ignored(self):
-        s3, k = self.s3, self.k
+        s3, k = self.s3, self.object_key
         for name, value in (("x-amz-object-lock-event-hold", "ON"), ("x-amz-invented", "1"),
                             ("x-amz-server-side-encryption", "aws:kms"), ("x-amz-grant-all", "id=1"),
                             ("x-amz-copy-source-range", "bytes=0-1"), ("range", "bytes=0-1"),
@@ -61,23 +61,26 @@ class AllowListTest(S3Test):
             self.unsupported(s3.put(k, b"other", {name: value}), name)
             if name != "x-amz-copy-source-range":  # CreateMultipartUpload copies nothing.
                 self.unsupported(s3.post(k, None, {name: value}, uploads=""), name)
-            self.unsupported(s3.copy(k, self.b + "/copy", {name: value}), name)
-        self.unsupported(s3.put(self.b + "-new", None, {"x-amz-bucket-object-lock-enabled": "maybe"}), "lock")
+            self.unsupported(s3.copy(k, self.bucket + "/copy", {name: value}), name)
+        self.unsupported(s3.put(self.bucket + "-new", None, {"x-amz-bucket-object-lock-enabled": "maybe"}),
+                         "lock")
         self.refused(s3.get(k, {"x-amz-server-side-encryption-customer-key": "k"}), 400, "InvalidArgument")
-        self.refused(s3.put(self.b + "/copy", b"body", {"x-amz-copy-source": k}), 400, "InvalidRequest")
-        self.expect(s3.head(self.b + "/copy"), 404)
+        self.refused(s3.put(self.bucket + "/copy", b"body", {"x-amz-copy-source": k}), 400, "InvalidRequest")
+        self.expect(s3.head(self.bucket + "/copy"), 404)
 
     def test_reads_ignore_unknown_headers(self):
-        s3, k = self.s3, self.k
+        s3, k = self.s3, self.object_key
         # AWS's Java SDK sends the first header with every download.
         for headers in ({"x-amz-checksum-crc32": "AAAAAA==", "x-amz-sdk-checksum-algorithm": "CRC32"},
                         {"x-amz-invented": "1"}, {"x-amz-checksum-invented": "1", "x-amz-trailer": "none"},
-                        {"x-amz-copy-source": self.b + "/other", "x-amz-object-lock-mode": "COMPLIANCE"}):
+                        {"x-amz-copy-source": self.bucket + "/other",
+                         "x-amz-object-lock-mode": "COMPLIANCE"}):
             self.assertEqual(self.ok(s3.get(k, headers)).body, b"photo")
             for answer in (s3.head(k, headers), s3.get(k, headers, tagging=""), s3.get("/", headers),
-                           s3.head(self.b, headers), s3.get(self.b, headers, location="")):
+                           s3.head(self.bucket, headers), s3.get(self.bucket, headers, location="")):
                 self.ok(answer)
-            self.assertEqual(text(self.ok(s3.get(self.b, headers, list_type=2)), "Contents/Key"), "photo")
+            self.assertEqual(text(self.ok(s3.get(self.bucket, headers, list_type=2)), "Contents/Key"),
+                             "photo")
         self.assertEqual(self.ok(s3.get(k, expires=60, x_amz_invented="1")).body, b"photo")
         for name, value in (("x-amz-server-side-encryption-aws-kms-key-id", "id"),
                             ("x-amz-server-side-encryption", "aws:kms"), ("x-amz-if-match-size", "1")):
@@ -85,31 +88,32 @@ class AllowListTest(S3Test):
             self.expect(s3.head(k, {name: value}), 501)
 
     def test_reads_ignore_parameters_that_name_no_operation(self):
-        s3, k = self.s3, self.k
-        for path, query in (("/", {}), (self.b, {}), (self.b, {"versions": ""}), (self.b, {"location": ""}),
+        s3, k = self.s3, self.object_key
+        for path, query in (("/", {}), (self.bucket, {}), (self.bucket, {"versions": ""}),
+                            (self.bucket, {"location": ""}),
                             (k, {"tagging": ""}), (k, {"acl": ""})):
             response = s3.get(path, invented="1", marker="", **query)
             self.assertEqual(self.ok(response).body, s3.get(path, **query).body)
-        for path, name, value in (("/", "Action", "ListUsers"), (self.b, "events", "s3:ObjectCreated:*"),
-                                  (self.b, "list-type", "3"), (self.b, "replication-metrics", "2"),
+        for path, name, value in (("/", "Action", "ListUsers"), (self.bucket, "events", "s3:ObjectCreated:*"),
+                                  (self.bucket, "list-type", "3"), (self.bucket, "replication-metrics", "2"),
                                   (k, "lambdaArn", "arn:minio:s3-object-lambda::redact:webhook")):
             self.refused(s3.get(path, **{name: value}), 501, "NotImplemented")
         for name in ("Action", "events", "list-type"):
             self.assertEqual(self.ok(s3.get(k, **{name: "1"})).body, b"photo")
         # The permission for the first setting must not reveal the second.
         for name in ("policy", "acl"):
-            self.unsupported(s3.get(self.b, location="", **{name: "1"}), name)
+            self.unsupported(s3.get(self.bucket, location="", **{name: "1"}), name)
 
     def test_harmless_additions(self):
-        s3, k = self.s3, self.k
+        s3, k = self.s3, self.object_key
         headers = {"x-amz-user-agent": "sdk", "x-amz-security-token": "t", "x-amz-te": "append-md5",
                    "x-amz-request-payer": "requester", "x-amz-expected-bucket-owner": "1",
                    "x-amz-api-version": "2006-03-01", "x-amzn-trace-id": "Root=1", "x-amz-acl": "public-read",
                    "x-amz-tagging": "a=b", "x-amz-storage-class": "GLACIER", "x-amz-grant-read": "",
                    "x-amz-object-lock-legal-hold": "OFF", "x-amz-bucket-object-lock-enabled": "False"}
-        self.ok(s3.put(self.b, None, headers))
+        self.ok(s3.put(self.bucket, None, headers))
         self.ok(s3.put(k, b"new", headers, x_id="PutObject", x_customer="7"))
-        self.ok(s3.get(self.b, headers, list_type=2, metadata="true"))
+        self.ok(s3.get(self.bucket, headers, list_type=2, metadata="true"))
         for query in ({"v": "2"}, {"utm": "mail"}, {"1699999999": ""}, {"3fa9c1": ""}, {"download": ""}):
             self.assertEqual(self.ok(s3.get(k, headers, **query)).body, b"new")
         self.ok(s3.get(k, {"User-Agent": "Mozilla/5.0"}, debug=""))
@@ -120,8 +124,8 @@ class AllowListTest(S3Test):
 
     def test_aes256_is_not_confirmed_and_is_logged_once(self):
         for _ in range(3):
-            answer = self.ok(self.s3.put(self.k, b"v", {"x-amz-server-side-encryption": "AES256"}))
-            for headers in (answer.headers, self.s3.head(self.k).headers):
+            answer = self.ok(self.s3.put(self.object_key, b"v", {"x-amz-server-side-encryption": "AES256"}))
+            for headers in (answer.headers, self.s3.head(self.object_key).headers):
                 self.assertNotIn("x-amz-server-side-encryption", headers)
         self.logged("nothing is encrypted")
         self.assertEqual(self.cluster.master.log_text().count("nothing is encrypted"), 1)
@@ -131,7 +135,7 @@ class AllowListTest(S3Test):
              condition=lambda: words in self.cluster.master.log_text())
 
     def test_native_changes(self):
-        c, k = self.cluster, self.k
+        c, k = self.cluster, self.object_key
         for method, query, status in (
                 ("DELETE", "versionId=12345", 400), ("GET", "versionId=12345", 400),
                 ("DELETE", "versionId=12345v", 404), ("GET", "versionId=12345v", 404),
@@ -160,7 +164,7 @@ class PresignedTest(S3Test, MastersTest):
         c = self.new_masters(masters=2, volumes=1, master_options=credentials(self))
         for master in c.masters:
             self.enter(master, account=ROOT)
-            s3, k = self.s3, self.b + "/k"
+            s3, k = self.s3, self.bucket + "/k"
             self.ok(s3.put(k, b"v", expires=600, x_amz_meta_owner="ann b", **PLACEHOLDER))
             self.has(k, b"v", {"x-amz-meta-owner": "ann b"})
             self.refused(s3.put(k, b"w", expires=600, **LOCK), 400, "InvalidRequest")

@@ -10,14 +10,14 @@ class AmbiguousTest(S3Test):
 
     def setUp(self):
         super().setUp()
-        self.k, self.other = self.b + "/photo", self.b + "/other"
-        self.ok(self.s3.put(self.k, b"photo"))
+        self.object_key, self.other = self.bucket + "/photo", self.bucket + "/other"
+        self.ok(self.s3.put(self.object_key, b"photo"))
         self.ok(self.s3.put(self.other, b"other"))
 
     def send(self, port, method, query="", *lines, body=None):
         if body is None:
             body = "new" if method == "PUT" else ""
-        head = ["%s %s?%s HTTP/1.1" % (method, self.k, query), "Host: localhost",
+        head = ["%s %s?%s HTTP/1.1" % (method, self.object_key, query), "Host: localhost",
                 "Content-Length: %d" % len(body), *lines]
         with Raw(port, 60) as connection:
             return connection.send(("\r\n".join(head) + "\r\n\r\n" + body).encode()).answer(method)
@@ -25,27 +25,27 @@ class AmbiguousTest(S3Test):
     def is_refused(self, answer, name, statuses=(400,)):
         self.assertIn(answer.status, statuses, (name, answer))
         self.assertIn(name.encode(), answer.body)
-        self.has(self.k, b"photo")
+        self.has(self.object_key, b"photo")
 
     def test_versions(self):
-        self.refused(self.s3.delete(self.k, versionId=""), 400, "InvalidArgument")
+        self.refused(self.s3.delete(self.object_key, versionId=""), 400, "InvalidArgument")
         for port in (self.s3.port, self.cluster.port):
             for method in ("DELETE", "PUT"):
                 for query in ("versionId=", "versionId", "versionId=null&versionId=7",
                               "versionId=&versionId=null", "VersionId=7", "versionid=", "version%49d=7"):
                     self.is_refused(self.send(port, method, query), query.partition("=")[0], (400, 501))
-        self.assertEqual(self.ok(self.s3.get(self.k, versionId="")).body, b"photo")
+        self.assertEqual(self.ok(self.s3.get(self.object_key, versionId="")).body, b"photo")
         self.expect(self.send(self.s3.port, "DELETE", "versionId=null&versionId=null&t=1&t=2"), 204)
 
     def test_uploads(self):
-        upload = self.upload(self.k)
+        upload = self.upload(self.object_key)
         for method, query, name in (
                 ("DELETE", "uploadId=", "NoSuchUpload"), ("DELETE", "uploadid=" + upload, "uploadid"),
                 ("DELETE", "uploadId=%s&uploadId=7" % upload, "uploadId"),
                 ("PUT", "uploadId=&partNumber=1", "NoSuchUpload"), ("PUT", "partNumber=", "partNumber"),
                 ("PUT", "uploadId=%s&partNumber=1&partNumber=2" % upload, "partNumber")):
             self.is_refused(self.send(self.s3.port, method, query), name, (400, 404, 501))
-        self.assertEqual(texts(self.ok(self.s3.get(self.k, uploadId=upload)), "Part"), [])
+        self.assertEqual(texts(self.ok(self.s3.get(self.object_key, uploadId=upload)), "Part"), [])
 
     def test_headers(self):
         for port in (self.s3.port, self.cluster.port):
@@ -58,7 +58,7 @@ class AmbiguousTest(S3Test):
                     self.is_refused(self.send(port, method, "", *lines), lines[0].partition(":")[0])
 
     def test_sources_of_copies(self):
-        sources = ["x-amz-copy-source: " + self.other, "X-Amz-Copy-Source: %s/third" % self.b]
+        sources = ["x-amz-copy-source: " + self.other, "X-Amz-Copy-Source: %s/third" % self.bucket]
         self.is_refused(self.send(self.s3.port, "PUT", "", *sources, body=""), "Copy-Source")
         for query in ("from=", "from=%s&from=/third" % self.other):
             self.is_refused(self.send(self.cluster.port, "PUT", query, body=""), "from")
@@ -66,12 +66,12 @@ class AmbiguousTest(S3Test):
     def test_delete_objects(self):
         """Without suspended versioning, an empty version counts as none; see test_delete_listed."""
         suspended = b"<VersioningConfiguration><Status>Suspended</Status></VersioningConfiguration>"
-        self.ok(self.s3.put(self.b, suspended, versioning=""))
+        self.ok(self.s3.put(self.bucket, suspended, versioning=""))
         for element, code in (("<VersionId/>", "NoSuchVersion"), ("<ETag/>", "PreconditionFailed")):
             document = "<Delete><Object><Key>photo</Key>%s</Object></Delete>" % element
-            answer = self.ok(self.s3.post(self.b, document.encode(), delete=""))
+            answer = self.ok(self.s3.post(self.bucket, document.encode(), delete=""))
             self.assertEqual(text(answer, "Error/Code"), code)
-            self.has(self.k, b"photo")
+            self.has(self.object_key, b"photo")
 
     def test_flags(self):
         for value in ("n", "None", "undefined"):

@@ -36,7 +36,7 @@ class DigestTest(S3Test):
     def upload_to_both(self, body, headers, stored=None, says="Digest"):
         """Expects the object `stored`, or a 400 that contains `says` if there is none."""
         for client, success in ((self.s3, 200), (self.native, 201)):
-            key = "%s/%d" % (self.b, next(self.numbers))
+            key = "%s/%d" % (self.bucket, next(self.numbers))
             with self.subTest(headers=headers, port=client.port):
                 answer = client.put(key, body, {"Larder-Empty": "1", **headers})
                 if stored is None:
@@ -74,14 +74,14 @@ class DigestTest(S3Test):
         self.upload_to_both(chunks(BODY, "Other: 1\r\n"), {**CHUNKED, "Content-Digest": digest(BODY)}, BODY)
         for name in ("Content-Digest", "repr-digest", "Digest"):
             self.upload_to_both(chunks(BODY, "%s: %s\r\n" % (name, digest(b"x"))), CHUNKED, says="trailer")
-        key = self.b + "/framed"
+        key = self.bucket + "/framed"
         self.refused(self.s3.put(key, chunks(BODY, "content-digest:%s\r\n" % digest(b"x")), AWS_CHUNKED),
                      400, "BadDigest")
         self.expect(self.s3.head(key), 404)
         self.ok(self.s3.put(key, chunks(BODY), {**AWS_CHUNKED, "Repr-Digest": digest(BODY)}))
 
     def test_multipart(self):
-        key, wrong = self.b + "/joined", {"Repr-Digest": digest(b"x")}
+        key, wrong = self.bucket + "/joined", {"Repr-Digest": digest(b"x")}
         self.refused(self.s3.post(key, None, wrong, uploads=""), 400, "BadDigest")
         upload = self.upload(key)
         self.refused(self.s3.put(key, BODY, wrong, uploadId=upload, partNumber=1), 400, "BadDigest")
@@ -94,7 +94,7 @@ class DigestTest(S3Test):
         self.has(key, BODY)
 
     def test_copies(self):
-        source, key, wrong = self.b + "/source", self.b + "/copy", {"Repr-Digest": digest(b"x")}
+        source, key, wrong = self.bucket + "/source", self.bucket + "/copy", {"Repr-Digest": digest(b"x")}
         self.ok(self.s3.put(source, BODY))
         self.refused(self.s3.copy(source, key, wrong), 400, "BadDigest")
         self.refused(self.s3.copy(source, key, wrong, uploadId=self.upload(key), partNumber=1),

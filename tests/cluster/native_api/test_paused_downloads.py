@@ -80,7 +80,7 @@ class PausedDownloadTest(S3Test):
 
     def test_a_client_stops_reading(self):
         c = self.store(volumes=1)
-        data, key = random.Random(1).randbytes(MIB) * 48, self.b + "/large"
+        data, key = random.Random(1).randbytes(MIB) * 48, self.bucket + "/large"
         self.ok(self.s3.put(key, data))
         before, digest, left = c.master.peak_memory(), hashlib.md5(), len(data)
         with Raw(self.s3.port, 60, rcvbuf=256 * 1024) as download:

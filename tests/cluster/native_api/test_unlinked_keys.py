@@ -7,7 +7,7 @@ from s3 import S3Test, files_of, joined_etag
 
 class UnlinkedTest(S3Test):
     def hide(self, c, name):
-        key = self.b + name
+        key = self.bucket + name
         self.ok(self.s3.put(key, b"hidden"))
         self.soon(lambda: c.request("UNLINK", key), 204)
         return key
@@ -59,7 +59,7 @@ class UnlinkedTest(S3Test):
         self.put_in_parts(key, [b"part"])
         self.has(key, b"part", {"etag": joined_etag([b"part"])})
         self.wait_for_files(c, key, b"part")
-        self.assertEqual(c.list(self.b, "unlinked")["keys"], [])
+        self.assertEqual(c.list(self.bucket, "unlinked")["keys"], [])
         verify = c.larder("verify", "--deep")
         self.assertEqual(verify.returncode, 0, verify)
 

@@ -34,7 +34,7 @@ class Events(NotificationTest):
         self.expect(response, 200, 201, 204)
         headers = response.headers
         version = version or headers.get("x-amz-version-id") or headers.get("larder-version") or self.unnamed
-        self.expected.append((event, self.b + "/" + name, version))
+        self.expected.append((event, self.bucket + "/" + name, version))
         return version
 
     def check(self, store):
@@ -53,7 +53,7 @@ class Events(NotificationTest):
                 self.check(c)
 
     def write_in_every_way(self, c, removal):
-        s3, b = self.s3, self.b
+        s3, b = self.s3, self.bucket
         self.causes(PUT, "s3", s3.put(b + "/s3", b"first"))
         self.causes(PUT, "s3", s3.put(b + "/s3", b""))
         self.causes(POST, "form", s3.post(b, FORM, {"Content-Type": "multipart/form-data; boundary=B"}))
@@ -84,14 +84,14 @@ class Events(NotificationTest):
 
     def test_versions_and_lifecycle(self):
         c = self.notifying_store(*SHORT_DAY)
-        self.causes(PUT, "old", self.s3.put(self.b + "/old", b"v"))
+        self.causes(PUT, "old", self.s3.put(self.bucket + "/old", b"v"))
         self.set_rules(lifecycle_rule(PAST))
         self.wait_listed([])
-        self.expected.append((EXPIRED, self.b + "/old", None))
+        self.expected.append((EXPIRED, self.bucket + "/old", None))
         self.check(c)
 
         self.new_bucket(c, "Enabled")
-        key = self.b + "/k"
+        key = self.bucket + "/k"
         first, second, third, fourth = (self.causes(PUT, "k", self.s3.put(key, b"v")) for _ in range(4))
         marker = self.causes(MARKER, "k", self.s3.delete(key))
         # The last two deletions make an older version current, which is no creation.
@@ -113,35 +113,36 @@ class Events(NotificationTest):
     def test_maintenance_causes_none(self):
         c = self.notifying_store(volumes=3, replicas=2)
         self.versioning()
-        key = self.b + "/0"
+        key = self.bucket + "/0"
         tags = b"<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
         for name in "00123456":
-            self.causes(PUT, name, self.s3.put(self.b + "/" + name, b"v"))
-        self.causes(JOIN, "parts", self.put_in_parts(self.b + "/parts", [PART, b"end"]))
-        for version in texts(self.s3.get(self.b, versions="", prefix="0"), "Version/VersionId"):
+            self.causes(PUT, name, self.s3.put(self.bucket + "/" + name, b"v"))
+        self.causes(JOIN, "parts", self.put_in_parts(self.bucket + "/parts", [PART, b"end"]))
+        for version in texts(self.s3.get(self.bucket, versions="", prefix="0"), "Version/VersionId"):
             self.ok(self.s3.put(key, tags, tagging="", versionId=version))
         self.expect(self.s3.delete(key, tagging=""), 204)
         self.expect(self.s3.delete(key, uploadId=self.upload(key, [b"part"])), 204)
         c.wait_idle()
 
-        os.unlink(files_of(c, self.b + "/1")[0])
+        os.unlink(files_of(c, self.bucket + "/1")[0])
         c.larder("verify", "--repair")
-        poll("the replica is back", 20 * SLOW, lambda: len(files_of(c, self.b + "/1")) == 2)
+        poll("the replica is back", 20 * SLOW, lambda: len(files_of(c, self.bucket + "/1")) == 2)
         draining = max(c.volumes, key=lambda volume: len(c.files(volume)))
         self.expect(fetch("POST", c.url + "/admin/drain", draining.url.encode()), 200)
         poll("the volume is drained", 60 * SLOW,
              lambda: not c.admin("/admin/volume-keys?volume=" + draining.address)["keys"])
         self.check(c)
-        self.assertEqual(self.receiver.keys(), self.receiver.keys(self.b) | self.receiver.keys("/probes/"))
+        self.assertEqual(self.receiver.keys(),
+                         self.receiver.keys(self.bucket) | self.receiver.keys("/probes/"))
 
     def test_contents(self):
         c = self.notifying_store()
         self.notify(rule("app", name='a "rule" <1>'))
-        began, bucket, note = time.time(), self.b[1:], 'say "\\n", <b>'
+        began, bucket, note = time.time(), self.bucket[1:], 'say "\\n", <b>'
         self.put("a b/c+d", b"value", {"Content-Type": "image/png", "x-amz-meta-my-note": note,
                                        "Cache-Control": "no-store"})
-        self.put_in_parts(self.b + "/parts", [b"part"])
-        self.expect(self.s3.delete(self.b + "/parts"), 204)
+        self.put_in_parts(self.bucket + "/parts", [b"part"])
+        self.expect(self.s3.delete(self.bucket + "/parts"), 204)
         put, joined, deleted = self.all_events(c.master)
         self.assertEqual((put.path, put.headers["content-type"]), ("/hook", "application/json"))
         self.assertEqual((put.json["EventName"], put.json["Key"]), ("s3:" + PUT, bucket + "/a b/c+d"))
@@ -171,8 +172,8 @@ class Events(NotificationTest):
                  "<a>&amp;'", "folder/", "N1 a b", "/".join(["long" * 50] * 4)]
         for name in names:
             self.put(name)
-        self.expect(c.put(self.b.encode() + b"/not\xffutf-8", "v"), 201)
+        self.expect(c.put(self.bucket.encode() + b"/not\xffutf-8", "v"), 201)
         *events, binary = self.all_events(c.master)
         self.assertEqual([(event.key, "/" + event.json["Key"]) for event in events],
-                         [(self.b + "/" + name,) * 2 for name in names])
+                         [(self.bucket + "/" + name,) * 2 for name in names])
         self.assertEqual(binary.object["key"], "not%FFutf-8")

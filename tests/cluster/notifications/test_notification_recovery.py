@@ -36,9 +36,9 @@ class OneMaster(NotificationTest, BackupTest):
         self.assertEqual(receiver.posts, [])
         self.repair(c)
         c.wait_master_ready()
-        self.has(self.b + "/after-the-backup", b"v")
+        self.has(self.bucket + "/after-the-backup", b"v")
         self.put("new")
-        self.assertEqual([event.key[len(self.b) + 1:] for event in self.all_events(c.master, receiver)],
+        self.assertEqual([event.key[len(self.bucket) + 1:] for event in self.all_events(c.master, receiver)],
                          ["a", "b", "c", "new"])
 
 

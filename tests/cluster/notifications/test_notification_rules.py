@@ -8,7 +8,7 @@ from s3_stores import ANN, READER, ROOT
 
 class Rules(NotificationTest):
     def stored(self):
-        return texts(self.ok(self.s3.get(self.b, notification="")), "QueueConfiguration/Id")
+        return texts(self.ok(self.s3.get(self.bucket, notification="")), "QueueConfiguration/Id")
 
     def test_filters(self):
         self.receiver, other = Receiver(self), Receiver(self)
@@ -21,20 +21,20 @@ class Rules(NotificationTest):
         for name in ("in/a.jpg", "in/a.JPG", "in", "out/in/a.jpg", "in/b &ü"):
             self.put(name)
         for name in ("in/c.jpg", "in/c &ü"):
-            self.ok(self.s3.copy(self.b + "/in", self.b + "/" + name))
-            self.expect(self.s3.delete(self.b + "/" + name), 204)
-        self.expect(c.put(self.b + "-2/in/a.jpg", "v"), 201)
+            self.ok(self.s3.copy(self.bucket + "/in", self.bucket + "/" + name))
+            self.expect(self.s3.delete(self.bucket + "/" + name), 204)
+        self.expect(c.put(self.bucket + "-2/in/a.jpg", "v"), 201)
         self.notify()
         self.assertEqual(self.stored(), [])
         self.put("in/after.jpg")
 
         def selected(*target):
-            return [(event.key[len(self.b) + 1:], event.record["s3"]["configurationId"])
+            return [(event.key[len(self.bucket) + 1:], event.record["s3"]["configurationId"])
                     for event in self.all_events(c.master, *target)]
         self.assertEqual(selected(), [("in/a.jpg", "photos"), ("in/a.JPG", "rest"), ("in/b &ü", "rest"),
                                       ("in/c.jpg", "rest"), ("in/c &ü", "rest")])
         self.assertEqual(selected(other, "other"), [("in/c &ü", "odd")] * 2)
-        self.assertEqual(self.receiver.keys(self.b + "-2"), set())
+        self.assertEqual(self.receiver.keys(self.bucket + "-2"), set())
 
     def test_wildcards(self):
         c = self.notifying_store()
@@ -43,7 +43,7 @@ class Rules(NotificationTest):
         selected = ["a.jpg", "a/b.jpg", "users/ann/in/a", "users/a/b/in/", "users/*/in/a", "vü/a.text"]
         for name in (*selected, "a.jpg.txt", "users/in/a", "old/users/ann/in/a", "v12/a.txt", "v1/a.tar"):
             self.put(name)
-        self.assertEqual([event.key[len(self.b) + 1:] for event in self.all_events(c.master)], selected)
+        self.assertEqual([event.key[len(self.bucket) + 1:] for event in self.all_events(c.master)], selected)
 
     def test_refusals_and_permissions(self):
         receiver = Receiver(self)
@@ -53,18 +53,18 @@ class Rules(NotificationTest):
         writer, reader = (endpoint_of(c.master, account=key) for key in (ANN, READER))
         kept = rule("app", name="kept")
         for body in (None, b"", document(), b"<NotificationConfiguration/>"):
-            self.ok(writer.put(self.b, body, notification=""))
-            self.refused(reader.put(self.b, body, notification=""), 403, "AccessDenied")
+            self.ok(writer.put(self.bucket, body, notification=""))
+            self.refused(reader.put(self.bucket, body, notification=""), 403, "AccessDenied")
         # The refusal does not tell whether a target exists.
         for body in (document(kept), document(rule("unknown"))):
-            self.refused(writer.put(self.b, body, notification=""), 403, "AccessDenied")
+            self.refused(writer.put(self.bucket, body, notification=""), 403, "AccessDenied")
         many = [rule("app", name=str(number)) for number in range(100)]
         self.notify(*many, many[0])
         self.assertEqual(len(self.stored()), 100)
         self.notify(*[kept] * 101)
-        self.ok(writer.put(self.b, document(kept), notification=""))
+        self.ok(writer.put(self.bucket, document(kept), notification=""))
         for body in (b"", document(), document(rule("other"))):
-            self.refused(writer.put(self.b, body, notification=""), 403, "AccessDenied")
+            self.refused(writer.put(self.bucket, body, notification=""), 403, "AccessDenied")
 
         for rules, status, code, advice in (
                 (rule("unknown"), 400, "InvalidArgument", "app, other"),
@@ -78,22 +78,22 @@ class Rules(NotificationTest):
                 ("<unclosed>", 400, "MalformedXML", ""),
                 *(("<%sConfiguration/>" % kind, 501, "NotImplemented", "only to webhooks")
                   for kind in ("Topic", "CloudFunction", "EventBridge"))):
-            response = self.s3.put(self.b, document(rules), notification="")
+            response = self.s3.put(self.bucket, document(rules), notification="")
             self.refused(response, status, code)
             self.assertIn(advice, text(response, "Message"))
         self.refused(self.s3.put("/no-bucket", document(kept), notification=""), 404, "NoSuchBucket")
         self.assertEqual(self.stored(), ["kept"])
 
-        self.ok(self.s3.put(self.b, b"", notification=""))
+        self.ok(self.s3.put(self.bucket, b"", notification=""))
         self.assertEqual(self.stored(), [])
         self.notify(kept)
-        self.expect(self.s3.delete(self.b), 204)
-        self.ok(self.s3.put(self.b))
+        self.expect(self.s3.delete(self.bucket), 204)
+        self.ok(self.s3.put(self.bucket))
         self.assertEqual(self.stored(), [])
 
     def test_a_store_without_targets(self):
         c = self.store(volumes=1)
-        response = self.s3.put(self.b, document(rule("app")), notification="")
+        response = self.s3.put(self.bucket, document(rule("app")), notification="")
         self.refused(response, 400, "InvalidArgument")
         self.assertIn("--webhooks", text(response, "Message"))
         self.assertNotIn("webhooks", c.admin("/admin/status"))

@@ -22,15 +22,15 @@ class SequencerTest(ShardsTest, BackupTest):
         super().setUp()
         self.receiver, self.rounds = Receiver(self), 0
         options = ["--overwrite", "--webhooks", targets_file(app=self.receiver)]
-        self.c = self.new_store(volumes=1, subvolumes=1, master_options=options, **self.layout)
-        done = self.c.larder("bucket", "photos", "--create", "--notify", "app")
+        self.cluster = self.new_store(volumes=1, subvolumes=1, master_options=options, **self.layout)
+        done = self.cluster.larder("bucket", "photos", "--create", "--notify", "app")
         self.assertEqual(done.returncode, 0, done)
 
     def write(self):
         """An object's size tells in which round it was written."""
         self.rounds += 1
         for key in KEYS:
-            self.soon(lambda key=key: self.c.put(key, "v" * self.rounds), 201)
+            self.soon(lambda key=key: self.cluster.put(key, "v" * self.rounds), 201)
 
     def write_during(self, move, *args):
         moved = threading.Event()
@@ -56,7 +56,7 @@ class SequencerTest(ShardsTest, BackupTest):
 
     def restart_as_older_release(self, master, release="48906a19"):
         master.stop()
-        self.c.client.close()
+        self.cluster.client.close()
         master.argv = from_release(build_release(release), master.argv)
         master.start()
 
@@ -66,23 +66,23 @@ class SequencerTest(ShardsTest, BackupTest):
 
 class Sequencers(SequencerTest):
     def clock(self, seconds):
-        clock = Clock(self.c.path("clock"))
+        clock = Clock(self.cluster.path("clock"))
         clock.shift(seconds)
         return clock
 
     def test_deleted_keys_move_to_a_shard_with_a_slow_clock(self):
-        self.c.join()
-        self.c.master.kill()  # This makes it skip a million numbers.
-        self.c.client.close()
-        self.c.start_master()
-        self.c.wait_connected()
+        self.cluster.join()
+        self.cluster.master.kill()  # This makes it skip a million numbers.
+        self.cluster.client.close()
+        self.cluster.start_master()
+        self.cluster.wait_connected()
         self.write()
         for key in KEYS:
-            self.expect(self.c.delete(key), 204)
-        shard = self.c.new_shard()
+            self.expect(self.cluster.delete(key), 204)
+        shard = self.cluster.new_shard()
         self.clock(-600).govern(shard)
         shard.start()
-        self.c.wait_settled()
+        self.cluster.wait_settled()
         self.write()
         events = sorted(self.receiver.wait(3 * len(KEYS)), key=lambda event: event.sequencer)
         for key in KEYS:
@@ -90,63 +90,63 @@ class Sequencers(SequencerTest):
 
     def test_an_older_release_continues_the_numbers(self):
         self.write()
-        shard = self.c.join()
+        shard = self.cluster.join()
         self.write()
         self.restart_as_older_release(shard)
-        self.c.wait_connected()
+        self.cluster.wait_connected()
         self.write()
         self.check()
 
     def test_the_clock_goes_back_between_recoveries(self):
-        path, _ = self.backup(self.c)
+        path, _ = self.backup(self.cluster)
         clock = self.clock(0)
         for seconds, restores in ((600, True), (300, True), (0, False)):
             clock.shift(seconds)
-            self.lose_index(self.c)
+            self.lose_index(self.cluster)
             with mock.patch.dict(os.environ, clock.environment()):
                 if restores:
-                    self.restore(self.c, path)
+                    self.restore(self.cluster, path)
                 else:
-                    self.run_tool(self.c, 0, "rebuild", "--db", self.c.path("index"),
-                                  "--volumes", self.c.volumes[0].url)
-            self.c.start_master(ready=False)
+                    self.run_tool(self.cluster, 0, "rebuild", "--db", self.cluster.path("index"),
+                                  "--volumes", self.cluster.volumes[0].url)
+            self.cluster.start_master(ready=False)
             if restores:
-                self.repair(self.c)
-            self.c.wait_master_ready()
+                self.repair(self.cluster)
+            self.cluster.wait_master_ready()
             self.write()
             self.wait_delivered()
         self.check()
 
     def test_a_shard_joins_and_leaves(self):
         self.write()
-        shard = self.write_during(self.c.join)
-        self.write_during(self.c.remove, shard)
+        shard = self.write_during(self.cluster.join)
+        self.write_during(self.cluster.remove, shard)
         self.check()
 
     def test_a_shard_joins_a_restored_index(self):
         """Such an index has far higher sequence numbers than a new one."""
         self.write()
-        path, _ = self.backup(self.c)
-        self.lose_index(self.c)
-        self.start_restored(self.c, path)
-        self.repair(self.c)
-        self.c.wait_master_ready()
+        path, _ = self.backup(self.cluster)
+        self.lose_index(self.cluster)
+        self.start_restored(self.cluster, path)
+        self.repair(self.cluster)
+        self.cluster.wait_master_ready()
         self.write()
-        self.write_during(self.c.join)
+        self.write_during(self.cluster.join)
         self.check()
 
     def test_events_that_were_queued_before_an_upgrade(self):
         self.receiver.status = 500
-        shard = self.c.join()
+        shard = self.cluster.join()
         for argv in (from_release(build_release("48906a19"), shard.argv), shard.argv):
             shard.stop()
-            self.c.client.close()
+            self.cluster.client.close()
             shard.argv = argv
             shard.start()
-            self.c.wait_connected()
+            self.cluster.wait_connected()
             self.write()
         self.receiver.status = 200
-        self.c.remove(shard)
+        self.cluster.remove(shard)
         self.write()
         self.check()
 
@@ -157,33 +157,34 @@ class SeveralMasters(SequencerTest):
 
     def join_rebuilt_shard(self):
         """Its numbers are so high that the cluster needs a long skip."""
-        shard = self.c.join()
-        self.c.lose_index(shard)
-        self.run_tool(self.c, 0, "rebuild", "--db", shard.dir, "--join", self.c.master.url, "--shard", "2")
+        shard = self.cluster.join()
+        self.cluster.lose_index(shard)
+        self.run_tool(self.cluster, 0, "rebuild", "--db", shard.dir, "--join", self.cluster.master.url,
+                      "--shard", "2")
         return shard
 
     def move_and_fail_over(self, shard):
-        self.c.client.close()
+        self.cluster.client.close()
         shard.start()
-        self.c.wait_connected()
+        self.cluster.wait_connected()
         # A rebuilt shard asks clients to retry until it has the settings of the buckets again.
-        absent = self.c.key_of(shard, "/photos/absent")
+        absent = self.cluster.key_of(shard, "/photos/absent")
         poll("the shard has the settings", 30 * SLOW,
-             lambda: self.c.at(shard, "DELETE", absent).status == 404)
+             lambda: self.cluster.at(shard, "DELETE", absent).status == 404)
         self.write()
-        self.c.remove(shard)
+        self.cluster.remove(shard)
         self.write()
-        leader = self.c.writer()
+        leader = self.cluster.writer()
         leader.stop()
-        self.c.writer()
-        self.c.client.close()
+        self.cluster.writer()
+        self.cluster.client.close()
         leader.start()
-        self.c.wait_master_ready()
+        self.cluster.wait_master_ready()
         self.write()
 
     def test_an_older_follower_takes_over(self):
-        self.restart_as_older_release(self.c.followers()[0])
-        shard = self.c.join()
+        self.restart_as_older_release(self.cluster.followers()[0])
+        shard = self.cluster.join()
         shard.kill()
         self.move_and_fail_over(shard)
         self.check()
@@ -193,22 +194,22 @@ class SeveralMasters(SequencerTest):
         self.check()
 
     def test_a_long_skip_by_an_earlier_leader(self):
-        leader = self.c.writer()
+        leader = self.cluster.writer()
         leader.stop()
-        new = self.c.writer()
+        new = self.cluster.writer()
         self.restart_as_older_release(leader, "bcd1197c")
         new.stop()
-        self.assertIs(self.c.writer(), leader)
+        self.assertIs(self.cluster.writer(), leader)
         new.start()
-        self.c.wait_master_ready()
+        self.cluster.wait_master_ready()
         self.move_and_fail_over(self.join_rebuilt_shard())
         self.check()
 
     def test_an_older_follower_is_not_stopped_by_a_long_skip(self):
-        follower = self.c.followers()[0]
+        follower = self.cluster.followers()[0]
         self.restart_as_older_release(follower)
         key = base64_of(b"/larder/positions/" + follower.address.encode())
         poll("the follower has published its release", 30 * SLOW, lambda: b"skips" not in b"".join(
-            base64.b64decode(kv["value"]) for kv in self.c.etcd("kv/range", key=key)[1].get("kvs", [])))
+            base64.b64decode(kv["value"]) for kv in self.cluster.etcd("kv/range", key=key)[1].get("kvs", [])))
         self.move_and_fail_over(self.join_rebuilt_shard())
         self.wait_delivered()

@@ -26,7 +26,7 @@ class Speed(NotificationTest):
         c.master.stop()
         c.start_master()
         done = c.larder("bench", "--op", "put", "--size", "1", "--keys", str(count),
-                        "--prefix", "%s/%d-" % (self.b, len(self.receiver.posts)), timeout=600)
+                        "--prefix", "%s/%d-" % (self.bucket, len(self.receiver.posts)), timeout=600)
         self.assertEqual(done.returncode, 0, done)
         wait_queue(c.master, "app", backlog=count)
         began, total = cpu_seconds(c.master), len(self.receiver.accepted) + count

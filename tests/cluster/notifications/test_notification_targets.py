@@ -14,7 +14,7 @@ UNSYNCED = ["--sync", "none"]
 class Targets(NotificationTest, ShardsTest):
     def test_bad_receivers_delay_nothing_else(self):
         good, endless, redirecting = Receiver(self), Receiver(self, ENDLESS), Receiver(self, 307)
-        hanging = Receiver(self, lambda event: HANG if event.key.startswith(self.b + "/3") and
+        hanging = Receiver(self, lambda event: HANG if event.key.startswith(self.bucket + "/3") and
                            event.key not in {e.key for e in hanging.posts} else 200)
         choosy = Receiver(self, lambda event: 400 if event.key.endswith("/bad") else 204)
         targets = {"good": good, "endless": endless, "redirecting": redirecting, "hanging": hanging,
@@ -30,7 +30,7 @@ class Targets(NotificationTest, ShardsTest):
         self.assertIn("HTTP 400", wait_queue(c.master, "choosy", backlog=2, delivered=40)["error"])
         self.assertEqual(len({e.sequencer for e in choosy.posts if e.key.endswith("/bad")}), 1)
         choosy.status = 200
-        first, second = choosy.wait(2, self.b + "/bad")
+        first, second = choosy.wait(2, self.bucket + "/bad")
         self.assertLess(first.sequencer, second.sequencer)
         wait_queue(c.master, "choosy", backlog=0, error=None)
 
@@ -74,12 +74,13 @@ class Targets(NotificationTest, ShardsTest):
         is_queued.set()
         receiver.wait(10)
         self.put("later")
-        self.assertEqual(receiver.wait(1, self.b + "/later")[0].headers.get("connection"), "close")
+        self.assertEqual(receiver.wait(1, self.bucket + "/later")[0].headers.get("connection"), "close")
 
     def test_many_refused_events_delay_no_other(self):
         c = self.notifying_store(*UNSYNCED, volume_options=UNSYNCED,
                                  status=lambda event: 400 if "/bad" in event.key else 200)
-        done = c.larder("bench", "--op", "put", "--size", "1", "--keys", "1100", "--prefix", self.b + "/bad")
+        done = c.larder("bench", "--op", "put", "--size", "1", "--keys", "1100", "--prefix",
+                        self.bucket + "/bad")
         self.assertEqual(done.returncode, 0, done)
         self.put("good")
         wait_queue(c.master, "app", backlog=1100, delivered=1, dropped=0)
@@ -101,7 +102,7 @@ class Targets(NotificationTest, ShardsTest):
         c = self.notifying_store("--webhook-backlog", str(limit), *UNSYNCED, volume_options=UNSYNCED)
         write_targets(self.targets)
         self.wait_log(c.master, "(?s)webhooks-read.*webhooks-read")
-        keys = ["%s/%04d" % (self.b, number) for number in range(limit + excess)]
+        keys = ["%s/%04d" % (self.bucket, number) for number in range(limit + excess)]
         for key in keys:
             self.expect(c.put(key, "v"), 201)
         wait_queue(c.master, "app", backlog=limit, dropped=excess)
@@ -149,7 +150,7 @@ class Targets(NotificationTest, ShardsTest):
 
         write_targets(self.targets, app=moved)
         wait_queue(c.master, "app", configured=True)
-        self.assertEqual([event.key[len(self.b) + 1:] for event in self.all_events(c.master, moved)],
+        self.assertEqual([event.key[len(self.bucket) + 1:] for event in self.all_events(c.master, moved)],
                          ["waiting", "after-a-mistake", "without-a-target"])
         self.wait_problem(c.master, "events wait for", is_reported=False)
 

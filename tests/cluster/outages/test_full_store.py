@@ -24,9 +24,9 @@ class LargeReserve(LockTest, LifecycleTest):
     def test_a_deny_can_be_added(self):
         c = self.store(*credentials(self), account=ROOT, volumes=1)
         self.make_full(c.volumes)
-        policy = (json.dumps(DENY) % self.b[1:]).encode()
-        self.patiently(lambda: self.s3.put(self.b, policy, policy=""), 200, 204)
-        self.denied(endpoint_of(c.master, account=READER).get(self.b + "/secret"))
+        policy = (json.dumps(DENY) % self.bucket[1:]).encode()
+        self.patiently(lambda: self.s3.put(self.bucket, policy, policy=""), 200, 204)
+        self.denied(endpoint_of(c.master, account=READER).get(self.bucket + "/secret"))
 
     def test_a_delete_waits_for_an_offline_volume(self):
         """Clients retry after a 503, but not after a 507."""
@@ -38,35 +38,36 @@ class LargeReserve(LockTest, LifecycleTest):
         for state in ('"full"', '"down"'):
             poll("a volume is " + state, 20 * SLOW,
                  lambda s=state: s in json.dumps(c.admin("/admin/volumes")))
-        self.expect(self.s3.delete(self.k), 503)
+        self.expect(self.s3.delete(self.object_key), 503)
         offline.start()
-        self.patiently(lambda: self.s3.delete(self.k), 204)
+        self.patiently(lambda: self.s3.delete(self.object_key), 204)
 
     def make_full(self, servers):
         for server in servers:
             server.stop()
             server.argv += HUGE_RESERVE
             server.start()
-        poll("the store is full", 20 * SLOW, lambda: self.s3.put(self.b + "/new", b"value").status == 507)
+        poll("the store is full", 20 * SLOW,
+             lambda: self.s3.put(self.bucket + "/new", b"value").status == 507)
 
     def can_be_emptied(self, servers_of):
         c = self.store(volumes=2)
         held = self.put({"x-amz-object-lock-legal-hold": "ON"})
         for name in ("/cli", "/expires"):
-            self.ok(self.s3.put(self.b + name, b"value"))
+            self.ok(self.s3.put(self.bucket + name, b"value"))
         self.expect(c.put("/unversioned", b"value"), 201)
         self.make_full(servers_of(c))
         c.client.close()
-        self.patiently(lambda: self.s3.delete(self.k), 204)
-        self.expect(self.s3.get(self.k), 404)
-        self.assertEqual(c.larder("rm", self.b + "/cli").returncode, 0)
+        self.patiently(lambda: self.s3.delete(self.object_key), 204)
+        self.expect(self.s3.get(self.object_key), 404)
+        self.assertEqual(c.larder("rm", self.bucket + "/cli").returncode, 0)
         self.expect(c.delete("/unversioned"), 204)
         self.is_locked(held)
         self.ok(self.hold("OFF", versionId=held))
-        self.expect(self.s3.delete(self.k, versionId=held), 204)
+        self.expect(self.s3.delete(self.object_key, versionId=held), 204)
         self.set_rules(rule(PAST, "expires"))
-        poll("the object expires", 20 * SLOW, lambda: self.s3.get(self.b + "/expires").status == 404)
-        self.expect(self.s3.put(self.b + "/new", b"value"), 507)
+        poll("the object expires", 20 * SLOW, lambda: self.s3.get(self.bucket + "/expires").status == 404)
+        self.expect(self.s3.put(self.bucket + "/new", b"value"), 507)
         self.expect(c.put("/empty", b"", Larder_Empty="1"), 507)
 
 

@@ -24,9 +24,9 @@ class CommandTest(S3Test):
 
     def setUp(self):
         self.enter(self.cluster.master)
-        self.relay, self.name = LossyRelay(self, self.cluster.port), self.b + "/key"
+        self.relay, self.name = LossyRelay(self, self.cluster.port), self.bucket + "/key"
         self.ok(self.s3.put(self.name, b"old"))
-        self.folder = Path(self.cluster.path(self.b[1:]))
+        self.folder = Path(self.cluster.path(self.bucket[1:]))
         self.folder.mkdir()
         (self.folder / "key").write_bytes(b"from a file")
 
@@ -43,21 +43,21 @@ class CommandTest(S3Test):
 
     def test_deletes(self):
         self.check_sent_once("DELETE", "rm", self.name)
-        self.check_sent_once("DELETE", "rm", "-r", self.b)
-        self.check_sent_once("DELETE", "rm", "-r", self.b, instead=BAD_GATEWAY)
+        self.check_sent_once("DELETE", "rm", "-r", self.bucket)
+        self.check_sent_once("DELETE", "rm", "-r", self.bucket, instead=BAD_GATEWAY)
         self.check_sent_once("UNLINK", "unlink", self.name)
-        self.check_sent_once("UNLINK", "unlink", "-r", self.b)
-        self.check_sent_once("DELETE", "mv", self.name, self.b + "/moved")
+        self.check_sent_once("UNLINK", "unlink", "-r", self.bucket)
+        self.check_sent_once("DELETE", "mv", self.name, self.bucket + "/moved")
 
     def test_uploads_and_copies(self):
         self.check_sent_once("PUT", "put", self.name, self.folder / "key")
-        self.check_sent_once("PUT", "put", "-r", self.folder, self.b)
-        self.check_sent_once("PUT", "sync", self.folder, self.b)
-        self.ok(self.s3.put(self.b + "/source", b"source"))
-        self.check_sent_once("PUT", "cp", self.b + "/source", self.name)
+        self.check_sent_once("PUT", "put", "-r", self.folder, self.bucket)
+        self.check_sent_once("PUT", "sync", self.folder, self.bucket)
+        self.ok(self.s3.put(self.bucket + "/source", b"source"))
+        self.check_sent_once("PUT", "cp", self.bucket + "/source", self.name)
 
     def test_undo_repeats_only_the_removal_of_a_marker(self):
-        self.ok(self.s3.put(self.b, b"<VersioningConfiguration><Status>Enabled</Status>"
+        self.ok(self.s3.put(self.bucket, b"<VersioningConfiguration><Status>Enabled</Status>"
                                     b"</VersioningConfiguration>", versioning=""))
         self.expect(self.s3.delete(self.name), 204)
         self.relay.lose("DELETE ")
@@ -71,7 +71,7 @@ class CommandTest(S3Test):
         data = bytes(16 << 20)  # This is more than the socket buffers hold.
         (self.folder / "key").write_bytes(data)
         self.relay.cut("PUT ")
-        done = self.larder("put", "-r", self.folder, self.b)
+        done = self.larder("put", "-r", self.folder, self.bucket)
         self.assertEqual((self.relay.count, done.returncode), (2, 0), done)
         self.has(self.name, data)
 
@@ -155,7 +155,7 @@ class LeaderTest(Forwarding, S3Test):
         follower = c.add_master().start()
         c.wait_master_ready()
         self.enter(follower)
-        self.check_delete(relay, self.b + "/key")
+        self.check_delete(relay, self.bucket + "/key")
 
 
 class ShardTest(Forwarding, ShardedS3Test):
@@ -169,8 +169,8 @@ class ShardTest(Forwarding, ShardedS3Test):
         keys = self.keys_at(2, [1, 2])
         self.check_delete(relay, next(keys))
         key = next(keys)
-        answer = self.lose_forwarded(relay, "DELETE ", key, "POST", self.b,
-                                     delete_document([key[len(self.b) + 1:]]), delete="")
+        answer = self.lose_forwarded(relay, "DELETE ", key, "POST", self.bucket,
+                                     delete_document([key[len(self.bucket) + 1:]]), delete="")
         self.assertIn(UNKNOWN, text(self.ok(answer), "Error/Message"))
 
 

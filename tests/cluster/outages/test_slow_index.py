@@ -33,11 +33,11 @@ class SlowIndexTest(ClusterTest):
         self.expect(self.s3.head(CACHED), 200)
 
     def native(self, method, key, body=None):
-        return fetch(method, self.c.key_url(key), body, follow=False, timeout=30 * SLOW)
+        return fetch(method, self.cluster.key_url(key), body, follow=False, timeout=30 * SLOW)
 
     def test_cached_keys_are_served_while_reads_hang(self):
         options = with_endpoint("--threads", "1", "--cache", "1M", "--sync", "none", volumes=1)
-        self.c = c = self.new_cluster(**options, volume_options=["--sync", "none"])
+        self.cluster = c = self.new_cluster(**options, volume_options=["--sync", "none"])
         self.s3 = s3 = endpoint_of(c.master)
         self.expect(s3.put("/bucket"), 200)
         self.expect(s3.put(CACHED, b"cached"), 200)

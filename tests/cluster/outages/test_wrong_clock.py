@@ -21,7 +21,7 @@ EXPIRY = rule(days(30) + noncurrent(NoncurrentDays=1))
 
 class OneMaster(LockTest, LifecycleTest):
     def start(self, shift=0, volumes_too=True):
-        self.c = c = self.new_cluster(**with_endpoint(volumes=1), start=False)
+        self.cluster = c = self.new_cluster(**with_endpoint(volumes=1), start=False)
         self.clock = Clock(c.path("clock"))
         self.clock.govern(*(c.servers() if volumes_too else [c.master]))
         self.clock.shift(shift)
@@ -30,13 +30,13 @@ class OneMaster(LockTest, LifecycleTest):
         self.enter(c.master)
 
     def restart(self, shift):
-        self.c.master.stop()
+        self.cluster.master.stop()
         self.clock.shift(shift)
         with racing():  # A wrong clock must do no harm from the first moment on.
-            self.c.start_master()
+            self.cluster.start_master()
 
     def warning(self):
-        return " ".join(str(p) for p in self.c.admin("/admin/status")["problems"] if "clock" in str(p))
+        return " ".join(str(p) for p in self.cluster.admin("/admin/status")["problems"] if "clock" in str(p))
 
     def wait_warning(self, pattern):
         poll("a warning like %r" % pattern, 20 * SLOW, lambda: re.search(pattern, self.warning()))
@@ -47,7 +47,7 @@ class OneMaster(LockTest, LifecycleTest):
     def apply_rules(self):
         """Returns after a pass that began later than this call."""
         def passes():
-            return self.c.master.log_text().count("event=pass ")
+            return self.cluster.master.log_text().count("event=pass ")
         for _ in range(2):
             before = passes()
             self.set_rules(EXPIRY, rule(days(1000 + before), "other"))
@@ -57,10 +57,10 @@ class OneMaster(LockTest, LifecycleTest):
         self.apply_rules()
         self.is_locked(version)
         self.denied(self.retain("GOVERNANCE", "2140-01-01T00:00:00Z", versionId=version))
-        self.assertEqual(self.ok(self.s3.get(self.k)).headers["x-amz-version-id"], version)
+        self.assertEqual(self.ok(self.s3.get(self.object_key)).headers["x-amz-version-id"], version)
 
     def locked_version(self):
-        self.ok(self.s3.put(self.b, ONE_YEAR, object_lock=""))
+        self.ok(self.s3.put(self.bucket, ONE_YEAR, object_lock=""))
         return self.put()
 
     def test_a_jump_ahead_destroys_nothing_and_leaves_no_trace(self):
@@ -78,26 +78,29 @@ class OneMaster(LockTest, LifecycleTest):
 
     def test_ordinary_downtime_counts_and_a_long_one_needs_confirming(self):
         self.start()
-        self.ok(self.s3.put(self.b, configuration("<Mode>COMPLIANCE</Mode><Days>1</Days>"), object_lock=""))
+        self.ok(self.s3.put(self.bucket, configuration("<Mode>COMPLIANCE</Mode><Days>1</Days>"),
+                            object_lock=""))
         short, long = self.put(), self.locked_version()
         self.restart(2 * DAY)
         self.assertEqual(self.warning(), "")
-        self.expect(self.s3.delete(self.k, versionId=short), 204)
+        self.expect(self.s3.delete(self.object_key, versionId=short), 204)
         self.restart(2 * YEAR)
         self.is_kept(long)
-        procedures.run(self.c, "tools/manual/larder-recovery.7.md", "The master does not trust its clock")
-        self.assertEqual(self.c.larder("status").returncode, 0)
-        self.c.master.kill()
-        self.c.start_master()
+        procedures.run(self.cluster, "tools/manual/larder-recovery.7.md",
+                       "The master does not trust its clock")
+        self.assertEqual(self.cluster.larder("status").returncode, 0)
+        self.cluster.master.kill()
+        self.cluster.start_master()
         self.assertEqual(self.warning(), "")
-        self.expect(self.s3.delete(self.k, versionId=long), 204)
+        self.expect(self.s3.delete(self.object_key, versionId=long), 204)
 
     def test_what_is_written_behind_time_is_not_old(self):
         self.start()
         first = self.locked_version()
         self.restart(-400 * DAY)
         self.wait_warning("already reached")
-        self.assertIn("set the clock", text(self.expect(self.s3.put(self.k, b"value"), 503), "Message"))
+        self.assertIn("set the clock",
+                      text(self.expect(self.s3.put(self.object_key, b"value"), 503), "Message"))
         second = self.put({MODE: "COMPLIANCE", UNTIL: "2140-01-01T00:00:00Z"})
         self.clock.shift(0)
         self.wait_trusted()
@@ -110,36 +113,37 @@ class OneMaster(LockTest, LifecycleTest):
         self.start(DAY - time.time())
         self.wait_warning("1970")
         self.put()
-        self.ok(self.s3.put(self.b, ONE_YEAR, object_lock=""))
-        self.assertIn("set the clock", text(self.expect(self.s3.put(self.k, b"value"), 503), "Message"))
-        self.assertEqual(self.c.larder("confirm-clock").returncode, 1)
+        self.ok(self.s3.put(self.bucket, ONE_YEAR, object_lock=""))
+        self.assertIn("set the clock",
+                      text(self.expect(self.s3.put(self.object_key, b"value"), 503), "Message"))
+        self.assertEqual(self.cluster.larder("confirm-clock").returncode, 1)
         self.clock.shift(0)
         self.wait_trusted()
         self.apply_rules()
-        self.has(self.k, b"value")
+        self.has(self.object_key, b"value")
         self.is_locked(self.put())
 
     def test_an_open_upload_is_not_abandoned(self):
         self.start()
-        upload = self.upload(self.k, [b"part"])
+        upload = self.upload(self.object_key, [b"part"])
         self.set_rules(rule("<AbortIncompleteMultipartUpload><DaysAfterInitiation>1</DaysAfterInitiation>"
                             "</AbortIncompleteMultipartUpload>"))
         self.restart(YEAR)
-        self.wait_log(self.c.master, "(?s)clock-distrusted.*event=pass ")
-        self.assertEqual(texts(self.ok(self.s3.get(self.b, uploads="")), "Upload/UploadId"), [upload])
+        self.wait_log(self.cluster.master, "(?s)clock-distrusted.*event=pass ")
+        self.assertEqual(texts(self.ok(self.s3.get(self.bucket, uploads="")), "Upload/UploadId"), [upload])
 
     def test_the_volumes_contradict_a_rebuilt_index(self):
         self.start(volumes_too=False)
         version = self.locked_version()
         self.rebuild(5 * YEAR)
         self.is_kept(version)
-        self.assertEqual(self.c.larder("confirm-clock").returncode, 0)
+        self.assertEqual(self.cluster.larder("confirm-clock").returncode, 0)
         self.wait_warning("volume servers' clocks")
         self.is_kept(version)
 
     def lose_index(self, shift):
-        self.c.master.stop()
-        shutil.rmtree(self.c.path("index"))
+        self.cluster.master.stop()
+        shutil.rmtree(self.cluster.path("index"))
         self.clock.shift(shift)
 
     def run_with_clock(self, *arguments):
@@ -148,19 +152,20 @@ class OneMaster(LockTest, LifecycleTest):
 
     def rebuild(self, shift):
         self.lose_index(shift)
-        self.run_with_clock("rebuild", "--db", self.c.path("index"), "--volumes", self.c.names()[0],
+        self.run_with_clock("rebuild", "--db", self.cluster.path("index"), "--volumes",
+                            self.cluster.names()[0],
                             "--replicas", "1")
         with racing():  # A wrong clock must do no harm from the first moment on.
-            self.c.start_master()
+            self.cluster.start_master()
 
     def test_a_restore_under_a_clock_that_is_ahead(self):
         self.start()
         version = self.locked_version()
-        self.run_with_clock("backup", "--master", self.c.url, self.c.path("backup"))
+        self.run_with_clock("backup", "--master", self.cluster.url, self.cluster.path("backup"))
         self.lose_index(10 * YEAR)
-        self.run_with_clock("restore", self.c.path("backup"), "--db", self.c.path("index"))
-        self.c.start_master(ready=False)
-        self.run_with_clock("verify", "--repair", "--master", self.c.url)
+        self.run_with_clock("restore", self.cluster.path("backup"), "--db", self.cluster.path("index"))
+        self.cluster.start_master(ready=False)
+        self.run_with_clock("verify", "--repair", "--master", self.cluster.url)
         self.is_kept(version)
 
     def test_a_rebuild_does_not_believe_objects_from_the_future(self):
@@ -168,7 +173,7 @@ class OneMaster(LockTest, LifecycleTest):
         version = self.locked_version()
         for shift in 5 * YEAR, 10 * YEAR:
             self.clock.shift(shift)
-            self.ok(self.s3.put(self.b + "/%d" % shift, b"value"))
+            self.ok(self.s3.put(self.bucket + "/%d" % shift, b"value"))
         self.rebuild(10 * YEAR)
         self.is_kept(version)
 
@@ -182,7 +187,7 @@ class OneMaster(LockTest, LifecycleTest):
         self.assertGreaterEqual(newer, older)
 
     def test_an_empty_store_follows_its_clock(self):
-        c = self.c = self.new_cluster(volumes=1, start=False)
+        c = self.cluster = self.new_cluster(volumes=1, start=False)
         clock = Clock(c.path("clock"))
         clock.govern(*c.servers())
         clock.shift(YEAR)

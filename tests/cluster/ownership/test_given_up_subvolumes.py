@@ -12,7 +12,8 @@ from tool_cases import BackupTest
 class GivenUpSubvolume(HealingTest, BackupTest):
     def setUp(self):
         super().setUp()
-        c = self.c = self.new_cluster(volumes=3, replicas=2, subvolumes=2, master_options=["--grace", "0s"])
+        c = self.cluster = self.new_cluster(volumes=3, replicas=2, subvolumes=2,
+                                            master_options=["--grace", "0s"])
         self.volume = c.volumes[0]
         self.disk, self.directory = self.volume.address + "/sv01", self.volume.dir + "/sv01"
         self.values = self.fill(c, 40)
@@ -27,36 +28,37 @@ class GivenUpSubvolume(HealingTest, BackupTest):
         c.settle()
 
     def disk_files(self):
-        return [path for path in self.c.files(self.volume) if path.startswith("sv01/")]
+        return [path for path in self.cluster.files(self.volume) if path.startswith("sv01/")]
 
     def entry(self):
-        return next(v for v in self.c.admin("/admin/volumes")["volumes"] if v["name"] == self.volume.address)
+        return next(v for v in self.cluster.admin("/admin/volumes")["volumes"]
+                    if v["name"] == self.volume.address)
 
     def await_disk(self, state):
         poll("the disk is " + state, 20 * SLOW, lambda: self.entry()["subvolumes"]["sv01"]["state"] == state)
 
     def unmount(self):
-        os.rename(self.directory, self.c.path("old"))
+        os.rename(self.directory, self.cluster.path("old"))
         self.await_disk("down")
 
     def mount(self):
         self.volume.stop()
-        os.rename(self.c.path("old"), self.directory)
+        os.rename(self.cluster.path("old"), self.directory)
         self.volume.start()
 
     def assert_refuses(self, status, *args):
-        self.assertIn("has given up the disk", self.run_tool(self.c, status, *args).stderr.decode())
+        self.assertIn("has given up the disk", self.run_tool(self.cluster, status, *args).stderr.decode())
 
     def assert_stays_out(self):
         poll("the disk is refused", 20 * SLOW, lambda: "sv01 was given up" in self.entry()["why"])
         self.assert_refuses(2, "verify")
         self.assertEqual(self.disk_files(), self.files)
-        self.assertNotEqual(self.c.get(self.deleted).status, 200)
+        self.assertNotEqual(self.cluster.get(self.deleted).status, 200)
         for key, value in self.values.items():
-            self.assertEqual(self.expect(self.c.get(key), 200).body, value)
+            self.assertEqual(self.expect(self.cluster.get(key), 200).body, value)
 
     def test_a_rebuild(self):
-        c = self.c
+        c = self.cluster
         self.mount()
         self.lose_index(c)
         rebuild = ["rebuild", "--db", c.path("index"), "--replicas", "2", "--subvolumes", "2",
@@ -68,7 +70,7 @@ class GivenUpSubvolume(HealingTest, BackupTest):
         self.expect(c.get(self.deleted), 404)
 
     def test_a_backup_from_before_the_loss(self):
-        c = self.c
+        c = self.cluster
         self.mount()
         self.lose_index(c)
         self.start_restored(c, self.earlier)
@@ -88,7 +90,7 @@ class GivenUpSubvolume(HealingTest, BackupTest):
             def forward(self):
                 if self.path.startswith(trigger) and not os.path.exists(test.directory):
                     test.mount()
-                master = http.client.HTTPConnection(test.c.master.address, timeout=60 * SLOW)
+                master = http.client.HTTPConnection(test.cluster.master.address, timeout=60 * SLOW)
                 body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
                 master.request(self.command, self.path, body or None, dict(self.headers))
                 response = master.getresponse()
@@ -109,7 +111,7 @@ class GivenUpSubvolume(HealingTest, BackupTest):
         return f"http://127.0.0.1:{proxy.server_port}"
 
     def test_it_is_mounted_during_a_reconciliation(self):
-        c = self.c
+        c = self.cluster
         self.lose_index(c)
         self.start_restored(c, self.earlier)
         self.assert_refuses(2, "verify", "--repair", "--without", self.disk,
@@ -120,7 +122,7 @@ class GivenUpSubvolume(HealingTest, BackupTest):
         self.assert_stays_out()
 
     def test_a_backup_from_before_the_replacement(self):
-        c = self.c
+        c = self.cluster
         backup, _ = self.backup(c, "later")
         self.volume.stop()
         os.remove(self.volume.dir + "/.larder/subvolumes/sv01")

@@ -12,22 +12,22 @@ REFUSAL = "could bring back deleted or replaced objects"
 
 class OldDisksTest(HealingTest):
     def setUp(self):
-        self.c = self.new_cluster(volumes=3, subvolumes=1, master_options=["--grace", "0s"])
-        self.old = self.c.volumes[0]
-        self.values = self.fill(self.c, 3)
-        self.c.catch_up()
+        self.cluster = self.new_cluster(volumes=3, subvolumes=1, master_options=["--grace", "0s"])
+        self.old = self.cluster.volumes[0]
+        self.values = self.fill(self.cluster, 3)
+        self.cluster.catch_up()
 
     def delete(self, key):
-        self.soon(lambda: self.c.delete(key), 204)
+        self.soon(lambda: self.cluster.delete(key), 204)
         del self.values[key]
-        poll("the deletion has left no trace", 30 * SLOW, lambda: not self.c.record(key))
+        poll("the deletion has left no trace", 30 * SLOW, lambda: not self.cluster.record(key))
 
     def assert_refused(self, *options):
-        done = self.run_tool(self.c, 1, "add-volume", *options, self.old.address)
+        done = self.run_tool(self.cluster, 1, "add-volume", *options, self.old.address)
         self.assertIn(REFUSAL, done.stderr.decode())
 
     def assert_rebuilds(self):
-        c = self.c
+        c = self.cluster
         c.client.close()
         c.master.stop()
         shutil.rmtree(c.path("index"))
@@ -38,23 +38,23 @@ class OldDisksTest(HealingTest):
 
     def swap_directory(self, away, back=None):
         self.old.stop()
-        os.rename(self.old.dir, self.c.path(away))
+        os.rename(self.old.dir, self.cluster.path(away))
         if back:
-            os.rename(self.c.path(back), self.old.dir)
+            os.rename(self.cluster.path(back), self.old.dir)
 
     def give_up(self):
         self.old.stop()
-        self.run_tool(self.c, 0, "remove-volume", "--lost", self.old.address)
+        self.run_tool(self.cluster, 0, "remove-volume", "--lost", self.old.address)
         self.delete("/heal/0")
 
     def start_foreign(self, volume):
         volume.start()
-        self.wait_state(self.c, volume, "foreign")
-        self.c.catch_up()
-        self.assertEqual(self.states(self.c)[volume.address], "foreign")
+        self.wait_state(self.cluster, volume, "foreign")
+        self.cluster.catch_up()
+        self.assertEqual(self.states(self.cluster)[volume.address], "foreign")
 
     def test_a_disk_that_was_given_up_is_added_while_it_is_down(self):
-        c = self.c
+        c = self.cluster
         self.give_up()
         self.assert_refused("--replace")
         self.run_tool(c, 0, "add-volume", self.old.address)
@@ -82,13 +82,13 @@ class OldDisksTest(HealingTest):
     def test_a_disk_that_was_replaced_appears_at_another_address(self):
         self.swap_directory("first")
         self.old.start()
-        self.run_tool(self.c, 0, "add-volume", "--replace", self.old.address)
-        self.wait_healed(self.c, self.values, 3)
+        self.run_tool(self.cluster, 0, "add-volume", "--replace", self.old.address)
+        self.wait_healed(self.cluster, self.values, 3)
         self.delete("/heal/0")
-        self.assert_foreign_elsewhere(self.c.path("first"))
+        self.assert_foreign_elsewhere(self.cluster.path("first"))
 
     def assert_foreign_elsewhere(self, directory):
-        c = self.c
+        c = self.cluster
         c.volumes[1].stop()
         for other, options in (c.new_volume(start=False), []), (c.volumes[1], ["--replace"]):
             self.run_tool(c, 0, "add-volume", *options, other.address)
@@ -97,7 +97,7 @@ class OldDisksTest(HealingTest):
             other.stop()
 
     def test_a_disk_that_was_replaced_is_put_back_only_if_it_has_missed_nothing(self):
-        c = self.c
+        c = self.cluster
         for away, back in ("first", None), ("second", "first"):
             self.swap_directory(away, back)
             self.old.start()
@@ -111,10 +111,10 @@ class OldDisksTest(HealingTest):
         self.assertEqual(len(c.files(self.old)), 3)
 
     def tombstone(self, key):
-        return pathlib.Path(self.c.volumes[1].dir + "/.larder/tombstones" + file_path(key))
+        return pathlib.Path(self.cluster.volumes[1].dir + "/.larder/tombstones" + file_path(key))
 
     def test_the_tombstones_of_another_index_are_removed(self):
-        c = self.c
+        c = self.cluster
         extra = pathlib.Path(self.old.dir + file_path("/heal/1"))
         shutil.copy2(extra, c.path("saved"))
         self.delete("/heal/1")
@@ -134,7 +134,7 @@ class OldDisksTest(HealingTest):
         self.assert_rebuilds()
 
     def test_the_tombstones_of_an_unfinished_deletion_stay(self):
-        c = self.c
+        c = self.cluster
         self.old.stop()
         self.soon(lambda: c.delete("/heal/0"), 204)
         url = c.url + "/admin/findings?key=/heal/0&tombstone="

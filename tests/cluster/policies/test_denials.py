@@ -166,17 +166,17 @@ class DenialTest(S3Test):
 
     def setUp(self):
         self.enter(self.cluster.master, account=ROOT)
-        self.other, self.count = self.b + "-other", 0
+        self.other, self.count = self.bucket + "-other", 0
         self.ok(self.s3.put(self.other))
         self.ok(self.s3.put(self.other + "/plain", b"new"))
         self.ok(self.s3.put(self.other + "/tagged", b"new", {"x-amz-tagging": "public=yes"}))
-        self.ok(self.s3.put(self.b, OWNERSHIP, ownershipControls=""))
+        self.ok(self.s3.put(self.bucket, OWNERSHIP, ownershipControls=""))
 
     def deny(self, *actions, **more):
         statement = {"Effect": "Deny", "Principal": {"AWS": "ann"},
-                     "Resource": "arn:aws:s3:::%s/*" % self.b[1:],
+                     "Resource": "arn:aws:s3:::%s/*" % self.bucket[1:],
                      "Action": ["s3:" + action for action in actions], **more}
-        self.expect(self.s3.put(self.b, json.dumps({"Statement": [statement]}).encode(), policy=""), 204)
+        self.expect(self.s3.put(self.bucket, json.dumps({"Statement": [statement]}).encode(), policy=""), 204)
 
     def state(self, key):
         headers = self.ok(self.s3.head(key)).headers
@@ -188,7 +188,7 @@ class DenialTest(S3Test):
         for name, way in ways.items():
             with self.subTest(title, way=name, names_version=names_version):
                 self.count += 1
-                key = "%s/k%d" % (self.b, self.count)
+                key = "%s/k%d" % (self.bucket, self.count)
                 stored = self.ok(self.s3.put(key, b"old", {"x-amz-tagging": "old=1"}))
                 version = stored.headers.get("x-amz-version-id", "null") if names_version else None
                 before = self.state(key)
@@ -205,9 +205,10 @@ class DenialTest(S3Test):
         self.check("DeleteObject", {"UNLINK": WAYS["DeleteObject"][1]["UNLINK"]}, names_version=True)
 
     def test_with_versioning_and_locks(self):
-        self.b += "-locked"
-        self.patiently(lambda: self.s3.put(self.b, None, {"x-amz-bucket-object-lock-enabled": "true",
-                                                          "x-amz-object-ownership": "ObjectWriter"}), 200)
+        self.bucket += "-locked"
+        self.patiently(lambda: self.s3.put(self.bucket, None, {"x-amz-bucket-object-lock-enabled": "true",
+                                                               "x-amz-object-ownership": "ObjectWriter"}),
+                       200)
         for action, (on_version, others) in {**WAYS, **LOCKING_WAYS}.items():
             if action in LOCKING_WAYS or action in ("PutObject", "DeleteObject"):
                 self.deny(action)
@@ -228,7 +229,7 @@ class DenialTest(S3Test):
         """The tags of another version, or of an unlinked object, do not decide about the request."""
         self.deny("GetObject", "GetObjectVersion",
                   Condition={"StringEquals": {"s3:ExistingObjectTag/old": "1"}})
-        ann = Sender(self, ANN, self.b + "/k")
+        ann = Sender(self, ANN, self.bucket + "/k")
         self.ok(self.s3.put(ann.key, b"v", {"x-amz-tagging": "old=1"}))
         self.expect(ann.copy_out(), 403)
         self.refused(Sender(self, ANN, ann.key, "1v").copy_out(), 404, "NoSuchVersion")
@@ -237,7 +238,7 @@ class DenialTest(S3Test):
 
     def test_requests_without_the_effect_still_work(self):
         self.deny("PutObjectTagging", "DeleteObject")
-        ann = Sender(self, ANN, self.b + "/k")
+        ann = Sender(self, ANN, self.bucket + "/k")
         self.ok(ann.copy_in("/plain"))
         self.expect(ann.native_copy_in("/plain"), 201)
         self.ok(ann.copy_in("/tagged", {"x-amz-tagging-directive": "REPLACE"}))
@@ -247,16 +248,16 @@ class DenialTest(S3Test):
 
     def test_a_read_does_not_reveal_tags(self):
         self.deny("GetObjectTagging")
-        ann = Sender(self, ANN, self.b + "/k")
+        ann = Sender(self, ANN, self.bucket + "/k")
         self.ok(self.s3.put(ann.key, b"v", {"x-amz-tagging": "hidden=1"}))
         for response in (ann.send("GET"), ann.native("GET"), ann.native("GET", "relay"),
                          ann.native("GET", "record")):
             self.assertNotRegex(repr((self.ok(response).headers, response.body)), "hidden|tagging")
 
     def test_an_acl_in_both_a_document_and_a_header(self):
-        key = self.b + "/k"
+        key = self.bucket + "/k"
         self.ok(self.s3.put(key, b"v"))
-        for path in (self.b, key):
+        for path in (self.bucket, key):
             for fields in ({"x-amz-acl": "public-read"}, GRANT):
                 self.refused(self.s3.put(path, acl(), fields, acl=""), 400, "InvalidRequest")
             self.expect(S3(self.s3.port).get(path), 403)

@@ -38,7 +38,7 @@ def check_denied_tag(test, sender, condition_key):
         body = f"<Tagging><TagSet><Tag><Key>k</Key><Value>{value}</Value></Tag></TagSet></Tagging>"
         return sender.put(key, body.encode(), tagging="")
 
-    key, secret = test.b + "/tagged", {"x-amz-tagging": "k=secret"}
+    key, secret = test.bucket + "/tagged", {"x-amz-tagging": "k=secret"}
     test.ok(sender.put(key, b"v", {"x-amz-tagging": "k=plain"}))
     test.ok(sender.get(key))
     test.expect(sender.put(key, b"v", secret), 403)
@@ -67,7 +67,7 @@ class Users(Accounts):
     def setUp(self):
         options = self.options()
         self.master = self.store(*options.pop("master_options"), account=ROOT, **options).master
-        self.anonymous, self.name = S3(self.s3.port), self.b[1:]
+        self.anonymous, self.name = S3(self.s3.port), self.bucket[1:]
 
     def user(self, name, *statements):
         self.ok(self.add_policy(name, *statements, dialect="minio"))
@@ -77,7 +77,7 @@ class Users(Accounts):
     def test_an_edit_with_mc_keeps_the_meaning(self):
         before, after = (policy(statement("Allow", "DeleteObject"), *more)
                          for more in ([statement("Allow", "GetObject")], []))
-        self.ok(self.s3.put(self.b, VERSIONING, versioning=""))
+        self.ok(self.s3.put(self.bucket, VERSIONING, versioning=""))
 
         for name, meaning, status in ("aws", {}, 403), ("minio", {"dialect": "minio"}, 204):
             job = name + "-job"
@@ -91,14 +91,14 @@ class Users(Accounts):
                                       accessKey=job), 204)
 
             for sender in S3(self.s3.port, (name, SECRET)), S3(self.s3.port, (job, SECRET)):
-                version = self.ok(self.s3.put(self.b + "/a", b"a")).headers["x-amz-version-id"]
-                self.expect(sender.get(self.b + "/a"), 403)
-                self.expect(sender.delete(self.b + "/a", versionId=version), status)
+                version = self.ok(self.s3.put(self.bucket + "/a", b"a")).headers["x-amz-version-id"]
+                self.expect(sender.get(self.bucket + "/a"), 403)
+                self.expect(sender.delete(self.bucket + "/a", versionId=version), status)
 
     def test_no_other_upload_publishes(self):
         grant = {"x-amz-grant-read": "uri=http://acs.amazonaws.com/groups/global/AllUsers"}
-        original, key = self.b + "/original", self.b + "/a"
-        self.ok(self.s3.put(self.b, ACLS_ON, ownershipControls=""))
+        original, key = self.bucket + "/original", self.bucket + "/a"
+        self.ok(self.s3.put(self.bucket, ACLS_ON, ownershipControls=""))
         self.ok(self.s3.put(original, b"v", PUBLIC))
         user = self.user("careful", statement("Allow", "*"), statement("Deny", "PutBucketPolicy"))
         self.ok(self.post(access_key="job", secret_key=SECRET, parent="careful"))
@@ -119,7 +119,7 @@ class Users(Accounts):
         self.ok(self.anonymous.get(original))
 
     def test_a_condition_on_the_age_of_a_signature(self):
-        key = self.b + "/a"
+        key = self.bucket + "/a"
         self.ok(self.s3.put(key, b"v"))
         too_old = {"NumericGreaterThan": {"s3:signatureAge": 3600 * 1000}}
         user = self.user("fresh", statement("Allow", "*"), statement("Deny", "*", Condition=too_old))
@@ -134,7 +134,7 @@ class Users(Accounts):
             check_denied_tag(self, user, key)
 
     def test_an_empty_policy_grants_nothing(self):
-        self.expect(self.user("nothing").get(self.b), 403)
+        self.expect(self.user("nothing").get(self.bucket), 403)
 
 
 class MinioRelay(Relay):
@@ -160,12 +160,12 @@ class MinioRelay(Relay):
 class Translation(ImportTest):
     def setUp(self):
         self.store(volumes=1)
-        self.source, self.bucket = self.s3, self.b
+        self.source, self.source_bucket = self.s3, self.bucket
         self.master_url = self.store(*credentials(self), account=ROOT, volumes=1).url
-        self.anonymous, self.name = S3(self.s3.port), self.bucket[1:]
-        self.ok(self.s3.put(self.bucket))
-        self.ok(self.s3.put(self.bucket, VERSIONING, versioning=""))
-        self.open, self.private = self.bucket + "/open/a", self.bucket + "/private/a"
+        self.anonymous, self.name = S3(self.s3.port), self.source_bucket[1:]
+        self.ok(self.s3.put(self.source_bucket))
+        self.ok(self.s3.put(self.source_bucket, VERSIONING, versioning=""))
+        self.open, self.private = self.source_bucket + "/open/a", self.source_bucket + "/private/a"
         self.ok(self.s3.put(self.open, b"v"))
         self.version = self.ok(self.s3.put(self.private, b"v")).headers["x-amz-version-id"]
         self.minio = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), MinioRelay))
@@ -182,7 +182,7 @@ class Translation(ImportTest):
     def test_a_deny_stops_strangers_and_covers_versions(self):
         statements = [for_all("Allow", "*", self.name + "/*"),
                       for_all("Deny", "GetObject DeleteObject", self.name + "/private/*")]
-        self.expect(self.s3.put(self.bucket, json.dumps(policy(*statements)).encode(), policy=""), 204)
+        self.expect(self.s3.put(self.source_bucket, json.dumps(policy(*statements)).encode(), policy=""), 204)
         self.assertIn("larder's setting differs", self.carry(statements, errors=1))
         self.carry(statements, "--replace-settings")
         self.assertNotIn("the policy", self.carry(statements))
@@ -195,8 +195,8 @@ class Translation(ImportTest):
 
     def test_a_policy_that_locks_out_the_import_is_replaced(self):
         statements = [for_all("Deny", "*", self.name + "*")]
-        self.expect(self.s3.put(self.bucket, json.dumps(policy(*statements)).encode(), policy=""), 204)
-        self.expect(self.s3.get(self.bucket), 403)
+        self.expect(self.s3.put(self.source_bucket, json.dumps(policy(*statements)).encode(), policy=""), 204)
+        self.expect(self.s3.get(self.source_bucket), 403)
         self.carry(statements, "--replace-settings")
         self.ok(self.s3.get(self.private))
         self.expect(self.anonymous.get(self.private), 403)
@@ -204,7 +204,7 @@ class Translation(ImportTest):
     def test_a_new_deny_precedes_the_objects_that_it_hides(self):
         everything, private = (for_all("Allow", "GetObject", self.name + path) for path in ("/*", "/priv*"))
         self.carry([everything], "--replace-settings")
-        self.ok(self.source.put(self.bucket + "/private/new", b"v"))
+        self.ok(self.source.put(self.source_bucket + "/private/new", b"v"))
         statuses = set()
 
         def probe(line, body):
@@ -219,7 +219,7 @@ class Translation(ImportTest):
     def test_a_refused_policy_leaves_the_earlier_deny(self):
         objects = self.name + "/*"
         earlier = policy(for_all("Allow", "GetObject", objects), for_all("Deny", "DeleteObject", objects))
-        self.expect(self.s3.put(self.bucket, json.dumps(earlier).encode(), policy=""), 204)
+        self.expect(self.s3.put(self.source_bucket, json.dumps(earlier).encode(), policy=""), 204)
         unencrypted = {"Null": {"s3:x-amz-server-side-encryption": [True]}}
         self.carry([for_all("Allow", "PutObject", objects, Condition=unencrypted)], "--replace-settings")
         self.expect(self.anonymous.get(self.open), 403)
@@ -249,8 +249,8 @@ class MixedReleases(Accounts):
         """Only a cluster has elections."""
 
     def put_policy(self):
-        document = policy(for_all("Deny", "*", self.b[1:] + "/*", Condition=self.CONDITION))
-        return self.s3.put(self.b, json.dumps(document).encode(), policy="")
+        document = policy(for_all("Deny", "*", self.bucket[1:] + "/*", Condition=self.CONDITION))
+        return self.s3.put(self.bucket, json.dumps(document).encode(), policy="")
 
     def check_upgrade(self, other, key):
         """`other` runs the earlier release at first."""
@@ -279,18 +279,18 @@ class Followers(MixedReleases, MastersTest):
 
     def keep_from_leading(self, other):
         """A leader of the earlier release would refuse the policy itself, without the advice."""
-        if self.c.leader_and_follower(ROOT)[0] is other:
+        if self.cluster.leader_and_follower(ROOT)[0] is other:
             other.stop()
             poll("the current release leads", 60 * SLOW, lambda: fetch(
                 "DELETE", self.master.url + "/k", None, basic(ROOT), follow=False).status == 404)
             other.start()
-            self.c.wait_master_ready()
+            self.cluster.wait_master_ready()
 
     def test_new_conditions_wait_for_every_master(self):
-        c = self.c = self.new_masters(masters=2, **self.options())
+        c = self.cluster = self.new_masters(masters=2, **self.options())
         self.master, follower = c.leader_and_follower(ROOT)
         self.enter(self.master, account=ROOT)
-        self.check_upgrade(follower, self.b + "/k")
+        self.check_upgrade(follower, self.bucket + "/k")
 
 
 class Shards(MixedReleases, ShardsTest):
@@ -300,7 +300,7 @@ class Shards(MixedReleases, ShardsTest):
         self.master = store.master
         self.enter(self.master, account=ROOT)
         second = store.join([*self.guard, "--s3", str(free_port())])
-        self.check_upgrade(second, store.key_of(second, self.b + "/k"))
+        self.check_upgrade(second, store.key_of(second, self.bucket + "/k"))
         late = store.new_shard(self.guard)
         late.argv = from_release(build_release(self.COMMIT), late.argv)
         with racing():

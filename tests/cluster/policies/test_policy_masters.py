@@ -19,8 +19,8 @@ ADMIN = ("-u", ":".join(ROOT))
 class PolicyTest(S3Test):
     def put_policy(self, effect, action, **more):
         statement = {"Effect": effect, "Principal": "*", "Action": action,
-                     "Resource": "arn:aws:s3:::%s/*" % self.b[1:], **more}
-        return self.s3.put(self.b, json.dumps({"Statement": statement}).encode(), policy="")
+                     "Resource": "arn:aws:s3:::%s/*" % self.bucket[1:], **more}
+        return self.s3.put(self.bucket, json.dumps({"Statement": statement}).encode(), policy="")
 
     def expect_address_decides(self, master, keys):
         """The masters connect to each other from 127.0.0.1, so a lost address would be noticed."""
@@ -43,7 +43,7 @@ class Followers(PolicyTest, MastersTest):
                              volume_options=secret)
         leader, follower = c.leader_and_follower(ROOT)
         self.enter(leader, account=ROOT)
-        key = self.b + "/k"
+        key = self.bucket + "/k"
         self.expect_address_decides(follower, [key])
         self.ok(self.s3.put(key, b"v"))
         for _ in range(3):
@@ -64,7 +64,7 @@ class Shards(PolicyTest, ShardsTest):
         store = self.new_store(Guarded, **with_endpoint(*options, volumes=1, volume_options=secret))
         self.enter(store.master, account=ROOT)
         second = store.join([*options, "--s3", str(free_port())])
-        keys = [store.key_of(master, self.b + "/k") for master in (store.master, second)]
+        keys = [store.key_of(master, self.bucket + "/k") for master in (store.master, second)]
         self.expect_address_decides(store.master, keys)
         for key in keys:
             self.ok(self.s3.put(key, b"v"))
@@ -82,7 +82,7 @@ class OneMaster(PolicyTest, BackupTest):
 
     def test_a_restored_policy_grants_nothing(self):
         c = self.store(volumes=1)
-        key = self.b + "/k"
+        key = self.bucket + "/k"
         self.ok(self.s3.put(key, b"v"))
         self.expect(self.put_policy("Allow", "s3:GetObject"), 204)
         backup, _ = self.backup(c)
@@ -101,7 +101,7 @@ class OneMaster(PolicyTest, BackupTest):
         c = self.store(*options, account=ROOT, volumes=1)
         everything = c.master.url + "/?list"
         self.expect(curl(everything), 200)
-        self.ok(self.s3.put(self.b, b"<PublicAccessBlockConfiguration><RestrictPublicBuckets>true"
+        self.ok(self.s3.put(self.bucket, b"<PublicAccessBlockConfiguration><RestrictPublicBuckets>true"
                             b"</RestrictPublicBuckets></PublicAccessBlockConfiguration>",
                             publicAccessBlock=""))
         self.expect(curl(everything), 401)
@@ -110,11 +110,11 @@ class OneMaster(PolicyTest, BackupTest):
         c.settle()
         c.master.stop()
         shutil.rmtree(c.path("index"))
-        for path in files_of(c, "/admin/s3/c" + self.b):
+        for path in files_of(c, "/admin/s3/c" + self.bucket):
             spoil(path, c.path("hidden"))
         self.run_tool(c, 1, "rebuild", "--db", c.path("index"), "--replicas", "1", "--subvolumes", "2",
                       "--volumes", ",".join(c.names()))
-        for path in files_of(c, "/admin/s3/c" + self.b):
+        for path in files_of(c, "/admin/s3/c" + self.bucket):
             os.remove(path)
         with racing():  # The listing must be refused from the first moment.
             c.start_master()

@@ -13,15 +13,15 @@ NEW_ONLY = {"If-None-Match": "*"}
 class ConditionalWriteTest(S3Test):
     def demand(self, key, actions):
         accounts = file_with("%s %s admin\n%s %s read,write\n" % (*ROOT, *ANN))
-        self.c = self.store("--credentials", accounts, account=ROOT, volumes=1)
-        self.ann, self.k = endpoint_of(self.c.master, account=ANN), self.b + "/k"
+        self.cluster = self.store("--credentials", accounts, account=ROOT, volumes=1)
+        self.ann, self.object_key = endpoint_of(self.cluster.master, account=ANN), self.bucket + "/k"
         condition = {"Null": {key: "true"}, "BoolIfExists": {"s3:ObjectCreationOperation": "true"}}
-        self.ok(self.s3.put(self.k, b"first"))
-        denial = statement("Deny", actions, self.b[1:] + "/*", Principal="*", Condition=condition)
-        self.expect(self.s3.put(self.b, json.dumps(policy(denial)).encode(), policy=""), 204)
+        self.ok(self.s3.put(self.object_key, b"first"))
+        denial = statement("Deny", actions, self.bucket[1:] + "/*", Principal="*", Condition=condition)
+        self.expect(self.s3.put(self.bucket, json.dumps(policy(denial)).encode(), policy=""), 204)
 
     def native(self, method, key, headers, body=None):
-        return fetch(method, self.c.url + key, body, {**basic(ANN), **headers})
+        return fetch(method, self.cluster.url + key, body, {**basic(ANN), **headers})
 
     def upload_in_parts(self, key, headers):
         upload = text(self.ok(self.ann.post(key, uploads="")), "UploadId")
@@ -30,25 +30,25 @@ class ConditionalWriteTest(S3Test):
 
     def test_no_object_is_replaced(self):
         self.demand("s3:if-none-match", "PutObject")
-        self.ok(self.ann.put(self.b + "/source", b"second", NEW_ONLY))
+        self.ok(self.ann.put(self.bucket + "/source", b"second", NEW_ONLY))
         writes = [lambda key, headers: self.ann.put(key, b"second", headers),
-                  lambda key, headers: self.ann.copy(self.b + "/source", key, headers),
-                  lambda key, headers: self.native("PUT", f"{key}?from={self.b}/source", headers, b""),
+                  lambda key, headers: self.ann.copy(self.bucket + "/source", key, headers),
+                  lambda key, headers: self.native("PUT", f"{key}?from={self.bucket}/source", headers, b""),
                   self.upload_in_parts]
         for number, write in enumerate(writes):
-            self.expect(write(self.k, {}), 403)
-            self.expect(write(self.k, {"If-None-Match": '"other"'}), 403)
-            self.expect(write(self.k, NEW_ONLY), 412)
-            self.expect(write(f"{self.k}{number}", NEW_ONLY), 200, 201)
-            self.has(f"{self.k}{number}", b"second")
-        self.has(self.k, b"first")
+            self.expect(write(self.object_key, {}), 403)
+            self.expect(write(self.object_key, {"If-None-Match": '"other"'}), 403)
+            self.expect(write(self.object_key, NEW_ONLY), 412)
+            self.expect(write(f"{self.object_key}{number}", NEW_ONLY), 200, 201)
+            self.has(f"{self.object_key}{number}", b"second")
+        self.has(self.object_key, b"first")
 
     def test_only_a_known_object_is_changed(self):
         self.demand("s3:if-match", "PutObject DeleteObject")
-        for response in (self.ann.put(self.k, b"second"), self.ann.delete(self.k),
-                         self.native("DELETE", self.k, {})):
+        for response in (self.ann.put(self.object_key, b"second"), self.ann.delete(self.object_key),
+                         self.native("DELETE", self.object_key, {})):
             self.expect(response, 403)
-        self.expect(self.ann.delete(self.k, {"If-Match": etag(b"other")}), 412)
-        self.has(self.k, b"first")
-        self.ok(self.ann.put(self.k, b"second", {"If-Match": etag(b"first")}))
-        self.expect(self.ann.delete(self.k, {"If-Match": etag(b"second")}), 204)
+        self.expect(self.ann.delete(self.object_key, {"If-Match": etag(b"other")}), 412)
+        self.has(self.object_key, b"first")
+        self.ok(self.ann.put(self.object_key, b"second", {"If-Match": etag(b"first")}))
+        self.expect(self.ann.delete(self.object_key, {"If-Match": etag(b"second")}), 204)

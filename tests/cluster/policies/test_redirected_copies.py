@@ -19,10 +19,10 @@ class RedirectedCopies(S3Test, ShardsTest):
         store = self.new_store(Guarded, **with_endpoint(*options, volumes=1, volume_options=secret))
         self.enter(store.master, account=ROOT)
         second = store.join([*options, "--s3", str(free_port())])
-        source, copy = self.b + "/source", store.key_of(second, self.b + "/copy")
+        source, copy = self.bucket + "/source", store.key_of(second, self.bucket + "/copy")
         deny = {"Effect": "Deny", "Principal": {"AWS": "ann"}, "Action": "s3:PutObjectTagging",
-                "Resource": "arn:aws:s3:::%s/*" % self.b[1:]}
-        self.expect(self.s3.put(self.b, json.dumps({"Statement": deny}).encode(), policy=""), 204)
+                "Resource": "arn:aws:s3:::%s/*" % self.bucket[1:]}
+        self.expect(self.s3.put(self.bucket, json.dumps({"Statement": deny}).encode(), policy=""), 204)
         self.ok(self.s3.put(source, b"v"))
 
         def redirect(name, query=""):

@@ -34,10 +34,11 @@ CASES = BRIEF + [
 
 class ProxyTest(S3Test):
     def check(self, master, key, cases):
-        everyone = {"Principal": "*", "Action": "s3:PutObject", "Resource": f"arn:aws:s3:::{self.b[1:]}/*"}
+        everyone = {"Principal": "*", "Action": "s3:PutObject",
+                    "Resource": f"arn:aws:s3:::{self.bucket[1:]}/*"}
         denied = {"IpAddress": {"aws:SourceIp": ["192.0.2.0/24", "2001:db8::/32"]}}
         policy = [{"Effect": "Allow", **everyone}, {"Effect": "Deny", "Condition": denied, **everyone}]
-        self.expect(self.s3.put(self.b, json.dumps({"Statement": policy}).encode(), policy=""), 204)
+        self.expect(self.s3.put(self.bucket, json.dumps({"Statement": policy}).encode(), policy=""), 204)
         s3_url = "http://127.0.0.1:" + master.argv[master.argv.index("--s3") + 1]
         for peer, values, is_denied in cases:
             headers = [word for value in values for word in ("-H", "X-Forwarded-For: " + value)]
@@ -60,7 +61,7 @@ class Followers(ProxyTest, MastersTest):
                              master_options=[*credentials(self), *secret, *TRUST, "--overwrite"])
         leader, follower = c.leader_and_follower(ROOT)
         self.enter(leader, account=ROOT)
-        self.check(follower, self.b + "/k", BRIEF)
+        self.check(follower, self.bucket + "/k", BRIEF)
         self.await_log(c.masters)
 
 
@@ -71,9 +72,9 @@ class Shards(ProxyTest, ShardsTest):
         store = self.new_store(Guarded, **with_endpoint(*options, volumes=1, volume_options=secret))
         self.enter(store.master, account=ROOT)
         second = store.join([*options, "--s3", str(free_port())])
-        self.check(store.master, store.key_of(store.master, self.b + "/k"), CASES)
+        self.check(store.master, store.key_of(store.master, self.bucket + "/k"), CASES)
         self.await_log([store.master])
-        self.check(store.master, store.key_of(second, self.b + "/k"), BRIEF)
+        self.check(store.master, store.key_of(second, self.bucket + "/k"), BRIEF)
 
     def test_an_invalid_proxy_is_refused(self):
         for text in ("proxy.example", "10.0.0.0/33", "10.0.0.1:80", "::/129"):

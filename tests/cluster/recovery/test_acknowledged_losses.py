@@ -65,23 +65,24 @@ class Replicas(LossTest, LockTest):
     def test_a_locked_version(self):
         c = self.store(volumes=3, replicas=2, subvolumes=1)
         version = self.put({MODE: "COMPLIANCE", UNTIL: LATE})
-        holder = c.volume_of(c.record(self.k)["volumes"][0])
+        holder = c.volume_of(c.record(self.object_key)["volumes"][0])
         files = [os.path.join(volume.dir, name) for volume in c.volumes for name in c.files(volume)
                  if name.endswith("." + version)]
         self.move_away(c, files)
-        self.denied(self.s3.delete(self.k, versionId=version))
+        self.denied(self.s3.delete(self.object_key, versionId=version))
         self.assertIn("'larder lost --acknowledge KEY'", run(self, c, 1, "status"))
         said = run(self, c, 1, "drain", "--wait", "--patience", "1s", holder.address)
         self.assertIn("'larder lost --acknowledge KEY'", said)
-        self.assertEqual(run(self, c, 0, "lost"), f"unreadable   {self.k}, version {version}\n")
+        self.assertEqual(run(self, c, 0, "lost"), f"unreadable   {self.object_key}, version {version}\n")
 
-        for name in "s3:/" + self.k, self.b + "/", "s3:/" + self.b:
-            self.assertEqual(run(self, c, 0, "lost", name), f"unreadable   {self.k}, version {version}\n")
-        self.assertIn("not known to be lost", run(self, c, 0, "lost", self.k + "2"))
+        for name in "s3:/" + self.object_key, self.bucket + "/", "s3:/" + self.bucket:
+            self.assertEqual(run(self, c, 0, "lost", name),
+                             f"unreadable   {self.object_key}, version {version}\n")
+        self.assertIn("not known to be lost", run(self, c, 0, "lost", self.object_key + "2"))
 
-        self.acknowledge(c, self.k)
+        self.acknowledge(c, self.object_key)
         self.put()  # The lost version moves to another record.
-        self.assertEqual(run(self, c, 0, "lost"), f"acknowledged {self.k}, version {version}\n")
+        self.assertEqual(run(self, c, 0, "lost"), f"acknowledged {self.object_key}, version {version}\n")
         self.assertNotIn("Keep", run(self, c, 0, "drain", "--wait", holder.address))
         self.assertNotIn("Keep", run(self, c, 0, "remove-volume", holder.address))
         holder.stop()
@@ -91,8 +92,8 @@ class Replicas(LossTest, LockTest):
         for command in ("repair", "--wait"), ("scrub", "--wait"), ("rebalance",):
             run(self, c, 0, *command)
         self.assertIn("1 lost object acknowledged; all is well", run(self, c, 0, "verify", "--settle", "1ms"))
-        self.denied(self.s3.delete(self.k, versionId=version))
-        self.expect(self.s3.get(self.k, versionId=version), 503)
+        self.denied(self.s3.delete(self.object_key, versionId=version))
+        self.expect(self.s3.get(self.object_key, versionId=version), 503)
 
         self.recover(c, next(volume for volume in c.volumes if volume is not holder))
         self.is_locked(version)

@@ -44,7 +44,7 @@ class CopiedDisks(RebuildTest):
         self.upload(bucket + "/open")
         self.ok(self.s3.put(bucket + "/untagged", b"v", DESCRIBED))
         self.expect(self.s3.delete(bucket + "/untagged", tagging=""), 204)
-        self.expect(self.s3.delete(self.b + "/marked"), 204)
+        self.expect(self.s3.delete(self.bucket + "/marked"), 204)
 
     def check_empty_internals(self, c):
         self.verify(c)
@@ -97,14 +97,16 @@ class CopiedDisks(RebuildTest):
         for key, value in zip(plain, (b"v", b"", b"v")):
             self.ok(self.s3.put(key, value, DESCRIBED))
         hidden = self.put(locked)
-        uncovered, removed = (self.ok(self.s3.put(self.b + "/two", b"v", fields)).headers["x-amz-version-id"]
+        uncovered, removed = (self.ok(self.s3.put(self.bucket + "/two", b"v",
+                                                  fields)).headers["x-amz-version-id"]
                               for fields in (locked, None))
-        versions = [(key, "null") for key in plain] + [(self.k, hidden), (self.b + "/two", uncovered)]
+        versions = [(key, "null") for key in plain] + [(self.object_key, hidden),
+                                                       (self.bucket + "/two", uncovered)]
         expected = [self.described(key, versionId=version) for key, version in versions]
         c.settle()
         backup, _ = self.backup(c)
-        self.expect(self.s3.delete(self.k), 204)
-        self.expect(self.s3.delete(self.b + "/two", versionId=removed), 204)
+        self.expect(self.s3.delete(self.object_key), 204)
+        self.expect(self.s3.delete(self.bucket + "/two", versionId=removed), 204)
         self.ok(self.s3.put(bucket, b"<VersioningConfiguration><Status>Enabled</Status>"
                                     b"</VersioningConfiguration>", versioning=""))
         self.expect(self.s3.delete(bucket + "/null"), 204)

@@ -6,29 +6,30 @@ from s3 import S3Test, text, with_endpoint
 
 class CopyTimes(S3Test):
     def setUp(self):
-        self.c = c = self.new_cluster(**with_endpoint("--voltimeout", "60s", volumes=1), start=False)
+        self.cluster = c = self.new_cluster(**with_endpoint("--voltimeout", "60s", volumes=1), start=False)
         self.clock = Clock(c.path("clock"))
         self.clock.govern(c.master)
         c.volumes[0].start()
         c.start_master()
         self.enter(c.master)
-        self.source, self.copy = self.b + "/source", self.b + "/copy"
+        self.source, self.copy = self.bucket + "/source", self.bucket + "/copy"
         self.ok(self.s3.put(self.source, b"value"))
 
     def slow_copy(self, **query):
         """Makes a copy during which five seconds pass for the master, and returns its LastModified."""
-        self.c.wait_idle()
-        self.c.volumes[0].pause()
+        self.cluster.wait_idle()
+        self.cluster.volumes[0].pause()
         with self.s3.begin("PUT", self.copy, None, {"x-amz-copy-source": self.source}, **query) as connection:
             poll("the copy has started", 20 * SLOW,
-                 lambda: self.c.admin("/admin/status")["queues"]["locked_keys"])
+                 lambda: self.cluster.admin("/admin/status")["queues"]["locked_keys"])
             self.clock.shift(5)
-            self.c.volumes[0].resume()
+            self.cluster.volumes[0].resume()
             return text(self.ok(connection.answer("PUT")), "LastModified")
 
     def test_an_object(self):
         reported = self.slow_copy()
-        self.assertEqual(reported, text(self.ok(self.s3.get(self.b, prefix="copy")), "Contents/LastModified"))
+        self.assertEqual(reported,
+                         text(self.ok(self.s3.get(self.bucket, prefix="copy")), "Contents/LastModified"))
 
     def test_a_part(self):
         upload = text(self.ok(self.s3.post(self.copy, uploads="")), "UploadId")

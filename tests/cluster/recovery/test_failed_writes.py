@@ -39,7 +39,7 @@ class FailedWrites(RebuildTest):
     @no_stalls
     def test_changes_without_effect(self):
         c = self.store()
-        held, tagged = self.b + "/held", self.b + "/tagged"
+        held, tagged = self.bucket + "/held", self.bucket + "/tagged"
         versioned, plain = self.plain_bucket("/versioned"), self.plain_bucket("/plain")
         self.ok(self.s3.put(versioned, versioning("Enabled"), versioning=""))
         self.ok(self.s3.put(held, b"value", {"x-amz-object-lock-legal-hold": "ON"}))
@@ -60,7 +60,7 @@ class FailedWrites(RebuildTest):
         self.rebuild(c)
         self.assertEqual(self.tags(tagged), ["kept"])
         self.assertEqual(self.lock_of(held)[2], "ON")
-        self.assertEqual(self.lock_of(self.k)[1], EARLY)
+        self.assertEqual(self.lock_of(self.object_key)[1], EARLY)
         self.assertEqual(text(self.read_back(versioned, versioning=""), "Status"), "Enabled")
         self.patiently(lambda: self.s3.get(plain, tagging=""), 404)
 
@@ -69,20 +69,20 @@ class FailedWrites(RebuildTest):
         c = self.store()
         self.put()
         self.fail_on_first_volume(
-            c, lambda: self.s3.put(self.k, tagging("failed"), tagging=""),
+            c, lambda: self.s3.put(self.object_key, tagging("failed"), tagging=""),
             lambda: self.s3.put("/new", None, {"x-amz-bucket-object-lock-enabled": "true"}))
-        self.expect(self.s3.delete(self.k, tagging=""), 204)
+        self.expect(self.s3.delete(self.object_key, tagging=""), 204)
         self.plain_bucket("/new")
         self.rebuild(c)
-        self.assertEqual(self.tags(self.k), [])
+        self.assertEqual(self.tags(self.object_key), [])
         self.assertEqual(texts(self.read_back("/new", versioning=""), "Status"), [])
 
     @no_stalls
     def test_deletes_and_changes_after_failed_puts(self):
         c = self.store()
         plain = self.plain_bucket("/plain")
-        missing = [plain + "/s3", plain + "/batch", "/native", "/unlinked", self.b + "/native"]
-        deleted, held, overwritten = self.b + "/deleted", self.b + "/held", plain + "/overwritten"
+        missing = [plain + "/s3", plain + "/batch", "/native", "/unlinked", self.bucket + "/native"]
+        deleted, held, overwritten = self.bucket + "/deleted", self.bucket + "/held", plain + "/overwritten"
         version = self.ok(self.s3.put(deleted, b"value")).headers["x-amz-version-id"]
         for key in (held, overwritten):
             self.ok(self.s3.put(key, b"value"))
@@ -94,7 +94,7 @@ class FailedWrites(RebuildTest):
         self.assertEqual(texts(self.s3.post(plain, delete_document(["batch"]), delete=""), "Deleted/Key"),
                          ["batch"])
         self.soon(lambda: c.delete("/native"), 404)
-        self.soon(lambda: c.delete(self.b + "/native"), 404)
+        self.soon(lambda: c.delete(self.bucket + "/native"), 404)
         self.soon(lambda: c.request("UNLINK", "/unlinked"), 404)
         self.expect(self.s3.delete(deleted, versionId=version), 204)
         self.ok(self.set_hold(held, "ON"))
@@ -106,7 +106,7 @@ class FailedWrites(RebuildTest):
         self.ok(self.s3.put(overwritten, tagging("new"), tagging=""))
 
         self.rebuild(c)
-        self.assertEqual(texts(self.read_back(self.b, versions=""), "Version/Key"), ["held"])
+        self.assertEqual(texts(self.read_back(self.bucket, versions=""), "Version/Key"), ["held"])
         self.assertEqual(self.lock_of(held)[2], "ON")
         self.assertEqual(self.tags(overwritten), ["new"])
         for key in missing:
@@ -128,12 +128,12 @@ class FailedWrites(RebuildTest):
 
     def test_retried_deletions_of_buckets_and_uploads(self):
         c = self.store(volumes=2, replicas=2)
-        plain, upload = self.plain_bucket("/plain"), self.upload(self.k)
+        plain, upload = self.plain_bucket("/plain"), self.upload(self.object_key)
         c.settle()
         for volume in c.volumes:
             volume.kill()
             wait_state(c, volume, "down")
-        requests = [lambda: self.s3.delete(plain), lambda: self.s3.delete(self.k, uploadId=upload)]
+        requests = [lambda: self.s3.delete(plain), lambda: self.s3.delete(self.object_key, uploadId=upload)]
         for request in requests * 2:
             self.soon(request, 503)
         with racing():  # The retries must not wait for the janitor.
@@ -142,7 +142,7 @@ class FailedWrites(RebuildTest):
             poll("a volume records the deletion", 30 * SLOW, lambda r=request, s=status: r().status == s)
         self.rebuild(c)
         self.patiently(lambda: self.s3.head(plain), 404)
-        self.assertEqual(texts(self.read_back(self.b, uploads=""), "Upload/Key"), [])
+        self.assertEqual(texts(self.read_back(self.bucket, uploads=""), "Upload/Key"), [])
 
     def test_retried_deletes_fail_until_a_volume_has_recorded_them(self):
         c = self.store(volumes=2, replicas=2)
@@ -156,7 +156,7 @@ class FailedWrites(RebuildTest):
             wait_state(c, volume, "down")
         requests = [(lambda: self.s3.delete(plain + "/s3"), 204),
                     (lambda: self.s3.delete(plain + "/null", versionId="null"), 204),
-                    (lambda: self.s3.delete(self.k, versionId=version), 204),
+                    (lambda: self.s3.delete(self.object_key, versionId=version), 204),
                     (lambda: c.delete("/native"), 404), (lambda: c.request("UNLINK", "/unlinked"), 404)]
 
         def batch():
@@ -172,5 +172,5 @@ class FailedWrites(RebuildTest):
             poll("a volume records the deletion", 30 * SLOW, lambda r=request, s=status: r().status == s)
         poll("a volume records the deletion", 30 * SLOW, batch)
         self.rebuild(c)
-        for key in (*keys, self.k):
+        for key in (*keys, self.object_key):
             self.patiently(lambda key=key: c.get(key), 404)

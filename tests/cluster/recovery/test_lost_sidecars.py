@@ -15,22 +15,22 @@ SETTINGS, SIDECARS = "/admin/s3/c/", "/admin/s3/h"
 
 class LostSidecars(RebuildTest):
     def setUp(self):
-        self.c = self.store(volumes=1)
+        self.cluster = self.store(volumes=1)
         self.version = self.put()
         self.ok(self.hold("ON"))
         self.other = self.plain_bucket("/other")
         self.ok(self.s3.put(self.other, versioning("Enabled"), versioning=""))
         self.ok(self.s3.put(self.other + "/k", b"value"))
-        self.c.settle()
-        self.files = files_of(self.c, SIDECARS) + files_of(self.c, SETTINGS + "other")
+        self.cluster.settle()
+        self.files = files_of(self.cluster, SIDECARS) + files_of(self.cluster, SETTINGS + "other")
         self.assertEqual(len(self.files), 2)
 
     def quarantine(self, paths):
         """The volume server finds the corruption when it reads a file."""
-        volume = self.c.volumes[0]
+        volume = self.cluster.volumes[0]
         for path in paths:
             damage(path)
-            self.c.client.request("GET", volume.url + path[len(volume.dir):], follow=False)
+            self.cluster.client.request("GET", volume.url + path[len(volume.dir):], follow=False)
 
     def wait_gone(self, paths):
         poll("the files are in quarantine", 30 * SLOW, lambda: not any(map(os.path.exists, paths)))
@@ -39,20 +39,21 @@ class LostSidecars(RebuildTest):
         contents = list(map(self.read, self.files))
         for path in self.files:
             damage(path)
-        self.c.larder("scrub", "--wait")
+        self.cluster.larder("scrub", "--wait")
         poll("the files are intact", 30 * SLOW,
              lambda: all(map(os.path.exists, self.files)) and list(map(self.read, self.files)) == contents)
-        self.verify(self.c)
-        self.rebuild(self.c)
+        self.verify(self.cluster)
+        self.rebuild(self.cluster)
         self.assertEqual(text(self.read_back(self.other, versioning=""), "Status"), "Enabled")
-        self.read_back(self.k)
+        self.read_back(self.object_key)
         self.is_locked(self.version)
 
     def check_protected_until_set_again(self):
-        c = self.c
-        self.assertEqual(self.read_back(self.k).body, b"value")
-        self.ok(self.s3.put(self.k, tagging("t"), tagging=""))
-        self.assertIn(b"lock was lost", self.expect(self.s3.delete(self.k, versionId=self.version), 503).body)
+        c = self.cluster
+        self.assertEqual(self.read_back(self.object_key).body, b"value")
+        self.ok(self.s3.put(self.object_key, tagging("t"), tagging=""))
+        self.assertIn(b"lock was lost",
+                      self.expect(self.s3.delete(self.object_key, versionId=self.version), 503).body)
         self.expect(self.s3.put(self.other + "/k", b"overwritten"), 503)
         self.expect(c.delete(self.other + "/k"), 503)
         self.run_tool(c, 1, "verify")
@@ -64,16 +65,16 @@ class LostSidecars(RebuildTest):
         self.verify(c)
 
     def test_a_rebuild_finds_them_only_in_the_quarantine(self):
-        self.c.master.stop()
+        self.cluster.master.stop()
         self.quarantine(self.files)
         self.wait_gone(self.files)
-        self.assertIn("in quarantine", self.rebuild(self.c, 1))
+        self.assertIn("in quarantine", self.rebuild(self.cluster, 1))
         self.check_protected_until_set_again()
-        self.rebuild(self.c)
+        self.rebuild(self.cluster)
         self.assertEqual(text(self.read_back(self.other, versioning=""), "Status"), "Enabled")
 
     def test_deleting_a_setting_replaces_lost_settings_with_credentials_too(self):
-        c = self.c
+        c = self.cluster
         c.master.stop()
         self.quarantine(self.files)
         self.wait_gone(self.files)
@@ -86,7 +87,7 @@ class LostSidecars(RebuildTest):
         self.ok(admin.get(self.other, versioning=""))
 
     def test_lost_tags_do_not_lift_a_users_deny(self):
-        c = self.c
+        c = self.cluster
         c.master.stop()
         self.quarantine(self.files)
         self.wait_gone(self.files)
@@ -102,26 +103,27 @@ class LostSidecars(RebuildTest):
         c.start_master()
         self.s3, ann = (endpoint_of(c.master, account=(name, "pw")) for name in ("root", "ann"))
 
-        self.assertEqual(self.read_back(self.k).body, b"value")
-        self.assertIn(b"tags were lost", self.expect(ann.get(self.k), 403).body)
+        self.assertEqual(self.read_back(self.object_key).body, b"value")
+        self.assertIn(b"tags were lost", self.expect(ann.get(self.object_key), 403).body)
         self.ok(self.hold("OFF"))
-        self.ok(self.s3.put(self.k + "-copy", None, {"x-amz-copy-source": self.k}))
-        self.assertEqual([ann.get(key).status for key in (self.k, self.k + "-copy")], [403, 403])
+        self.ok(self.s3.put(self.object_key + "-copy", None, {"x-amz-copy-source": self.object_key}))
+        self.assertEqual([ann.get(key).status for key in (self.object_key, self.object_key + "-copy")],
+                         [403, 403])
 
-        self.ok(self.s3.put(self.k, tagging("open"), tagging=""))
-        self.assertEqual(self.ok(ann.get(self.k)).body, b"value")
+        self.ok(self.s3.put(self.object_key, tagging("open"), tagging=""))
+        self.assertEqual(self.ok(ann.get(self.object_key)).body, b"value")
 
     def test_a_restore_finds_that_they_have_vanished(self):
-        backup, _ = self.backup(self.c)
-        self.lose_index(self.c)
+        backup, _ = self.backup(self.cluster)
+        self.lose_index(self.cluster)
         for path in self.files:
             os.remove(path)
-        self.start_restored(self.c, backup)
-        self.assertRegex(self.repair(self.c, status=1), r"lost +2 ")
+        self.start_restored(self.cluster, backup)
+        self.assertRegex(self.repair(self.cluster, status=1), r"lost +2 ")
         self.check_protected_until_set_again()
 
     def test_the_sidecar_of_an_earlier_object_with_the_same_file_name(self):
-        c, plain = self.c, self.plain_bucket("/plain")
+        c, plain = self.cluster, self.plain_bucket("/plain")
         again, lost = plain + "/again", plain + "/lost"
 
         def tag(key):
@@ -154,10 +156,10 @@ class DeletedSidecars(RebuildTest):
         """The delete is acknowledged before the janitor removes the sidecar or stores its tombstone."""
         c = self.store(volumes=2, replicas=2)
         version = self.put()
-        self.ok(self.s3.put(self.k, tagging("changed"), tagging=""))
+        self.ok(self.s3.put(self.object_key, tagging("changed"), tagging=""))
         c.settle()
         c.volumes[0].stop()
-        self.expect(self.s3.delete(self.k, versionId=version), 204)
+        self.expect(self.s3.delete(self.object_key, versionId=version), 204)
         backup, _ = self.backup(c)
         self.lose_index(c)
         c.volumes[1].stop()
@@ -165,7 +167,7 @@ class DeletedSidecars(RebuildTest):
             if key_of_path("/".join(path.split("/")[-3:]))[0].endswith(b"s"):
                 os.remove(path)
         start_together(c.volumes)
-        self.assertTrue(files_of(c, SIDECARS + self.k))
+        self.assertTrue(files_of(c, SIDECARS + self.object_key))
         self.start_restored(c, backup)
         return c
 
@@ -173,5 +175,5 @@ class DeletedSidecars(RebuildTest):
         c = self.restore_with_a_leftover()
         self.assertNotIn("uncertain", self.repair(c))
         c.settle()
-        self.assertEqual(files_of(c, SIDECARS + self.k), [])
+        self.assertEqual(files_of(c, SIDECARS + self.object_key), [])
         self.verify(c)

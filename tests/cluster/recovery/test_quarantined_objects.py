@@ -34,14 +34,14 @@ def quarantine(c, paths, offsets=None):
 class OneDisk(RebuildTest):
     def corrupt_objects(self):
         """Corrupts a plain object, a locked current version, an old version, and two that are gone."""
-        c, self.plain = self.c, self.plain_bucket("/plain")
+        c, self.plain = self.cluster, self.plain_bucket("/plain")
         self.old, self.intact = self.put(), self.put()
         self.locked = self.put({MODE: "COMPLIANCE", UNTIL: LATE})
         for name in "lost", "deleted", "again":
             self.ok(self.s3.put("/plain/" + name, b"value"))
             quarantine(c, paths_of(c, "/plain/" + name))
         for version in self.old, self.locked:
-            quarantine(c, paths_of(c, self.k, "." + version))
+            quarantine(c, paths_of(c, self.object_key, "." + version))
         for name in "deleted", "again":
             self.patiently(lambda name=name: self.s3.delete("/plain/" + name), 204)
         poll("the records are gone", 30 * SLOW, lambda: all(
@@ -49,30 +49,30 @@ class OneDisk(RebuildTest):
         self.ok(self.s3.put("/plain/again", b"successor"))
 
     def lost(self):
-        done = self.run_tool(self.c, 0, "lost")
+        done = self.run_tool(self.cluster, 0, "lost")
         return sorted(" ".join(line.split()) for line in done.stdout.decode().splitlines())
 
     def check_common(self):
         self.assertEqual(self.read_back("/plain/again").body, b"successor")
         self.expect(self.s3.get("/plain/deleted"), 404)
-        self.expect(self.s3.get(self.k), 503)
-        self.denied(self.s3.delete(self.k, versionId=self.locked))
-        self.assertEqual(self.read_back(self.k, versionId=self.intact).body, b"value")
-        return run(self, self.c, 1, "verify", "--settle", "1ms")
+        self.expect(self.s3.get(self.object_key), 503)
+        self.denied(self.s3.delete(self.object_key, versionId=self.locked))
+        self.assertEqual(self.read_back(self.object_key, versionId=self.intact).body, b"value")
+        return run(self, self.cluster, 1, "verify", "--settle", "1ms")
 
     def check_remembered(self):
-        self.assertEqual(self.lost(), [f"unreadable {self.k}, version {self.old}",
-                                       f"unreadable {self.k}, version {self.locked}",
+        self.assertEqual(self.lost(), [f"unreadable {self.object_key}, version {self.old}",
+                                       f"unreadable {self.object_key}, version {self.locked}",
                                        "unreadable /plain/lost"])
         self.check_common()
         self.expect(self.s3.get("/plain/lost"), 503)
-        self.expect(self.s3.get(self.k, versionId=self.old), 503)
+        self.expect(self.s3.get(self.object_key, versionId=self.old), 503)
         listing = self.read_back(self.plain)
         self.assertEqual(texts(listing, "Contents/Size"), ["9", "5"])
         self.assertIn(md5(b"value"), texts(listing, "Contents/ETag")[1])
 
     def test_a_rebuild_and_a_restore(self):
-        c = self.c = self.store(volumes=1, subvolumes=1)
+        c = self.cluster = self.store(volumes=1, subvolumes=1)
         backup, _ = self.backup(c)
         self.corrupt_objects()
         self.assertIn("see 'larder lost'", self.rebuild(c, 1))
@@ -83,20 +83,20 @@ class OneDisk(RebuildTest):
         self.check_remembered()
 
         self.patiently(lambda: self.s3.delete("/plain/lost"), 204)
-        self.patiently(lambda: self.s3.delete(self.k, versionId=self.old), 204)
+        self.patiently(lambda: self.s3.delete(self.object_key, versionId=self.old), 204)
         self.rebuild(c, 1)
-        self.assertEqual(self.lost(), [f"unreadable {self.k}, version {self.locked}"])
+        self.assertEqual(self.lost(), [f"unreadable {self.object_key}, version {self.locked}"])
 
     def run_volume_of(self, programs):
-        [volume] = self.c.volumes
+        [volume] = self.cluster.volumes
         volume.stop()
         volume.argv = from_release(programs, volume.argv)
-        self.start_volumes(self.c, [volume])
-        self.c.master.stop()
-        self.c.start_master()
+        self.start_volumes(self.cluster, [volume])
+        self.cluster.master.stop()
+        self.cluster.start_master()
 
     def test_the_quarantine_of_release_1_5(self):
-        c = self.c = self.store(volumes=1, subvolumes=1)
+        c = self.cluster = self.store(volumes=1, subvolumes=1)
         self.run_volume_of(build_release("4fd1e56f"))
         self.corrupt_objects()
         self.run_volume_of(BIN)
@@ -104,16 +104,16 @@ class OneDisk(RebuildTest):
         self.check_remembered()
 
     def test_the_quarantine_of_release_1_4(self):
-        c = self.c = self.store(volumes=1, subvolumes=1)
+        c = self.cluster = self.store(volumes=1, subvolumes=1)
         [volume] = c.volumes
         self.run_volume_of(build_release("7081097b"))
         self.corrupt_objects()
         self.run_volume_of(BIN)
         self.assertNotIn("uncertain", run(self, c, 0, "lost"))  # This index knows of the deletion.
-        self.patiently(lambda: self.s3.delete(self.k, versionId=self.old), 204)
+        self.patiently(lambda: self.s3.delete(self.object_key, versionId=self.old), 204)
 
         self.rebuild(c, 1)
-        locked = f"unreadable {self.k}, version {self.locked}"
+        locked = f"unreadable {self.object_key}, version {self.locked}"
         self.assertEqual(self.lost(), ["uncertain /plain/deleted", "uncertain /plain/lost", locked])
         self.assertRegex(self.check_common(), r"unknown +/plain/lost on ")
         self.expect(self.s3.get("/plain/lost"), 404)

@@ -41,12 +41,12 @@ class MetadataTest(LockTest, BackupTest):
         return [path for path in paths if attribute in os.listxattr(path)]
 
     def headers(self, version, names=NAMES):
-        found = self.patiently(lambda: self.s3.head(self.k, versionId=version), 200).headers
+        found = self.patiently(lambda: self.s3.head(self.object_key, versionId=version), 200).headers
         return {name: found.get(name.lower()) for name in names}
 
     def times(self, c):
         """Returns the times of current objects in milliseconds, and those of all versions."""
-        page = self.patiently(lambda: self.s3.get(self.b, versions=""), 200)
+        page = self.patiently(lambda: self.s3.get(self.bucket, versions=""), 200)
         listed = re.findall(rb'"time":(\d+)', self.run_tool(c, 0, "ls", "--sizes", "--json").stdout)
         self.assertTrue(listed)
         return (listed, texts(page, "Version/LastModified"), texts(page, "DeleteMarker/LastModified"))
@@ -125,7 +125,7 @@ class LostAttributes(MetadataTest):
         c = self.store(volumes=1)
         self.put({"x-amz-tagging": "t=secret"})
         copy_without_attributes(c.volumes[0])
-        self.assert_denied_until_untagged(c, self.k, status=1)
+        self.assert_denied_until_untagged(c, self.object_key, status=1)
 
     def test_a_first_upload_does_not_pass_for_untagged(self):
         c = self.new_cluster(**with_endpoint(volumes=1))
@@ -184,7 +184,8 @@ class LostAttributes(MetadataTest):
         version = self.put(LOCKED)
         before = self.headers(version)["Last-Modified"]
         copy_without_attributes(c.volumes[0])
-        self.assertIn(f"{self.k}, version {version}: no replica has intact attributes; it has a legal hold",
+        self.assertIn(
+            f"{self.object_key}, version {version}: no replica has intact attributes; it has a legal hold",
                       self.rebuild(c, status=1))
         self.is_locked(version)
         self.assertEqual(self.headers(version)["Last-Modified"], before)
@@ -196,7 +197,7 @@ class LostAttributes(MetadataTest):
         self.rebuild(c)
         self.is_locked(version)
         self.ok(self.hold("OFF", versionId=version))
-        self.expect(self.s3.delete(self.k, versionId=version), 204)
+        self.expect(self.s3.delete(self.object_key, versionId=version), 204)
 
 
 class Times(MetadataTest):
@@ -210,10 +211,10 @@ class Times(MetadataTest):
         c.start_master()
         self.enter(c.master)
         self.put()
-        self.expect(self.s3.delete(self.k), 204)
-        self.ok(self.s3.put(self.b + "/large", b"x" * 1100000))
-        self.ok(self.s3.copy(self.b + "/large", self.b + "/copy"))
-        self.put_in_parts(self.b + "/parts", [b"part"])
+        self.expect(self.s3.delete(self.object_key), 204)
+        self.ok(self.s3.put(self.bucket + "/large", b"x" * 1100000))
+        self.ok(self.s3.copy(self.bucket + "/large", self.bucket + "/copy"))
+        self.put_in_parts(self.bucket + "/parts", [b"part"])
         self.expect(c.put("/native", b"value"), 201)
         expected = self.times(c)
 

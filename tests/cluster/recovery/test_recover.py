@@ -172,7 +172,7 @@ class Announcements(OldDiskTest):
 
 class Shards(OldDiskTest, ShardsTest):
     def test_each_shard_takes_its_files(self):
-        c = self.c = self.new_store(shards=2, volumes=1)
+        c = self.cluster = self.new_store(shards=2, volumes=1)
         self.values = {}
         self.upload(*("/k%d" % i for i in range(12)))
         old = self.copy_of(c.volumes[0])

@@ -22,16 +22,17 @@ class Killed(OldDiskTest):
 
     def only(self, key):
         """Returns an old disk that has just this object."""
-        top = self.c.path("only") + key
+        top = self.cluster.path("only") + key
         os.makedirs(os.path.dirname(top + file_path(key)))
         shutil.copy2(self.old + "/larder/volume1" + file_path(key), top + file_path(key))
         return top
 
     def start(self, old, call=None, fault=None, options=()):
-        tracer = ["strace", "-f", "-o", self.c.path("trace"), "-e", f"trace={call}",
+        tracer = ["strace", "-f", "-o", self.cluster.path("trace"), "-e", f"trace={call}",
                   "-e", f"inject={call}:{fault}"] if call else []
         process = subprocess.Popen(
-            [*tracer, BIN + "/larder", "recover", "-m", self.c.url, "--scratch", self.c.dir, *options, old],
+            [*tracer, BIN + "/larder", "recover", "-m", self.cluster.url, "--scratch", self.cluster.dir,
+             *options, old],
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, start_new_session=True)
         self.addCleanup(self.kill, process)
         return process

@@ -27,7 +27,7 @@ HEADERS = {"content-type": "text/plain", "x-amz-meta-colour": "blue", "x-amz-tag
 class UnknownTest(OldDiskTest):
     def lose(self, *keys):
         """Copies the disks, and rebuilds the index without these objects. Returns the copies' directory."""
-        c = self.c
+        c = self.cluster
         c.catch_up()
         self.lose_index(c)
         for volume in c.volumes:
@@ -40,7 +40,8 @@ class UnknownTest(OldDiskTest):
         return c.path("mount")
 
     def verify_old(self, status, old):
-        return self.run_tool(self.c, status, "verify", "--settle", "1ms", "--old-disk", old).stdout.decode()
+        return self.run_tool(self.cluster, status, "verify", "--settle", "1ms", "--old-disk",
+                             old).stdout.decode()
 
     def versions(self, bucket):
         return self.read_back(bucket, versions="").body
@@ -63,7 +64,7 @@ class Objects(UnknownTest):
         self.ok(self.s3.post(key, f"<CompleteMultipartUpload>{listed}</CompleteMultipartUpload>".encode(),
                              uploadId=upload))
         poll("the upload's files are gone", 30 * SLOW, lambda: not any(
-            upload in name for name, _ in self.keys_in(self.c.volumes[0].dir)))
+            upload in name for name, _ in self.keys_in(self.cluster.volumes[0].dir)))
 
     def test_objects_return_as_they_were(self):
         c = self.one_replica("--client-keys")
@@ -81,14 +82,14 @@ class Objects(UnknownTest):
 
         retained, held = self.put({MODE: "COMPLIANCE", UNTIL: LATE}), self.put()
         self.ok(self.hold("ON"))
-        self.expect(self.s3.delete(self.k), 204)
+        self.expect(self.s3.delete(self.object_key), 204)
 
         def everything():
             return ([self.view(key, fields) for key, fields in reads.items()],
-                    [self.view(self.k, versionId=version) for version in (retained, held)],
-                    self.versions("/plain"), self.versions(self.b), c.list(what="unlinked")["keys"])
+                    [self.view(self.object_key, versionId=version) for version in (retained, held)],
+                    self.versions("/plain"), self.versions(self.bucket), c.list(what="unlinked")["keys"])
         before = everything()
-        old = self.lose(*reads, "/plain/unlinked", self.k)
+        old = self.lose(*reads, "/plain/unlinked", self.object_key)
         files = snapshot(old)
 
         self.assertIn("--all-unknown", self.recovers(1, old))
@@ -103,7 +104,7 @@ class Objects(UnknownTest):
         self.erase(said)
         self.assertTrue(everything() == before)
 
-        self.survives_a_rebuild(self.k)
+        self.survives_a_rebuild(self.object_key)
         self.assertTrue(everything() == before)
         self.expect(self.s3.get("/plain/secret"), 400)
         self.is_locked(retained)
@@ -163,8 +164,8 @@ class Objects(UnknownTest):
     def test_public_acls_are_named(self):
         secret = Secret().options
         self.enterContext(mock.patch.dict(os.environ, LARDER_SECRET_FILE=secret[1]))
-        c = self.c = self.store("--credentials", file_with("root secret admin\n"), *secret, volumes=1,
-                                subvolumes=1, volume_options=secret, account=("root", "secret"))
+        c = self.cluster = self.store("--credentials", file_with("root secret admin\n"), *secret, volumes=1,
+                                      subvolumes=1, volume_options=secret, account=("root", "secret"))
         self.plain_bucket("/pln")
         public, nobody = {"x-amz-acl": "public-read"}, endpoint_of(c.master)
         shared = ["/pln/large", "/pln/later", "/pln/only-acl", "/pln/uploaded"]
@@ -269,7 +270,7 @@ class Versions(UnknownTest):
         before = texts(self.read_back(bucket, versions=""), "Version/VersionId")
 
         old = self.lose(*keys)
-        flip_in_file(f"{old}/{self.c.volumes[0].name}{file_path(corrupt)}.{newest}", 1)
+        flip_in_file(f"{old}/{self.cluster.volumes[0].name}{file_path(corrupt)}.{newest}", 1)
         self.patiently(lambda: self.s3.delete(hidden), 204)
         self.assertIn("a newer version was skipped", self.recovers(1, "--all-unknown", old))
         self.has(suspended, b"null")
@@ -281,17 +282,17 @@ class Versions(UnknownTest):
 
     def test_a_delete_marker_is_not_superseded(self):
         c = self.one_replica()
-        self.expect(self.s3.delete(self.k), 204)
+        self.expect(self.s3.delete(self.object_key), 204)
         version = self.put()
         old = self.copy_of(c.volumes[0])
-        os.unlink(f"{c.volumes[0].dir}{file_path(self.k)}.{version}")
+        os.unlink(f"{c.volumes[0].dir}{file_path(self.object_key)}.{version}")
         self.rebuild(c)
         self.assertIn("delete the key again", self.recovers(1, "--all-unknown", old))
 
-        self.expect(self.s3.delete(self.k), 204)
+        self.expect(self.s3.delete(self.object_key), 204)
         self.erase(self.recovers(0, "--all-unknown", old))
-        self.expect(self.s3.get(self.k), 404)
-        self.assertEqual(self.view(self.k, versionId=version)[0], b"value")
+        self.expect(self.s3.get(self.object_key), 404)
+        self.assertEqual(self.view(self.object_key, versionId=version)[0], b"value")
 
     def test_a_lock_returns_to_its_version(self):
         c = self.one_replica()
@@ -299,7 +300,7 @@ class Versions(UnknownTest):
         self.ok(self.hold("ON"))
         old = self.lose(*(key for key, _ in self.keys_in(c.volumes[0].dir) if "\1" in key))
         self.assertIn("tags, lock or ACL", self.recovers(1, old))
-        self.erase(self.recovers(0, "--unknown", self.k, old))
+        self.erase(self.recovers(0, "--unknown", self.object_key, old))
         self.is_locked(version)
 
     def test_a_sidecar_cannot_lift_a_compliance_lock(self):
@@ -308,7 +309,7 @@ class Versions(UnknownTest):
         sidecar = {"value": "HASH" + "0" * 32 + c.volumes[0].address,
                    "meta": "I1 0 23 1 00000000%0ALarder-Legal-Hold: OFF%0A"}
         body = json.dumps({"sidecar": sidecar, "generation": int(version[:-1])})
-        response = fetch("POST", f"{c.url}/admin/findings?revival&key={self.k}", body.encode())
+        response = fetch("POST", f"{c.url}/admin/findings?revival&key={self.object_key}", body.encode())
         self.is_locked(version)
         self.assertIn(b"compliance", self.expect(response, 412).body)
 
@@ -317,36 +318,36 @@ class Versions(UnknownTest):
         version = self.put({MODE: "GOVERNANCE", UNTIL: LATE, "x-amz-tagging": "t=first"})
         self.ok(self.hold("ON"))
         old = self.lose(*(key for key, _ in self.keys_in(c.volumes[0].dir) if "\1" in key))
-        self.patiently(lambda: self.s3.put(self.k, tagging("later"), tagging=""), 200)
+        self.patiently(lambda: self.s3.put(self.object_key, tagging("later"), tagging=""), 200)
         said = self.recovers(1, old)
-        self.assertRegex(said, f"weaker lock.*\n +key: {self.k}\n +version ID: {version}\n"
+        self.assertRegex(said, f"weaker lock.*\n +key: {self.object_key}\n +version ID: {version}\n"
                                f" +retention: GOVERNANCE until {LATE}\n +legal hold: ON\n +tags: t=first\n")
         self.assertNotIn("--all-unknown", said)
 
         self.ok(self.hold("ON", versionId=version))
         self.assertIn("lacks its tags", self.recovers(1, old))
 
-        self.ok(self.s3.put(self.k, tagging("first"), tagging=""))
+        self.ok(self.s3.put(self.object_key, tagging("first"), tagging=""))
         self.erase(self.recovers(0, old))
-        self.assertEqual(self.tags(self.k), ["first"])
+        self.assertEqual(self.tags(self.object_key), ["first"])
         self.is_locked(version, {"x-amz-bypass-governance-retention": "true"})
 
     def test_a_later_lock_does_not_hide_lost_tags(self):
         c = self.one_replica()
         self.put()
-        self.ok(self.s3.put(self.k, tagging("lost"), tagging=""))
+        self.ok(self.s3.put(self.object_key, tagging("lost"), tagging=""))
         old = self.lose(*(key for key, _ in self.keys_in(c.volumes[0].dir) if "\1" in key))
         self.patiently(lambda: self.hold("ON"), 200)
         self.assertIn("lacks its tags", self.recovers(1, old))
 
-        self.ok(self.s3.put(self.k, tagging("lost"), tagging=""))
+        self.ok(self.s3.put(self.object_key, tagging("lost"), tagging=""))
         self.recovers(0, old)
 
     def test_tags_that_do_not_fit_into_attributes(self):
         def set_large_tags(letter):
             tags = "".join(f"<Tag><Key>{n}</Key><Value>{letter * 256}</Value></Tag>" for n in range(10))
             body = f"<Tagging><TagSet>{tags}</TagSet></Tagging>".encode()
-            self.patiently(lambda: self.s3.put(self.k, body, tagging=""), 200)
+            self.patiently(lambda: self.s3.put(self.object_key, body, tagging=""), 200)
             c.settle()
 
         c = self.one_replica()
@@ -368,10 +369,10 @@ class Versions(UnknownTest):
         self.ok(self.hold("ON"))
         self.upload(replaced)
         self.ok(self.s3.put(replaced, tagging("earlier"), tagging=""))
-        old = self.lose(self.k, replaced)
+        old = self.lose(self.object_key, replaced)
         self.upload(replaced)
         for key, path in self.keys_in(f"{old}/{c.volumes[0].name}"):
-            if self.k + "\1" in key:
+            if self.object_key + "\1" in key:
                 flip_in_file(str(path), 1)
 
         self.assertRegex(self.recovers(1, "--all-unknown", old), f"unknown +{replaced} .*a later object")
@@ -389,19 +390,19 @@ class Versions(UnknownTest):
     def test_settings_must_be_set_again(self):
         self.one_replica()
         version = self.put({HOLD: "ON"})
-        self.expect(self.s3.put(self.b, tagging("bucket"), tagging=""), 200, 204)
-        old = self.lose(self.k, "/admin/s3/c" + self.b, "/admin/s3/b" + self.b)
+        self.expect(self.s3.put(self.bucket, tagging("bucket"), tagging=""), 200, 204)
+        old = self.lose(self.object_key, "/admin/s3/c" + self.bucket, "/admin/s3/b" + self.bucket)
         self.assertRegex(self.recovers(1, "--all-unknown", old),
                          "(?s)settings never return.*has no versioning")
-        self.expect(self.s3.get(self.k), 404)
+        self.expect(self.s3.get(self.object_key), 404)
 
-        self.ok(self.s3.put(self.b, versioning("Enabled"), versioning=""))
-        self.ok(self.s3.put(self.b, configuration(), object_lock=""))
+        self.ok(self.s3.put(self.bucket, versioning("Enabled"), versioning=""))
+        self.ok(self.s3.put(self.bucket, configuration(), object_lock=""))
         self.assertIn("changed the bucket's tagging, in", self.recovers(1, "--all-unknown", old))
         self.assertNotIn("--all-unknown", self.recovers(1, old))
         self.assertIn("changed the bucket's tagging, in", self.verify_old(1, old))
 
-        self.expect(self.s3.put(self.b, tagging("bucket"), tagging=""), 200, 204)
+        self.expect(self.s3.put(self.bucket, tagging("bucket"), tagging=""), 200, 204)
         self.verify_old(0, old)
         self.erase(self.recovers(0, "--all-unknown", old))
         self.is_locked(version)
@@ -429,7 +430,7 @@ class Quarantine(UnknownTest):
         quarantine(lambda key: "\1" in key)
         old = self.copy_of(volume)
         shutil.rmtree(volume.dir + "/.larder/quarantine")
-        dict(self.keys_in(volume.dir))[self.k].unlink()
+        dict(self.keys_in(volume.dir))[self.object_key].unlink()
         self.run_tool(c, 0, *self.rebuild_options(), "--replicas", "1")
         c.start_master()
         self.upload("/rewritten")
@@ -441,17 +442,17 @@ class Quarantine(UnknownTest):
         self.assertNotIn("/deleted", said)
         self.assertIn("would lose its tags, lock and ACL", said)
         self.assertRegex(said, "(?s)cannot bring back.*out of the old volume.*remount,rw")
-        self.expect(self.s3.get(self.k), 404)
+        self.expect(self.s3.get(self.object_key), 404)
 
         os.rename(old + "/.larder/quarantine", c.path("saved"))
         self.erase(self.recovers(0, "--all-unknown", old))
-        self.has(self.k, b"value")
+        self.has(self.object_key, b"value")
 
 
 class Deletions(UnknownTest):
     def test_verify_accepts_the_changes_in_an_unbroken_history(self):
         def set_tags(value):
-            for path in self.b, self.k:
+            for path in self.bucket, self.object_key:
                 self.expect(self.s3.put(path, tagging(value), tagging=""), 200, 204)
 
         c = self.one_replica()
@@ -504,15 +505,15 @@ class PendingMd5(UnknownTest, LateTest):
 
     def old_disk_with(self, key, name):
         """Copies only the object, because the store is still removing its parts."""
-        path = self.c.path(name) + file_path(key)
+        path = self.cluster.path(name) + file_path(key)
         os.makedirs(os.path.dirname(path))
-        shutil.copy2(files_of(self.c, key)[0].path, path)
+        shutil.copy2(files_of(self.cluster, key)[0].path, path)
         self.assertNotIn("user.larder.md5", os.listxattr(path))
-        return self.c.path(name)
+        return self.cluster.path(name)
 
     def test_the_block_digest_verifies_the_file(self):
         c = self.one_replica()
-        self.b = self.plain_bucket("/plain")
+        self.bucket = self.plain_bucket("/plain")
         unfinished = self.postpone_md5s(c)
         key = self.pending(c)
         bad, good = self.old_disk_with(key, "bad"), self.old_disk_with(key, "good")
@@ -528,7 +529,7 @@ class PendingMd5(UnknownTest, LateTest):
 
     def test_a_known_object_comes_from_the_intact_old_file(self):
         c = self.one_replica()
-        self.b = self.plain_bucket("/plain")
+        self.bucket = self.plain_bucket("/plain")
         unfinished = self.postpone_md5s(c)
         key = self.pending(c)
         bad, good = self.old_disk_with(key, "bad"), self.old_disk_with(key, "good")
@@ -544,7 +545,7 @@ class PendingMd5(UnknownTest, LateTest):
 
 class Followers(UnknownTest, MastersTest):
     def test_the_command_may_ask_a_follower(self):
-        c = self.c = self.new_masters(masters=2)
+        c = self.cluster = self.new_masters(masters=2)
         self.values = {}
         self.upload("/key")
         self.wait_for_owners()
@@ -562,7 +563,7 @@ class Followers(UnknownTest, MastersTest):
 
 class Shards(UnknownTest, ShardsTest):
     def test_each_shard_takes_its_objects(self):
-        c = self.c = self.new_store(shards=2, volumes=1)
+        c = self.cluster = self.new_store(shards=2, volumes=1)
         self.values = {}
         self.upload(*("/k%d" % i for i in range(12)))
         self.wait_for_owners()
@@ -578,7 +579,7 @@ class Shards(UnknownTest, ShardsTest):
         self.is_intact()
 
     def test_a_shard_that_has_left_ends_the_proof(self):
-        c = self.c = self.new_store(shards=1, volumes=1)
+        c = self.cluster = self.new_store(shards=1, volumes=1)
         self.values = {}
         self.upload("/key")
         self.wait_for_owners()

@@ -38,7 +38,7 @@ class Secrets(ServerTest):
 
 class Verdicts(OldDiskTest):
     def test_a_running_webdav_volume(self):
-        c = self.c = self.new_cluster(volumes=1, subvolumes=1, nginx=True)
+        c = self.cluster = self.new_cluster(volumes=1, subvolumes=1, nginx=True)
         self.expect(c.put("/key", "value"), 201)
         self.assertIn("WebDAV servers uses it", self.recovers(1, c.volumes[0].dir))
 

@@ -32,7 +32,7 @@ class RepairedMetadata(RebuildTest):
         keys = []
         for size in (5, 100000):  # The target fetches a large object directly from the source.
             for damage in ("lost", "altered"):
-                keys.append("%s/%s-%d" % (self.b, damage, size))
+                keys.append("%s/%s-%d" % (self.bucket, damage, size))
                 self.ok(self.s3.put(keys[-1], b"x" * size, LOCKED))
                 path, = with_lock(c, c.volumes[0])
                 if damage == "lost":
@@ -89,4 +89,4 @@ class RepairedMetadata(RebuildTest):
         self.assertRegex(said, r"moved +2 ")
         self.assertNotIn("metadata lost", said)
         for version in versions:
-            self.assertEqual(self.lock_of(self.k, versionId=version), ("COMPLIANCE", LATE, None))
+            self.assertEqual(self.lock_of(self.object_key, versionId=version), ("COMPLIANCE", LATE, None))

@@ -12,7 +12,7 @@ HIDDEN = ": a file that is not served may be newer"
 
 class RestartedKeys(S3Test, BackupTest):
     def start(self):
-        self.c = c = self.new_cluster(**with_endpoint(volumes=1), start=False)
+        self.cluster = c = self.new_cluster(**with_endpoint(volumes=1), start=False)
         self.clock = Clock(c.path("clock"))
         self.clock.govern(c.volumes[0])
         c.volumes[0].start()
@@ -24,25 +24,25 @@ class RestartedKeys(S3Test, BackupTest):
             self.ok(self.s3.put(key, value))
 
     def back_up_and_delete(self, *keys):
-        self.c.settle()
-        backup, _ = self.backup(self.c)
+        self.cluster.settle()
+        backup, _ = self.backup(self.cluster)
         for key in keys:
             self.expect(self.s3.delete(key), 204)
-        self.c.settle()
+        self.cluster.settle()
         return backup
 
     def check_restore(self, backup, *keys, status=0):
-        self.c.settle()
-        self.lose_index(self.c)
-        self.start_restored(self.c, backup)
-        self.repair(self.c, status=status)
-        self.verify(self.c)
+        self.cluster.settle()
+        self.lose_index(self.cluster)
+        self.start_restored(self.cluster, backup)
+        self.repair(self.cluster, status=status)
+        self.verify(self.cluster)
         for key in keys:
             self.has(key, b"last")
 
     def test_a_restored_index_does_not_serve_the_earlier_object(self):
-        self.c = c = self.store(volumes=2, replicas=2)
-        gone, left = keys = self.b + "/gone", self.b + "/left"
+        self.cluster = c = self.store(volumes=2, replicas=2)
+        gone, left = keys = self.bucket + "/gone", self.bucket + "/left"
         for key in keys:
             self.write(key, b"first", b"second")
         c.settle()
@@ -62,23 +62,23 @@ class RestartedKeys(S3Test, BackupTest):
     def test_the_volumes_clock_is_slow(self):
         self.start()
         self.clock.shift(-600)
-        overwritten, unlinked = self.b + "/overwritten", self.b + "/unlinked"
+        overwritten, unlinked = self.bucket + "/overwritten", self.bucket + "/unlinked"
         self.write(overwritten, b"first", b"second")
         self.write(unlinked, b"first")
-        self.expect(self.c.request("UNLINK", unlinked), 204)
+        self.expect(self.cluster.request("UNLINK", unlinked), 204)
         backup = self.back_up_and_delete(overwritten, unlinked)
         for key in (overwritten, unlinked):
             self.write(key, b"last")
         self.check_restore(backup, overwritten, unlinked, status=1)
 
     def restore_and_reconcile(self, backup, status, *options):
-        self.lose_index(self.c)
-        self.start_restored(self.c, backup)
-        return self.run_tool(self.c, status, "verify", "--repair", *options).stderr.decode()
+        self.lose_index(self.cluster)
+        self.start_restored(self.cluster, backup)
+        return self.run_tool(self.cluster, status, "verify", "--repair", *options).stderr.decode()
 
     def test_the_new_object_is_only_on_a_volume_that_is_left_out(self):
-        self.c = c = self.store(volumes=2, replicas=1)
-        key = self.b + "/k"
+        self.cluster = c = self.store(volumes=2, replicas=1)
+        key = self.bucket + "/k"
         self.write(key, b"first")
         holder = c.volume_of(c.record(key)["volumes"][0])
         holder.stop()

@@ -38,7 +38,7 @@ class ChecksumTest(S3Test):
 
     def one_replica(self):
         c = self.store("--overwrite", volumes=1)
-        self.key = self.b + "/large"
+        self.key = self.bucket + "/large"
         self.ok(self.s3.put(self.key, DATA))
         self.path, = files_of(c, self.key)
         self.url = self.volume_url(c, self.path)
@@ -115,7 +115,7 @@ class RangeTest(ChecksumTest):
         c = self.store(volumes=2)
         poll("the volume knows its master", 20 * SLOW,
              lambda: fetch("GET", c.volumes[0].url + file_path("/none"), follow=False).status == 302)
-        key, data = self.b + "/large", DATA * 6
+        key, data = self.bucket + "/large", DATA * 6
         self.ok(self.s3.put(key, data))
         self.path = next(path for path in files_of(c, key) if path.startswith(c.volumes[0].dir + "/"))
         flip_in_file(self.path, MIB // 2)
@@ -130,7 +130,7 @@ class RangeTest(ChecksumTest):
     def test_a_volume_without_the_master_option_has_its_replica_repaired(self):
         c = self.store(volumes=2)
         self.assertNotIn("--master", c.volumes[0].argv)
-        key = self.b + "/large"
+        key = self.bucket + "/large"
         self.ok(self.s3.put(key, DATA))
         self.path = next(path for path in files_of(c, key) if path.startswith(c.volumes[0].dir + "/"))
         flip_in_file(self.path, 5 * MIB)
@@ -200,11 +200,11 @@ class FileTest(ChecksumTest):
     def test_files_go_with_their_objects(self):
         c = self.one_replica()
         self.ok(self.s3.put(self.key, b"small"))
-        self.put_in_parts(self.b + "/parts", [DATA[:5 * MIB], DATA[5 * MIB:]])
+        self.put_in_parts(self.bucket + "/parts", [DATA[:5 * MIB], DATA[5 * MIB:]])
         poll("only the joined object has checksums", 20 * SLOW, lambda: len(checksum_files(c)) == 1)
-        self.has(self.b + "/parts", DATA)
+        self.has(self.bucket + "/parts", DATA)
         self.assertEqual(backfills(c.volumes[0]), 0)
-        self.expect(self.s3.delete(self.b + "/parts"), 204)
+        self.expect(self.s3.delete(self.bucket + "/parts"), 204)
         poll("no checksums are left", 20 * SLOW, lambda: not checksum_files(c))
 
     def test_a_huge_object_spills_its_checksums(self):
@@ -225,7 +225,7 @@ class RelayTest(ChecksumTest):
         """Two of three replicas are corrupt, so most reads meet a bad block in the middle."""
         c = self.store(volumes=3)
         for i in range(4):
-            key = "%s/%d" % (self.b, i)
+            key = "%s/%d" % (self.bucket, i)
             self.ok(self.s3.put(key, DATA))
             for n, path in enumerate(files_of(c, key)[:2]):
                 flip_in_file(path, (3 + 4 * n) * MIB)

@@ -11,7 +11,8 @@ from timing import races, racing
 
 class ShardMoveTest(EventTest, ShardsTest):
     def keys_of(self, shard):
-        return (key for key in map((self.b + "/k{:02}").format, range(99)) if owner(key, [1, 2]) == shard)
+        return (key for key in map((self.bucket + "/k{:02}").format, range(99))
+                if owner(key, [1, 2]) == shard)
 
     @races  # Until the new shard has an upload, it postpones the MD5s only for a limited time.
     def test_a_shard_joins_and_leaves(self):

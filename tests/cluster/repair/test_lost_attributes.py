@@ -30,7 +30,7 @@ class AttributesTest(S3Test):
 
     def stripped(self, c, name, data):
         """Stores an object, removes the attributes of all replicas, and returns its key and files."""
-        key = self.b + "/" + name
+        key = self.bucket + "/" + name
         self.ok(self.s3.put(key, data, HEADERS))
         paths = files_of(c, key)
         strip(*paths)
@@ -120,7 +120,7 @@ class SingleReplicaTest(AttributesTest):
     def test_reads_and_copies_fail_in_a_store_with_a_secret(self):
         secret = Secret()
         c = self.store(*secret.options, volumes=1, volume_options=secret.options)
-        target = self.b + "/target"
+        target = self.bucket + "/target"
         part = {"uploadId": self.upload(target), "partNumber": 1}
         requests = (self.s3.get, lambda key: self.s3.get(key, {"Range": "bytes=4000-5999"}),
                     lambda key: self.s3.copy(key, target), lambda key: self.s3.copy(key, target, **part),

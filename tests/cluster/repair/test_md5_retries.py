@@ -12,13 +12,13 @@ class RetryTest(LateTest):
         unfinished = self.postpone_md5s(c)
         # There are more of these keys than the master has jobs, and the janitor reaches them first.
         for number in range(70):
-            key = "%s/lost-%02d" % (self.b, number)
+            key = "%s/lost-%02d" % (self.bucket, number)
             self.put_in_parts(key, PARTS)
             os.unlink(files_of(c, key)[0])
         key = self.pending(c, "the-last")
         unfinished.close()
         self.assert_finished(c, key, replicas=1)
-        self.assert_pending(c, self.b + "/lost-69")
+        self.assert_pending(c, self.bucket + "/lost-69")
 
 
 if __name__ == "__main__":

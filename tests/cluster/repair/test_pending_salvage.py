@@ -16,41 +16,41 @@ class PendingSalvage(LateTest):
     def start_store(self, replicas, release=None):
         options = with_endpoint("--grace=0s", volumes=replicas, replicas=replicas, volume_options=ON_ANY_EXT4,
                                 start=False)
-        self.c = self.new_cluster(**options)
-        for server in (self.c.master, *self.c.volumes) if release else ():
+        self.cluster = self.new_cluster(**options)
+        for server in (self.cluster.master, *self.cluster.volumes) if release else ():
             server.argv = from_release(release, server.argv)
 
-        start(self.c)
-        self.enter(self.c.master)
-        self.unfinished = self.postpone_md5s(self.c)
+        start(self.cluster)
+        self.enter(self.cluster.master)
+        self.unfinished = self.postpone_md5s(self.cluster)
 
     def begin(self, replicas, release=None):
         """Stores the object, and returns its files."""
         self.start_store(replicas, release)
-        self.key = self.pending(self.c)
-        return files_of(self.c, self.key)
+        self.key = self.pending(self.cluster)
+        return files_of(self.cluster, self.key)
 
     def quarantine(self, path, offset):
         flip_in_file(path, offset)
-        fetch("GET", url_of(self.c, path), None, {"Larder-Internal": "1", "Range": f"bytes={offset}-"})
+        fetch("GET", url_of(self.cluster, path), None, {"Larder-Internal": "1", "Range": f"bytes={offset}-"})
         poll("the file is in the quarantine", 30 * SLOW, lambda: not pathlib.Path(path).exists())
 
     def stop_master(self):
         """Kills the master, because the end of the open upload would let it compute the MD5."""
-        self.c.client.close()
-        self.c.master.kill()
+        self.cluster.client.close()
+        self.cluster.master.kill()
 
     def assert_repaired(self):
         self.unfinished.close()
-        self.assert_finished(self.c, self.key)
-        self.tool(self.c, "verify", "--deep")
+        self.assert_finished(self.cluster, self.key)
+        self.tool(self.cluster, "verify", "--deep")
 
     def test_only_the_bad_block_of_the_only_replica_is_lost(self):
         [path] = self.begin(replicas=1)
         flip_in_file(path, 6 * MIB)
 
-        saved = pathlib.Path(self.c.path("saved"))
-        done = self.c.larder("get", "--salvage", self.key, str(saved))
+        saved = pathlib.Path(self.cluster.path("saved"))
+        done = self.cluster.larder("get", "--salvage", self.key, str(saved))
         self.assertEqual(done.stdout.decode(), f"unreadable: bytes {6 * MIB}-{6 * MIB + BLOCK - 1}\n")
         expected = WHOLE[:6 * MIB] + bytes(BLOCK) + WHOLE[6 * MIB + BLOCK:]
         self.assertEqual(md5(saved.read_bytes()), md5(expected))
@@ -65,12 +65,12 @@ class PendingSalvage(LateTest):
 
     def test_different_parts_go_bad_while_the_upload_is_open(self):
         self.start_store(replicas=2)
-        if not is_on_ext4(self.c.volumes[0]):
+        if not is_on_ext4(self.cluster.volumes[0]):
             self.skipTest("needs a temporary directory on ext4")
-        self.key = self.b + "/k"
+        self.key = self.bucket + "/k"
         upload = self.upload(self.key, PARTS[:1])
         self.ok(self.s3.put(self.key, PARTS[1], uploadId=upload, partNumber=2))
-        for volume, offset in zip(self.c.volumes, (MIB, 6 * MIB)):
+        for volume, offset in zip(self.cluster.volumes, (MIB, 6 * MIB)):
             [shared] = uploads_on(volume)
             flip_in_file(shared + "/data", offset)
 
@@ -85,40 +85,40 @@ class PendingSalvage(LateTest):
         self.quarantine(paths[0], MIB)
         self.quarantine(paths[1], MIB + BLOCK - 1)
 
-        self.c.start_master()
+        self.cluster.start_master()
         self.assert_repaired()
 
     def test_only_one_replica_has_the_md5(self):
         paths = self.begin(replicas=2)
         self.stop_master()
-        self.ok(fetch("POST", url_of(self.c, paths[0]), b"", {"Larder-MD5": "compute"}))
+        self.ok(fetch("POST", url_of(self.cluster, paths[0]), b"", {"Larder-MD5": "compute"}))
         for number, path in enumerate(paths):
             for offset in range(1, 8):  # These are too many for a vote.
                 flip_in_file(path, offset * MIB + number * MIB // 2)
             self.quarantine(path, number * BLOCK)
 
-        self.c.start_master()
+        self.cluster.start_master()
         self.assert_repaired()
 
     def test_an_upgrade_repairs_what_1_6_0_has_given_up(self):
         for number, path in enumerate(self.begin(replicas=2, release=build_release("dd3da6e7"))):
             self.quarantine(path, (1 + 5 * number) * MIB)
         self.unfinished.close()
-        poll("the object is lost", 30 * SLOW, lambda: self.key.encode() in self.c.larder("lost").stdout)
+        poll("the object is lost", 30 * SLOW, lambda: self.key.encode() in self.cluster.larder("lost").stdout)
 
         # The master and the volume servers have different releases for a while.
-        for server in self.c.volumes[0], self.c.master, self.c.volumes[1]:
-            self.c.client.close()
+        for server in self.cluster.volumes[0], self.cluster.master, self.cluster.volumes[1]:
+            self.cluster.client.close()
             server.stop()
             server.argv = from_release(BIN, server.argv)
             server.start()
-        self.tool(self.c, "repair")
+        self.tool(self.cluster, "repair")
 
-        self.enter(self.c.master)
+        self.enter(self.cluster.master)
         self.assert_repaired()
 
     def test_the_index_is_lost_too(self):
-        paths, c = self.begin(replicas=2), self.c
+        paths, c = self.begin(replicas=2), self.cluster
         self.stop_master()
         self.quarantine(paths[0], MIB)
         self.quarantine(paths[1], 6 * MIB)
@@ -133,9 +133,9 @@ class PendingSalvage(LateTest):
         [path] = self.begin(replicas=1)
         self.quarantine(path, 6 * MIB)
         self.expect(self.s3.delete(self.key), 204)
-        poll("the key is forgotten", 30 * SLOW, lambda: not self.work(self.c, self.key))
+        poll("the key is forgotten", 30 * SLOW, lambda: not self.work(self.cluster, self.key))
 
-        self.pending(self.c, parts=[bytes(len(part)) for part in PARTS])
+        self.pending(self.cluster, parts=[bytes(len(part)) for part in PARTS])
         pathlib.Path(path).unlink()
-        self.assertTrue(glob.glob(self.c.volumes[0].dir + "/*/.larder/quarantine/*%*"))
+        self.assertTrue(glob.glob(self.cluster.volumes[0].dir + "/*/.larder/quarantine/*%*"))
         self.expect(self.s3.get(self.key, {"Range": "bytes=0-9"}), 500, 503)

@@ -17,11 +17,11 @@ WIDTH = MIB + 9 * BLOCK + 5  # The size of a fragment, which is large enough to 
 
 class SalvageTest(CodedTest):
     def begin(self, *options, volumes):
-        self.c = start(self.new_cluster(**with_endpoint("--grace", "0", *options, volumes=volumes,
-                                                        subvolumes=1, start=False)))
-        self.enter(self.c.master)
-        self.key = self.b + "/key"
-        return self.c
+        self.cluster = start(self.new_cluster(**with_endpoint("--grace", "0", *options, volumes=volumes,
+                                                              subvolumes=1, start=False)))
+        self.enter(self.cluster.master)
+        self.key = self.bucket + "/key"
+        return self.cluster
 
     def store_coded(self, code, width=WIDTH):
         self.code, data = code, int(code[0])
@@ -37,26 +37,26 @@ class SalvageTest(CodedTest):
         return c
 
     def quarantined(self):
-        return [path for volume in self.c.volumes
+        return [path for volume in self.cluster.volumes
                 for path in glob.glob(volume.dir + "/.larder/quarantine/*%*")]
 
     def corrupt(self, offsets):
         """Flips bits in the object's files, and has all of them quarantined before a repair can begin."""
-        files = files_of(self.c, self.key)
+        files = files_of(self.cluster, self.key)
         self.intact = [pathlib.Path(file.path).read_bytes() for file in files]
-        self.c.client.close()
-        self.c.master.stop()
+        self.cluster.client.close()
+        self.cluster.master.stop()
         for position, places in offsets.items():
             for offset in places:
                 flip_in_file(files[position].path, offset)
-            fetch("GET", url_of(self.c, files[position].path), None,
+            fetch("GET", url_of(self.cluster, files[position].path), None,
                   {"Larder-Internal": "1", "Range": f"bytes={places[0]}-{places[0]}"})
         poll("the files are in the quarantine", 30 * SLOW, lambda: len(self.quarantined()) == len(offsets))
-        self.urls = [url_of(self.c, file.path) for file in files]
+        self.urls = [url_of(self.cluster, file.path) for file in files]
 
     def contents(self):
         with contextlib.suppress(FileNotFoundError):  # A file may be moved to the quarantine meanwhile.
-            return [md5(pathlib.Path(file.path).read_bytes()) for file in files_of(self.c, self.key)]
+            return [md5(pathlib.Path(file.path).read_bytes()) for file in files_of(self.cluster, self.key)]
 
     def read_range(self, first, last):
         return self.s3.get(self.key, {"Range": f"bytes={first}-{last}"})
@@ -67,27 +67,27 @@ class SalvageTest(CodedTest):
             self.assertEqual(md5(self.expect(self.read_range(first, last), 206).body),
                              md5(self.value[first:last + 1]))
         self.expect(self.read_range(begin, begin), 500, 503)
-        self.assertEqual(self.c.larder("verify").returncode, 1)
+        self.assertEqual(self.cluster.larder("verify").returncode, 1)
         self.assert_salvaged((begin, end))
 
     def assert_salvaged(self, *ranges):
-        path, expected = self.c.path("salvaged"), bytearray(self.value)
-        done = self.c.larder("get", "--salvage", self.key, path)
+        path, expected = self.cluster.path("salvaged"), bytearray(self.value)
+        done = self.cluster.larder("get", "--salvage", self.key, path)
         self.assertEqual((done.returncode, done.stdout.decode()),
                          (bool(ranges), "".join(f"unreadable: bytes {a}-{b - 1}\n" for a, b in ranges)), done)
         for begin, end in ranges:
             expected[begin:end] = bytes(end - begin)
         self.assertEqual(md5(pathlib.Path(path).read_bytes()), md5(bytes(expected)))
-        self.assertIn(b"it exists", self.c.larder("get", "--salvage", self.key, path).stderr)
+        self.assertIn(b"it exists", self.cluster.larder("get", "--salvage", self.key, path).stderr)
         os.unlink(path)
 
     def await_repair(self, labels):
         intact = list(map(md5, self.intact))
         poll("the files are intact again", 60 * SLOW, lambda: self.contents() == intact, every=0.2)
-        wait_labels(self.c, self.key, labels)
-        self.c.settle()
-        self.reads(self.c, self.key, self.value)
-        done = self.c.larder("verify", "--deep")
+        wait_labels(self.cluster, self.key, labels)
+        self.cluster.settle()
+        self.reads(self.cluster, self.key, self.value)
+        done = self.cluster.larder("verify", "--deep")
         self.assertEqual(done.returncode, 0, done)
 
 
@@ -258,11 +258,11 @@ class Votes(SalvageTest):
     """Files without block checksums are compared with each other."""
 
     def restart_volumes(self, change):
-        for volume in self.c.volumes:
+        for volume in self.cluster.volumes:
             volume.stop()
             change(pathlib.Path(volume.dir, ".larder"))
             volume.start()
-        self.c.start_master()
+        self.cluster.start_master()
 
     def forget_checksums(self):
         """Leaves in the quarantine what release 1.3.0 kept there."""
@@ -284,13 +284,13 @@ class Votes(SalvageTest):
     def test_small_fragments(self):
         self.store_coded("2+1", width=20 * BLOCK)
         self.corrupt({0: [7], 1: [BLOCK]})
-        self.c.start_master()
+        self.cluster.start_master()
         self.await_repair(labels_of("2+1"))
 
     def test_small_replicas(self):
         self.store_replicas(size=100)
         self.corrupt({0: [0], 1: [1], 2: [99]})
-        self.c.start_master()
+        self.cluster.start_master()
         self.await_repair(["replica"] * 3)
 
     def test_two_replicas_are_left(self):
@@ -334,7 +334,7 @@ class RandomFlips(SalvageTest):
     """Which bytes must be readable follows from the flipped bits alone."""
 
     def flip_and_check(self, data):
-        chance, files = random.Random(seed(69)), files_of(self.c, self.key)
+        chance, files = random.Random(seed(69)), files_of(self.cluster, self.key)
         blocks = sorted(chance.sample(range(WIDTH // BLOCK), 5))
         corrupt = {block: chance.sample(range(len(files)), chance.randint(1, len(files))) for block in blocks}
         for block, positions in corrupt.items():
@@ -348,7 +348,7 @@ class RandomFlips(SalvageTest):
         for begin in starts:
             ranges.append((ranges.pop()[0] if ranges and ranges[-1][1] == begin else begin, begin + BLOCK))
         self.assert_salvaged(*ranges)
-        self.c.larder("scrub", "--wait", "--patience", "1s")
+        self.cluster.larder("scrub", "--wait", "--patience", "1s")
         self.assert_salvaged(*ranges)
 
     def test_replicas(self):

@@ -28,8 +28,8 @@ def traffic(c, direction):
 
 class CopyTest(S3Test):
     def source(self, data=DATA, fields=None, name="source"):
-        self.ok(self.s3.put("%s/%s" % (self.b, name), data, fields))
-        return "%s/%s" % (self.b, name)
+        self.ok(self.s3.put("%s/%s" % (self.bucket, name), data, fields))
+        return "%s/%s" % (self.bucket, name)
 
     def on_volumes(self, c, action):
         """Runs `action`, and checks that the master sent the volumes no object meanwhile."""
@@ -57,7 +57,7 @@ class LocalTest(CopyTest):
     SHARED = True
 
     def test_an_object_with_its_headers(self):
-        c, copy = self.cluster, self.b + "/copy"
+        c, copy = self.cluster, self.bucket + "/copy"
         fields = {"content-type": "text/odd", "x-amz-meta-owner": "ann"}
         source = self.source(fields=fields)
         sent = traffic(c, "sent")
@@ -66,7 +66,7 @@ class LocalTest(CopyTest):
         self.assertEqual(text(answer, "ETag"), etag(DATA))
         self.has(copy, DATA, fields)
         self.expect_replicas(c, copy)
-        self.assertEqual([os.stat(path).st_nlink for path in files_of(c, self.b + "/")], [1] * 6)
+        self.assertEqual([os.stat(path).st_nlink for path in files_of(c, self.bucket + "/")], [1] * 6)
 
     def test_new_headers_reach_the_volumes(self):
         c, source = self.cluster, self.source(fields={"content-type": "text/odd", "x-amz-meta-old": "1"})
@@ -80,15 +80,15 @@ class LocalTest(CopyTest):
 
     def test_the_native_api_and_the_command(self):
         c, source = self.cluster, self.source()
-        answer = self.on_volumes(c, lambda: c.request("PUT", self.b + "/a", b"", query="from=" + source))
+        answer = self.on_volumes(c, lambda: c.request("PUT", self.bucket + "/a", b"", query="from=" + source))
         self.assertEqual(self.expect(answer, 201).headers["content-md5"], etag(DATA).strip('"'))
         for command, old, new in ("cp", "/a", "/b"), ("mv", "/b", "/c"):
-            done = self.on_volumes(c, lambda a=(command, self.b + old, self.b + new): c.larder(*a))
+            done = self.on_volumes(c, lambda a=(command, self.bucket + old, self.bucket + new): c.larder(*a))
             self.assertEqual(done.returncode, 0, done.stderr)
-        self.expect_replicas(c, self.b + "/c")
+        self.expect_replicas(c, self.bucket + "/c")
 
     def test_conditions_and_a_wrong_md5(self):
-        c, source, copy = self.cluster, self.source(), self.b + "/copy"
+        c, source, copy = self.cluster, self.source(), self.bucket + "/copy"
         self.expect(c.request("PUT", copy, b"", {"Content-MD5": "0" * 32}, "from=" + source), 422)
         self.expect(self.s3.copy(source, copy, {"x-amz-copy-source-if-match": etag(b"other")}), 412)
         self.expect(self.s3.get(copy), 404)
@@ -105,7 +105,7 @@ class LocalTest(CopyTest):
 
     def test_a_source_that_is_replaced_meanwhile(self):
         """The copy waits for its key, while other bytes take the file name of its source."""
-        c, source, copy, other = self.cluster, self.source(), self.b + "/copy", DATA[::-1]
+        c, source, copy, other = self.cluster, self.source(), self.bucket + "/copy", DATA[::-1]
         blocker = self.held(copy, b"unfinished")
         with self.s3.begin("PUT", copy, b"", {"x-amz-copy-source": source}) as connection:
             self.expect(self.s3.delete(source), 204)
@@ -119,7 +119,7 @@ class LocalTest(CopyTest):
         self.has(source, other)
 
     def test_a_corrupt_or_missing_replica_is_replaced_by_another(self):
-        c, source, copy = self.cluster, self.source(), self.b + "/copy"
+        c, source, copy = self.cluster, self.source(), self.bucket + "/copy"
         corrupt, missing, _ = files_of(c, source)
         flip_in_file(corrupt, 2 * MIB)
         os.unlink(missing)
@@ -129,7 +129,7 @@ class LocalTest(CopyTest):
         poll("the source is repaired", 30 * SLOW, lambda: os.path.exists(missing))
 
     def test_a_source_without_an_intact_replica_is_not_copied(self):
-        c, source, copy = self.cluster, self.source(), self.b + "/copy"
+        c, source, copy = self.cluster, self.source(), self.bucket + "/copy"
         self.addCleanup(self.end_repairs, c, source)
         for path in files_of(c, source):
             flip_in_file(path, 2 * MIB)
@@ -149,7 +149,7 @@ class RemoteTest(CopyTest):
     def test_a_copy_goes_where_its_key_belongs(self):
         c, source = self.cluster, self.source(fields={"x-amz-meta-old": "1"})
         sent = traffic(c, "sent")
-        for key in map((self.b + "/copy{}").format, range(5)):
+        for key in map((self.bucket + "/copy{}").format, range(5)):
             self.ok(self.s3.put(key, b"small"))
             places = c.record(key)["volumes"]
             fields = {"x-amz-metadata-directive": "REPLACE", "x-amz-meta-new": "2"}
@@ -159,11 +159,11 @@ class RemoteTest(CopyTest):
             self.assertEqual((headers.get("x-amz-meta-old"), headers.get("x-amz-meta-new")), (None, "2"))
         self.assertGreater(traffic(c, "sent") - sent, len(DATA))
         c.wait_idle()
-        self.assertEqual([read(path) == DATA for path in files_of(c, self.b + "/copy")], [True] * 10)
+        self.assertEqual([read(path) == DATA for path in files_of(c, self.bucket + "/copy")], [True] * 10)
 
     def test_ranges_become_parts(self):
         c, data = self.cluster, DATA * 3
-        source, key = self.source(data), self.b + "/copy"
+        source, key = self.source(data), self.bucket + "/copy"
         flip_in_file(files_of(c, source)[0], 2 * MIB)
         self.addCleanup(self.end_repairs, c, source)
         upload, ranges = self.upload(key), [(7, 5 * MIB + 9), (6 * MIB, len(data))]
@@ -189,10 +189,10 @@ class FallbackTest(CopyTest):
             volume.start()
         c.start_master()
         self.enter(c.master)
-        self.ok(self.s3.copy(self.source(), self.b + "/copy"))
+        self.ok(self.s3.copy(self.source(), self.bucket + "/copy"))
         poll("the fallback is logged", 30 * SLOW, lambda: FALLBACK in c.master.log_text())
         c.wait_idle()
-        self.expect_replicas(c, self.b + "/copy")
+        self.expect_replicas(c, self.bucket + "/copy")
 
 
 class ShardTest(ShardedS3Test, CopyTest):
@@ -227,7 +227,7 @@ class ReflinkTest(CopyTest):
     def test_the_only_replica_of_a_copy_is_verified(self):
         """A move would otherwise replace an intact replica with a corrupt one."""
         c = self.start_on_xfs("--min-replicas", "1", volumes=2, replicas=2)
-        source, copy = self.source(), self.b + "/copy"
+        source, copy = self.source(), self.bucket + "/copy"
         shared, = [path for path in files_of(c, source) if path.startswith(c.volumes[0].dir + "/")]
         flip_in_file(shared, 2 * MIB)
         c.volumes[1].kill()
@@ -237,7 +237,7 @@ class ReflinkTest(CopyTest):
     def test_a_copy_shares_blocks_but_not_its_inode(self):
         c = self.start_on_xfs(volumes=1)
         volume, data = c.volumes[0], DATA * 4
-        source, copy = self.source(data), self.b + "/copy"
+        source, copy = self.source(data), self.bucket + "/copy"
         free = shutil.disk_usage(volume.dir).free
         self.ok(self.s3.copy(source, copy))
         self.assertLess(free - shutil.disk_usage(volume.dir).free, len(data) // 4)

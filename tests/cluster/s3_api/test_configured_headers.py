@@ -18,10 +18,11 @@ class ConfiguredHeaders(LockTest):
 
     def setUp(self):
         self.enter(self.cluster.master, account=ROOT)
-        poll("the store accepts keys", 30 * SLOW, lambda: self.s3.put(self.k, b"old", keyed()).status == 200)
+        poll("the store accepts keys", 30 * SLOW,
+             lambda: self.s3.put(self.object_key, b"old", keyed()).status == 200)
 
     def send_unsigned(self, unsigned, method, body=None, signed=None, **query):
-        head = self.s3.request_head(method, self.k, body, signed, **query)
+        head = self.s3.request_head(method, self.object_key, body, signed, **query)
         lines = "".join("%s: %s\r\n" % header for header in unsigned.items())
         with Raw(self.s3.port, 60) as connection:
             return connection.send(head[:-2] + lines.encode() + b"\r\n" + (body or b"")).answer(method)
@@ -29,24 +30,24 @@ class ConfiguredHeaders(LockTest):
     def test_a_delete_with_a_key_is_no_upload(self):
         s3 = self.s3
         for name in "a", "b":
-            self.ok(s3.put(f"{self.b}/{name}", b"", keyed()))
-        self.ok(s3.put(self.b, blocking(b"SSE-C"), keyed(), encryption=""))
-        self.assertEqual(texts(self.ok(s3.get(self.b, keyed())), "Contents/Key"), ["a", "b", "k"])
+            self.ok(s3.put(f"{self.bucket}/{name}", b"", keyed()))
+        self.ok(s3.put(self.bucket, blocking(b"SSE-C"), keyed(), encryption=""))
+        self.assertEqual(texts(self.ok(s3.get(self.bucket, keyed())), "Contents/Key"), ["a", "b", "k"])
 
-        self.expect(s3.delete(self.k, keyed(OTHER_KEY)), 204)
-        self.expect(s3.delete(self.b + "/a", expires=600, **keyed()), 204)
-        self.ok(s3.post(self.b, delete_document(["b"]), keyed(), delete=""))
-        self.assertEqual(texts(self.ok(s3.get(self.b)), "Contents/Key"), [])
+        self.expect(s3.delete(self.object_key, keyed(OTHER_KEY)), 204)
+        self.expect(s3.delete(self.bucket + "/a", expires=600, **keyed()), 204)
+        self.ok(s3.post(self.bucket, delete_document(["b"]), keyed(), delete=""))
+        self.assertEqual(texts(self.ok(s3.get(self.bucket)), "Contents/Key"), [])
 
     def test_an_ignored_header_satisfies_no_policy(self):
         only_copies = statement("s3:*", "*", Condition={"StringLike": {"s3:x-amz-copy-source": "*/k"}})
         session = Session.of(self.s3, Policy=policy(only_copies))
-        self.ok(session.copy(self.k, self.k + "2", keyed(source=True)))
-        self.denied(session.post(self.k, None, {"x-amz-copy-source": self.k}, uploads=""))
-        self.denied(session.delete(self.k, {"x-amz-copy-source": self.k}))
+        self.ok(session.copy(self.object_key, self.object_key + "2", keyed(source=True)))
+        self.denied(session.post(self.object_key, None, {"x-amz-copy-source": self.object_key}, uploads=""))
+        self.denied(session.delete(self.object_key, {"x-amz-copy-source": self.object_key}))
 
     def test_a_lock_may_be_repeated_but_not_added(self):
-        s3, k, lock = self.s3, self.k, {MODE: "GOVERNANCE", UNTIL: EARLY}
+        s3, k, lock = self.s3, self.object_key, {MODE: "GOVERNANCE", UNTIL: EARLY}
         self.refused(s3.complete(k, self.upload(k, [b"v"]), [b"v"], lock), 400, "InvalidRequest")
 
         upload = self.upload(k, fields=lock)
@@ -74,17 +75,17 @@ class ConfiguredHeaders(LockTest):
         metadata = {"content-type": "text/odd", "x-amz-meta-colour": "blue"}
         self.put(metadata)
         for name, value in ("x-amz-storage-class", "STANDARD_IA"), ("x-amz-server-side-encryption", "AES256"):
-            self.refused(self.s3.copy(self.k, self.k, {name: ""}), 400, "InvalidRequest")
-            self.ok(self.s3.copy(self.k, self.k, {name: value}))
-            self.has(self.k, b"value", metadata)
+            self.refused(self.s3.copy(self.object_key, self.object_key, {name: ""}), 400, "InvalidRequest")
+            self.ok(self.s3.copy(self.object_key, self.object_key, {name: value}))
+            self.has(self.object_key, b"value", metadata)
 
     def test_a_move_onto_itself_fails_before_the_client_deletes_the_source(self):
         self.put()
         as_s3cmd = {"x-amz-storage-class": "STANDARD", "x-amz-metadata-directive": "COPY"}
-        self.refused(self.s3.copy(self.k, self.k, as_s3cmd), 400, "InvalidRequest")
+        self.refused(self.s3.copy(self.object_key, self.object_key, as_s3cmd), 400, "InvalidRequest")
 
     def test_an_object_has_no_annotations(self):
-        s3, k, version = self.s3, self.k, self.put()
+        s3, k, version = self.s3, self.object_key, self.put()
         self.assertEqual(text(self.ok(s3.get(k, annotation="", versionId=version)), "AnnotationCount"), "0")
         self.refused(s3.get(k + "2", annotation=""), 404, "NoSuchKey")
         self.denied(endpoint_of(self.cluster.master).get(k, annotation=""))

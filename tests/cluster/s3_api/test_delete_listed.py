@@ -15,7 +15,7 @@ class DeletionTest(S3Test):
     def delete(self, key, *entries):
         objects = "".join("<Object><Key>%s</Key>%s</Object>" % (key.split("/")[2],
                                                                 entry) for entry in entries)
-        return self.s3.post(self.b, ("<Delete>%s</Delete>" % objects).encode(), delete="")
+        return self.s3.post(self.bucket, ("<Delete>%s</Delete>" % objects).encode(), delete="")
 
     def compares(self, key):
         self.ok(self.s3.put(key, b"photo"))
@@ -32,7 +32,7 @@ class OneMaster(DeletionTest):
     SHARED = True
 
     def test_without_versioning(self):
-        key = self.b + "/k"
+        key = self.bucket + "/k"
         self.compares(key)
         self.ok(self.s3.put(key, b""))
         for size in ("", "-0", "0x", "0</Size><Size>0", str(2 ** 64)):
@@ -40,11 +40,11 @@ class OneMaster(DeletionTest):
         self.assertEqual(text(self.delete(key, "<Size>0</Size>"), "Deleted/Key"), "k")
 
     def test_with_versioning(self):
-        key = self.b + "/k"
+        key = self.bucket + "/k"
         enabled = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
-        self.ok(self.s3.put(self.b, enabled, versioning=""))
+        self.ok(self.s3.put(self.bucket, enabled, versioning=""))
         self.compares(key)
-        self.assertEqual(len(texts(self.s3.get(self.b, versions=""), "Version")), 1 + len(MATCHING))
+        self.assertEqual(len(texts(self.s3.get(self.bucket, versions=""), "Version")), 1 + len(MATCHING))
 
         old = self.ok(self.s3.put(key, b"old")).headers["x-amz-version-id"]
         self.ok(self.s3.put(key, b"photo"))

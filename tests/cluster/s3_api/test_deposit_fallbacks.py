@@ -24,15 +24,15 @@ class Fallbacks(DepositTest):
     def test_no_cluster_secret(self):
         self.cluster_class = S3Masters
         self.use(self.new_masters(volumes=1))
-        self.is_forwarded(self.k)
+        self.is_forwarded(self.object_key)
 
     def test_a_shard_joins_during_an_upload(self):
         self.cluster_class = SecretShards
         self.use(self.new_masters(volumes=1))
         self.await_deposits()
-        uploads = {key: self.held(key, BODY) for key in (f"{self.k}{number}" for number in range(8))}
-        shard = self.c.join()
-        moved = [key for key in uploads if self.c.owner(key) is shard]
+        uploads = {key: self.held(key, BODY) for key in (f"{self.object_key}{number}" for number in range(8))}
+        shard = self.cluster.join()
+        moved = [key for key in uploads if self.cluster.owner(key) is shard]
         self.assertTrue(0 < len(moved) < len(uploads))
         for key, connection in uploads.items():
             with self.counting(adopted=key not in moved, discarded=key in moved):
@@ -44,15 +44,15 @@ class Fallbacks(DepositTest):
     def test_the_retry_after_a_failed_deposit(self):
         self.use(self.new_masters(volumes=1))
         self.await_deposits()
-        connection, (volume,) = self.deposit_only(self.k), self.c.volumes
+        connection, (volume,) = self.deposit_only(self.object_key), self.cluster.volumes
         volume.stop()
         self.assertEqual(temporary_files([volume]), [])
         volume.start()
         self.leader.resume()
-        self.c.catch_up()
+        self.cluster.catch_up()
         self.expect(connection.answer(), 503)
-        self.refused(self.s3.get(self.k), 404, "NoSuchKey")
-        self.is_forwarded(self.k)
+        self.refused(self.s3.get(self.object_key), 404, "NoSuchKey")
+        self.is_forwarded(self.object_key)
 
     @no_stalls
     def test_only_the_leader_reaches_a_zone(self):
@@ -69,8 +69,8 @@ class Fallbacks(DepositTest):
         poll("the follower has given up on the zone", 30 * SLOW, lambda: any(
             (volume["name"], volume["state"]) == (distant.address, "down")
             for volume in c.admin("/admin/volumes", self.follower)["volumes"]), every=0.1)
-        connection = self.held(self.k, BODY)
+        connection = self.held(self.object_key, BODY)
         distant.resume()
         with self.counting():
             self.ok(self.finish(connection))
-        self.assertIn(distant.address, c.record(self.k)["volumes"])
+        self.assertIn(distant.address, c.record(self.object_key)["volumes"])

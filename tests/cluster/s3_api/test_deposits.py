@@ -67,36 +67,39 @@ class Uploads(DepositTest):
 
     def set_quota(self, size):
         def is_counted(master):
-            return self.c.admin("/admin/totals?quotas", master)["quotas"].get(self.b[1:]) is not None
-        self.ok(self.s3.put(self.b, b"<BucketQuota><Bytes>%d</Bytes></BucketQuota>" % size, quota=""))
+            return self.cluster.admin("/admin/totals?quotas",
+                                      master)["quotas"].get(self.bucket[1:]) is not None
+        self.ok(self.s3.put(self.bucket, b"<BucketQuota><Bytes>%d</Bytes></BucketQuota>" % size, quota=""))
         poll("the leader knows the bucket's size", 30 * SLOW, lambda: is_counted(self.leader))
 
     def test_objects(self):
         for body in BODY, PART[:MIB - 10], PART:
             with self.subTest(size=len(body)), self.counting(adopted=1):
-                self.assertEqual(self.ok(self.s3.put(self.k, body, FIELDS)).headers["etag"], etag(body))
-                self.has(self.k, body, {**FIELDS, "etag": etag(body)})
-                self.assertEqual(len(self.c.record(self.k)["volumes"]), 3)
+                self.assertEqual(self.ok(self.s3.put(self.object_key, body, FIELDS)).headers["etag"],
+                                 etag(body))
+                self.has(self.object_key, body, {**FIELDS, "etag": etag(body)})
+                self.assertEqual(len(self.cluster.record(self.object_key)["volumes"]), 3)
 
     def test_names(self):
-        for key in self.b + "/a b?%+é//", self.b + "/" + "long" * 250:
+        for key in self.bucket + "/a b?%+é//", self.bucket + "/" + "long" * 250:
             with self.counting(adopted=1):
                 self.ok(self.s3.put(key, BODY))
             self.has(key, BODY)
         with self.counting(adopted=1):
-            self.ok(S3(self.s3.port, ROOT, self.b[1:] + ".s3.example").put("/k", BODY))
-        self.has(self.k, BODY)
+            self.ok(S3(self.s3.port, ROOT, self.bucket[1:] + ".s3.example").put("/k", BODY))
+        self.has(self.object_key, BODY)
 
     def test_parts(self):
-        upload = self.upload(self.k, (), {**FIELDS, "x-amz-checksum-algorithm": "CRC32",
-                                          "x-amz-checksum-type": "FULL_OBJECT"})
+        upload = self.upload(self.object_key, (), {**FIELDS, "x-amz-checksum-algorithm": "CRC32",
+                                                   "x-amz-checksum-type": "FULL_OBJECT"})
         with self.counting(adopted=2):
-            first = self.s3.put(self.k, PART, {CRC: crc32(PART)}, uploadId=upload, partNumber=1)
-            last = self.s3.put(self.k, *with_trailer(BODY, crc32(BODY)), uploadId=upload, partNumber=2)
+            first = self.s3.put(self.object_key, PART, {CRC: crc32(PART)}, uploadId=upload, partNumber=1)
+            last = self.s3.put(self.object_key, *with_trailer(BODY, crc32(BODY)), uploadId=upload,
+                               partNumber=2)
             self.assertEqual([self.ok(r).headers[CRC] for r in (first, last)], [crc32(PART), crc32(BODY)])
-            self.ok(self.s3.complete(self.k, upload, [PART, BODY]))
-        self.has(self.k, PART + BODY, FIELDS)
-        self.assertEqual(self.checksum_of(self.k), crc32(PART + BODY))
+            self.ok(self.s3.complete(self.object_key, upload, [PART, BODY]))
+        self.has(self.object_key, PART + BODY, FIELDS)
+        self.assertEqual(self.checksum_of(self.object_key), crc32(PART + BODY))
 
     def test_the_response_is_the_same_as_the_leaders(self):
         for fields, _ in digests(BODY):
@@ -104,44 +107,45 @@ class Uploads(DepositTest):
                 ours, theirs = ({name: value for name, value in self.ok(response).headers.items()
                                  if name.startswith(("etag", "x-amz-checksum"))}
                                 for s3 in (self.s3, self.at_leader())
-                                for response in [s3.put(self.k, BODY, fields)])
+                                for response in [s3.put(self.object_key, BODY, fields)])
                 self.assertEqual(ours, theirs)
 
     def test_aws_chunked(self):
         framed = with_trailer(BODY, crc32(BODY))
-        for key, request in (self.k + "1", framed), (self.k + "2", in_http_chunks(*framed)):
+        for key, request in (self.object_key + "1", framed), (self.object_key + "2", in_http_chunks(*framed)):
             with self.counting(adopted=1):
                 self.assertEqual(self.ok(self.s3.put(key, *request)).headers[CRC], crc32(BODY))
             self.has(key, BODY, {"content-encoding": None})
             self.assertEqual(self.checksum_of(key), crc32(BODY))
         with self.counting(adopted=1):
-            self.ok(put_in_signed_chunks(Session.of(self.s3), self.k, BODY))
-        self.has(self.k, BODY)
+            self.ok(put_in_signed_chunks(Session.of(self.s3), self.object_key, BODY))
+        self.has(self.object_key, BODY)
 
     def test_conditions_that_hold(self):
         with self.counting(adopted=2):
-            self.ok(self.s3.put(self.k, BODY, {"If-None-Match": "*"}))
-            self.ok(self.s3.put(self.k, BODY + b"2", {"If-Match": etag(BODY)}))
-        self.has(self.k, BODY + b"2")
+            self.ok(self.s3.put(self.object_key, BODY, {"If-None-Match": "*"}))
+            self.ok(self.s3.put(self.object_key, BODY + b"2", {"If-Match": etag(BODY)}))
+        self.has(self.object_key, BODY + b"2")
 
     def test_a_quota_with_space(self):
         self.set_quota(100 * MIB)
         self.await_deposits()
 
     def test_over_an_unlinked_key(self):
-        self.ok(self.s3.put(self.k, b"hidden"))
-        self.soon(lambda: self.c.request("UNLINK", self.k), 204)
+        self.ok(self.s3.put(self.object_key, b"hidden"))
+        self.soon(lambda: self.cluster.request("UNLINK", self.object_key), 204)
         with self.counting(adopted=1):
-            self.ok(self.s3.put(self.k, BODY, {**FIELDS, CRC: crc32(BODY)}))
-        self.has(self.k, BODY, FIELDS)
-        self.assertEqual((self.c.record(self.k)["generation"], self.checksum_of(self.k)), (0, crc32(BODY)))
+            self.ok(self.s3.put(self.object_key, BODY, {**FIELDS, CRC: crc32(BODY)}))
+        self.has(self.object_key, BODY, FIELDS)
+        self.assertEqual((self.cluster.record(self.object_key)["generation"],
+                          self.checksum_of(self.object_key)), (0, crc32(BODY)))
 
     @needs_replicas("expects no REBALANCE in the log")
     def test_the_access_logs_count_the_body(self):
         with self.counting(adopted=1):
-            self.ok(self.s3.put(self.k, BODY))
-        for master in self.c.masters:
-            line = await_line(master.option("--access-log-dir"), "", bucket=self.b[1:], object="k")
+            self.ok(self.s3.put(self.object_key, BODY))
+        for master in self.cluster.masters:
+            line = await_line(master.option("--access-log-dir"), "", bucket=self.bucket[1:], object="k")
             self.assertEqual((line["operation"], line["access_key"], line["status"], line["bytes"]),
                              ("PutObject", "root", 200, len(BODY)))
 
@@ -150,20 +154,21 @@ class Uploads(DepositTest):
                 b'Content-Disposition: form-data; name="file"; filename="f"\r\n\r\n%s\r\n--B--\r\n' % BODY)
         self.ok(self.s3.put("/public"))
         with self.counting():
-            self.ok(self.s3.put(self.b + "/small", BODY[:-1]))
-            self.ok(self.s3.put(self.k, *in_http_chunks(BODY, {"x-amz-content-sha256": sha256(BODY)})))
-            self.ok(self.s3.copy(self.k, self.b + "/copy"))
+            self.ok(self.s3.put(self.bucket + "/small", BODY[:-1]))
+            self.ok(self.s3.put(self.object_key,
+                                *in_http_chunks(BODY, {"x-amz-content-sha256": sha256(BODY)})))
+            self.ok(self.s3.copy(self.object_key, self.bucket + "/copy"))
             self.expect(endpoint_of(self.follower).post(
                 "/public", form, {"Content-Type": "multipart/form-data; boundary=B"}), 204)
-        self.has(self.b + "/small", BODY[:-1])
-        for key in self.k, self.b + "/copy", "/public/form":
+        self.has(self.bucket + "/small", BODY[:-1])
+        for key in self.object_key, self.bucket + "/copy", "/public/form":
             self.has(key, BODY)
 
     def test_refusals_before_the_body(self):
-        def refused(status, code, key=self.k, body=BODY, fields=None, s3=self.s3, **query):
+        def refused(status, code, key=self.object_key, body=BODY, fields=None, s3=self.s3, **query):
             with self.subTest(code), s3.begin("PUT", key, body, fields, **query) as connection:
                 self.refused(connection.answer(), status, code)
-        self.ok(self.s3.put(self.k, b"old"))
+        self.ok(self.s3.put(self.object_key, b"old"))
         with self.counting():
             refused(403, "AccessDenied", s3=endpoint_of(self.follower, account=READER))
             refused(404, "NoSuchBucket", "/missing/k")
@@ -171,42 +176,45 @@ class Uploads(DepositTest):
             refused(400, "EntityTooLarge", body=bytes(MAX_VALUE + 1))
             refused(412, "PreconditionFailed", fields={"If-None-Match": "*"})
             refused(412, "PreconditionFailed", fields={"If-Match": etag(b"other")})
-            refused(404, "NoSuchKey", self.b + "/absent", fields={"If-Match": etag(b"old")})
+            refused(404, "NoSuchKey", self.bucket + "/absent", fields={"If-Match": etag(b"old")})
             self.set_quota(1000)
             refused(403, "QuotaExceeded")
-        self.has(self.k, b"old")
+        self.has(self.object_key, b"old")
 
     def test_refusals_after_the_body(self):
         def refused(status, code, meanwhile, fields=None, **query):
             with self.subTest(code), self.counting(discarded=1):
-                connection = self.held(self.k, BODY, fields, **query)
+                connection = self.held(self.object_key, BODY, fields, **query)
                 meanwhile()
                 self.refused(self.finish(connection), status, code)
-        upload = self.upload(self.k)
-        deny = policy(statement("s3:PutObject", f"arn:aws:s3:::{self.b[1:]}/*", "Deny", Principal="*"))
-        refused(412, "PreconditionFailed", lambda: self.s3.put(self.k, b"first"), {"If-None-Match": "*"})
-        refused(404, "NoSuchUpload", lambda: self.s3.delete(self.k, uploadId=upload),
+        upload = self.upload(self.object_key)
+        deny = policy(statement("s3:PutObject", f"arn:aws:s3:::{self.bucket[1:]}/*", "Deny", Principal="*"))
+        refused(412, "PreconditionFailed", lambda: self.s3.put(self.object_key, b"first"),
+                {"If-None-Match": "*"})
+        refused(404, "NoSuchUpload", lambda: self.s3.delete(self.object_key, uploadId=upload),
                 uploadId=upload, partNumber=1)
-        refused(403, "AccessDenied", lambda: self.s3.put(self.b, deny.encode(), policy=""))
-        self.expect(self.s3.delete(self.b, policy=""), 204)
+        refused(403, "AccessDenied", lambda: self.s3.put(self.bucket, deny.encode(), policy=""))
+        self.expect(self.s3.delete(self.bucket, policy=""), 204)
         refused(403, "QuotaExceeded", lambda: self.set_quota(1000))
-        self.has(self.k, b"first")
+        self.has(self.object_key, b"first")
 
     def test_bad_bodies(self):
         """They leave nothing behind, and the next upload is deposited too."""
         body = PART[:MIB]
         with self.counting(adopted=1):
             for fields, code in digests(b"other"):
-                self.refused(self.s3.put(self.k, body, fields), 400, code)
-            self.refused(self.s3.put(self.k, *with_trailer(body, crc32(b"other"))), 400, "BadDigest")
-            self.refused(put_in_signed_chunks(Session.of(self.s3), self.k, body, "another secret"),
+                self.refused(self.s3.put(self.object_key, body, fields), 400, code)
+            self.refused(self.s3.put(self.object_key, *with_trailer(body, crc32(b"other"))), 400, "BadDigest")
+            self.refused(put_in_signed_chunks(Session.of(self.s3), self.object_key, body, "another secret"),
                          403, "SignatureDoesNotMatch")
             self.await_no_temporary_files()
-            with self.held(self.k, body):
-                poll("the upload has begun", 30 * SLOW, lambda: len(temporary_files(self.c.volumes)) >= 3)
+            with self.held(self.object_key, body):
+                poll("the upload has begun", 30 * SLOW,
+                     lambda: len(temporary_files(self.cluster.volumes)) >= 3)
             self.await_no_temporary_files()
-            self.ok(self.s3.put(self.b + "/next", BODY))
-        self.assertEqual((self.c.record(self.k), files_of(self.c, self.k)), (None, []))
+            self.ok(self.s3.put(self.bucket + "/next", BODY))
+        self.assertEqual((self.cluster.record(self.object_key), files_of(self.cluster, self.object_key)),
+                         (None, []))
 
     def outlast(self, seconds):
         """Returns the statuses of uploads whose signature, session or retention expires during the body."""
@@ -225,29 +233,29 @@ class Uploads(DepositTest):
     def test_expiry_during_the_upload(self):
         self.patiently(lambda: self.s3.put("/locked", None, WITH_LOCK), 200)
         for seconds in 2, 10, 30:  # On a slow machine, they may expire before they have arrived.
-            before, statuses = count(self.c.volumes, "adopted"), self.outlast(seconds)
+            before, statuses = count(self.cluster.volumes, "adopted"), self.outlast(seconds)
             if statuses == [200] * 4:
                 break
-        self.assertEqual((statuses, count(self.c.volumes, "adopted") - before), ([200] * 4, 12))
+        self.assertEqual((statuses, count(self.cluster.volumes, "adopted") - before), ([200] * 4, 12))
 
     def test_receipts_that_no_follower_sent(self):
         def send(receipt, signed=True, method="PUT"):
-            path, headers = "/admin/deposited" + self.k, {"Larder-Receipt": receipt}
+            path, headers = "/admin/deposited" + self.object_key, {"Larder-Receipt": receipt}
             if signed:
                 headers.update(SECRET.sign(method, self.leader.address, path, headers))
-            wrapped = self.s3.request_head(method, self.k, BODY).decode().split("\r\n")[1:-2]
+            wrapped = self.s3.request_head(method, self.object_key, BODY).decode().split("\r\n")[1:-2]
             lines = [f"{method} {path} HTTP/1.1", "Host: " + self.leader.address, "Content-Length: 0",
                      *map(": ".join, headers.items()), *("S3-" + line for line in wrapped), "", ""]
             with Raw(self.leader.port, 60) as connection:
                 return connection.send("\r\n".join(lines).encode()).answer()
-        self.ok(self.s3.put(self.k, b"old"))
+        self.ok(self.s3.put(self.object_key, b"old"))
         unknown = json.dumps({"id": "0" * 32, "age_ms": 0, "length": len(BODY),
-                              "locations": self.c.record(self.k)["volumes"]})
+                              "locations": self.cluster.record(self.object_key)["volumes"]})
         self.assertNotIn("x-amz-request-id", self.expect(send(unknown, signed=False), 401, 403, 404).headers)
         self.assertIn("malformed", text(self.expect(send("{}"), 400), "Message"))
         self.assertIn("only an upload", text(self.expect(send(unknown, method="DELETE"), 400), "Message"))
         self.assertIn("HTTP 404", text(self.expect(send(unknown), 503), "Message"))
-        self.has(self.k, b"old")
+        self.has(self.object_key, b"old")
 
 
 class Versions(DepositTest):
@@ -260,7 +268,7 @@ class Versions(DepositTest):
 
     def rebuild(self):
         """Replaces the masters with a single one, whose index comes from the volumes."""
-        c = self.c
+        c = self.cluster
         self.follower.stop()
         self.leader.stop()
         done = c.larder("rebuild", "--db", c.path("index"), "--replicas=3", "--subvolumes=1",

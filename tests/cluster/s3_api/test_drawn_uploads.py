@@ -65,14 +65,14 @@ class DrawnUploads(S3Test):
     def test_the_volume_places_parts_on_ext4(self):
         """Otherwise, the drawn uploads would test only ordinary files."""
         [volume] = self.store(volumes=1, replicas=1, volume_options=ON_ANY_EXT4).volumes
-        self.upload(self.b + "/open", [content(1)])
+        self.upload(self.bucket + "/open", [content(1)])
         self.assertEqual(bool(uploads_on(volume)), is_on_ext4(volume))
 
     def test_uploads(self):
         rng = random.Random(seed(1))
         cluster = self.store(volumes=1, replicas=1, volume_options=ON_ANY_EXT4)
         for number in range(int(os.environ.get("CLUSTER_ROUNDS") or len(ODDITIES))):
-            key = f"{self.b}/{number}"
+            key = f"{self.bucket}/{number}"
             oddities = {ODDITIES[number % len(ODDITIES)], *rng.sample(ODDITIES[:-2], rng.randint(0, 2))}
             print(key, sorted(oddities))
             expected = self.run_upload(key, rng, oddities)

@@ -36,7 +36,7 @@ class LocalReads(S3Test, MastersTest):
         return c
 
     def start(self, c, local_address=None):
-        self.c, (self.local, *self.remote) = c, c.volumes
+        self.cluster, (self.local, *self.remote) = c, c.volumes
         for number, volume in enumerate(self.remote, 2):
             move(volume, f"127.0.0.{number}")
         names = ",".join([local_address or self.local.address, *c.names()[1:]])
@@ -45,15 +45,15 @@ class LocalReads(S3Test, MastersTest):
         start_together(c.volumes)
         c.start_master()
         self.enter(c.first_masters()[-1])
-        self.k = self.b + "/k"
-        self.ok(self.s3.put(self.k, BODY))
+        self.object_key = self.bucket + "/k"
+        self.ok(self.s3.put(self.object_key, BODY))
 
     def reads_only_from(self, volume):
-        others = [other for other in self.c.volumes if other is not volume]
+        others = [other for other in self.cluster.volumes if other is not volume]
         before = reads_at(others)
         for _ in range(READS):
-            self.has(self.k, BODY)
-            self.assertEqual(self.s3.get(self.k, {"Range": "bytes=5-9"}).body, BODY[5:10])
+            self.has(self.object_key, BODY)
+            self.assertEqual(self.s3.get(self.object_key, {"Range": "bytes=5-9"}).body, BODY[5:10])
         return reads_at(others) == before
 
     def prefers(self, volume):
@@ -63,10 +63,11 @@ class LocalReads(S3Test, MastersTest):
     def test_a_follower(self):
         self.start(self.new_masters(masters=2, start=False))
         self.prefers(self.local)
-        redirects = (self.c.get_at(self.c.masters[1], self.k, follow=False) for _ in range(10000))
+        redirects = (self.cluster.get_at(self.cluster.masters[1], self.object_key, follow=False)
+                     for _ in range(10000))
         seen = set()
         poll("native reads are redirected to every replica", 30 * SLOW, every=0.01, condition=lambda: (
-            seen.add(self.c.volume_of(next(redirects).headers["location"])) or len(seen) == 3))
+            seen.add(self.cluster.volume_of(next(redirects).headers["location"])) or len(seen) == 3))
 
     def test_a_change_of_address(self):
         self.start(c := self.new_single())
@@ -81,14 +82,14 @@ class LocalReads(S3Test, MastersTest):
     @real_timeouts
     def test_a_frozen_or_missing_replica(self):
         self.start(self.new_single())
-        self.c.settle()
+        self.cluster.settle()
         self.prefers(self.local)
         self.local.pause()
-        self.assertEqual(self.patiently(lambda: self.s3.get(self.k), 200).body, BODY)
+        self.assertEqual(self.patiently(lambda: self.s3.get(self.object_key), 200).body, BODY)
         self.local.resume()
         self.prefers(self.local)
-        os.unlink(self.local.dir + file_path(self.k))
-        self.has(self.k, BODY)
+        os.unlink(self.local.dir + file_path(self.object_key))
+        self.has(self.object_key, BODY)
 
     def begin_downloads(self, key, size):
         """Leaves eight downloads open, after reading `size` bytes of each."""
@@ -100,8 +101,8 @@ class LocalReads(S3Test, MastersTest):
 
     def test_slow_clients_do_not_make_a_volume_busy(self):
         self.start(self.new_single())
-        self.ok(self.s3.put(self.b + "/large", PART * 3))
-        self.begin_downloads(self.b + "/large", 1000)
+        self.ok(self.s3.put(self.bucket + "/large", PART * 3))
+        self.begin_downloads(self.bucket + "/large", 1000)
         self.prefers(self.local)
 
     @no_stalls
@@ -110,11 +111,11 @@ class LocalReads(S3Test, MastersTest):
         relay = StallingRelay(c.volumes[0].port, MIB)
         self.addCleanup(relay.close)
         self.start(c, relay.url.removeprefix("http://"))
-        self.ok(self.s3.put(self.b + "/large", PART[:2 * MIB]))
+        self.ok(self.s3.put(self.bucket + "/large", PART[:2 * MIB]))
         before = reads_at(self.remote)
         while reads_at(self.remote) == before:
             self.assertLess(len(downloads), 40, "all reads wait for the local volume")
-            downloads += self.begin_downloads(self.b + "/large", MIB // 2)
+            downloads += self.begin_downloads(self.bucket + "/large", MIB // 2)
         relay.release()
         for download in downloads:
             download.close()

@@ -19,7 +19,7 @@ class BucketTest(S3Test):
     SHARED = True
 
     def test_life(self):
-        s3, b = self.s3, self.b
+        s3, b = self.s3, self.bucket
         self.ok(s3.put(b, b"<CreateBucketConfiguration/>"))
         self.ok(s3.head(b))
         self.ok(s3.put(b + "/k", b"v"))
@@ -35,7 +35,7 @@ class BucketTest(S3Test):
     def test_names(self):
         for name in ("ab", "Upper", "a_b", "a..b", "-ab", "ab-", "10.0.0.1", "a" * 64, "admin"):
             self.refused(self.s3.put("/" + name), 400, "InvalidBucketName")
-        self.refused(self.s3.get("/admin/s3/b" + self.b), 400, "InvalidBucketName")
+        self.refused(self.s3.get("/admin/s3/b" + self.bucket), 400, "InvalidBucketName")
 
     def test_pages_of_buckets(self):
         for name in ("/page-a", "/page-b"):
@@ -58,13 +58,13 @@ class BucketTest(S3Test):
         self.assertEqual(c.list("/adm")["keys"], [])
 
     def test_bucket_in_the_host(self):
-        hosted = endpoint_of(self.cluster.master, host=self.b[1:] + ".S3.example:9000")
+        hosted = endpoint_of(self.cluster.master, host=self.bucket[1:] + ".S3.example:9000")
         self.ok(hosted.put("/a/b", b"v"))
         self.assertEqual(texts(hosted.get("/"), "Contents/Key"), ["a/b"])
-        self.ok(endpoint_of(self.cluster.master, host="s3.example").get(self.b + "/a/b"))
+        self.ok(endpoint_of(self.cluster.master, host="s3.example").get(self.bucket + "/a/b"))
 
     def test_settings_are_not_taken_for_the_thing(self):
-        s3, b, key = self.s3, self.b, self.b + "/k"
+        s3, b, key = self.s3, self.bucket, self.bucket + "/k"
         self.ok(s3.put(key, b"v"))
         for name in ("website", "encryption", "logging", "attributes"):
             for path in (b, key):
@@ -91,7 +91,7 @@ class BucketTest(S3Test):
         query.update({"v1": {"marker": marker}, "v2": {"list_type": 2, "start_after": marker},
                       "versions": {"versions": "", "key_marker": marker}}[kind])
         while True:
-            page = self.ok(self.s3.get(self.b, encoding_type="url", **query))
+            page = self.ok(self.s3.get(self.bucket, encoding_type="url", **query))
             keys = [unquote_to_bytes(key) for key in texts(page, "*/Key")]
             folders = [unquote_to_bytes(name) for name in texts(page, "CommonPrefixes/Prefix")]
             self.assertEqual((keys, folders), (sorted(keys), sorted(folders)))
@@ -115,7 +115,7 @@ class BucketTest(S3Test):
             return bytes(rng.choices(b"aaa///0.+ %&\n\x01\xff\xff", k=rng.choice(lengths)))
         names = sorted({word(1, 2, 3, 4, 5) for _ in range(90)})
         with ThreadPoolExecutor(8) as pool:
-            for answer in pool.map(lambda n: self.s3.put(self.b.encode() + b"/" + n, n), names):
+            for answer in pool.map(lambda n: self.s3.put(self.bucket.encode() + b"/" + n, n), names):
                 self.ok(answer)
         for _ in range(150):
             prefix, delimiter, marker = word(0, 0, 1, 2), word(0, 1, 1, 2), word(0, 0, 1, 2, 3)
@@ -130,7 +130,7 @@ class BucketTest(S3Test):
                              (seed, kind, prefix, delimiter, marker))
 
     def test_what_a_list_says(self):
-        s3, b = self.s3, self.b
+        s3, b = self.s3, self.bucket
         self.ok(s3.put(b + "/<ä&\r\n", b"abc"))
         page = s3.get(b, list_type=2, continuation_token="")
         self.assertEqual([text(page, "Contents/" + e) for e in ("Key", "Size", "ETag", "Owner")],
@@ -142,7 +142,7 @@ class BucketTest(S3Test):
             self.refused(s3.get(b, list_type=2, **query), 400, "InvalidArgument")
 
     def test_delete_many(self):
-        s3, b = self.s3, self.b
+        s3, b = self.s3, self.bucket
         for name in (" a&b ", "c", "stays"):
             self.ok(s3.put(b + "/" + name, b"v"))
         names = [" a&b ", "c", "c"] + ["%01024d" % i for i in range(997)]
@@ -162,7 +162,7 @@ class ValueTest(S3Test):
     SHARED = True
 
     def test_sizes_and_fields(self):
-        key = self.b + "/k"
+        key = self.bucket + "/k"
         for size in (0, 1, 65536, 65537, 0, 2 * MIB):
             answer = self.ok(self.s3.put(key, PART[:size], FIELDS, x_id="PutObject"))
             self.assertEqual(answer.headers["etag"], etag(PART[:size]))
@@ -184,10 +184,10 @@ class ValueTest(S3Test):
         self.refused(s3.put(key + "x", b"v"), 400, "KeyTooLongError")
         self.refused(s3.put(key, b"v", {"x-amz-meta-a": "v" * 2048}), 400, "MetadataTooLarge")
         self.refused(s3.put(key), 411, "MissingContentLength")
-        self.refused(s3.get(self.b + "/\0"), 400, "InvalidURI")
+        self.refused(s3.get(self.bucket + "/\0"), 400, "InvalidURI")
 
     def test_ranges_and_conditions(self):
-        s3, key, tag = self.s3, self.b + "/k", etag(b"012345")
+        s3, key, tag = self.s3, self.bucket + "/k", etag(b"012345")
         self.refused(s3.get(key), 404, "NoSuchKey")
         self.refused(s3.put(key, b"v", {"If-Match": tag}), 404, "NoSuchKey")
         self.ok(s3.put(key, b"012345", {"If-None-Match": "*"}))
@@ -212,10 +212,10 @@ class ValueTest(S3Test):
         self.refused(s3.delete(key, {"If-Match": etag(b"")}), 404, "NoSuchKey")
 
     def test_copies(self):
-        s3, key, copy = self.s3, self.b + "/a +?%", self.b + "/copy"
+        s3, key, copy = self.s3, self.bucket + "/a +?%", self.bucket + "/copy"
         self.refused(s3.copy(key, copy), 404, "NoSuchKey")
         self.refused(s3.copy("/nowhere/k", copy), 404, "NoSuchBucket")
-        self.refused(s3.copy("/admin/s3/b" + self.b, copy), 400, "InvalidArgument")
+        self.refused(s3.copy("/admin/s3/b" + self.bucket, copy), 400, "InvalidArgument")
         for value in (b"", PART[:MIB]):
             self.ok(s3.put(key, value, FIELDS))
             self.assertEqual(text(s3.copy(key[1:], copy), "ETag"), etag(value))
@@ -225,7 +225,7 @@ class ValueTest(S3Test):
             self.has(key, value, {"x-amz-meta-new": "1", "x-amz-meta-mtime": None})
 
     def test_copy_onto_itself_undoes_no_write(self):
-        key = self.b + "/k"
+        key = self.bucket + "/k"
         self.ok(self.s3.put(key, b"old"))
         writer = self.held(key, b"new")
         with self.s3.begin("PUT", key, None, {"x-amz-copy-source": key, **REPLACE}) as copier:
@@ -241,12 +241,12 @@ class ValueTest(S3Test):
                     ("Content-MD5", "", "InvalidDigest"),
                     ("x-amz-checksum-crc32", b64(b"1234"), "BadDigest"),
                     ("x-amz-content-sha256", sha256(b"x"), "XAmzContentSHA256Mismatch")):
-                self.refused(self.s3.put(self.b + "/k", value, {name: wrong}), 400, code)
-        self.expect(self.s3.get(self.b + "/k"), 404)
-        self.assertEqual(files_of(self.cluster, self.b), [])
+                self.refused(self.s3.put(self.bucket + "/k", value, {name: wrong}), 400, code)
+        self.expect(self.s3.get(self.bucket + "/k"), 404)
+        self.assertEqual(files_of(self.cluster, self.bucket), [])
 
     def test_chunks_and_their_checksum(self):
-        s3, key, value = self.s3, self.b + "/k", PART[:MIB]
+        s3, key, value = self.s3, self.bucket + "/k", PART[:MIB]
         name, crc = "x-amz-checksum-crc32", b64(zlib.crc32(value).to_bytes(4, "big"))
         body = b"%x\r\n%s\r\n0\r\n%s:%s\r\n\r\n" % (MIB, value, name.encode(), crc.encode())
         fields = {"x-amz-content-sha256": "STREAMING-UNSIGNED-PAYLOAD-TRAILER",
@@ -265,7 +265,7 @@ class ValueTest(S3Test):
                          [etag(value)[1:-1], crc, None])
 
     def test_writers_at_the_same_time(self):
-        key, values = self.b + "/k", [bytes([i]) * 20000 * i for i in range(8)]
+        key, values = self.bucket + "/k", [bytes([i]) * 20000 * i for i in range(8)]
 
         def write_and_read(value):
             self.ok(self.s3.put(key, value))
@@ -278,14 +278,14 @@ class ValueTest(S3Test):
             self.assertTrue(all(pool.map(write_and_read, values * 3)))
 
     def test_clients_that_leave(self):
-        s3, key = self.s3, self.b + "/k"
+        s3, key = self.s3, self.bucket + "/k"
         self.ok(s3.put(key, PART))
         for value in (b"short", bytes(MIB)):
             self.held(key, value).close()
         body = delete_document(["k"]) + b" "
-        s3.begin("POST", self.b, body, delete="").send(body[:-1]).close()
+        s3.begin("POST", self.bucket, body, delete="").send(body[:-1]).close()
         s3.begin("PUT", key + "2", None, {"x-amz-copy-source": key}).close()
-        for path in (key, self.b, "/") * 3:
+        for path in (key, self.bucket, "/") * 3:
             s3.begin("GET", path).close()
             with s3.begin("GET", path) as connection:
                 connection.head()
@@ -298,16 +298,16 @@ class PauseTest(S3Test):
 
     def test_who_ends_last_wins(self):
         c = self.store()
-        values = {self.b + "/" + name: PART[:size] for name, size in (
+        values = {self.bucket + "/" + name: PART[:size] for name, size in (
             ("alone", MIB), ("new", MIB), ("small", 9), ("old", MIB))}
-        self.ok(self.s3.put(self.b + "/old", b"before"))
+        self.ok(self.s3.put(self.bucket + "/old", b"before"))
         writers = {key: self.held(key, value, FIELDS) for key, value in values.items()}
-        second = self.held(self.b + "/old", b"second")
+        second = self.held(self.bucket + "/old", b"second")
         for key in list(values)[1:]:
             self.ok(self.s3.put(key, b"between"))
             self.has(key, b"between")
         self.ok(second.send(b"d").answer())
-        self.has(self.b + "/old", b"second")
+        self.has(self.bucket + "/old", b"second")
         for key, value in values.items():
             self.assertEqual(self.ok(writers[key].send(value[-1:]).answer()).headers["etag"],
                              etag(value))
@@ -319,7 +319,7 @@ class PauseTest(S3Test):
     def test_what_happened_meanwhile_counts(self):
         self.store(volumes=2)
         s3, value = self.s3, PART[:MIB]
-        made, changed, deleted, left = keys = [self.b + "/%d" % i for i in range(4)]
+        made, changed, deleted, left = keys = [self.bucket + "/%d" % i for i in range(4)]
         for key in (changed, deleted):
             self.ok(s3.put(key, b"before"))
         writers = [(self.held(made, value, {"If-None-Match": "*"}), 412),

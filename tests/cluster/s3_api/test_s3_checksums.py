@@ -82,7 +82,7 @@ class ChecksumTest(Checksums):
         for algorithm, kind in (("CRC32", "FULL_OBJECT"), ("CRC32C", "FULL_OBJECT"),
                                 ("CRC64NVME", "FULL_OBJECT"), ("CRC32", "COMPOSITE"),
                                 ("SHA256", "COMPOSITE")):
-            key = "%s/%s-%s" % (self.b, algorithm, kind)
+            key = "%s/%s-%s" % (self.bucket, algorithm, kind)
             upload, sums = self.begin(key, algorithm, kind)
             right = (composite(algorithm, PARTS) if kind == "COMPOSITE"
                      else checksum(algorithm, WHOLE))
@@ -106,7 +106,7 @@ class ChecksumTest(Checksums):
             self.has_checksum(key, algorithm, right)
 
     def test_parts_that_came_without_checksums(self):
-        key = self.b + "/k"
+        key = self.bucket + "/k"
         upload = self.upload(key, PARTS)
         sums = [checksum("SHA1", part) for part in PARTS]
         complete = functools.partial(self.s3.post, key, uploadId=upload)
@@ -118,7 +118,7 @@ class ChecksumTest(Checksums):
         self.has_checksum(key, "CRC32", checksum("CRC32", WHOLE))
 
     def test_copies(self):
-        s3, source, key = self.s3, self.b + "/source", self.b + "/copy"
+        s3, source, key = self.s3, self.bucket + "/source", self.bucket + "/copy"
         self.ok(s3.put(source, b"value", {header("CRC32"): checksum("CRC32", b"value")}))
         self.refused(s3.copy(source, key, {header("CRC32"): "AAAAAA=="}), 400, "BadDigest")
         self.expect(s3.head(key), 404)
@@ -136,7 +136,7 @@ class ChecksumTest(Checksums):
         self.has_checksum(source, "SHA256", checksum("SHA256", b"alu"))
 
     def test_what_cannot_be_verified_is_refused(self):
-        s3, key, source = self.s3, self.b + "/k", self.b + "/source"
+        s3, key, source = self.s3, self.bucket + "/k", self.bucket + "/source"
         self.ok(s3.put(source, b"v"))
         upload = self.upload(key, [b"v"])
         for fields in ({header("XXHASH64"): "AAAAAAAAAAA="}, {"x-amz-checksum-algorithm": "NEW"},
@@ -146,18 +146,18 @@ class ChecksumTest(Checksums):
                            s3.copy(source, key, fields, uploadId=upload, partNumber=1),
                            s3.post(key, None, fields, uploads=""),
                            s3.complete(key, upload, [b"v"], fields),
-                           s3.post(self.b, delete_document(["source"]), fields, delete="")):
+                           s3.post(self.bucket, delete_document(["source"]), fields, delete="")):
                 self.expect(answer, 400)
         unannounced = b"1\r\nv\r\n0\r\nx-amz-checksum-crc32:AAAAAA==\r\n\r\n"
         self.refused(s3.put(key, unannounced, STREAMING), 400, "BadDigest")
-        self.assertEqual(texts(s3.get(self.b), "Contents/Key"), ["source"])
+        self.assertEqual(texts(s3.get(self.bucket), "Contents/Key"), ["source"])
 
     def test_framing_is_never_stored(self):
         for fields in ({"Content-Encoding": "aws-chunked"}, {"x-amz-decoded-content-length": 1}):
-            answer = self.s3.put(self.b + "/k", b"1\r\nv\r\n0\r\n\r\n",
+            answer = self.s3.put(self.bucket + "/k", b"1\r\nv\r\n0\r\n\r\n",
                                  {"x-amz-content-sha256": "UNSIGNED-PAYLOAD", **fields})
             self.refused(answer, 400, "InvalidRequest")
-        self.expect(self.s3.head(self.b + "/k"), 404)
+        self.expect(self.s3.head(self.bucket + "/k"), 404)
 
 
 class RebuildTest(Checksums):
@@ -176,7 +176,7 @@ class RebuildTest(Checksums):
         data, trailer = b"4\r\ndata\r\n", ("0\r\n%s:%s\r\n\r\n" % (name, value)).encode()
         uploads = []
         for size in range(10, 500, 40):
-            key, stored = "%s/%d" % (self.b, size), {"x-amz-meta-pad": "p" * size}
+            key, stored = "%s/%d" % (self.bucket, size), {"x-amz-meta-pad": "p" * size}
             connection = self.s3.begin("PUT", key, data + trailer, {
                 **STREAMING, **stored, "x-amz-trailer": name, "x-amz-decoded-content-length": 4,
                 "Expect": "100-continue"})
@@ -192,7 +192,7 @@ class RebuildTest(Checksums):
     def test_checksums_in_trailers(self):
         c = self.store()
         sizes = (0, 5, 65536, 65537, 1024 * 1024 - 100, 1024 * 1024)
-        values = {"%s/%d" % (self.b, size): PART[:size] for size in sizes}
+        values = {"%s/%d" % (self.bucket, size): PART[:size] for size in sizes}
         for key, value in values.items():
             self.ok(self.s3.put(key, b"older", {header("CRC32"): checksum("CRC32", b"older")}))
             body = (b"%x\r\n%s\r\n" % (len(value), value) if value else b"") + (
@@ -208,7 +208,7 @@ class RebuildTest(Checksums):
 
     def test_larder_mv_keeps_a_composite_checksum(self):
         c = self.store()
-        joined, moved = self.b + "/joined", self.b + "/moved"
+        joined, moved = self.bucket + "/joined", self.bucket + "/moved"
         upload, sums = self.begin(joined, "SHA256", "COMPOSITE")
         self.ok(self.s3.post(joined, document("SHA256", sums), uploadId=upload))
 
@@ -221,7 +221,7 @@ class RebuildTest(Checksums):
 
     def test_checksums_survive(self):
         c = self.store()
-        joined, copy = self.b + "/joined", self.b + "/copy"
+        joined, copy = self.bucket + "/joined", self.bucket + "/copy"
         upload, sums = self.begin(joined, "SHA256", "COMPOSITE")
         self.ok(self.s3.post(joined, document("SHA256", sums), uploadId=upload))
         self.ok(self.s3.copy(joined, copy, {"x-amz-checksum-algorithm": "CRC32"}))

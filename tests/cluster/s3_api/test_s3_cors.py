@@ -21,13 +21,14 @@ def granted(answer):
 class CorsTest(S3Test):
     def configure(self, *rules, encoding="utf-8"):
         document = "<CORSConfiguration>%s</CORSConfiguration>" % "".join(rules)
-        return self.s3.put(self.b, document.encode(encoding), cors="")
+        return self.s3.put(self.bucket, document.encode(encoding), cors="")
 
     def preflight(self, origin, method, headers=None, **query):
         fields = {"Origin": origin, "Access-Control-Request-Method": method,
                   "Access-Control-Request-Headers": headers}
         return type(self.s3)(self.s3.port).request(
-            "OPTIONS", self.b + "/k", None, {name: value for name, value in fields.items() if value}, **query)
+            "OPTIONS", self.bucket + "/k", None, {name: value for name, value in fields.items() if value},
+            **query)
 
 
 class Rules(CorsTest):
@@ -40,13 +41,13 @@ class Rules(CorsTest):
         self.enter(self.cluster.master, account=ROOT)
 
     def test_rules_replace_the_option_until_they_are_deleted(self):
-        self.ok(self.s3.put(self.b + "/k", b"v", {"x-amz-meta-a": "1"}))
-        self.refused(self.s3.get(self.b, cors=""), 404, "NoSuchCORSConfiguration")
+        self.ok(self.s3.put(self.bucket + "/k", b"v", {"x-amz-meta-a": "1"}))
+        self.refused(self.s3.get(self.bucket, cors=""), 404, "NoSuchCORSConfiguration")
         self.ok(self.configure(rule(APP, "GET", "PUT", ID="first"), encoding="utf-16"))
-        self.assertEqual(texts(self.s3.get(self.b, cors=""), "CORSRule/AllowedMethod"), ["GET", "PUT"])
+        self.assertEqual(texts(self.s3.get(self.bucket, cors=""), "CORSRule/AllowedMethod"), ["GET", "PUT"])
         self.refused(self.preflight(STOREWIDE, "GET"), 403, "AccessForbidden")
-        self.assertEqual(granted(self.ok(self.s3.get(self.b + "/k", {"Origin": STOREWIDE}))), {})
-        self.expect(self.s3.delete(self.b, cors=""), 204)
+        self.assertEqual(granted(self.ok(self.s3.get(self.bucket + "/k", {"Origin": STOREWIDE}))), {})
+        self.expect(self.s3.delete(self.bucket, cors=""), 204)
         self.ok(self.preflight(STOREWIDE, "GET"))
         self.expect(self.preflight(APP, "GET"), 403)
 
@@ -68,12 +69,12 @@ class Rules(CorsTest):
 
     def test_responses_and_errors(self):
         self.ok(self.configure(rule(APP, "GET", ExposeHeader="ETag")))
-        key, origin = self.b + "/k", {"Origin": APP}
+        key, origin = self.bucket + "/k", {"Origin": APP}
         self.assertEqual(granted(self.ok(self.s3.put(key, b"v", origin))), {})
         self.assertIn("Origin", self.ok(self.s3.get(key)).headers["vary"])
-        hosted = endpoint_of(self.cluster.master, account=ROOT, host=self.b[1:] + ".s3.example")
+        hosted = endpoint_of(self.cluster.master, account=ROOT, host=self.bucket[1:] + ".s3.example")
         for answer, status in ((self.s3.get(key, origin, expires=60), 200), (hosted.get("/k", origin), 200),
-                               (self.s3.get(self.b, origin), 200), (self.s3.get(key + "2", origin), 404),
+                               (self.s3.get(self.bucket, origin), 200), (self.s3.get(key + "2", origin), 404),
                                (self.s3.get(key + "\0", origin), 400),
                                (endpoint_of(self.cluster.master).get(key, origin), 403)):
             self.assertEqual(granted(self.expect(answer, status)),
@@ -85,7 +86,7 @@ class Rules(CorsTest):
         self.assertNotIn("allow-credentials", granted(self.ok(self.preflight("null", "PUT"))))
         browser, password = endpoint_of(self.cluster.master), basic(":".join(ROOT))
         for origin, status in ((APP, 403), ("null", 403), (STOREWIDE, 200)):
-            self.expect(browser.put(self.b + "/k", b"v", {"Origin": origin, **password}), status)
+            self.expect(browser.put(self.bucket + "/k", b"v", {"Origin": origin, **password}), status)
 
     def test_invalid_rules(self):
         for rules in ("", "<", rule(APP), rule(APP, "GET") * 101, rule(APP, "GET", Other="x"),
@@ -95,7 +96,7 @@ class Rules(CorsTest):
                       rule(APP, "GET", ExposeHeader="a\nb: c"), rule(APP, "GET", ExposeHeader="*")):
             self.refused(self.configure(rules), 400, "InvalidRequest")
         self.expect(self.configure(rule("x" * 70000, "GET")), 400)
-        self.refused(self.s3.get(self.b, cors=""), 404, "NoSuchCORSConfiguration")
+        self.refused(self.s3.get(self.bucket, cors=""), 404, "NoSuchCORSConfiguration")
 
 
 class Sharded(CorsTest, ShardsTest):
@@ -107,5 +108,5 @@ class Sharded(CorsTest, ShardsTest):
         self.ok(self.configure(rule(APP, "PUT")))
         self.ok(self.preflight(APP, "PUT"))
         for shard in (1, 2):
-            key = next(k for k in map((self.b + "/{}").format, range(99)) if owner(k, [1, 2]) == shard)
+            key = next(k for k in map((self.bucket + "/{}").format, range(99)) if owner(k, [1, 2]) == shard)
             self.assertEqual(granted(self.ok(self.s3.put(key, b"v", {"Origin": APP})))["allow-origin"], APP)

@@ -6,7 +6,7 @@ class RefusalTest(S3Test):
     SHARED = True
 
     def test_conditional_deletes(self):
-        s3, key = self.s3, self.b + "/k"
+        s3, key = self.s3, self.bucket + "/k"
         for tag in ("*", etag(b"v")):
             self.refused(s3.delete(key, {"If-Match": tag}), 404, "NoSuchKey")
         self.ok(s3.put(key, b"v"))
@@ -19,21 +19,21 @@ class RefusalTest(S3Test):
                                  ("<VersionId>7</VersionId>", ["NoSuchVersion"]),
                                  (tag, []), (tag, ["NoSuchKey"])):
             body = "<Delete><Object><Key>k</Key>%s</Object></Delete>" % condition
-            answer = self.ok(s3.post(self.b, body.encode(), delete=""))
+            answer = self.ok(s3.post(self.bucket, body.encode(), delete=""))
             self.assertEqual(texts(answer, "Error/Code"), codes)
 
     def test_unknown_elements(self):
-        self.ok(self.s3.put(self.b + "/k", b"v"))
+        self.ok(self.s3.put(self.bucket + "/k", b"v"))
         for body in (delete_document(["k"], "<DryRun>true</DryRun>"),
                      b"<Delete><Object><Key>k</Key><IfOlder>1</IfOlder></Object></Delete>",
                      b"<Delete><Object><Key>other</Key><Key>k</Key></Object></Delete>"):
-            self.refused(self.s3.post(self.b, body, delete=""), 400, "MalformedXML")
-        self.has(self.b + "/k", b"v")
+            self.refused(self.s3.post(self.bucket, body, delete=""), 400, "MalformedXML")
+        self.has(self.bucket + "/k", b"v")
 
     def test_many_different_names_are_refused_early(self):
         for form in (b"<n%d/>", b"<p%d:Quiet/>", b'<Quiet a%d=""/>'):
             body = b"<Delete>" + b"".join(form % i for i in range(400000))
-            with self.s3.begin("POST", self.b, body, delete="") as connection:
+            with self.s3.begin("POST", self.bucket, body, delete="") as connection:
                 self.refused(connection.send(body[:8192]).answer(), 400, "MalformedXML")
 
     def test_create_bucket_drops_no_body(self):
@@ -50,7 +50,7 @@ class RefusalTest(S3Test):
         self.ok(s3.put(name, b"0\r\n\r\n", {"Transfer-Encoding": "chunked"}))
 
     def test_conditions_when_an_upload_is_created(self):
-        s3, key = self.s3, self.b + "/k"
+        s3, key = self.s3, self.bucket + "/k"
         self.refused(s3.post(key, None, {"If-Match": '"0"'}, uploads=""), 404, "NoSuchKey")
         self.upload(key, fields={"If-None-Match": "*", "x-amz-checksum-algorithm": ""})
         tag = self.ok(s3.put(key, b"v")).headers["etag"]
@@ -69,12 +69,12 @@ class RefusalTest(S3Test):
         self.ok(s3.head("/native"))
 
     def test_delete_bucket_aborts_its_uploads(self):
-        self.ok(self.s3.put(self.b + "x"))
-        neighbour = self.upload(self.b + "x/k")
+        self.ok(self.s3.put(self.bucket + "x"))
+        neighbour = self.upload(self.bucket + "x/k")
         for name in "abc":
-            self.upload(self.b + "/" + name, [b"part"])
-        self.expect(self.s3.delete(self.b), 204)
-        self.ok(self.s3.put(self.b))
-        self.assertEqual(texts(self.s3.get(self.b, uploads=""), "Upload"), [])
-        self.expect(self.s3.delete(self.b + "x/k", uploadId=neighbour), 204)
+            self.upload(self.bucket + "/" + name, [b"part"])
+        self.expect(self.s3.delete(self.bucket), 204)
+        self.ok(self.s3.put(self.bucket))
+        self.assertEqual(texts(self.s3.get(self.bucket, uploads=""), "Upload"), [])
+        self.expect(self.s3.delete(self.bucket + "x/k", uploadId=neighbour), 204)
         self.wait_no_uploads(self.cluster)

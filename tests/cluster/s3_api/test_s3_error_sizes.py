@@ -6,7 +6,7 @@ from s3 import S3Test, text
 class Sizes(S3Test):
     def test_members(self):
         self.store("--max-value", "1000", volumes=1, subvolumes=1)
-        put, key = self.s3.put, self.b + "/k"
+        put, key = self.s3.put, self.bucket + "/k"
         for response, code, member, size, limit in (
                 (put(key, bytes(1001)), "EntityTooLarge", "ProposedSize", "1001", "1000"),
                 (put(key + "é" * 600, b"v"), "KeyTooLongError", "Size", "1201", "1024"),
@@ -17,7 +17,7 @@ class Sizes(S3Test):
 
     def test_the_limit_applies_to_the_plain_text(self):
         self.store("--max-value", "1000", "--client-keys", volumes=1, subvolumes=1)
-        key, chunked = self.b + "/k", {**keyed(), "Transfer-Encoding": "chunked"}
+        key, chunked = self.bucket + "/k", {**keyed(), "Transfer-Encoding": "chunked"}
         for size, status in (1000, 200), (1001, 400):
             self.expect(self.s3.put(key, bytes(size), keyed()), status)
             self.expect(self.s3.put(key, b"%x\r\n%s\r\n0\r\n\r\n" % (size, bytes(size)), chunked), status)

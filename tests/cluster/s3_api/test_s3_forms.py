@@ -37,7 +37,7 @@ def sign_v2(policy, account=ROOT):
 class FormTest(S3Test):
     def policy(self, *conditions, seconds=600):
         return {"expiration": time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime(time.time() + seconds)),
-                "conditions": [{"bucket": self.b[1:]}, ["starts-with", "$key", ""], *conditions]}
+                "conditions": [{"bucket": self.bucket[1:]}, ["starts-with", "$key", ""], *conditions]}
 
     def signed(self, *conditions, account=ROOT, **fields):
         """The fields of a form with a version 4 signature. Its policy allows each of `fields`."""
@@ -52,7 +52,7 @@ class FormTest(S3Test):
         return {"key": "k", **fields, "policy": encoded, "x-amz-signature": key.hex()}
 
     def post(self, body, headers=FORM, path=None):
-        return type(self.s3)(self.s3.port).post(path or self.b, body, headers)
+        return type(self.s3)(self.s3.port).post(path or self.bucket, body, headers)
 
     def submit(self, *form, **more):
         return self.post(body_of(*form, **more))
@@ -72,8 +72,8 @@ class Forms(FormTest):
             for content in (b"", NEAR_MISSES, PART + NEAR_MISSES * 50000):
                 answer = self.expect(self.submit(fields, content, after=part("submit", "Upload")), 204)
                 self.assertEqual(answer.headers["etag"], etag(content))
-                self.assertEqual(answer.headers["location"], "http://%s%s/k" % (self.s3.host, self.b))
-                self.has(self.b + "/k", content)
+                self.assertEqual(answer.headers["location"], "http://%s%s/k" % (self.s3.host, self.bucket))
+                self.has(self.bucket + "/k", content)
 
     def test_signatures_and_permissions(self):
         for sign in (self.signed, lambda account: {"key": "k", **sign_v2(self.policy(), account)}):
@@ -84,7 +84,7 @@ class Forms(FormTest):
             for missing in fields:
                 rest = {name: value for name, value in fields.items() if name != missing}
                 self.refused(self.submit(rest), 400, "InvalidArgument")
-        self.refused(self.s3.get(self.b + "/k"), 404, "NoSuchKey")
+        self.refused(self.s3.get(self.bucket + "/k"), 404, "NoSuchKey")
 
     def test_anonymous_forms(self):
         self.refused(self.submit({"key": "k"}), 403, "AccessDenied")
@@ -96,18 +96,18 @@ class Forms(FormTest):
 
     def test_acls_and_bucket_policies(self):
         anonymous = endpoint_of(self.cluster.master)
-        self.b += "-open"
-        self.ok(self.s3.put(self.b, None, {"x-amz-acl": "public-read-write",
-                                           "x-amz-object-ownership": "ObjectWriter"}))
+        self.bucket += "-open"
+        self.ok(self.s3.put(self.bucket, None, {"x-amz-acl": "public-read-write",
+                                                "x-amz-object-ownership": "ObjectWriter"}))
         self.expect(self.submit({"key": "k", "acl": "public-read"}), 204)
-        self.ok(self.s3.put(self.b, None, {"x-amz-acl": "private"}, acl=""))
+        self.ok(self.s3.put(self.bucket, None, {"x-amz-acl": "private"}, acl=""))
         self.refused(self.submit({"key": "k"}), 403, "AccessDenied")
-        self.assertEqual(self.ok(anonymous.get(self.b + "/k")).body, b"content")
+        self.assertEqual(self.ok(anonymous.get(self.bucket + "/k")).body, b"content")
         statements = [{"Effect": effect, "Principal": "*", "Action": "s3:PutObject",
-                       "Resource": "arn:aws:s3:::%s/%s/*" % (self.b[1:], effect)}
+                       "Resource": "arn:aws:s3:::%s/%s/*" % (self.bucket[1:], effect)}
                       for effect in ("Allow", "Deny")]
         policy = json.dumps({"Version": "2012-10-17", "Statement": statements}).encode()
-        self.expect(self.s3.put(self.b, policy, policy=""), 204)
+        self.expect(self.s3.put(self.bucket, policy, policy=""), 204)
         self.expect(self.submit({"key": "Allow/k"}), 204)
         self.refused(self.submit(self.signed(key="Deny/k")), 403, "AccessDenied")
 
@@ -120,7 +120,7 @@ class Forms(FormTest):
         self.refused(self.submit({**fields, "KEY": "other"}), 400, "InvalidArgument")
         self.refused(self.post(body_of(fields), path="/dropbox"), 403, "AccessDenied")
         self.expect(self.submit(fields), 204)
-        self.has(self.b + "/up/k", b"content", {"content-type": "image/png", "x-amz-meta-a": "1"})
+        self.has(self.bucket + "/up/k", b"content", {"content-type": "image/png", "x-amz-meta-a": "1"})
 
     def test_policy_documents(self):
         self.refused(self.submit({"key": "k", **sign_v2("{")}), 400, "InvalidPolicyDocument")
@@ -136,17 +136,17 @@ class Forms(FormTest):
             self.refused(response, 400, code)
             self.assertEqual(text(response, element), limit)
         body = body_of(fields, PART)
-        with type(self.s3)(self.s3.port).begin("POST", self.b, body, FORM) as connection:
+        with type(self.s3)(self.s3.port).begin("POST", self.bucket, body, FORM) as connection:
             self.refused(connection.send(body[:5000]).answer(), 400, "EntityTooLarge")
-        self.has(self.b + "/k", PART[:100000])
+        self.has(self.bucket + "/k", PART[:100000])
 
     def test_file_names(self):
         fields = {**self.signed(["starts-with", "$x-amz-meta-name", ""]), "key": "up/${filename}",
                   "x-amz-meta-name": "${filename}"}
         for sent, name in (("C:\\Users\\me\\a.txt", "a.txt"), ("grüße 100%;+?.txt", "grüße 100%;+?.txt")):
             self.expect(self.submit(fields, filename=sent), 204)
-            self.has(self.b + "/up/" + name, b"content")
-        self.has(self.b + "/up/a.txt", b"content", {"x-amz-meta-name": "a.txt"})
+            self.has(self.bucket + "/up/" + name, b"content")
+        self.has(self.bucket + "/up/a.txt", b"content", {"x-amz-meta-name": "a.txt"})
         self.refused(self.submit({**fields, "key": "${filename}"}, filename=None), 400, "InvalidArgument")
         exact = self.submit(self.signed(key="${filename}"), filename="a.txt")
         self.assertIn("use starts-with", text(self.expect(exact, 403), "Message"))
@@ -158,12 +158,13 @@ class Forms(FormTest):
                              b"")
         answer = self.expect(self.submit(self.signed(key="a&b", success_action_status="201")), 201)
         self.assertEqual({e.tag: e.text for e in ElementTree.fromstring(answer.body)},
-                         {"Location": "http://%s%s/a%%26b" % (self.s3.host, self.b), "Bucket": self.b[1:],
+                         {"Location": "http://%s%s/a%%26b" % (self.s3.host, self.bucket),
+                          "Bucket": self.bucket[1:],
                           "Key": "a&b", "ETag": etag(b"content")})
         answer = self.submit(self.signed(key="a/b&c", success_action_redirect="https://app.test/?x=1#top"))
         self.assertEqual(self.expect(answer, 303).headers["location"],
                          "https://app.test/?x=1&bucket=%s&key=a%%2Fb%%26c&etag=%%22%s%%22#top" % (
-                             self.b[1:], md5(b"content")))
+                             self.bucket[1:], md5(b"content")))
         self.expect(self.submit(self.signed(redirect="https://app.test/\r\nSet-Cookie: x")), 204)
 
     def test_headers_and_checksums(self):
@@ -173,20 +174,20 @@ class Forms(FormTest):
         self.assertEqual(self.expect(self.submit(fields), 204).headers["x-amz-checksum-sha256"], checksum)
         self.refused(self.submit(fields, b"other"), 400, "BadDigest")
         self.refused(self.submit(self.signed(**{"Content-MD5": b64(bytes(16))})), 400, "BadDigest")
-        self.has(self.b + "/k", b"content", headers)
+        self.has(self.bucket + "/k", b"content", headers)
         self.refused(self.submit(self.signed(**{"x-amz-meta-a": "1\r\nb: 2"})), 400, "InvalidArgument")
         self.refused(self.submit(self.signed(tagging="a=b")), 400, "MalformedXML")
         for name in ("x-amz-copy-source", "x-amz-server-side-encryption-aws-kms-key-id"):
-            self.refused(self.submit(self.signed(**{name: self.b + "/k"})), 501, "NotImplemented")
+            self.refused(self.submit(self.signed(**{name: self.bucket + "/k"})), 501, "NotImplemented")
 
     def test_versions_and_locks(self):
-        self.b += "-locked"
-        self.ok(self.s3.put(self.b, None, {"x-amz-bucket-object-lock-enabled": "true"}))
+        self.bucket += "-locked"
+        self.ok(self.s3.put(self.bucket, None, {"x-amz-bucket-object-lock-enabled": "true"}))
         answer = self.expect(self.submit(self.signed(**{"x-amz-object-lock-legal-hold": "ON"})), 204)
         version = answer.headers["x-amz-version-id"]
         self.expect(self.submit(self.signed(), b"newer"), 204)
-        self.refused(self.s3.delete(self.b + "/k", versionId=version), 403, "AccessDenied")
-        self.assertEqual(self.s3.get(self.b + "/k", versionId=version).body, b"content")
+        self.refused(self.s3.delete(self.bucket + "/k", versionId=version), 403, "AccessDenied")
+        self.assertEqual(self.s3.get(self.bucket + "/k", versionId=version).body, b"content")
 
     def test_malformed_bodies(self):
         fields = self.signed()
@@ -199,25 +200,25 @@ class Forms(FormTest):
                      "MaxPostPreDataLengthExceededError")
         self.refused(self.post(body, {"Content-Type": "multipart/form-data"}), 400, "MalformedPOSTRequest")
         self.refused(self.post(b"key=k", {"Content-Type": "text/plain"}), 412, "PreconditionFailed")
-        self.refused(self.s3.get(self.b + "/k"), 404, "NoSuchKey")
+        self.refused(self.s3.get(self.bucket + "/k"), 404, "NoSuchKey")
 
     def test_clients_that_stop(self):
         body = body_of(self.signed())
         file_at = body.index(b"content\r\n")
         for end in (10, file_at - 1, file_at, file_at + 3, len(body) - 5):
-            with type(self.s3)(self.s3.port).begin("POST", self.b, body, FORM) as connection:
+            with type(self.s3)(self.s3.port).begin("POST", self.bucket, body, FORM) as connection:
                 connection.send(body[:end])
-        self.refused(self.s3.get(self.b + "/k"), 404, "NoSuchKey")
+        self.refused(self.s3.get(self.bucket + "/k"), 404, "NoSuchKey")
         chunks = b"".join(b"1\r\n%c\r\n" % byte for byte in body) + b"0\r\n\r\n"
         self.expect(self.post(chunks, {**FORM, "Transfer-Encoding": "chunked"}), 204)
-        self.has(self.b + "/k", b"content")
+        self.has(self.bucket + "/k", b"content")
 
     def test_the_bucket(self):
-        hosted = endpoint_of(self.cluster.master, host=self.b[1:] + ".s3.example")
+        hosted = endpoint_of(self.cluster.master, host=self.bucket[1:] + ".s3.example")
         answer = self.expect(hosted.post("/", body_of(self.signed()), FORM), 204)
         self.assertEqual(answer.headers["location"], "http://%s/k" % hosted.host)
-        self.has(self.b + "/k", b"content")
-        self.b = "/missing"
+        self.has(self.bucket + "/k", b"content")
+        self.bucket = "/missing"
         self.refused(self.submit(self.signed()), 404, "NoSuchBucket")
 
 
@@ -238,10 +239,11 @@ class Forwarded(FormTest, ShardsTest):
                 leader.url + "/"))
         self.enter(follower)
         for shard in (1, 2):
-            key = next(k for k in map("k{}".format, range(99)) if owner(self.b + "/" + k, [1, 2]) == shard)
+            key = next(k for k in map("k{}".format, range(99))
+                       if owner(self.bucket + "/" + k, [1, 2]) == shard)
             self.expect(self.submit({"key": key, "redirect": "https://app.test/"}), 303)
             fields = self.signed(["content-length-range", 1, len(PART)], key=key, success_action_status="201")
             self.assertEqual(text(self.expect(self.submit(fields, PART), 201), "ETag"), etag(PART))
             self.refused(self.submit(fields, b""), 400, "EntityTooSmall")
             self.refused(self.submit(fields, PART + b"x"), 400, "EntityTooLarge")
-            self.has(self.b + "/" + key, PART)
+            self.has(self.bucket + "/" + key, PART)

@@ -40,7 +40,7 @@ class GrowthTest(S3Test):
         for name in [*unmarked, "aab"]:
             c.put("/%s/k" % name, b"v")
         c.put("/aaa-a", b"not in a bucket")
-        names = sorted([*marked, *unmarked, self.b[1:]])
+        names = sorted([*marked, *unmarked, self.bucket[1:]])
         for size in (1, 2, 3, 5, 100):
             self.assertEqual(self.buckets(size), names)
             self.assertEqual(self.buckets(size, prefix="aaa-"), names[1:7])
@@ -60,7 +60,7 @@ class GrowthTest(S3Test):
     def cost_of_an_upload(self, c):
         """Polls only the part's own path. Listing all files would take longer among many uploads, and the
         master's periodic work during that time would count as well."""
-        key, before = self.b + "/z", cpu_seconds(c.master)
+        key, before = self.bucket + "/z", cpu_seconds(c.master)
         upload = self.upload(key, [b"v"])
         part = "/admin/s3/p%s\1%s/00001" % (key, upload)
         self.assertTrue(c.places_with(part))
@@ -73,7 +73,7 @@ class GrowthTest(S3Test):
         c = self.store(volumes=1)
         costs = []
         for count in (0, 1500):
-            in_parallel(lambda i: self.upload("%s/open%d" % (self.b, i), [b"v"]), range(count))
+            in_parallel(lambda i: self.upload("%s/open%d" % (self.bucket, i), [b"v"]), range(count))
             costs.append([self.cost_of_an_upload(c) for _ in range(4)])
         # A round is expensive if the master counts its keys meanwhile, and cheap if the part is removed soon.
         speed_limit("CPU time of an upload among 1,500 open ones, relative to none",

@@ -12,18 +12,18 @@ class HostTest(S3Test):
         for answer in (web.put("/report.pdf", b"%PDF", x_id="PutObject"),
                        web.put("/report.pdf", b"", x_id="PutObject"),
                        web.put("/report.pdf", b"", {"x-amz-meta-a": "1"}), web.copy("a/b", "/report.pdf"),
-                       web.post("/report.pdf", uploads=""), web.get(self.b, x_id="GetObject"),
-                       web.delete(self.b, x_id="DeleteObject"), web.get("/", list_type=2), web.put("/")):
+                       web.post("/report.pdf", uploads=""), web.get(self.bucket, x_id="GetObject"),
+                       web.delete(self.bucket, x_id="DeleteObject"), web.get("/", list_type=2), web.put("/")):
             self.refused(answer, 400, "InvalidRequest")
             self.assertRegex(text(answer, "Message"), "path style.*--s3-domain")
         self.assertIn("--s3-domain", text(self.expect(web.put("/folder/report.pdf", b"v"), 404), "Message"))
-        self.assertEqual(texts(web.get("/"), "Buckets/Bucket/Name"), [self.b[1:]])
-        self.ok(web.put(self.b + "/path-style", b"v", x_id="PutObject"))
+        self.assertEqual(texts(web.get("/"), "Buckets/Bucket/Name"), [self.bucket[1:]])
+        self.ok(web.put(self.bucket + "/path-style", b"v", x_id="PutObject"))
 
     def test_empty_uploads_to_a_host_that_is_not_configured(self):
         c = self.store(volumes=1)
         unknown = endpoint_of(c.master, host="web.store.test")
-        known = endpoint_of(c.master, host=self.b[1:].upper() + ".store.test:9000")
+        known = endpoint_of(c.master, host=self.bucket[1:].upper() + ".store.test:9000")
         for answer in (unknown.put("/empty.txt", b"", {"Content-Type": "text/plain"}),
                        unknown.put("/folder/", b"", {"Content-Type": "application/x-directory"}),
                        unknown.put("/empty", b"", {"x-amz-checksum-crc32": "AAAAAA=="}),
@@ -31,7 +31,7 @@ class HostTest(S3Test):
                        known.put("/empty.txt", b"")):
             self.refused(answer, 400, "InvalidRequest")
             self.assertRegex(text(answer, "Message"), "path style.*--s3-domain")
-        self.assertEqual(texts(self.s3.get("/"), "Buckets/Bucket/Name"), [self.b[1:]])
+        self.assertEqual(texts(self.s3.get("/"), "Buckets/Bucket/Name"), [self.bucket[1:]])
 
     def test_buckets_are_created_at_a_host_name(self):
         c = self.store("--s3-domain", "backup.test", volumes=1)
@@ -49,19 +49,20 @@ class HostTest(S3Test):
 
     def test_spellings_of_the_domain(self):
         c = self.store("--s3-domain", "https://S3.Test.:9000/", volumes=1)
-        self.ok(self.s3.put(self.b + "/k", b"v"))
+        self.ok(self.s3.put(self.bucket + "/k", b"v"))
         for host in ("%s.s3.test", "%s.s3.test.", "%s.s3.test.:9000"):
-            for spelled in (host % self.b[1:], (host % self.b[1:]).upper()):
+            for spelled in (host % self.bucket[1:], (host % self.bucket[1:]).upper()):
                 self.assertEqual(self.ok(endpoint_of(c.master, host=spelled).get("/k")).body, b"v")
 
     def test_origins(self):
         c = self.store("--cors", "HTTPS://App.Test:443/,http://other.test.:8080,app://.,*", volumes=1)
-        self.ok(self.s3.put(self.b + "/k", b"v"))
+        self.ok(self.s3.put(self.bucket + "/k", b"v"))
         for origin, named in (("https://app.test", True), ("http://other.test:8080", True), ("app://.", True),
                               ("http://app.test", False), ("https://app.test:444", False), ("null", False)):
             for api in (c, self.s3):
                 for method in ("OPTIONS", "GET"):
-                    headers = self.ok(api.request(method, self.b + "/k", None, {"Origin": origin})).headers
+                    headers = self.ok(api.request(method, self.bucket + "/k", None,
+                                                  {"Origin": origin})).headers
                     self.assertEqual(headers.get("access-control-allow-credentials"),
                                      "true" if named else None, origin)
                     self.assertEqual("ETag" in headers["access-control-expose-headers"], named)

@@ -12,13 +12,13 @@ class UpkeepTest(S3Test):
         c = self.store()
         for name, spoil in (("/gone", os.remove), ("/damaged", damage),
                             ("/cut", lambda path: os.truncate(path, 0))):
-            self.ok(self.s3.put(self.b + name, b"the value"))
-            self.ok(self.s3.put(self.b + "/large" + name, PART))
-            for path in files_of(c, self.b + name)[1:] + files_of(c, self.b + "/large" + name)[1:]:
+            self.ok(self.s3.put(self.bucket + name, b"the value"))
+            self.ok(self.s3.put(self.bucket + "/large" + name, PART))
+            for path in files_of(c, self.bucket + name)[1:] + files_of(c, self.bucket + "/large" + name)[1:]:
                 spoil(path)
             for _ in range(4):
-                self.has(self.b + name, b"the value")
-                body = self.ok(self.s3.get(self.b + "/large" + name)).body
+                self.has(self.bucket + name, b"the value")
+                body = self.ok(self.s3.get(self.bucket + "/large" + name)).body
                 self.assertTrue(body == PART or (spoil is damage and len(body) < len(PART)))
 
 
@@ -29,7 +29,7 @@ class PlainTest(S3Test):
         self.expect(c.put("/p/empty", ""), 411)
         for key, source, status in (("/p/d/b", "/p/a", 201), ("/p/d/b", "/p/a", 403),
                                     ("/p/c", "/p/none", 404), ("/p/c", "", 400),
-                                    ("/p/c", "/admin/s3/b" + self.b, 400)):
+                                    ("/p/c", "/admin/s3/b" + self.bucket, 400)):
             self.expect(c.request("PUT", key, query="from=" + source), status)
         self.expect(c.request("GET", "/p/d/b", follow=False), 302)
         answer = self.ok(c.request("GET", "/p/d/b", query="relay", follow=False))
@@ -46,7 +46,7 @@ class PlainTest(S3Test):
 
     def test_relay_for_all_and_cors(self):
         c = self.store("--relay", "--cors", "https://app.example/", "--no-md5sum", volumes=1)
-        key = self.b + "/k"
+        key = self.bucket + "/k"
         self.expect(c.put(key, "value"), 201)
         self.assertEqual(c.request("GET", key, follow=False).body, b"value")
         self.expect(c.request("GET", key, query="redirect", follow=False), 302)

@@ -17,10 +17,10 @@ class UploadTest(S3Test):
     SHARED = True
 
     def test_joined_on_the_volumes(self):
-        s3, key, parts = self.s3, self.b + "/k", [PART, PART[::-1], b"the end"]
+        s3, key, parts = self.s3, self.bucket + "/k", [PART, PART[::-1], b"the end"]
         upload = self.upload(key, [*parts[:2], b"sent again", b"not named"], FIELDS)
         self.ok(s3.put(key, parts[2], uploadId=upload, partNumber=3))
-        self.assertEqual(texts(s3.get(self.b), "Contents"), [])
+        self.assertEqual(texts(s3.get(self.bucket), "Contents"), [])
         with ThreadPoolExecutor(3) as pool:
             answers = list(pool.map(lambda _: s3.complete(key, upload, parts), range(3)))
         self.wait_no_uploads(self.cluster)
@@ -28,7 +28,7 @@ class UploadTest(S3Test):
             self.assertEqual(text(self.ok(answer), "ETag"), joined_etag(parts))
         self.refused(s3.complete(key, upload, parts[:1]), 404, "NoSuchUpload")
         self.has(key, b"".join(parts), {**FIELDS, "etag": joined_etag(parts)})
-        self.assertEqual(text(s3.get(self.b), "Contents/ETag"), joined_etag(parts))
+        self.assertEqual(text(s3.get(self.bucket), "Contents/ETag"), joined_etag(parts))
         self.assertNotIn("parts-through-master", self.cluster.master.log_text())
         for number, part in enumerate(parts, 1):
             answer = self.expect(s3.get(key, partNumber=number), 206)
@@ -44,7 +44,7 @@ class UploadTest(S3Test):
         self.refused(s3.get(key, partNumber=2), 400, "InvalidPart")
 
     def test_refusals_and_abort(self):
-        s3, key = self.s3, self.b + "/k"
+        s3, key = self.s3, self.bucket + "/k"
         upload = self.upload(key, [b"a", b"b"])
         for parts, code in (([], "MalformedXML"), ([(1, b"x")], "InvalidPart"),
                             ([(3, b"a")], "InvalidPart"),
@@ -70,7 +70,7 @@ class UploadTest(S3Test):
         self.has(key, b"")
 
     def test_copied_parts(self):
-        s3, key = self.s3, self.b + "/k"
+        s3, key = self.s3, self.bucket + "/k"
         self.ok(s3.put(key, PART))
         upload = self.upload(key)
 
@@ -90,15 +90,15 @@ class UploadTest(S3Test):
         self.has(key, PART + PART[2:5])
 
     def test_list_of_uploads(self):
-        made = sorted((n, self.upload(self.b + "/" + n)) for n in ("a", "a", "a/b", "a b", "c"))
+        made = sorted((n, self.upload(self.bucket + "/" + n)) for n in ("a", "a", "a/b", "a b", "c"))
         at = ("", "")
         for upload in made:
-            page = self.s3.get(self.b, uploads="", max_uploads=1, key_marker=at[0],
+            page = self.s3.get(self.bucket, uploads="", max_uploads=1, key_marker=at[0],
                                upload_id_marker=at[1])
             self.assertEqual((text(page, "Upload/Key"), text(page, "Upload/UploadId")), upload)
             at = text(page, "NextKeyMarker"), text(page, "NextUploadIdMarker")
         self.assertEqual(text(page, "IsTruncated"), "false")
-        page = self.s3.get(self.b, uploads="", prefix="a", delimiter="/", key_marker="a")
+        page = self.s3.get(self.bucket, uploads="", prefix="a", delimiter="/", key_marker="a")
         self.assertEqual((texts(page, "Upload/Key"), texts(page, "*/Prefix")), (["a b"], ["a/"]))
 
 
@@ -108,7 +108,7 @@ class FailureTest(S3Test):
 
     def test_master_killed(self):
         c = self.store()
-        key, body = self.b + "/k", parts_document(enumerate(PARTS, 1))
+        key, body = self.bucket + "/k", parts_document(enumerate(PARTS, 1))
         upload = self.upload(key, PARTS, FIELDS)
         self.held(key, PART[::-1], uploadId=upload, partNumber=1)
         with self.s3.begin("POST", key, body, uploadId=upload).send(body):
@@ -122,17 +122,17 @@ class FailureTest(S3Test):
 
     def test_abandoned(self):
         c = self.store(volumes=1)
-        upload = self.upload(self.b + "/k", [b"v"] * 140)  # more than are removed at a time
+        upload = self.upload(self.bucket + "/k", [b"v"] * 140)  # more than are removed at a time
         c.master.stop()
         c.master.argv += ["--abandon-after", "100ms"]
         c.start_master()
         self.wait_no_uploads(c)
-        self.refused(self.s3.get(self.b + "/k", uploadId=upload), 404, "NoSuchUpload")
-        self.ok(self.s3.head(self.b))
+        self.refused(self.s3.get(self.bucket + "/k", uploadId=upload), 404, "NoSuchUpload")
+        self.ok(self.s3.head(self.bucket))
 
     def test_damaged_parts_and_a_volume_down(self):
         c = self.store()
-        key = self.b + "/k"
+        key = self.bucket + "/k"
         for damaged in (1, 2):
             upload = self.upload(key, PARTS)
             for path in self.part_files(c, key, upload, 2)[:damaged]:
@@ -153,7 +153,7 @@ class FailureTest(S3Test):
     @unittest.skipUnless(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"), "no nginx")
     def test_nginx(self):
         c = self.store(nginx=True, volumes=2)
-        key = self.b + "/k"
+        key = self.bucket + "/k"
         for parts in ([b""], PARTS):
             self.put_in_parts(key, parts, FIELDS)
             self.has(key, b"".join(parts), {**FIELDS, "etag": joined_etag(parts)})

@@ -9,7 +9,7 @@ from s3_stores import ANN, READER, ROOT, S3Masters, credentials
 class RightsTest(S3Test):
     def test_signatures(self):
         c = self.store(*credentials(self), "--s3-domain", "s3.example", account=ROOT, volumes=1)
-        key = self.b + "/a +ä//../b"
+        key = self.bucket + "/a +ä//../b"
         self.ok(self.s3.put(key, b"v", expires=600))
         for options, expires, code in (
                 ({}, None, "AccessDenied"),
@@ -23,7 +23,7 @@ class RightsTest(S3Test):
                 answer = endpoint_of(c.master, **options).request(method, key, expires=expires)
                 self.refused(answer, 403, code)
         self.has(key, b"v")
-        self.ok(endpoint_of(c.master, account=ROOT, host=self.b[1:] + ".s3.example").get("/"))
+        self.ok(endpoint_of(c.master, account=ROOT, host=self.bucket[1:] + ".s3.example").get("/"))
 
     def test_prefixes(self):
         c = self.store(*credentials(self), account=ROOT, volumes=1)
@@ -37,7 +37,7 @@ class RightsTest(S3Test):
         for answer in (
                 ann.get(his), ann.get(his, attributes=""), ann.get(his, acl=""), ann.put(his, b""),
                 ann.delete(his), ann.copy(his, hers), ann.copy(hers, his), ann.delete("/home"),
-                ann.copy(his, hers, uploadId=self.upload(hers), partNumber=1), ann.get(self.b),
+                ann.copy(his, hers, uploadId=self.upload(hers), partNumber=1), ann.get(self.bucket),
                 ann.get("/home"), ann.get("/home", prefix="ann"), ann.get("/home", uploads=""),
                 ann.get("/home", versions=""), ann.get(his, uploadId=upload),
                 ann.complete(his, upload, [b"v"]), ann.delete(his, uploadId=upload),
@@ -53,14 +53,14 @@ class RightsTest(S3Test):
 
     def test_options_that_forbid(self):
         c = self.store("--no-overwrite", "--protect", "--max-value", "1000", volumes=1)
-        s3, key = self.s3, self.b + "/k"
+        s3, key = self.s3, self.bucket + "/k"
         upload = self.upload(key, [b"first"])
         self.ok(s3.put(key, b"w", uploadId=upload, partNumber=1))
         self.put_in_parts(key, [b"v"])
         for answer in (s3.put(key, b"w"), s3.post(key, uploads=""), s3.delete(key),
                        s3.complete(key, upload, [b"w"])):
             self.refused(answer, 403, "AccessDenied")
-        answer = s3.post(self.b, delete_document(["k"]), delete="")
+        answer = s3.post(self.bucket, delete_document(["k"]), delete="")
         self.assertEqual(text(answer, "Error/Code"), "AccessDenied")
         self.refused(s3.put(key + "2", bytes(1001)), 400, "EntityTooLarge")
         self.has(key, b"v")
@@ -68,7 +68,7 @@ class RightsTest(S3Test):
         self.wait_no_uploads(c)
         self.soon(lambda: c.request("UNLINK", key), 204)
         self.refused(s3.get(key), 404, "NoSuchKey")
-        self.expect(s3.delete(self.b), 204)
+        self.expect(s3.delete(self.bucket), 204)
 
 
 class SeveralMastersTest(S3Test, MastersTest):
@@ -79,7 +79,7 @@ class SeveralMastersTest(S3Test, MastersTest):
         most = {"x-amz-meta-%02d" % i: "v" * (i % 9) for i in range(64)}
         for master in c.masters:
             self.enter(master, account=ROOT)
-            s3, key = self.s3, self.b + "/a +ä//../b"
+            s3, key = self.s3, self.bucket + "/a +ä//../b"
             for value in (b"", b"v", PART):
                 self.assertEqual(self.ok(s3.put(key, value, most)).headers["etag"], etag(value))
                 self.has(key, value, most)
@@ -93,9 +93,9 @@ class SeveralMastersTest(S3Test, MastersTest):
             self.held(key, PART).close()
             self.ok(s3.put(key, b"1\r\nv\r\n0\r\n\r\n", {"Transfer-Encoding": "chunked"},
                            expires=600))
-            self.ok(s3.copy(key, self.b + "/copy"))
-            self.has(self.b + "/copy", b"v")
-            answer = s3.post(self.b, delete_document(["copy"]), delete="")
+            self.ok(s3.copy(key, self.bucket + "/copy"))
+            self.has(self.bucket + "/copy", b"v")
+            answer = s3.post(self.bucket, delete_document(["copy"]), delete="")
             self.assertEqual(texts(answer, "Deleted/Key"), ["copy"])
             self.put_in_parts(key, [b"joined"])
             self.expect(s3.delete(key), 204)

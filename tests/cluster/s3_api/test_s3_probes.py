@@ -62,7 +62,7 @@ class ProbeTest(S3Test):
         self.refused(self.s3.get(LIVE[1], {"If-Match": '"other"'}), 412, "PreconditionFailed")
         self.check_probes(self.s3, READY, 200)
 
-        hosted = endpoint_of(c.master, host=self.b[1:] + ".s3.example")
+        hosted = endpoint_of(c.master, host=self.bucket[1:] + ".s3.example")
         for path in LIVE + READY:
             self.refused(hosted.get(path), 404, "NoSuchKey")
             self.ok(hosted.put(path, b"hosted"))

@@ -9,9 +9,9 @@ ROOT = ("root", "the-secret-of-root")
 class RefusalTest(S3Test):
     def setUp(self):
         accounts = file_with("%s %s admin\nanonymous - read /pub/\n" % ROOT)
-        self.c = self.store("--credentials", accounts, account=ROOT, volumes=1)
-        self.anonymous, self.k = endpoint_of(self.c.master), self.b + "/k"
-        for path, body in ((self.k, b"v"), ("/pub", None), ("/pub/a.png", b"<script>")):
+        self.cluster = self.store("--credentials", accounts, account=ROOT, volumes=1)
+        self.anonymous, self.object_key = endpoint_of(self.cluster.master), self.bucket + "/k"
+        for path, body in ((self.object_key, b"v"), ("/pub", None), ("/pub/a.png", b"<script>")):
             self.ok(self.s3.put(path, body))
 
     def test_overrides_need_a_signature(self):
@@ -24,17 +24,18 @@ class RefusalTest(S3Test):
 
     def test_an_override_is_never_dropped(self):
         for value in ("attachment; filename=a\nb", "attachment; filename=" + "a" * 5000):
-            self.refused(self.s3.get(self.k, response_content_disposition=value), 400, "InvalidArgument")
+            self.refused(self.s3.get(self.object_key, response_content_disposition=value), 400,
+                         "InvalidArgument")
 
     def test_a_private_acl_on_what_stays_public(self):
         private = {"x-amz-acl": "private"}
         for path in ("/pub", "/pub/a.png"):
             self.refused(self.s3.put(path, None, private, acl=""), 501, "NotImplemented")
-        for path in (self.b, self.k):
+        for path in (self.bucket, self.object_key):
             self.ok(self.s3.put(path, None, private, acl=""))
 
     def test_failed_condition_is_named(self):
-        s3, k = self.s3, self.k
+        s3, k = self.s3, self.object_key
         for answer, condition in (
                 (s3.put(k, b"w", {"If-None-Match": "*"}), "If-None-Match"),
                 (s3.delete(k, {"If-Match": '"0"'}), "If-Match"),
@@ -44,17 +45,17 @@ class RefusalTest(S3Test):
 
     def test_deleting_settings_that_are_not_set(self):
         for name in ("policy", "tagging", "cors", "lifecycle"):
-            self.expect(self.s3.delete(self.b, **{name: ""}), 204)
-        self.expect(self.s3.delete(self.k, tagging=""), 204)
-        self.has(self.k, b"v")
-        self.refused(self.s3.delete(self.k + "2", tagging=""), 404, "NoSuchKey")
+            self.expect(self.s3.delete(self.bucket, **{name: ""}), 204)
+        self.expect(self.s3.delete(self.object_key, tagging=""), 204)
+        self.has(self.object_key, b"v")
+        self.refused(self.s3.delete(self.object_key + "2", tagging=""), 404, "NoSuchKey")
         self.refused(self.s3.delete("/pub", policy=""), 501, "NotImplemented")
         self.store("--cors", "*", volumes=1)
-        self.refused(self.s3.delete(self.b, cors=""), 501, "NotImplemented")
+        self.refused(self.s3.delete(self.bucket, cors=""), 501, "NotImplemented")
 
     def test_advice_fits_the_cause(self):
-        head = self.s3.request_head("GET", self.k, None, {"accept-encoding": "gzip"})
-        for port in (self.s3.port, self.c.port):
+        head = self.s3.request_head("GET", self.object_key, None, {"accept-encoding": "gzip"})
+        for port in (self.s3.port, self.cluster.port):
             for changed, name in ((b"", b"'accept-encoding' is missing"),
                                   (b"accept-encoding: gzip\r\nx-amz-te: 1\r\n", b"'x-amz-te' is not signed")):
                 with Raw(port) as connection:
@@ -62,16 +63,16 @@ class RefusalTest(S3Test):
                 self.assertIn(name, self.expect(answer, 403).body)
         self.store("--credentials", file_with("%s %s admin\n" % ROOT), account=ROOT, volumes=1)
         unsigned = type(self.s3)(self.s3.port)
-        for answer in (unsigned.get(self.b), self.anonymous.get(self.k)):
+        for answer in (unsigned.get(self.bucket), self.anonymous.get(self.object_key)):
             self.assertIn("not signed", text(self.expect(answer, 403), "Message"))
             self.assertNotIn(b"LARDER_", answer.body)
 
     def test_refusals_are_logged_within_limits(self):
-        wrong = endpoint_of(self.c.master, account=("root", "wrong"))
-        ids = [wrong.get(self.k, expires=60).headers["x-amz-request-id"] for _ in range(200)]
+        wrong = endpoint_of(self.cluster.master, account=("root", "wrong"))
+        ids = [wrong.get(self.object_key, expires=60).headers["x-amz-request-id"] for _ in range(200)]
         poll("the refusal is logged", 10 * SLOW, every=0.05,
-             condition=lambda: "request=%s " % ids[0] in self.c.master.log_text())
-        log = self.c.master.log_text()
+             condition=lambda: "request=%s " % ids[0] in self.cluster.master.log_text())
+        log = self.cluster.master.log_text()
         self.assertIn("code=SignatureDoesNotMatch", log)
         self.assertLess(log.count("event=refused"), 100)
         self.assertNotIn("X-Amz-", log)

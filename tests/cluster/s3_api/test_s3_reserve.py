@@ -30,11 +30,11 @@ class ReserveTest(S3Test):
 
     def test_complete(self):
         c = self.small_store()
-        key = self.b + "/k"
+        key = self.bucket + "/k"
         upload = self.upload(key, [PART] * 5)
         self.refused(self.s3.complete(key, upload, [PART] * 5), 507, "InsufficientStorage")
         self.assertEqual(files_of(c, key), [])
-        self.ok(self.s3.put(self.b + "/other", b"v"))
+        self.ok(self.s3.put(self.bucket + "/other", b"v"))
         self.ok(self.s3.complete(key, upload, [PART]))
 
     def test_upload_of_unknown_length(self):
@@ -47,8 +47,8 @@ class ReserveTest(S3Test):
 
     def test_copy(self):
         c = self.small_store()
-        key = self.b + "/k"
+        key = self.bucket + "/k"
         self.ok(self.s3.put(key, PART * 5))
-        self.refused(self.s3.copy(key, self.b + "/copy"), 507, "InsufficientStorage")
-        self.assertEqual(files_of(c, self.b + "/copy"), [])
-        self.ok(self.s3.put(self.b + "/other", b"v"))
+        self.refused(self.s3.copy(key, self.bucket + "/copy"), 507, "InsufficientStorage")
+        self.assertEqual(files_of(c, self.bucket + "/copy"), [])
+        self.ok(self.s3.put(self.bucket + "/other", b"v"))

@@ -210,10 +210,10 @@ class SdkRequests(S3Test):
         second = self.send("ListObjectsV2", "GET", bucket, **query,
                            continuation_token=text(first, "NextContinuationToken"))
         self.assertEqual([texts(page, "Contents/Key") for page in (first, second)], [["k"], ["k-copy"]])
-        self.send("DeleteObject", "DELETE", self.b + "/k", status=204)
+        self.send("DeleteObject", "DELETE", self.bucket + "/k", status=204)
         self.send("DeleteObjects", "POST", bucket, delete_document(["k-copy"]), delete="")
         for key in "/k", "/k-copy":
-            self.refused(self.send("GetObject", "GET", self.b + key, status=404), 404, "NoSuchKey")
+            self.refused(self.send("GetObject", "GET", self.bucket + key, status=404), 404, "NoSuchKey")
 
     def transfers(self, key):
         parts, listed = {1: PART, 2: b"end"}, ""
@@ -241,12 +241,12 @@ class SdkRequests(S3Test):
                                "go-tls": GO_TLS, "javascript": JAVASCRIPT, "boto3": BOTO3,
                                "boto3-tls": BOTO3_TLS}.items():
             with self.subTest(name):
-                self.b = "/" + name
-                bucket = self.b + "/" if self.sdk is JAVASCRIPT else self.b
+                self.bucket = "/" + name
+                bucket = self.bucket + "/" if self.sdk is JAVASCRIPT else self.bucket
                 self.send("CreateBucket", "PUT", bucket, b"")
-                self.objects(self.b + "/k")
+                self.objects(self.bucket + "/k")
                 self.listings_and_deletes(bucket)
-                self.transfers(self.b + "/large")
+                self.transfers(self.bucket + "/large")
                 presigned = self.presigned_v2 if name.startswith("boto3") else self.presigned_v4
-                presigned("PUT", self.b + "/presigned", VALUE)
-                self.assertTrue(presigned("GET", self.b + "/presigned").body == VALUE)
+                presigned("PUT", self.bucket + "/presigned", VALUE)
+                self.assertTrue(presigned("GET", self.bucket + "/presigned").body == VALUE)

@@ -24,8 +24,8 @@ class QueryTest(S3Test):
             return connection.send(head).answer("PUT")
 
     def test_the_values_take_effect_and_cannot_be_changed(self):
-        key = self.b + "/k"
-        self.ok(self.s3.put(self.b, ENABLE_ACLS, ownershipControls=""))
+        key = self.bucket + "/k"
+        self.ok(self.s3.put(self.bucket, ENABLE_ACLS, ownershipControls=""))
         head = self.presigned(self.s3, key, HEADERS)
         for old, new in ((b"=public-read", b"=private"), (b"&x-amz-acl=public-read", b""),
                          (b"&x-amz-acl=", b"&x-amz-%61cl="), (b"&x-amz-acl=", b"&X-Amz-Acl="),
@@ -43,13 +43,13 @@ class QueryTest(S3Test):
     def test_permissions_and_conditions_apply(self):
         ann = S3(self.s3.port, ANN)
         self.ok(self.s3.put("/home"))
-        self.ok(self.s3.put(self.b + "/secret", b"secret"))
+        self.ok(self.s3.put(self.bucket + "/secret", b"secret"))
         deny = {"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject",
                 "Resource": "arn:aws:s3:::home/*",
                 "Condition": {"StringEquals": {"s3:x-amz-acl": "bucket-owner-full-control"}}}
         self.expect(self.s3.put("/home", json.dumps({"Statement": [deny]}).encode(), policy=""), 204)
         for headers in ({"x-amz-acl": "bucket-owner-full-control"},
-                        {"x-amz-copy-source": self.b + "/secret"}):
+                        {"x-amz-copy-source": self.bucket + "/secret"}):
             self.refused(self.send(self.presigned(ann, "/home/ann/k", headers)), 403, "AccessDenied")
         self.expect(self.s3.get("/home/ann/k"), 404)
         self.ok(self.send(self.presigned(ann, "/home/ann/k", {"x-amz-acl": "private"})))

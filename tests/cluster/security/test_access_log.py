@@ -37,7 +37,7 @@ class AccessLog(LifecycleTest, ShardsTest):
         secret = Secret().options
         c = self.store(*options, *credentials(self), *secret, *SHORT_DAY, account=ROOT, volumes=1,
                        volume_options=secret)
-        b, url, root = self.b, c.master.url, basic(ROOT)
+        b, url, root = self.bucket, c.master.url, basic(ROOT)
         reader = endpoint_of(c.master, account=READER)
 
         def logged(operation, name=None, file="changes", **fields):
@@ -106,7 +106,7 @@ class AccessLog(LifecycleTest, ShardsTest):
         store = self.new_store(Guarded, **with_endpoint(*shared, *first_options, volumes=1,
                                                         volume_options=secret))
         self.enter(store.master, account=ROOT)
-        key = store.key_of(store.join([*shared, *options, "--s3", str(free_port())]), self.b + "/k")
+        key = store.key_of(store.join([*shared, *options, "--s3", str(free_port())]), self.bucket + "/k")
         sender = {"access_key": "root", "object": key.rpartition("/")[2]}
         self.ok(self.s3.put(key, b"1234"))
         self.ok(self.s3.get(key))
@@ -114,7 +114,7 @@ class AccessLog(LifecycleTest, ShardsTest):
         # The client cannot put another name into the ticket.
         self.expect(fetch("DELETE", store.master.url + key + "?larder-ticket=for.ann&versionId=null", None,
                           basic(ROOT)), 204)
-        self.ok(self.s3.post(self.b, delete_document([sender["object"]]), delete=""))
+        self.ok(self.s3.post(self.bucket, delete_document([sender["object"]]), delete=""))
         client = await_line(first_log, "changes", operation="PutObject", **sender)["client"]
         self.assertIn("via", await_line(log, "changes", operation="PutObject", client=client, **sender))
         await_line(first_log, "other", operation="GetObject", status=200, bytes=4, **sender)
@@ -129,7 +129,7 @@ class AccessLog(LifecycleTest, ShardsTest):
         store = self.new_store(**with_endpoint(*options, volumes=1))
         self.enter(store.master)
         other = store.join(["--s3", str(free_port())])
-        local, remote = (store.key_of(master, self.b + "/k") for master in (store.master, other))
+        local, remote = (store.key_of(master, self.bucket + "/k") for master in (store.master, other))
 
         def single(key, version=None):
             return self.expect(self.s3.delete(key, **({"versionId": version} if version else {})), 204)
@@ -137,7 +137,7 @@ class AccessLog(LifecycleTest, ShardsTest):
         def batch(key, version=None):
             named = f"<VersionId>{version}</VersionId>" if version else ""
             body = f"<Delete><Object><Key>{key.rpartition('/')[2]}</Key>{named}</Object></Delete>"
-            return self.ok(self.s3.post(self.b, body.encode(), delete=""))
+            return self.ok(self.s3.post(self.bucket, body.encode(), delete=""))
 
         expected = []
 
@@ -169,8 +169,8 @@ class AccessLog(LifecycleTest, ShardsTest):
     def test_the_manual_shows_the_members_of_a_line(self):
         log, options = self.logging()
         self.store(*options, volumes=1)
-        self.ok(self.s3.put(self.b + "/cat.jpg", b"meow"))
-        self.expect(self.s3.delete(self.b + "/cat.jpg"), 204)
+        self.ok(self.s3.put(self.bucket + "/cat.jpg", b"meow"))
+        self.expect(self.s3.delete(self.bucket + "/cat.jpg"), 204)
         sample = json.loads(re.search(r"```text\n(.*?)```", PAGE.read_text(), re.S)[1])
         self.assertEqual(list(await_line(log, "changes", operation=sample["operation"])), list(sample))
 
@@ -188,17 +188,17 @@ class AccessLog(LifecycleTest, ShardsTest):
             self.addCleanup(os.killpg, shell.pid, signal.SIGKILL)
             with server.accept()[0] as connection, connection.makefile() as received:
                 connection.settimeout(60 * SLOW)
-                self.ok(self.s3.put(self.b + "/" + "x" * 900, b""))
+                self.ok(self.s3.put(self.bucket + "/" + "x" * 900, b""))
                 self.assertRegex(next(line for line in received if "PutObject" in line), r"x{900}.*}$")
 
     def test_a_flood_and_a_failing_disk(self):
         log, options = self.logging()
         c = self.store(*options, "--access-log-size", "128KiB", volumes=1)
-        long_key = self.b + "/" + "x" * 900
+        long_key = self.bucket + "/" + "x" * 900
         await_line(log, "changes", operation="CreateBucket")
         for _ in range(150):
             self.expect(self.s3.delete(long_key, unknown=""), 501)
-        self.expect(self.s3.delete(self.b + "/last", unknown=""), 501)
+        self.expect(self.s3.delete(self.bucket + "/last", unknown=""), 501)
         await_line(log, "other", object="last")
         self.assertEqual(len(list(log.glob("other*"))), 4)
         self.assertLessEqual(sum(path.stat().st_size for path in log.glob("other*")), 64 << 10)
@@ -208,11 +208,11 @@ class AccessLog(LifecycleTest, ShardsTest):
         changes = log / "changes.jsonl"
         changes.unlink()
         changes.mkdir()
-        self.ok(self.s3.put(self.b + "/lost", b""))
+        self.ok(self.s3.put(self.bucket + "/lost", b""))
         poll("the line is counted", 20 * SLOW, lambda: metric(c.master, DROPPED) == 1)
         self.wait_log(c.master, "event=dropping-lines")
         changes.rmdir()
-        self.ok(self.s3.put(self.b + "/found", b""))
+        self.ok(self.s3.put(self.bucket + "/found", b""))
         await_line(log, "changes", object="found")
         self.assertEqual(lines(log, "changes")[0]["dropped"], 1)
 
@@ -222,21 +222,22 @@ class AccessLog(LifecycleTest, ShardsTest):
         pipe = os.open(changes, os.O_RDWR | os.O_NONBLOCK)
         self.addCleanup(os.close, pipe)
         os.write(pipe, bytes(1 << 20))
-        self.ok(self.s3.put(self.b + "/blocked", b""))
+        self.ok(self.s3.put(self.bucket + "/blocked", b""))
         for _ in range(5):
             names = [f"{number}{'x' * 900}" for number in range(1000)]
-            self.ok(self.s3.post(self.b, delete_document(names), delete=""))
+            self.ok(self.s3.post(self.bucket, delete_document(names), delete=""))
         self.assertGreater(metric(c.master, DROPPED), 1)
-        self.ok(self.s3.put(self.b + "/served", b""))
+        self.ok(self.s3.put(self.bucket + "/served", b""))
 
     @no_stalls
     def test_a_copy_that_fails_after_its_early_200(self):
         log, options = self.logging()
         c = self.store(*options, volumes=1)
-        self.ok(self.s3.put(self.b + "/source", b"value"))
+        self.ok(self.s3.put(self.bucket + "/source", b"value"))
         c.wait_idle()
         c.volumes[0].pause()
-        with self.s3.begin("PUT", self.b + "/copy", None, {"x-amz-copy-source": self.b + "/source"}) as copy:
+        with self.s3.begin("PUT", self.bucket + "/copy", None,
+                           {"x-amz-copy-source": self.bucket + "/source"}) as copy:
             self.assertEqual(copy.head()[0], 200)
             c.volumes[0].kill()
             self.assertGreaterEqual(await_line(log, "", object="copy")["status"], 500)

@@ -56,17 +56,17 @@ class ClientsTest(S3Test):
 class OneMaster(ClientsTest):
     def setUp(self):
         options = self.options()
-        self.c = self.store(*options.pop("master_options"), "--s3-domain", "s3.example", account=ROOT,
-                            **options)
+        self.cluster = self.store(*options.pop("master_options"), "--s3-domain", "s3.example", account=ROOT,
+                                  **options)
 
     def test_clients_are_told_apart(self):
         self.tells_clients_apart()
 
     def test_other_ways_to_name_an_object(self):
-        by_host = S3(self.s3.port, ROOT, host=self.b[1:] + ".s3.example")
+        by_host = S3(self.s3.port, ROOT, host=self.bucket[1:] + ".s3.example")
         self.refused(by_host.get(PATH + "info"), 404, "NoSuchKey")
         # The native API makes a bucket without a marker.
-        stored = curl("-u", ":".join(ROOT), "-X", "PUT", "-d", "v", self.c.url + PATH + "info")
+        stored = curl("-u", ":".join(ROOT), "-X", "PUT", "-d", "v", self.cluster.url + PATH + "info")
         self.assertEqual(stored.status, 201)
         self.has(PATH + "info", b"v")
         self.ok(call(self.s3, "PUT", "add-user", {"secretKey": ANN[1]}, accessKey="ann"))

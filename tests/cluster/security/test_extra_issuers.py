@@ -18,13 +18,13 @@ class ExtraIssuers(WebIdentityTest):
         of_job = f"oidc@http%3A%2F%2F127.0.0.1%3A{jobs.port}:same"
         for folder, owner in ("oidc:same", person), ("same", person), (of_job, job):
             for session in person, job:
-                self.expect(session.put(f"{self.b}/{folder}/a", b""), 200 if session is owner else 403)
+                self.expect(session.put(f"{self.bucket}/{folder}/a", b""), 200 if session is owner else 403)
         self.invalid(jobs.token(sub="same", iss=self.issuer.url), "signature")
         self.invalid(self.token(sub="same", aud="jobs", iss=jobs.url), "signature")
 
         self.restart(*self.issuer.options(*people))
-        self.ok(person.put(f"{self.b}/same/a", b""))
-        self.expect(job.put(f"{self.b}/{of_job}/a", b""), 400, 403)
+        self.ok(person.put(f"{self.bucket}/same/a", b""))
+        self.expect(job.put(f"{self.bucket}/{of_job}/a", b""), 400, 403)
 
     def test_the_status_warns_of_an_extra_issuer_that_is_down_or_insecure(self):
         jobs = self.new_issuer(tls=False)

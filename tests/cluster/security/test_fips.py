@@ -34,41 +34,41 @@ class FipsTest(S3Test):
         refused = openssl_md5()
         self.assertNotEqual(refused.returncode, 0)
         self.assertIn(b"unsupported", refused.stderr)
-        self.c = self.store()
+        self.cluster = self.store()
 
     def larder(self, *args):
-        result = self.c.larder(*args)
+        result = self.cluster.larder(*args)
         self.assertEqual(result.returncode, 0, result.stderr)
         return result.stdout
 
     def test_put_and_get(self):
         for size in (5, 2 * MIB):
             key, value = self.key(), random.Random(size).randbytes(size)
-            self.expect(self.c.put(key, value, Content_MD5=md5(b"other")), 422)
-            self.soon(lambda k=key, v=value: self.c.put(k, v, Content_MD5=md5(v)), 201)
-            answer = self.ok(self.c.get(key))
+            self.expect(self.cluster.put(key, value, Content_MD5=md5(b"other")), 422)
+            self.soon(lambda k=key, v=value: self.cluster.put(k, v, Content_MD5=md5(v)), 201)
+            answer = self.ok(self.cluster.get(key))
             self.assertEqual((answer.body, answer.headers["content-md5"]), (value, md5(value)))
 
     def test_cli(self):
         key, value = self.key(), random.Random(1).randbytes(MIB)
         self.larder("put", key, file_with(value))
-        self.assertEqual(self.c.record(key)["md5"], md5(value))
+        self.assertEqual(self.cluster.record(key)["md5"], md5(value))
         self.assertEqual(self.larder("get", key), value)
         self.larder("verify", "--deep")
 
     def test_s3_etags(self):
-        key = self.b + "/single"
+        key = self.bucket + "/single"
         self.assertEqual(self.ok(self.s3.put(key, b"value")).headers["etag"], etag(b"value"))
         self.has(key, b"value", {"etag": etag(b"value")})
 
-        key, parts = self.b + "/multipart", [PART, b"end"]
+        key, parts = self.bucket + "/multipart", [PART, b"end"]
         self.assertEqual(text(self.put_in_parts(key, parts), "ETag"), joined_etag(parts))
         self.has(key, b"".join(parts), {"etag": joined_etag(parts)})
 
     def test_s3_content_md5_of_xml_body(self):
         def delete(body, hashed):
             digest = base64.b64encode(hashlib.md5(hashed).digest()).decode()
-            return self.s3.post(self.b, body, {"Content-MD5": digest}, delete="")
+            return self.s3.post(self.bucket, body, {"Content-MD5": digest}, delete="")
 
         body = delete_document(["key"])
         self.refused(delete(body, b"other"), 400, "BadDigest")

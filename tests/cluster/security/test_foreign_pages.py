@@ -22,20 +22,20 @@ class OpenStore(S3Test):
 
     def submit(self, origin, headers=None, **query):
         headers = {"Content-Type": "multipart/form-data; boundary=B", "Origin": origin, **(headers or {})}
-        return endpoint_of(self.cluster.master).request("POST", self.b, FORM, headers, **query)
+        return endpoint_of(self.cluster.master).request("POST", self.bucket, FORM, headers, **query)
 
     def test_forms(self):
         self.enter(self.cluster.master)
         for origin in FOREIGN, "null":
             self.assertIn(b"--cors", self.expect(self.submit(origin), 403).body)
         self.expect(self.submit(FOREIGN, AWSAccessKeyId="a", Signature="b", Expires="9999999999"), 403)
-        self.expect(self.s3.get(self.b + "/k"), 404)
+        self.expect(self.s3.get(self.bucket + "/k"), 404)
 
         for origin in ALLOWED, "http://localhost:5173":
             self.expect(self.submit(origin), 204)
         self.expect(self.submit(FOREIGN, {"Sec-Fetch-Site": "same-origin"}), 204)
 
-        self.assertEqual(self.cluster.larder("bucket", self.b[1:], "--cors", FOREIGN).returncode, 0)
+        self.assertEqual(self.cluster.larder("bucket", self.bucket[1:], "--cors", FOREIGN).returncode, 0)
         self.expect(self.submit(FOREIGN), 204)
 
     def test_the_native_api_and_the_volumes(self):
@@ -47,7 +47,7 @@ class OpenStore(S3Test):
 
     def test_a_page_that_points_its_own_name_at_the_store(self):
         self.enter(self.cluster.master)
-        key, s3 = self.b + "/k", endpoint_of(self.cluster.master)
+        key, s3 = self.bucket + "/k", endpoint_of(self.cluster.master)
         self.expect(self.s3.put(key, b"private"), 200)
 
         change = {**REBOUND, "Origin": "http://other.example", "Authorization": "AWS a:b"}

@@ -35,16 +35,16 @@ class AdminTest(S3Test):
 
     def provision(self, other):
         """Sends the commands to `self.s3`, and checks their effect on the master `other`."""
-        ann, key = endpoint_of(other, account=ANN), self.b + "/k"
+        ann, key = endpoint_of(other, account=ANN), self.bucket + "/k"
         self.admin("PUT", "add-user", NEW_USER, accessKey="ann")
         self.refused(ann.put(key, b"v"), 403, "AccessDenied")
-        document = json.dumps(policy(("Allow", "*", self.b[1:] + "/*"))).encode()
+        document = json.dumps(policy(("Allow", "*", self.bucket[1:] + "/*"))).encode()
         self.admin("PUT", "add-canned-policy", document, name="app")
         attachment = {"user": "ann", "policies": ["app"]}
         result = decrypt(ROOT[1], self.admin("POST", ATTACH, attachment))
         self.assertEqual(result["policiesAttached"], ["app"])
         self.refused(call(self.s3, "POST", ATTACH, attachment), 400, "XMinioAdminPolicyChangeAlreadyApplied")
-        self.reads(ann, self.b, 200)
+        self.reads(ann, self.bucket, 200)
         self.ok(ann.put(key, b"v"))
         self.assertEqual(decrypt(ROOT[1], self.admin("GET", "list-users")),
                          {"ann": {"policyName": "app", "status": "enabled"}})
@@ -57,9 +57,10 @@ class AdminTest(S3Test):
             self.reads(service, key, 200)
             self.expect(service.put(key, b"v"), status)
 
-        self.admin("PUT", "set-bucket-quota", b'{"quota":4096}', bucket=self.b[1:])
-        self.refused(call(ann, "PUT", "set-bucket-quota", b"{}", bucket=self.b[1:]), 403, "AccessDenied")
-        self.assertEqual(json.loads(self.admin("GET", "get-bucket-quota", bucket=self.b[1:]))["quota"], 4096)
+        self.admin("PUT", "set-bucket-quota", b'{"quota":4096}', bucket=self.bucket[1:])
+        self.refused(call(ann, "PUT", "set-bucket-quota", b"{}", bucket=self.bucket[1:]), 403, "AccessDenied")
+        self.assertEqual(json.loads(self.admin("GET", "get-bucket-quota", bucket=self.bucket[1:]))["quota"],
+                         4096)
         for word, status in (("disabled", 403), ("enabled", 200)):
             self.admin("PUT", "set-user-status", accessKey="ann", status=word)
             self.reads(service, key, status)
@@ -77,20 +78,21 @@ class OneMaster(AdminTest):
     def setUp(self):
         options = self.options()
         self.log = self.enterContext(tempfile.TemporaryDirectory())
-        self.c = self.store(*options.pop("master_options"), "--access-log", "changes", "--access-log-dir",
-                            self.log, account=ROOT, **options)
+        self.cluster = self.store(*options.pop("master_options"), "--access-log", "changes",
+                                  "--access-log-dir",
+                                  self.log, account=ROOT, **options)
 
     def test_changes_take_effect_and_are_logged(self):
         self.ok(self.s3.put("/minio"))
         self.ok(self.s3.put(PATH + "list-users", b"an object"))
-        self.provision(self.c.master)
+        self.provision(self.cluster.master)
         self.has(PATH + "list-users", b"an object")
         for fields in ({"operation": "AddUser", "detail": "account-stored ann", "bucket": None},
                        {"operation": "CreatePolicy", "detail": "account-stored policy#app"},
                        {"operation": "AttachPolicy", "detail": "account-stored ann"},
                        {"operation": "SetGroupStatus", "detail": "account-stored policy#group#staff"},
                        {"operation": "RemoveUser", "detail": "account-removed ann"},
-                       {"operation": "PutBucketQuota", "bucket": self.b[1:]}):
+                       {"operation": "PutBucketQuota", "bucket": self.bucket[1:]}):
             await_line(self.log, "changes", access_key="root", status=200, **fields)
 
     def test_only_the_keys_permission_manages_users(self):
@@ -123,7 +125,7 @@ class OneMaster(AdminTest):
         for name in ("", "anonymous", "Anonymous", "policy#readonly", "two words", "operator"):
             self.expect(call(self.s3, "PUT", "add-user", NEW_USER, accessKey=name), 400, 403)
         for body in (b"", b'{"quota":-1}', b'{"rate":1}', b'{"quota":1,"quotatype":"fifo"}'):
-            self.refused(call(self.s3, "PUT", "set-bucket-quota", body, bucket=self.b[1:]), 400, INVALID)
+            self.refused(call(self.s3, "PUT", "set-bucket-quota", body, bucket=self.bucket[1:]), 400, INVALID)
         self.refused(call(self.s3, "POST", ATTACH, {"group": "g", "policies": ["readonly"]}), 404,
                      "XMinioAdminNoSuchGroup")
         self.assertEqual(decrypt(ROOT[1], self.admin("GET", "list-users")), {})
@@ -159,7 +161,7 @@ class OneMaster(AdminTest):
 class OpenStore(AdminTest):
     def test_has_quotas_but_no_users(self):
         self.store(volumes=1)
-        self.admin("PUT", "set-bucket-quota", b'{"size":1}', bucket=self.b[1:])
+        self.admin("PUT", "set-bucket-quota", b'{"size":1}', bucket=self.bucket[1:])
         self.assertIn(b"open to everyone", self.expect(call(self.s3, "GET", "list-users"), 501).body)
 
 

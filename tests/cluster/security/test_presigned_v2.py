@@ -24,30 +24,31 @@ class PresignedTest(LockTest):
             self.s3.host, path, until, signature, sent), body)
 
     def test_a_selector_cannot_be_appended(self):
-        self.ok(self.send("PUT", self.k, "", "", b"value"))
+        self.ok(self.send("PUT", self.object_key, "", "", b"value"))
         self.ok(self.hold("ON"))
         off = b"<LegalHold><Status>OFF</Status></LegalHold>"
-        self.denied(self.send("PUT", self.k, "", "legal-hold", off))
+        self.denied(self.send("PUT", self.object_key, "", "legal-hold", off))
         retention = "<Retention><Mode>COMPLIANCE</Mode><RetainUntilDate>%s</RetainUntilDate></Retention>"
-        self.denied(self.send("PUT", self.k, "", "retention", (retention % LATE).encode()))
-        self.assertEqual(self.lock_of(self.k), (None, None, "ON"))
+        self.denied(self.send("PUT", self.object_key, "", "retention", (retention % LATE).encode()))
+        self.assertEqual(self.lock_of(self.object_key), (None, None, "ON"))
         for path, methods, selectors in (
-                (self.k, "GET PUT", "acl tagging legal-hold retention"), (self.k, "GET", "attributes"),
-                (self.b, "GET PUT DELETE", "policy publicAccessBlock ownershipControls"),
-                (self.b, "GET", "policyStatus encryption")):
+                (self.object_key, "GET PUT", "acl tagging legal-hold retention"),
+                (self.object_key, "GET", "attributes"),
+                (self.bucket, "GET PUT DELETE", "policy publicAccessBlock ownershipControls"),
+                (self.bucket, "GET", "policyStatus encryption")):
             for method in methods.split():
                 for selector in selectors.split():
                     self.expect(self.send(method, path, "", selector), 403)
-        self.ok(self.send("GET", self.k, "tagging", "tagging"))
+        self.ok(self.send("GET", self.object_key, "tagging", "tagging"))
 
     def test_a_parameter_cannot_be_hidden_in_an_override(self):
         old = self.put()
-        self.ok(self.s3.put(self.k, b"newer"))
+        self.ok(self.s3.put(self.object_key, b"newer"))
         signed = "response-content-disposition=inline&versionId=" + old
-        self.assertEqual(self.ok(self.send("GET", self.k, signed, signed)).body, b"value")
+        self.assertEqual(self.ok(self.send("GET", self.object_key, signed, signed)).body, b"value")
         for hidden in ("%26versionId=", "%26versionId%3d"):
-            self.expect(self.send("GET", self.k, signed, signed.replace("&versionId=", hidden)), 400)
+            self.expect(self.send("GET", self.object_key, signed, signed.replace("&versionId=", hidden)), 400)
         for name in ("Q&A.txt", "terms&policy", "all&versions.txt"):
             signed = "response-content-disposition=attachment;filename=" + name
-            response = self.ok(self.send("GET", self.k, signed, signed.replace("&", "%26")))
+            response = self.ok(self.send("GET", self.object_key, signed, signed.replace("&", "%26")))
             self.assertEqual(response.headers["content-disposition"], "attachment;filename=" + name)

@@ -59,8 +59,8 @@ class OneMaster(SessionTest):
                      {"Version": "2011-06-15", "RoleArn": "r", "RoleSessionName": "n", "ExternalId": "e",
                       "SourceIdentity": "s", "Tags.member.1.Key": "k", "TransitiveTagKeys.member.1": "k"}):
             session = Session.of(s3, **good)
-            self.ok(session.get(self.b))
-            self.ok(session.get(self.b, expires=60))
+            self.ok(session.get(self.bucket))
+            self.ok(session.get(self.bucket, expires=60))
         self.ok(s3.post("/", Action="GetSessionToken"))
 
         for seconds in (899, 604801, "", "-1", "1h", 2 ** 64 + 3600):
@@ -128,14 +128,14 @@ class OneMaster(SessionTest):
         with self.subTest("a signature for S3"):
             self.sts_refused(self.s3.post("/", b"Action=AssumeRole", FORM), 403, "AccessDenied", "'sts'")
         session = Session.of(self.s3, Policy="\ufeff" + policy(statement("s3:ListBucket", "*")))
-        self.ok(session.get(self.b))
-        self.refused(session.put(self.b + "/a", b"x"), 403, "AccessDenied")
+        self.ok(session.get(self.bucket))
+        self.refused(session.put(self.bucket + "/a", b"x"), 403, "AccessDenied")
 
     def test_sharing_and_extra_actions(self):
         c = self.secured()
-        path, public = self.b + "/a", {"x-amz-acl": "public-read"}
+        path, public = self.bucket + "/a", {"x-amz-acl": "public-read"}
         self.ok(self.s3.put(path, b"value", {"x-amz-tagging": "open=yes"}))
-        self.ok(self.s3.put(self.b + "/closed", b"value"))
+        self.ok(self.s3.put(self.bucket + "/closed", b"value"))
         writing = statement("s3:Put*", "*")
         tagged = Session.of(self.s3, Policy=policy(writing, statement(
             "s3:GetObject", "*", Condition={"StringEquals": {"s3:ExistingObjectTag/open": "yes"}})))
@@ -144,8 +144,9 @@ class OneMaster(SessionTest):
         tags = (b"<CreateBucketConfiguration><Tags><Tag><Key>k</Key><Value>v</Value></Tag></Tags>"
                 b"</CreateBucketConfiguration>")
         for case, answer in enumerate((
-                writer.put(path, None, public, acl=""), tagged.put(self.b + "/closed", None, public, acl=""),
-                creator.put(self.b + "/b", b"x", {"x-amz-grant-read": 'id="ann"'}),
+                writer.put(path, None, public, acl=""),
+                tagged.put(self.bucket + "/closed", None, public, acl=""),
+                creator.put(self.bucket + "/b", b"x", {"x-amz-grant-read": 'id="ann"'}),
                 creator.put("/new", tags),
                 creator.put("/new", None, {"x-amz-bucket-object-lock-enabled": "true"}))):
             with self.subTest(case):
@@ -158,7 +159,7 @@ class OneMaster(SessionTest):
 
     def test_tags_that_cannot_be_looked_up(self):
         c = self.secured()
-        path, writing = self.b + "/a", statement("s3:PutObject", "*")
+        path, writing = self.bucket + "/a", statement("s3:PutObject", "*")
         self.ok(self.s3.put(path, b"value", {"x-amz-tagging": "open=yes"}))
         tagged = Session.of(self.s3, Policy=policy(writing, statement(
             "s3:GetObject", "*", Condition={"StringEquals": {"s3:ExistingObjectTag/open": "yes"}})))
@@ -170,37 +171,38 @@ class OneMaster(SessionTest):
                         "--volumes", ",".join(c.names()), *self.secret)
         self.assertEqual(done.returncode, 1, done)
         c.start_master()
-        self.ok(self.s3.put(self.b + "/other", b"x"))
+        self.ok(self.s3.put(self.bucket + "/other", b"x"))
         c.volumes[0].stop()
-        for case, answer in enumerate((tagged.get(path), tagged.copy(path, self.b + "/copy"))):
+        for case, answer in enumerate((tagged.get(path), tagged.copy(path, self.bucket + "/copy"))):
             with self.subTest(case):
                 self.expect(answer, 503)
         writer = Session.of(self.s3, Policy=policy(writing))
         self.expect(writer.get(path), 403)
-        self.expect(writer.copy(path, self.b + "/copy"), 403)
+        self.expect(writer.copy(path, self.bucket + "/copy"), 403)
 
     def test_a_bucket_policy_gives_more_than_the_permissions(self):
         self.secured()
-        bucket = ARN + self.b[1:]
+        bucket = ARN + self.bucket[1:]
         document = policy(statement("s3:*", [bucket, bucket + "/*"], Principal={"AWS": "ann"})).encode()
-        self.expect(self.s3.put(self.b, document, policy=""), 204)
+        self.expect(self.s3.put(self.bucket, document, policy=""), 204)
         ann = S3(self.s3.port, ANN)
-        self.expect(Session.of(ann).put(self.b, document, policy=""), 204)
+        self.expect(Session.of(ann).put(self.bucket, document, policy=""), 204)
         narrow = Session.of(ann, Policy=policy(statement("s3:PutObject", "*")))
-        self.expect(narrow.put(self.b, document, policy=""), 403)
+        self.expect(narrow.put(self.bucket, document, policy=""), 403)
         self.expect(narrow.put("/new"), 403)
         self.ok(Session.of(self.s3).put("/new"))
 
     def test_errors_name_the_token(self):
         self.secured()
         session, other = Session.of(self.s3), Session.of(self.s3, DurationSeconds=900)
-        missing = S3(session.port, session.account).get(self.b)
+        missing = S3(session.port, session.account).get(self.bucket)
         self.refused(missing, 403, "InvalidAccessKeyId")
         self.assertIn("AWS_SESSION_TOKEN", text(missing, "Message"))
         messages = set()
         for token in (session.token[:7], other.token, b64(b"1 4000000000 ann\n"), b64(b"1 4000000000 bob\n")):
             bad = session.but(token=token)
-            for answer in (bad.get(self.b), bad.get(self.b, expires=60), post_form(bad, self.b, "form")):
+            for answer in (bad.get(self.bucket), bad.get(self.bucket, expires=60),
+                           post_form(bad, self.bucket, "form")):
                 self.refused(answer, 403, "SignatureDoesNotMatch")
                 self.assertIn("AWS_SESSION_TOKEN", text(answer, "Message"))
                 messages.add(text(answer, "Message"))
@@ -213,7 +215,7 @@ class OneMaster(SessionTest):
 
     def test_a_policy_for_one_table(self):
         self.secured()
-        b, name = self.b, self.b[1:]
+        b, name = self.bucket, self.bucket[1:]
         self.ok(self.s3.put("/other"))
         for key in ("/t/a", "/t/secret", "/u/a"):
             self.ok(self.s3.put(b + key, b"value"))
@@ -292,10 +294,10 @@ class OneMaster(SessionTest):
         unrestricted = base64.b64decode(session.token).decode().partition("{")[0]
         for bad in (session.but(token=b64(unrestricted.encode())), session.but(token="A" * 4000),
                     forge(port, ROOT[1], unrestricted + "not a policy")):
-            self.expect(bad.get(self.b), 403)
+            self.expect(bad.get(self.bucket), 403)
             self.expect(bad.get("/public"), 403)
-        self.ok(forge(port, ROOT[1], unrestricted).get(self.b))
-        self.refused(forge(port, ROOT[1], "1 1000 root\n").get(self.b), 400, "ExpiredToken")
+        self.ok(forge(port, ROOT[1], unrestricted).get(self.bucket))
+        self.refused(forge(port, ROOT[1], "1 1000 root\n").get(self.bucket), 400, "ExpiredToken")
 
     def test_expiry_and_logs(self):
         c = self.new_cluster(**self.options(), start=False)
@@ -306,7 +308,7 @@ class OneMaster(SessionTest):
         c.start_master()
         self.enter(c.master, account=ROOT)
         short, long = Session.of(self.s3, DurationSeconds=900), Session.of(self.s3)
-        self.ok(short.put(self.b + "/a", b"x", expires=60))
+        self.ok(short.put(self.bucket + "/a", b"x", expires=60))
         self.refused(short.put("/missing/a", b"x"), 404, "NoSuchBucket")
         for name, operation in (("other", "AssumeRole"), ("changes", "PutObject")):
             access_logs.await_line(directory, name, operation=operation, access_key="root", session=short.key)
@@ -319,11 +321,11 @@ class OneMaster(SessionTest):
 
         clock.shift(910)
         short.skew = long.skew = 910
-        poll("the session expires", 20 * SLOW, lambda: short.get(self.b).status != 200)
-        self.refused(short.get(self.b), 400, "ExpiredToken")
-        self.refused(short.get(self.b, expires=60), 400, "ExpiredToken")
-        self.refused(post_form(short, self.b, "form"), 400, "ExpiredToken")
-        self.ok(long.get(self.b))
+        poll("the session expires", 20 * SLOW, lambda: short.get(self.bucket).status != 200)
+        self.refused(short.get(self.bucket), 400, "ExpiredToken")
+        self.refused(short.get(self.bucket, expires=60), 400, "ExpiredToken")
+        self.refused(post_form(short, self.bucket, "form"), 400, "ExpiredToken")
+        self.ok(long.get(self.bucket))
         access_logs.await_line(directory, "other", status=400, access_key="root", session=short.key)
 
 
@@ -388,17 +390,18 @@ class SeveralMasters(ParentTest, MastersTest):
                              master_options=["--credentials", file_with(CREDENTIALS), *secret])
         leader, follower = c.leader_and_follower(ROOT)
         self.enter(leader, account=ROOT)
-        self.follow_parent([leader, follower], [self.b + "/a"])
+        self.follow_parent([leader, follower], [self.bucket + "/a"])
 
-        session = Session.of(self.s3, Policy=policy(statement("s3:PutObject", ARN + self.b[1:] + "/*"),
+        session = Session.of(self.s3, Policy=policy(statement("s3:PutObject", ARN + self.bucket[1:] + "/*"),
                                                     statement("s3:PutObject", ARN + "*/denied", "Deny")))
         session = session.but(port=endpoint_of(follower).port)
-        self.expect(post_form(session, self.b, "form"), 204)
-        self.refused(post_form(session, self.b, "denied"), 403, "AccessDenied")
-        self.ok(put_in_signed_chunks(session, self.b + "/chunks", b"value"))
-        self.ok(session.put(self.b + "/url", b"value", expires=60))
+        self.expect(post_form(session, self.bucket, "form"), 204)
+        self.refused(post_form(session, self.bucket, "denied"), 403, "AccessDenied")
+        self.ok(put_in_signed_chunks(session, self.bucket + "/chunks", b"value"))
+        self.ok(session.put(self.bucket + "/url", b"value", expires=60))
         leader.stop()
-        poll("the new leader accepts it", 30 * SLOW, lambda: session.put(self.b + "/b", b"x").status == 200)
+        poll("the new leader accepts it", 30 * SLOW,
+             lambda: session.put(self.bucket + "/b", b"x").status == 200)
 
 
 class SeveralShards(ParentTest, ShardsTest):
@@ -408,6 +411,6 @@ class SeveralShards(ParentTest, ShardsTest):
         store = self.new_store(Guarded, **with_endpoint(*options, volumes=1, volume_options=secret))
         store.join([*options, "--s3", str(free_port())])
         self.enter(store.master, account=ROOT)
-        keys = {store.owner(key): key for key in (f"{self.b}/{n}" for n in range(30))}
+        keys = {store.owner(key): key for key in (f"{self.bucket}/{n}" for n in range(30))}
         self.assertEqual(len(keys), 2)
         self.follow_parent(store.shards, list(keys.values()))

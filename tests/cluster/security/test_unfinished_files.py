@@ -22,10 +22,10 @@ def larder(*args):
 
 class UnfinishedTest(ClusterTest):
     def setUp(self):
-        self.c = self.new_cluster(volumes=1, start=False)
-        self.path = Path(self.c.path("credentials"))
+        self.cluster = self.new_cluster(volumes=1, start=False)
+        self.path = Path(self.cluster.path("credentials"))
         self.path.write_text("root pw admin\n")
-        self.c.master.argv += ["--credentials", str(self.path)]
+        self.cluster.master.argv += ["--credentials", str(self.path)]
 
     def begin(self, path, text=HALF):
         file = self.enterContext(path.open("w"))
@@ -33,7 +33,7 @@ class UnfinishedTest(ClusterTest):
         return file
 
     def may_read(self, user, key):
-        return fetch("GET", self.c.url + key, None, basic(user + ":pw")).status not in (401, 403)
+        return fetch("GET", self.cluster.url + key, None, basic(user + ":pw")).status not in (401, 403)
 
     def finish(self, file):
         self.assertTrue(self.may_read("root", "/private"))
@@ -53,7 +53,7 @@ class UnfinishedTest(ClusterTest):
 
     def test_the_start_skips_half_a_line(self):
         file = self.begin(self.path)
-        self.c.master.start()
+        self.cluster.master.start()
         self.finish(file)
 
     def test_an_edit_does_not_make_half_a_line_permanent(self):
@@ -65,26 +65,27 @@ class UnfinishedTest(ClusterTest):
     @unittest.skipIf(os.getuid(), "needs root")
     def test_a_master_that_does_not_own_the_file(self):
         os.chown(self.path, NOBODY, NOBODY)
-        self.c.master.argv[:0] = ["setpriv", "--bounding-set=-lease", "--inh-caps=-lease"]
-        self.c.master.start()
+        self.cluster.master.argv[:0] = ["setpriv", "--bounding-set=-lease", "--inh-caps=-lease"]
+        self.cluster.master.start()
         file = self.begin(self.path)
-        self.assert_postponed(self.c.master)
+        self.assert_postponed(self.cluster.master)
         self.finish(file)
 
         # The master is paused, so it cannot have watched the new file before it is written.
-        self.c.master.pause()
+        self.cluster.master.pause()
         self.path.unlink()
         file = self.begin(self.path, "new pw read\n" + HALF)
         os.chown(self.path, NOBODY, NOBODY)
-        self.c.master.resume()
-        self.assert_postponed(self.c.master, self.c.master.log_text().count("reload-postponed") // 2 + 1)
+        self.cluster.master.resume()
+        self.assert_postponed(self.cluster.master,
+                              self.cluster.master.log_text().count("reload-postponed") // 2 + 1)
         self.finish(file)
         poll("the new file is loaded", 30 * SLOW, lambda: self.may_read("new", "/a"))
 
     def test_half_a_chain_of_certificates(self):
         ca = Authority()
         (old, key), (new, new_key) = ca.issue(), ca.issue()
-        servers = self.c.servers()
+        servers = self.cluster.servers()
         for server in servers:
             server.argv += ["--tls-cert", old, "--tls-key", key, "--tls-ca", ca.cert]
             server.url = server.url.replace("http:", "https:")

@@ -144,27 +144,27 @@ class Grants(WebIdentityTest):
     def test_the_user_name_in_policies(self):
         self.serve("--oidc-policies", "home")
         self.key("policy", "set", "home", "-",
-                 data=policy(statement("s3:*", ARN + self.b[1:] + "/${aws:username}/*")))
+                 data=policy(statement("s3:*", ARN + self.bucket[1:] + "/${aws:username}/*")))
         for subject, own in (("ann", "oidc:ann"), ("ann/x", "oidc:ann%2Fx"), ("root", "oidc:root"),
                              ("*", None)):
             session = self.session(sub=subject, groups=["home"], preferred_username="bob")
             for folder in {"oidc:ann", "oidc:ann/x", "oidc:bob", "bob", "root", own or "other"}:
                 with self.subTest(subject=subject, folder=folder):
                     is_own = own and (folder + "/").startswith(own + "/")
-                    self.expect(session.put(f"{self.b}/{folder}/a", b"value"), 200 if is_own else 403)
+                    self.expect(session.put(f"{self.bucket}/{folder}/a", b"value"), 200 if is_own else 403)
 
     def test_a_subject_is_no_access_key(self):
         self.serve(*GRANTS)
-        rules = policy(statement("s3:PutObject", ARN + self.b[1:] + "/*", Principal={"AWS": "root"}),
-                       statement("s3:GetObject", ARN + self.b[1:] + "/*", "Deny",
+        rules = policy(statement("s3:PutObject", ARN + self.bucket[1:] + "/*", Principal={"AWS": "root"}),
+                       statement("s3:GetObject", ARN + self.bucket[1:] + "/*", "Deny",
                                  Principal={"AWS": "oidc:ann"}))
-        self.expect(self.s3.put(self.b, rules.encode(), policy=""), 204)
+        self.expect(self.s3.put(self.bucket, rules.encode(), policy=""), 204)
         self.assertEqual(self.abilities(self.session(sub="root", groups=["readonly"])), "r")
         self.assertEqual(self.abilities(self.session(sub="ann", preferred_username="ann")), "w")
 
     def test_presigned_urls_and_multipart_uploads(self):
         self.serve(*GRANTS)
-        session, reader, path = self.session(), self.session(groups=["readonly"]), self.b + "/new"
+        session, reader, path = self.session(), self.session(groups=["readonly"]), self.bucket + "/new"
         self.ok(session.put(path, b"presigned", expires=600))
         self.assertEqual(self.ok(reader.get(path, expires=600)).body, b"presigned")
         self.refused(reader.put(path, b"other", expires=600), 403, "AccessDenied")
@@ -190,7 +190,7 @@ class Grants(WebIdentityTest):
                              ({"email": "ann@mail.example"}, "oidc:id-of-ann/ann@mail.example"),
                              ({"sub": "a/b\n", "preferred_username": "c d"}, "oidc:a%2Fb%0A/c%20d")):
             session = self.session(**claims)
-            self.ok(session.put(self.b + "/logged", b"value"))
+            self.ok(session.put(self.bucket + "/logged", b"value"))
             access_logs.await_line(directory, "changes", operation="PutObject", access_key=name,
                                    session=session.key)
             access_logs.await_line(directory, "other", operation="AssumeRoleWithWebIdentity", access_key=name,

@@ -37,11 +37,11 @@ class Discovery(IssuerTest):
     def test_the_systems_cas_are_trusted_by_default(self):
         self.serve(*GRANTS)
         self.master.stop()
-        self.master = self.c.master = self.c.new_master(
+        self.master = self.cluster.master = self.cluster.new_master(
             ["--s3", str(self.s3.port), *self.security, "--oidc-issuer", self.issuer.url,
              "--oidc-audience", "larder", *GRANTS])
         self.master.environment = dict(os.environ, SSL_CERT_FILE=self.issuer.ca)
-        self.c.start_master()
+        self.cluster.start_master()
         self.await_accepted(self.token())
 
     def test_unacceptable_documents(self):
@@ -145,4 +145,4 @@ class Outages(IssuerTest):
         began = time.monotonic()
         self.master.stop()
         speed_limit("seconds until the master has stopped", time.monotonic() - began, 2)
-        self.assertEqual(self.c.check(), [])
+        self.assertEqual(self.cluster.check(), [])

@@ -82,7 +82,7 @@ class SeveralShards(SeveralTest, ShardsTest):
         store = self.new_store(Guarded, **with_endpoint(*shared, **options))
         store.join([*shared, "--s3", str(free_port())])
         self.furnish(store.master)
-        keys = {store.owner(key): key for key in (f"{self.b}/{n}" for n in range(30))}
+        keys = {store.owner(key): key for key in (f"{self.bucket}/{n}" for n in range(30))}
         self.assertEqual(len(keys), 2)
         self.check_everywhere(store.shards, list(keys.values()))
 
@@ -90,9 +90,9 @@ class SeveralShards(SeveralTest, ShardsTest):
 class EarlierRelease(WebIdentityTest):
     def run_release(self, programs, *oidc_options):
         self.master.stop()
-        self.master.argv = from_release(programs, self.c.new_master(
+        self.master.argv = from_release(programs, self.cluster.new_master(
             ["--s3", str(self.s3.port), *self.security, *oidc_options]).argv)
-        self.c.start_master()
+        self.cluster.start_master()
 
     def test_it_refuses_sessions_and_preserves_the_access_keys(self):
         earlier = build_release(EARLIER)
@@ -129,9 +129,9 @@ class EarlierRelease(WebIdentityTest):
 
     def test_a_store_without_an_issuer(self):
         earlier = build_release(EARLIER)
-        self.c = self.new_cluster(**with_endpoint(*self.security, volumes=1,
-                                                  volume_options=self.secret.options))
-        self.furnish(self.c.master)
+        self.cluster = self.new_cluster(**with_endpoint(*self.security, volumes=1,
+                                                        volume_options=self.secret.options))
+        self.furnish(self.cluster.master)
         observed = self.observe()
         self.assertFalse(self.has_libjose())
         self.expect(ConsoleClient(self.master, self.secret, None).request("GET", "/admin/oidc"), 404)

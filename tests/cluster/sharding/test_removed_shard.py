@@ -21,11 +21,11 @@ class RemovedShard(S3Test, ShardsTest):
         self.options = credentials(self) + secret
         store = self.new_store(Guarded, **with_endpoint(*self.options, volumes=1, volume_options=secret))
         self.enter(store.master, account=ROOT)
-        self.key = self.b + "/k"
+        self.key = self.bucket + "/k"
         self.ok(self.s3.put(self.key, b"v"))
         statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:*",
-                     "Resource": ["arn:aws:s3:::" + self.b[1:] + end for end in ("", "/*")]}
-        self.expect(self.s3.put(self.b, json.dumps({"Statement": statement}).encode(), policy=""), 204)
+                     "Resource": ["arn:aws:s3:::" + self.bucket[1:] + end for end in ("", "/*")]}
+        self.expect(self.s3.put(self.bucket, json.dumps({"Statement": statement}).encode(), policy=""), 204)
         return store
 
     def remove(self, store, masters):
@@ -41,9 +41,9 @@ class RemovedShard(S3Test, ShardsTest):
         """The policy is still public, so these requests would succeed at any other master."""
         url = master.url + self.key
         for args in ((url,), (url + "?relay",), ("-X", "DELETE", url), ("-X", "PUT", "-d", "w", url + "2"),
-                     (master.url + self.b + "/?list",), (*ADMIN, url)):
+                     (master.url + self.bucket + "/?list",), (*ADMIN, url)):
             self.assertIn(b"shard 2 was removed", self.expect(curl("-L", *args), 503).body)
-        for path in (self.b, self.key):
+        for path in (self.bucket, self.key):
             self.expect(endpoint_of(master).get(path), 503)
 
     def test_a_single_master(self):
@@ -53,7 +53,7 @@ class RemovedShard(S3Test, ShardsTest):
         self.expect_refusals(second)
         poll("it is not ready", 30 * SLOW, lambda: curl(second.url + "/admin/ready").status == 503)
         self.assertEqual(self.expect(curl("-L", store.url + self.key), 200).body, b"v")
-        self.expect(self.s3.delete(self.b, policy=""), 204)
+        self.expect(self.s3.delete(self.bucket, policy=""), 204)
         self.expect(endpoint_of(second).put(self.key, b"w"), 503)
         store.master.stop()
         second.stop()

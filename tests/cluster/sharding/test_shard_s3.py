@@ -32,10 +32,10 @@ class AtRest(ShardedS3Test):
         second = store.join(options)
         self.enter(store.master, account=ROOT)
         self.use_all([1, 2])
-        self.ok(self.s3.put(self.b))
+        self.ok(self.s3.put(self.bucket))
         key = next(self.keys_at(2, [1, 2]))
-        hosted = endpoint_of(store.master, account=ROOT, host=self.b[1:] + ".s3.example")
-        self.ok(hosted.put(key[len(self.b):], b"v", expires=600))
+        hosted = endpoint_of(store.master, account=ROOT, host=self.bucket[1:] + ".s3.example")
+        self.ok(hosted.put(key[len(self.bucket):], b"v", expires=600))
         self.s3 = endpoint_of(store.master, account=READER)
         self.refused(self.s3.delete(key), 403, "AccessDenied")
         self.expect(store.at(second, "DELETE", "/admin/stored" + key, headers=basic(READER)), 403)
@@ -46,7 +46,7 @@ class AtRest(ShardedS3Test):
 
     def test_a_shard_that_is_down(self):
         store, names = self.sharded(3), [1, 2, 3]
-        while owner("/admin/s3/b" + self.b, names) != 3:
+        while owner("/admin/s3/b" + self.bucket, names) != 3:
             self.enter(store.master)
         keys = [next(self.keys_at(name, names)) for name in names]
         for key in keys:
@@ -71,7 +71,7 @@ class AtRest(ShardedS3Test):
 
     def test_an_old_copy_of_an_index_ends_no_upload(self):
         store = self.sharded(2)
-        second, key = store.shards[1], self.b + "/large"
+        second, key = store.shards[1], self.bucket + "/large"
         store.catch_up()
         second.stop()
         shutil.copytree(second.dir, store.path("copy"))
@@ -85,7 +85,7 @@ class AtRest(ShardedS3Test):
             server.stop()
         second.argv[second.argv.index("--db") + 1] = store.path("copy")
         second.start()
-        poll("it answers", 20 * SLOW, lambda: self.s3.get(self.b, uploads="").status == 200)
+        poll("it answers", 20 * SLOW, lambda: self.s3.get(self.bucket, uploads="").status == 200)
         # A 404 would mean it had expired.
         self.refused(self.s3.get(key, uploadId=upload), 503, "ServiceUnavailable")
 
@@ -105,7 +105,7 @@ class AtRest(ShardedS3Test):
     def test_abandoned_uploads_expire(self):
         store = self.sharded(3, "--abandon-after", "2s")
         for n in range(9):
-            key = "%s/%d" % (self.b, n)
+            key = "%s/%d" % (self.bucket, n)
             self.s3.put(key, b"part", uploadId=self.upload(key), partNumber=1)
         self.wait_no_uploads(store)
 
@@ -146,14 +146,14 @@ class AtRest(ShardedS3Test):
 class Moving(ShardedS3Test):
     def test_an_upload_spans_a_join_and_a_removal(self):
         store = self.sharded(1)
-        key, parts = self.b + "/large", [PART, PART[::-1], PART + b"3", b"end"]
+        key, parts = self.bucket + "/large", [PART, PART[::-1], PART + b"3", b"end"]
         upload = self.upload(key, parts[:1], FIELDS)
         for number, change in enumerate(
                 [lambda: store.join([]), lambda: store.join([]), lambda: store.remove(store.master)], 2):
             change()
             self.ok(self.s3.put(key, parts[number - 1], uploadId=upload, partNumber=number))
         self.assertEqual(texts(self.s3.get(key, uploadId=upload), "Part/ETag"), list(map(etag, parts)))
-        self.assertEqual(text(self.s3.get(self.b, uploads=""), "Upload/UploadId"), upload)
+        self.assertEqual(text(self.s3.get(self.bucket, uploads=""), "Upload/UploadId"), upload)
         for _ in range(2):
             self.ok(self.s3.complete(key, upload, parts))
         self.has(key, b"".join(parts), FIELDS)
@@ -194,7 +194,7 @@ class Moving(ShardedS3Test):
 
         def work(client):
             for n in itertools.takewhile(lambda _: not over.is_set(), itertools.count()):
-                key, value = "%s/%d-%d" % (self.b, n % 20, client), b"%d" % n
+                key, value = "%s/%d-%d" % (self.bucket, n % 20, client), b"%d" % n
                 if client % 2:
                     self.put_in_parts(key, [value])
                 else:

@@ -17,37 +17,38 @@ class OneMaster(MastersTest):
 
     def setUp(self):
         self.secret, self.revision = Secret(), 0
-        self.c = self.new_cluster(subvolumes=1, master_options=self.secret.options,
-                                  volume_options=self.secret.options)
+        self.cluster = self.new_cluster(subvolumes=1, master_options=self.secret.options,
+                                        volume_options=self.secret.options)
 
     def store_roster(self, *extras, **fields):
         """There is one machine for each of `extras`, which are further members of its entry."""
         machines = [{"id": id, "address": address, "volumes": volume, **extra}
-                    for id, address, volume, extra in zip(IDS, ADDRESSES, self.c.names(), extras)]
+                    for id, address, volume, extra in zip(IDS, ADDRESSES, self.cluster.names(), extras)]
         target = "/admin/machines?log=%d&revision=%d" % (self.revision > 0, self.revision)
         self.revision += 1
         roster = {"store": "f" * 32, "log": 1, "revision": self.revision, "mode": "single", "replicas": 3,
                   "founder": IDS[0], "machines": machines, **fields}
-        headers = self.secret.sign("PUT", self.c.master.address, target, {})
-        self.expect(fetch("PUT", self.c.url + target, json.dumps(roster).encode(), headers), 204)
+        headers = self.secret.sign("PUT", self.cluster.master.address, target, {})
+        self.expect(fetch("PUT", self.cluster.url + target, json.dumps(roster).encode(), headers), 204)
 
     def status(self):
-        return self.c.larder("status", "--secret", self.secret.path).stdout.decode()
+        return self.cluster.larder("status", "--secret", self.secret.path).stdout.decode()
 
     def says(self, *phrases):
         return await_status(self.status, *phrases)
 
     def await_metrics(self, *values):
         poll(f"the metrics are {values}", 30 * SLOW,
-             lambda: failover_metrics(fetch("GET", self.c.url + "/admin/metrics").body) == values)
+             lambda: failover_metrics(fetch("GET", self.cluster.url + "/admin/metrics").body) == values)
 
     def test_each_state_has_its_advice(self):
         first, second, third = ADDRESSES
         self.assertNotIn("availability", self.status())
-        self.store_roster({"volumes": ",".join(self.c.names()), "no_etcd": "etcd is missing"}, failover=True)
+        self.store_roster({"volumes": ",".join(self.cluster.names()), "no_etcd": "etcd is missing"},
+                          failover=True)
         self.assertNotRegex(self.status(), "availability|MACHINE|etcd")
 
-        self.store_roster({"volumes": ",".join(self.c.names()[::2])}, {}, failover=True)
+        self.store_roster({"volumes": ",".join(self.cluster.names()[::2])}, {}, failover=True)
         text = self.says(f"\navailability: the store stops if {first} fails\n",
                          f"\n  Only {first} serves clients.\n", "needs a third machine")
         self.assertRegex(text, rf"\n{first} +single +none\n{second} +none +none\n")
@@ -64,7 +65,7 @@ class OneMaster(MastersTest):
                   f"{third} cannot run a master: its port is in use.\n",
                   "will be repeated: a port is blocked.\n")
         self.await_metrics(1, 0)
-        with Console(self.c, "--secret", self.secret.path) as console:
+        with Console(self.cluster, "--secret", self.secret.path) as console:
             console.shows(f"The store stops if {first} fails.")
             console.shows(f"{second} cannot run etcd")
 
@@ -73,7 +74,7 @@ class OneMaster(MastersTest):
         self.store_roster({}, {"stopped": True}, {}, failover=False, mode="dissolving", seats=IDS)
         self.says(f"dissolving, and waits for the master on {third} to stop")
         self.store_roster({}, {}, {}, failover=True)
-        self.c.volumes[2].kill()
+        self.cluster.volumes[2].kill()
         self.says(f"the store stops if {first} or {second} fails", f"Start {third}, or give up")
 
 

@@ -18,14 +18,14 @@ NOBODY = 65534
 
 class CauseTest(ClusterTest):
     def setUp(self):
-        self.c = self.new_cluster(volumes=0, replicas=1, start=False)
+        self.cluster = self.new_cluster(volumes=0, replicas=1, start=False)
 
     def fails(self, name, *args, user=None):
         """Runs a program that must fail, and returns its messages."""
-        os.chmod(self.c.dir, 0o755)
+        os.chmod(self.cluster.dir, 0o755)
         # The program is run by its descriptor, because another user may not reach its directory.
         with open(BIN + "/" + name, "rb") as program:
-            done = subprocess.run([name, *map(str, args)], user=user, cwd=self.c.dir, text=True,
+            done = subprocess.run([name, *map(str, args)], user=user, cwd=self.cluster.dir, text=True,
                                   executable="/proc/self/fd/%d" % program.fileno(),
                                   pass_fds=[program.fileno()], stdin=subprocess.DEVNULL,
                                   capture_output=True, timeout=60 * SLOW)
@@ -42,27 +42,27 @@ class StartTest(CauseTest):
                 self.assertIn("another program listens", self.fails(name, "-d", name + ".d", "-p", port))
             self.assertIn("in --s3", self.fails("larder-master", "-d", "db", "-p", 0, "--s3", port))
             self.assertIn("another program listens",
-                          self.fails("larder", "console", "-m", self.c.url, "-p", port))
+                          self.fails("larder", "console", "-m", self.cluster.url, "-p", port))
 
     def test_the_path_of_the_index(self):
-        Path(self.c.path("file")).touch()
-        os.symlink("nowhere", self.c.path("link"))
+        Path(self.cluster.path("file")).touch()
+        os.symlink("nowhere", self.cluster.path("link"))
         for path, cause in (("a/b/db", "mkdir -p a/b"), ("file", "file is not a directory"),
                             ("file/db", "file is not a directory"), ("link", "symbolic link")):
             self.assertIn(cause, self.fails("larder-master", "--db", path, "-p", 0))
 
     @unittest.skipIf(os.getuid(), "it needs root")
     def test_files_of_another_user(self):
-        self.c.master.start().stop()
+        self.cluster.master.start().stop()
         for path, cause in (("index", "owned by root.*chown -R nobody index"),
                             ("new", "install -d -o nobody new")):
             self.assertRegex(self.fails("larder-master", "--db", path, "-p", 0, user=NOBODY), cause)
-        os.chown(self.c.path("index"), NOBODY, NOBODY)
+        os.chown(self.cluster.path("index"), NOBODY, NOBODY)
         self.assertRegex(self.fails("larder-master", "--db", "index", "-p", 0, user=NOBODY),
                          "index/LOCK.*chown -R")
-        Path(self.c.path("private")).touch(0o600)
+        Path(self.cluster.path("private")).touch(0o600)
         for option in ("--secret", "--credentials", "--tls-ca", "--config"):
-            said = self.fails("larder", "ls", "-m", self.c.url, option, "private", user=NOBODY)
+            said = self.fails("larder", "ls", "-m", self.cluster.url, option, "private", user=NOBODY)
             self.assertIn("may not read private", said)
             self.assertNotIn("openssl rand", said)
 
@@ -88,8 +88,8 @@ class StartTest(CauseTest):
         first = Path("/proc/sys/net/ipv4/ip_unprivileged_port_start")
         if first.exists() and int(first.read_text()) <= 1:
             self.skipTest("every user may listen on every port here")
-        os.mkdir(self.c.path("own"))
-        os.chmod(self.c.path("own"), 0o777)
+        os.mkdir(self.cluster.path("own"))
+        os.chmod(self.cluster.path("own"), 0o777)
         for name, *args in (("larder-master", "-p", 1), ("larder-master", "-p", 0, "--s3", 1),
                             ("larder-volume", "-p", 1)):
             self.assertIn("CAP_NET_BIND_SERVICE",
@@ -101,7 +101,7 @@ class StartTest(CauseTest):
             socket.create_server(("::1", 0), family=socket.AF_INET6).close()
         except OSError:
             self.skipTest("this machine has no IPv6")
-        master = self.c.master = self.c.new_master(["--listen", "[::1]"])
+        master = self.cluster.master = self.cluster.new_master(["--listen", "[::1]"])
         master.start(wait=False)
         poll("the master listens", 30 * SLOW, lambda: "event=listening" in master.log_text())
         with Raw(master.port, host="::1") as connection:
@@ -111,7 +111,7 @@ class StartTest(CauseTest):
 class FileSystemTest(CauseTest):
     def setUp(self):
         super().setUp()
-        self.disk = self.c.path("disk")
+        self.disk = self.cluster.path("disk")
         os.mkdir(self.disk)
         if os.getuid() or subprocess.run(["mount", "-t", "tmpfs", "-o", "size=8m,nr_inodes=200",
                                           "larder-test", self.disk], capture_output=True).returncode:
@@ -121,10 +121,10 @@ class FileSystemTest(CauseTest):
         self.starts("larder-volume", "used-volume")
 
     def starts(self, name, directory):
-        log = Path(self.c.path("start.log"))
+        log = Path(self.cluster.path("start.log"))
         with open(log, "w") as file, subprocess.Popen(
                 [BIN + "/" + name, "-d", "disk/" + directory, "-p", "0", "--listen", "127.0.0.1"],
-                cwd=self.c.dir, stderr=file) as server:
+                cwd=self.cluster.dir, stderr=file) as server:
             try:
                 poll("the server starts or exits", 30 * SLOW, every=0.02, condition=lambda: (
                     server.poll() is not None or "=127.0.0.1 port=" in log.read_text()))
@@ -160,18 +160,18 @@ class FileSystemTest(CauseTest):
 
 class CommandTest(CauseTest):
     def test_a_running_master_is_not_to_be_started(self):
-        self.c.master = self.c.new_master(CA.options()).start()
-        for url, cause in ((self.c.master.url, "unknown CA"), (self.c.url, "speaks TLS only")):
+        self.cluster.master = self.cluster.new_master(CA.options()).start()
+        for url, cause in ((self.cluster.master.url, "unknown CA"), (self.cluster.url, "speaks TLS only")):
             said = self.fails("larder", "ls", "-m", url)
             self.assertIn(cause, said)
             self.assertNotRegex(said, "Start it|no connection|no master responds")
-        self.c.master.stop()
-        self.assertIn("Start it", self.fails("larder", "ls", "-m", self.c.url))
-        self.c.master = self.c.new_master([*Secret().options, "--credentials",
-                                           file_with("me pw admin")]).start()
-        for args, cause in ((["-m", "https://" + self.c.master.address], "without TLS"),
-                            (["-m", self.c.url, *Secret().options], "different cluster secret"),
-                            (["-m", self.c.url, "--credentials", file_with("me no")], "secret")):
+        self.cluster.master.stop()
+        self.assertIn("Start it", self.fails("larder", "ls", "-m", self.cluster.url))
+        self.cluster.master = self.cluster.new_master([*Secret().options, "--credentials",
+                                                       file_with("me pw admin")]).start()
+        for args, cause in ((["-m", "https://" + self.cluster.master.address], "without TLS"),
+                            (["-m", self.cluster.url, *Secret().options], "different cluster secret"),
+                            (["-m", self.cluster.url, "--credentials", file_with("me no")], "secret")):
             said = self.fails("larder", "ls", *args)
             self.assertIn(cause, said)
             self.assertNotRegex(said, "Start it|no connection|no master responds")

@@ -47,14 +47,14 @@ class Checks:
 
 class VerifyTest(Checks, ClusterTest):
     def setUp(self):
-        self.c = self.new_cluster(volumes=3, subvolumes=1)
-        self.objects = replicas.fill(self.c, 5)
+        self.cluster = self.new_cluster(volumes=3, subvolumes=1)
+        self.objects = replicas.fill(self.cluster, 5)
 
     def file(self, number, volume=0):
-        return file_of(self.c.volumes[volume], self.objects["/object/%d" % number])
+        return file_of(self.cluster.volumes[volume], self.objects["/object/%d" % number])
 
     def test_findings_are_shown_until_they_are_repaired(self):
-        c = self.c
+        c = self.cluster
         self.file(0).unlink()
         flip(self.file(1))
         first = self.run_tool(c, 1, "verify", "--deep")
@@ -76,7 +76,7 @@ class VerifyTest(Checks, ClusterTest):
         replicas.confirm(c, self.objects)
 
     def test_findings_go_away_when_they_are_no_longer_true(self):
-        c = self.c
+        c = self.cluster
         restored = self.file(0)
         flip(restored)
         self.file(1).unlink()
@@ -97,11 +97,11 @@ class VerifyTest(Checks, ClusterTest):
     def test_deep_repair_replaces_a_flipped_bit(self):
         flip(self.file(0))
         with racing():  # The command must wait for the repair itself.
-            self.run_tool(self.c, 0, "verify", "--deep", "--repair")
-        replicas.confirm(self.c, self.objects)
+            self.run_tool(self.cluster, 0, "verify", "--deep", "--repair")
+        replicas.confirm(self.cluster, self.objects)
 
     def test_a_report_about_other_replicas_is_ignored(self):
-        c, key = self.c, "/object/0"
+        c, key = self.cluster, "/object/0"
         digest, places = md5(self.objects[key]), c.record(key)["volumes"]
         for seen in (digest, places[::-1]), (md5(b"an earlier object"), places):
             self.expect(fetch("POST", report_url(c, key, *seen) + "0&corrupt=1"), 204)
@@ -109,7 +109,7 @@ class VerifyTest(Checks, ClusterTest):
         self.expect(fetch("POST", c.url + "/admin/findings?key=%s&generation=0&corrupt=1" % key), 400)
 
     def test_a_wrong_report_destroys_nothing(self):
-        c = self.c
+        c = self.cluster
         url = report_url(c, "/object/0", md5(self.objects["/object/0"]), c.record("/object/0")["volumes"])
         self.expect(fetch("POST", url + "x"), 400)
         self.expect(fetch("POST", c.url + "/admin/findings"), 400)
@@ -125,7 +125,7 @@ class VerifyTest(Checks, ClusterTest):
 
     def test_a_lost_object_is_reported_promptly_and_remembered(self):
         """The replica that is left looks intact until the master tries to copy it."""
-        c = self.c
+        c = self.cluster
         self.file(0, 0).unlink()
         self.file(0, 1).unlink()
         last = self.file(0, 2)

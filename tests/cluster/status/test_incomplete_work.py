@@ -16,7 +16,7 @@ NO_REPLICA = "no intact replica"
 class CopyTest(S3Test):
     def test_same_bytes_with_other_headers(self):
         c = self.store(volumes=1)
-        key = self.b + "/source"
+        key = self.bucket + "/source"
         source = {"Content-Type": "a/b", "Cache-Control": "public", "x-amz-meta-a": "1", "x-amz-meta-b": "2"}
         others = [{**source, name: "c/d"} for name in (*source, "x-amz-meta-c")] + [{"Content-Type": "a/b"}]
         self.ok(self.s3.put(key, b"same", source))
@@ -27,8 +27,8 @@ class CopyTest(S3Test):
         self.has(key, b"same")
         with open(c.path("source"), "wb") as file:
             file.write(b"same")
-        run(self, c, 0, "put", "-t", "a/b", file.name, self.b + "/")
-        self.assertIn("different type", run(self, c, 1, "put", "-t", "c/d", file.name, self.b + "/"))
+        run(self, c, 0, "put", "-t", "a/b", file.name, self.bucket + "/")
+        self.assertIn("different type", run(self, c, 1, "put", "-t", "c/d", file.name, self.bucket + "/"))
         self.ok(self.s3.put(key + "-equal", b"same", dict(reversed(source.items()))))
         run(self, c, 0, "cp", key, key + "-equal")
         run(self, c, 0, "mv", key, key + "-equal")
@@ -107,7 +107,7 @@ class LostReplicasTest(S3Test):
     def test_an_object(self):
         c = self.store(volumes=2)
         for name, spoil in (("/missing", os.unlink), ("/corrupt", damage)):
-            key = self.b + name
+            key = self.bucket + name
             self.ok(self.s3.put(key, b"some bytes"))
             for path in files(c, key):
                 spoil(path)
@@ -120,7 +120,7 @@ class LostReplicasTest(S3Test):
 
     def test_a_part(self):
         c = self.store(volumes=2)
-        key, parts = self.b + "/joined", [os.urandom(5 << 20), b"the second part"]
+        key, parts = self.bucket + "/joined", [os.urandom(5 << 20), b"the second part"]
         upload = self.upload(key, parts)
         for spoil in (os.unlink, damage):
             for path in files_of(c, "/admin/s3/p/"):

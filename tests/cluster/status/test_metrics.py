@@ -28,11 +28,11 @@ class MetricsTest(S3Test):
     def test_keys_and_bytes_are_the_clients(self):
         c = self.store(volumes=2)
         for size in range(101):
-            self.ok(self.s3.put("%s/%d" % (self.b, size), b"x" * size))
-        self.ok(self.s3.put(self.b + "/1", b"x" * 1001))
-        self.expect(c.delete(self.b + "/20"), 204)
-        self.expect(c.request("UNLINK", self.b + "/30"), 204)
-        self.upload(self.b + "/open", [b"a part"])
+            self.ok(self.s3.put("%s/%d" % (self.bucket, size), b"x" * size))
+        self.ok(self.s3.put(self.bucket + "/1", b"x" * 1001))
+        self.expect(c.delete(self.bucket + "/20"), 204)
+        self.expect(c.request("UNLINK", self.bucket + "/30"), 204)
+        self.upload(self.bucket + "/open", [b"a part"])
         c.master.stop()
         c.start_master()
         self.wait_metrics(c, keys=99, values_bytes=6000, keys_unsized=0, own_keys=3, census_whole=1)
@@ -46,13 +46,13 @@ class MetricsTest(S3Test):
                       str(status["problems"]))
 
     def test_latencies_by_kind(self):
-        c, key = self.store("--s3-domain", "s3.example", volumes=1), self.b + "/key"
+        c, key = self.store("--s3-domain", "s3.example", volumes=1), self.bucket + "/key"
         slow = self.held(key, b"value")
         time.sleep(0.15)
         self.ok(slow.send(b"e").answer())
-        by_host = endpoint_of(c.master, host=self.b[1:] + ".s3.example")
-        for answer in (self.s3.get(key), by_host.get("/key"), self.s3.head(key), self.s3.get(self.b),
-                       self.s3.get(self.b + "/"), by_host.get("/"), c.get(key)):
+        by_host = endpoint_of(c.master, host=self.bucket[1:] + ".s3.example")
+        for answer in (self.s3.get(key), by_host.get("/key"), self.s3.head(key), self.s3.get(self.bucket),
+                       self.s3.get(self.bucket + "/"), by_host.get("/"), c.get(key)):
             self.ok(answer)
         c.list()
         self.expect(c.delete(key), 204)

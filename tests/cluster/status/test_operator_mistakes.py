@@ -168,14 +168,14 @@ class ReconcileTest(ClusterTest):
 
 class WrongIndexTest(OperatorTest):
     def setUp(self):
-        self.c = self.new_cluster(volumes=2)
+        self.cluster = self.new_cluster(volumes=2)
         for i in range(20):
-            self.expect(self.c.put("/k/%d" % i, "x"), 201)
-        self.c.master.stop()
+            self.expect(self.cluster.put("/k/%d" % i, "x"), 201)
+        self.cluster.master.stop()
 
     def test_verify(self):
         """The command prints one message, and not one for each object."""
-        c = self.c
+        c = self.cluster
         c.master.argv[c.master.argv.index("--db") + 1] = c.path("index-misspelt")
         c.start_master(ready=False)
         poll("the volumes were asked", 20 * SLOW, lambda: all(
@@ -185,7 +185,7 @@ class WrongIndexTest(OperatorTest):
 
     def test_other_subvolumes(self):
         """The last line of the log also says that an option is the cause."""
-        c = self.c
+        c = self.cluster
         c.master.argv[c.master.argv.index("--subvolumes") + 1] = "4"
         c.master.start(wait=False)
         self.assertNotEqual(c.master.process.wait(20 * SLOW), 0)

@@ -15,10 +15,10 @@ class RefusalMessages(RebuildTest):
         extras = {"s3:PutObjectTagging": {"x-amz-tagging": "a=b"}, "s3:PutObjectLegalHold": {HOLD: "ON"},
                   "s3:PutObjectRetention": {MODE: "GOVERNANCE", UNTIL: LATE}}
         statement = {"Effect": "Deny", "Principal": "*", "Action": list(extras),
-                     "Resource": "arn:aws:s3:::%s/*" % self.b[1:]}
-        self.expect(self.s3.put(self.b, json.dumps({"Statement": statement}).encode(), policy=""), 204)
+                     "Resource": "arn:aws:s3:::%s/*" % self.bucket[1:]}
+        self.expect(self.s3.put(self.bucket, json.dumps({"Statement": statement}).encode(), policy=""), 204)
         for fields in extras.values():
-            response = self.s3.put(self.k, b"v", fields)
+            response = self.s3.put(self.object_key, b"v", fields)
             self.denied(response)
             self.assertIn(b"policy denies", response.body)
 
@@ -26,13 +26,13 @@ class RefusalMessages(RebuildTest):
         c = self.store(*credentials(self), account=ROOT, volumes=1)
         ann, reader = endpoint_of(c.master, account=ANN), endpoint_of(c.master, account=READER)
         self.ok(self.s3.put("/home"))
-        for response, reason in ((reader.put(self.k, b"v"), "lacks the write permission"),
+        for response, reason in ((reader.put(self.object_key, b"v"), "lacks the write permission"),
                                  (reader.put("/new"), "lacks the write permission"),
-                                 (reader.put(self.b, b"{}", policy=""), "lacks the admin permission"),
+                                 (reader.put(self.bucket, b"{}", policy=""), "lacks the admin permission"),
                                  (ann.put("/home/bob/k", b"v"), "write permission is limited to other"),
                                  (ann.get("/home"), "read permission is limited to other"),
                                  (ann.copy("/home/bob/k", "/home/ann/k"), "read permission is limited"),
-                                 (ann.get(self.b, location=""), "is limited to other buckets")):
+                                 (ann.get(self.bucket, location=""), "is limited to other buckets")):
             self.denied(response)
             self.assertIn(reason, response.body.decode())
 
@@ -44,7 +44,8 @@ class RefusalMessages(RebuildTest):
                                  (self.s3.get(admin + "temporary-account-info", mc), "larder key"),
                                  (self.s3.put(admin + "set-remote-target", b"x", mc, bucket="b"),
                                   "larder follow"),
-                                 (self.s3.put(self.b, b"<Replication/>", replication=""), "larder follow"),
+                                 (self.s3.put(self.bucket, b"<Replication/>", replication=""),
+                                  "larder follow"),
                                  (self.s3.get(admin + "tier", mc), "larder-migration(7)")):
             self.refused(response, 501, "NotImplemented")
             self.assertIn(advice, response.body.decode())
@@ -57,7 +58,7 @@ class RefusalMessages(RebuildTest):
         volume.stop()
         volume.argv += ["--reserve", "1000T"]
         volume.start()
-        poll("the upload is refused", 20 * SLOW, lambda: self.s3.put(self.k, b"v").status == 507)
+        poll("the upload is refused", 20 * SLOW, lambda: self.s3.put(self.object_key, b"v").status == 507)
         poll("the master knows", 20 * SLOW, lambda: '"full"' in json.dumps(c.admin("/admin/volumes")))
-        self.assertIn(b"--reserve", self.s3.put(self.k, b"v").body)
+        self.assertIn(b"--reserve", self.s3.put(self.object_key, b"v").body)
         self.assertRegex(self.run_tool(c, 1, "status").stdout.decode(), re.escape(volume.address) + " +full ")

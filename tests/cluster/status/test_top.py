@@ -45,11 +45,12 @@ def rows(report, group):
 class OneMaster(S3Test):
     def setUp(self):
         self.log = self.enterContext(tempfile.TemporaryDirectory())
-        self.c = self.store(*credentials(self), *SECRET, "--access-log=changes", "--access-log-dir", self.log,
-                            account=ROOT, volumes=1, volume_options=SECRET)
+        self.cluster = self.store(*credentials(self), *SECRET, "--access-log=changes", "--access-log-dir",
+                                  self.log,
+                                  account=ROOT, volumes=1, volume_options=SECRET)
 
     def tool(self, *args):
-        done = self.c.larder(*args, *SECRET)
+        done = self.cluster.larder(*args, *SECRET)
         self.assertEqual(done.returncode, 0, done.stderr)
         return done.stdout.decode()
 
@@ -57,14 +58,14 @@ class OneMaster(S3Test):
         return name, json.loads(self.tool("key", "add", name, "--json", *options))["secret_key"]
 
     def client(self, account, **options):
-        return endpoint_of(self.c.master, account=account, **options)
+        return endpoint_of(self.cluster.master, account=account, **options)
 
     def line_of(self, response, **members):
         request = response.headers.get("x-amz-request-id") or response.headers["larder-request-id"]
         return await_line(self.log, "other", request_id=request, **members)
 
     def test_failed_authentication(self):
-        key, url = self.b + "/k", self.c.master.url
+        key, url = self.bucket + "/k", self.cluster.master.url
         disabled = self.new_key("retired", "--status", "disabled")
         expired = self.new_key("visitor", "--expires", "2s")
         poll("the access key expires", 30 * SLOW, lambda: self.client(expired).get(key).status == 403, 0.2)
@@ -77,7 +78,7 @@ class OneMaster(S3Test):
                       "file": ""}
             form = "".join(f'--b\r\nContent-Disposition: form-data; name="{name}"\r\n\r\n{value}\r\n'
                            for name, value in fields.items()) + "--b--\r\n"
-            posted = self.client(None).post(self.b, form.encode(),
+            posted = self.client(None).post(self.bucket, form.encode(),
                                             {"Content-Type": "multipart/form-data; boundary=b"})
             self.line_of(posted, claimed_access_key=claim, status=403)
             for response in (self.client(account).get(key), self.client(account).put(key, b"", expires=60),
@@ -92,12 +93,12 @@ class OneMaster(S3Test):
         shown = self.tool("top", "--limit", "50")
         self.assertIn(f"reader (claimed) at 127.0.0.1: GetObject {key[1:]}\n  SignatureDoesNotMatch: ", shown)
         self.assertNotIn("the-secret", shown + str(lines(self.log)))
-        self.assertNotIn("reader", rows(top(self.c, *SECRET), "access_keys"))
+        self.assertNotIn("reader", rows(top(self.cluster, *SECRET), "access_keys"))
         self.assertEqual([line for line in lines(self.log, "changes") if line["status"] >= 400], [])
 
     def test_policies(self):
-        arn = f"arn:aws:s3:::{self.b[1:]}/"
-        self.expect(self.s3.put(self.b, policy(
+        arn = f"arn:aws:s3:::{self.bucket[1:]}/"
+        self.expect(self.s3.put(self.bucket, policy(
             statement("s3:DeleteObject", arn + "a", "Deny", Principal="*", Sid="KeepOriginals"),
             statement("s3:DeleteObject", arn + "b", "Deny", Principal="*")).encode(), policy=""), 204)
         for name, rule in (("viewing", statement("s3:GetObject", arn + "*")),
@@ -108,9 +109,9 @@ class OneMaster(S3Test):
                                      (gallery, "c", ("guarding", "KeepOut")),
                                      (ROOT, "b", ("(bucket policy)", "2")),
                                      (ROOT, "a", ("(bucket policy)", "KeepOriginals"))):
-            key, client = f"{self.b}/{name}", self.client(account)
-            for response in (client.post(self.b, delete_document([name]), delete=""), client.delete(key),
-                             fetch("DELETE", self.c.master.url + key, None, basic(account))):
+            key, client = f"{self.bucket}/{name}", self.client(account)
+            for response in (client.post(self.bucket, delete_document([name]), delete=""), client.delete(key),
+                             fetch("DELETE", self.cluster.master.url + key, None, basic(account))):
                 line = self.line_of(response, access_key=account[0], status=403, error="AccessDenied",
                                     action="s3:DeleteObject")
                 self.assertEqual((line.get("policy"), line.get("statement")), cause)
@@ -119,8 +120,8 @@ class OneMaster(S3Test):
         self.assertEqual((list(line), line["reason"]), (list(sample), sample["reason"]))
 
         session = Session.of(self.s3, Policy=policy(statement("s3:PutObject", arn + "*")))
-        self.line_of(session.get(self.b + "/d"), action="s3:GetObject", policy="(inline policy)")
-        response = self.client(ANN).get(self.b + "/missing")
+        self.line_of(session.get(self.bucket + "/d"), action="s3:GetObject", policy="(inline policy)")
+        response = self.client(ANN).get(self.bucket + "/missing")
         reason = self.line_of(response, action="s3:GetObject")["reason"]
         self.assertEqual(text(response, "Message"), f"Access Denied ({reason})")
         shown = self.tool("top")
@@ -130,65 +131,66 @@ class OneMaster(S3Test):
 
     def test_viewing_an_object_is_no_refusal(self):
         viewer = self.new_key("viewer", "--policy", "readonly")
-        console = self.enterContext(Console(self.c, "--login"))
-        for key in self.b + "/k", "/No_Bucket/k":
-            self.expect(fetch("PUT", self.c.master.url + key, b"v", basic(ROOT)), 201)
+        console = self.enterContext(Console(self.cluster, "--login"))
+        for key in self.bucket + "/k", "/No_Bucket/k":
+            self.expect(fetch("PUT", self.cluster.master.url + key, b"v", basic(ROOT)), 201)
             self.tool("stat", key)
             for account in ROOT, READER, viewer:
                 self.expect(User(console, *account).get("/object?key=" + key), 200)
-        self.expect(User(console, *READER).get(f"/bucket?prefix={self.b}/"), 200)
+        self.expect(User(console, *READER).get(f"/bucket?prefix={self.bucket}/"), 200)
 
-        report = complete_top(self.c, *SECRET)
+        report = complete_top(self.cluster, *SECRET)
         self.assertEqual(report["refusals"], [])
         self.assertEqual({row["errors"] for row in report["buckets"]}, {0})
-        self.assertNotIn("event=refused", self.c.master.log_text())
+        self.assertNotIn("event=refused", self.cluster.master.log_text())
 
     def test_the_commands_of_an_ordinary_access_key_are_no_refusal(self):
-        writer = self.new_key("writer", "--bucket", self.b[1:])
+        writer = self.new_key("writer", "--bucket", self.bucket[1:])
         env = {"LARDER_ACCESS_KEY": writer[0], "LARDER_SECRET_KEY": writer[1], "LARDER_CONFIG_DIR": ""}
 
-        for args in ["put", self.b + "/k"], ["ls", "-l", self.b + "/"], ["du", self.b], ["uploads"]:
-            subprocess.run([BIN + "/larder", *args, "-m", self.c.master.url], env=env, input=b"v",
+        for args in ["put", self.bucket + "/k"], ["ls", "-l", self.bucket + "/"], ["du",
+                                                                                   self.bucket], ["uploads"]:
+            subprocess.run([BIN + "/larder", *args, "-m", self.cluster.master.url], env=env, input=b"v",
                            stdout=subprocess.DEVNULL, timeout=600, check=True)
 
-        self.assertEqual(complete_top(self.c, *SECRET)["refusals"], [])
+        self.assertEqual(complete_top(self.cluster, *SECRET)["refusals"], [])
         await_line(self.log, "other", operation="GET /admin/status", status=403)
 
     def test_a_denied_lookup_stays_in_the_access_log(self):
-        url = f"{self.c.master.url}/admin/buckets{self.b}/k?retention"
+        url = f"{self.cluster.master.url}/admin/buckets{self.bucket}/k?retention"
         self.line_of(fetch("GET", url, None, basic(ANN)), status=403, access_key=ANN[0])
 
-        for response in fetch("GET", url), self.client(ANN).get(self.b + "/k", retention=""):
+        for response in fetch("GET", url), self.client(ANN).get(self.bucket + "/k", retention=""):
             self.line_of(response, status=403)
-        self.assertEqual(len(complete_top(self.c, *SECRET)["refusals"]), 2)
+        self.assertEqual(len(complete_top(self.cluster, *SECRET)["refusals"]), 2)
 
     def test_invalid_and_unsupported_requests(self):
-        key = self.b + "/k"
+        key = self.bucket + "/k"
         for response, status, reason in (
                 (self.s3.get(key, partNumber=0), 400, "partNumber"),
-                (self.s3.get(self.b, inventory=""), 501, "'inventory'"),
-                (fetch("DELETE", self.c.master.url + key + "?unlnk", None, basic(ROOT)), 400, "unlnk")):
+                (self.s3.get(self.bucket, inventory=""), 501, "'inventory'"),
+                (fetch("DELETE", self.cluster.master.url + key + "?unlnk", None, basic(ROOT)), 400, "unlnk")):
             self.assertIn(reason, self.line_of(response, status=status)["reason"])
             self.assertIn(reason, self.tool("top"))
 
         for name in "abb":
-            self.line_of(self.s3.delete(f"{self.b}/{name}", {"x-amz-invented": "1"}), status=501)
+            self.line_of(self.s3.delete(f"{self.bucket}/{name}", {"x-amz-invented": "1"}), status=501)
         self.assertIn("/b and other objects (3 refusals in all)\n  NotImplemented: ", self.tool("top"))
 
     def test_counts(self):
-        url, bucket, reader = self.c.master.url, self.b[1:], self.client(READER)
-        self.ok(self.s3.put(self.b + "/k", bytes(5000)))
+        url, bucket, reader = self.cluster.master.url, self.bucket[1:], self.client(READER)
+        self.ok(self.s3.put(self.bucket + "/k", bytes(5000)))
         self.expect(fetch("PUT", url + "/n%61tive/k", b"123", basic(ROOT)), 201)
         for _ in range(3):
-            self.ok(reader.get(self.b + "/k"))
-        self.ok(fetch("GET", url + self.b + "/k", None, basic(READER)))
-        self.expect(reader.get(self.b + "/missing"), 404)
-        self.expect(self.client(("<i>", "x")).get(self.b + "/k"), 403)
+            self.ok(reader.get(self.bucket + "/k"))
+        self.ok(fetch("GET", url + self.bucket + "/k", None, basic(READER)))
+        self.expect(reader.get(self.bucket + "/missing"), 404)
+        self.expect(self.client(("<i>", "x")).get(self.bucket + "/k"), 403)
         self.expect(reader.get("/invented/k"), 404)
         self.ok(fetch("GET", url + "/invented/?list", None, basic(READER)))
         self.expect(self.s3.delete("/invented/k"), 404)
         self.expect(fetch("DELETE", url + "/invented/k", None, basic(ROOT)), 404)
-        report = top(self.c, *SECRET)
+        report = top(self.cluster, *SECRET)
         self.assertEqual(list(rows(report, "access_keys").items()),
                          [("reader", (7, 0, 0)), ("root", (5, 2, 5003)), ("(not authenticated)", (1, 1, 0))])
         self.assertEqual(rows(report, "buckets"),
@@ -200,7 +202,7 @@ class OneMaster(S3Test):
         self.assertIn(f'\nlarder_bucket_requests_total{{bucket="{bucket}"}} 8\n', metrics)
         self.assertNotRegex(metrics, '"reader"|invented')
         local_admin = self.new_key("local", "--permissions", "admin", "--bucket", bucket)
-        with Console(self.c, "--login", *SECRET) as console:
+        with Console(self.cluster, "--login", *SECRET) as console:
             page = User(console, *ROOT).get("/traffic")
             self.assertRegex(page.body.decode(), r"(?s)<svg.* v-60.*<td>reader<td>7<td>0")
             self.assertNotIn(b"<i>", page.body)
@@ -249,12 +251,12 @@ class Sharded(S3Test, ShardsTest):
         store = self.new_store(Guarded, **with_endpoint(*shared, volumes=1, volume_options=SECRET))
         self.enter(store.master, account=ROOT)
         other = store.join([*shared, "--s3", str(free_port())])
-        for key in (store.key_of(master, self.b + "/k") for master in (store.master, other)):
+        for key in (store.key_of(master, self.bucket + "/k") for master in (store.master, other)):
             self.ok(self.s3.put(key, b"1234"))
             self.ok(self.s3.get(key))
             self.ok(fetch("GET", store.master.url + key, None, basic(READER)))
-        self.ok(self.s3.get(self.b))
-        self.ok(fetch("GET", f"{store.master.url}{self.b}/?list", None, basic(READER)))
+        self.ok(self.s3.get(self.bucket))
+        self.ok(fetch("GET", f"{store.master.url}{self.bucket}/?list", None, basic(READER)))
         for master in store.master, other:
             self.assertEqual(rows(complete_top(store, "-m", master.url, *SECRET), "access_keys"),
                              {"root": (6, 0, 8), "reader": (3, 0, 0)})

@@ -34,24 +34,24 @@ class Recovery(CodedTest, RebuildTest):
     RESTORES = False
 
     def begin(self, **options):
-        self.c = self.coded_store("2+1", "--overwrite", "--erasure-above", "64", **options)
+        self.cluster = self.coded_store("2+1", "--overwrite", "--erasure-above", "64", **options)
         self.values = {}
-        return self.c
+        return self.cluster
 
     def write(self, key, seed=""):
         """Stores replicas, and returns them as save() does."""
         self.values[key] = content(key + seed, SIZE)
-        self.expect(self.c.put(key, self.values[key]), 201, 204)
-        wait_labels(self.c, key, REPLICAS)
-        return save(files_of(self.c, key))
+        self.expect(self.cluster.put(key, self.values[key]), 201, 204)
+        wait_labels(self.cluster, key, REPLICAS)
+        return save(files_of(self.cluster, key))
 
     def encode(self, *keys):
         """Converts objects, and returns the fragments of the first as save() does."""
         for key in keys:
-            convert(self.c, key, self.code)
+            convert(self.cluster, key, self.code)
         for key in keys:
-            wait_labels(self.c, key, labels_of(self.code))
-        return save(files_of(self.c, keys[0]))
+            wait_labels(self.cluster, key, labels_of(self.code))
+        return save(files_of(self.cluster, keys[0]))
 
     def write_coded(self, *keys):
         for key in keys:
@@ -59,28 +59,28 @@ class Recovery(CodedTest, RebuildTest):
         return self.encode(*keys)
 
     def forget(self, key):
-        self.expect(self.c.delete(key), 204)
-        poll("the deletion has left no trace", 30 * SLOW, lambda: not self.c.record(key))
+        self.expect(self.cluster.delete(key), 204)
+        poll("the deletion has left no trace", 30 * SLOW, lambda: not self.cluster.record(key))
         del self.values[key]
 
     def switch(self, code):
-        master = self.c.master
-        self.c.client.close()
+        master = self.cluster.master
+        self.cluster.client.close()
         master.stop()
         master.argv[master.argv.index("--erasure") + 1] = self.code = code
-        self.c.start_master()
+        self.cluster.start_master()
 
     def earlier_index(self):
         """Returns a backup for recover(), or None if this class of tests rebuilds."""
-        return self.backup(self.c)[0] if self.RESTORES else None
+        return self.backup(self.cluster)[0] if self.RESTORES else None
 
     def rebuild_options(self):
-        return ["rebuild", "--db", self.c.path("index"), "--subvolumes", str(self.c.subvolumes),
-                "--volumes", ",".join(self.c.names())]
+        return ["rebuild", "--db", self.cluster.path("index"), "--subvolumes", str(self.cluster.subvolumes),
+                "--volumes", ",".join(self.cluster.names())]
 
     def recover(self, backup, *without, status=0):
         """Loses the index, and restores the backup or, if that is None, rebuilds. Returns the output."""
-        c = self.c
+        c = self.cluster
         options = ["--without", ",".join(volume.address for volume in without)] if without else []
         self.lose_index(c)
         if backup:
@@ -93,9 +93,9 @@ class Recovery(CodedTest, RebuildTest):
         return (done.stdout + done.stderr).decode()
 
     def is_intact(self):
-        self.assertTrue(self.verify(self.c)["ok"])
+        self.assertTrue(self.verify(self.cluster)["ok"])
         for key, value in self.values.items():
-            self.reads(self.c, key, value)
+            self.reads(self.cluster, key, value)
 
     def check(self, status, *options):
-        return self.run_tool(self.c, status, "verify", "--settle", "1ms", *options).stdout.decode()
+        return self.run_tool(self.cluster, status, "verify", "--settle", "1ms", *options).stdout.decode()

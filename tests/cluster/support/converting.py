@@ -148,7 +148,7 @@ class ConversionTest(CodedTest, LockTest, BackupTest):
     def stop_after_each_step(self, c):
         """Stores two locked versions of each key, and stops the conversion of the newer one."""
         self.versions = {}
-        self.keys = ["%s/%s" % (self.b, name) for name in [*self.STOPS, "committed"]]
+        self.keys = ["%s/%s" % (self.bucket, name) for name in [*self.STOPS, "committed"]]
         for key in self.keys:
             for lock in {HOLD: "ON"}, {MODE: "COMPLIANCE", UNTIL: LATE}:
                 value = content(len(self.versions))
@@ -163,7 +163,7 @@ class ConversionTest(CodedTest, LockTest, BackupTest):
 
     def observe(self):
         """Checks the bytes of all versions, and returns what else S3 shows of them."""
-        listing = self.patiently(lambda: self.s3.get(self.b, versions=""), 200)
+        listing = self.patiently(lambda: self.s3.get(self.bucket, versions=""), 200)
         seen = [texts(listing, "Version/" + name) for name in ("VersionId", "ETag", "Size", "LastModified")]
         for (key, version), digest in self.versions.items():
             response = self.patiently(lambda k=key, v=version: self.s3.get(k, versionId=v), 200)

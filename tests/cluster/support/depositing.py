@@ -49,36 +49,37 @@ class SecretMasters(S3Masters):
 
 
 class DepositTest(S3Test, MastersTest):
-    """`s3` is a client of `follower` in the store `c`, and `k` is an unused key."""
+    """`s3` is a client of `follower` in the store `cluster`, and `object_key` is an unused key."""
 
     cluster_class = SecretMasters
 
     def use(self, c, **options):
-        self.c, self.leader, self.follower = c, c.writer(), c.followers()[0]
+        self.cluster, self.leader, self.follower = c, c.writer(), c.followers()[0]
         self.enter(self.follower, **options)
-        self.k = self.b + "/k"
+        self.object_key = self.bucket + "/k"
 
     def await_deposits(self):
         """A follower forwards bodies until it knows that all servers accept deposits."""
         def is_deposited():
-            before = count(self.c.volumes, "adopted")
-            self.patiently(lambda: self.s3.put(self.b + "/probe", BODY), 200)
-            return count(self.c.volumes, "adopted") == before + self.c.replicas
+            before = count(self.cluster.volumes, "adopted")
+            self.patiently(lambda: self.s3.put(self.bucket + "/probe", BODY), 200)
+            return count(self.cluster.volumes, "adopted") == before + self.cluster.replicas
         poll("the follower deposits uploads", 60 * SLOW, is_deposited, every=0.2)
 
     @contextlib.contextmanager
     def counting(self, adopted=0, discarded=0):
         """The block must have this many uploads with each outcome, and leave no temporary file."""
         def counts():
-            return [count(self.c.volumes, outcome) for outcome in ("adopted", "discarded", "expired")]
+            return [count(self.cluster.volumes, outcome) for outcome in ("adopted", "discarded", "expired")]
         before = counts()
         yield
         self.await_no_temporary_files()
         self.assertEqual([now - then for now, then in zip(counts(), before)],
-                         [adopted * self.c.replicas, discarded * self.c.replicas, 0])
+                         [adopted * self.cluster.replicas, discarded * self.cluster.replicas, 0])
 
     def await_no_temporary_files(self, seconds=30):
-        poll("no temporary file is left", seconds * SLOW, lambda: not temporary_files(self.c.volumes), 0.05)
+        poll("no temporary file is left", seconds * SLOW, lambda: not temporary_files(self.cluster.volumes),
+             0.05)
 
     def finish(self, connection, body=BODY):
         """Completes an upload that held() has begun, and returns the response."""
@@ -88,19 +89,20 @@ class DepositTest(S3Test, MastersTest):
         """Returns the connection of an upload whose deposits are complete. The leader is left paused."""
         def responses():
             name = 'larder_volume_request_duration_seconds_count{kind="post"}'
-            return sum(metric(volume, name) for volume in self.c.volumes)
+            return sum(metric(volume, name) for volume in self.cluster.volumes)
         connection = self.held(key, body)
         self.leader.pause()
-        waiting, responded = count(self.c.volumes) + self.c.replicas, responses() + self.c.replicas
+        waiting, responded = count(
+            self.cluster.volumes) + self.cluster.replicas, responses() + self.cluster.replicas
         connection.send(body[-1:])
         poll("the volume servers have confirmed the deposits", 30 * SLOW,
-             lambda: count(self.c.volumes) >= waiting and responses() >= responded)
+             lambda: count(self.cluster.volumes) >= waiting and responses() >= responded)
         return connection
 
     def at_leader(self):
         return endpoint_of(self.leader, account=self.s3.account)
 
     def verify(self):
-        self.c.settle()
-        done = self.c.larder("verify", "--deep")
+        self.cluster.settle()
+        done = self.cluster.larder("verify", "--deep")
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)

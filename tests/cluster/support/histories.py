@@ -32,7 +32,7 @@ class HistoryTest(S3Test):
         self.histories = collections.defaultdict(dict)
 
     def set_versioning(self, status="Enabled"):
-        self.patiently(lambda: versioning(self.s3, self.b, status), 200)
+        self.patiently(lambda: versioning(self.s3, self.bucket, status), 200)
 
     def write(self, key, data):
         """Adds a version, or a delete marker if `data` is None, and returns its ID."""
@@ -47,7 +47,7 @@ class HistoryTest(S3Test):
 
     def fill(self, count=4):
         """Enables versioning, and gives each key a null version, a marker and two other versions."""
-        keys = ["%s/k%02d" % (self.b, n) for n in range(count)]
+        keys = ["%s/k%02d" % (self.bucket, n) for n in range(count)]
         for key in keys:
             self.write(key, b"null of " + key.encode())
         self.set_versioning()
@@ -62,11 +62,11 @@ class HistoryTest(S3Test):
         """Returns the keys and IDs of all versions and delete markers in the bucket."""
         found, query = [], {}
         while True:
-            page = self.patiently(lambda query=query: self.s3.get(self.b, versions="", **query), 200)
+            page = self.patiently(lambda query=query: self.s3.get(self.bucket, versions="", **query), 200)
             for kind in "Version", "DeleteMarker":
                 found += zip(texts(page, kind + "/Key"), texts(page, kind + "/VersionId"), strict=True)
             if text(page, "IsTruncated") != "true":
-                return sorted((self.b + "/" + name, version) for name, version in found)
+                return sorted((self.bucket + "/" + name, version) for name, version in found)
             query = {"key-marker": text(page, "NextKeyMarker"),
                      "version-id-marker": text(page, "NextVersionIdMarker")}
 

@@ -14,7 +14,7 @@ class LateTest(S3Test):
     def postpone_md5s(self, c, key=None):
         """Begins a large upload, and returns its connection. While that is open, the janitor of the key's
         shard leaves MD5s pending for ten minutes, unless the store has an erasure code."""
-        key = key or self.b + "/unfinished"
+        key = key or self.bucket + "/unfinished"
         upload = self.held(key, bytes(MIB))
         poll("the upload has begun", 20 * SLOW, lambda: self.work(c, key))
         return upload
@@ -42,7 +42,7 @@ class LateTest(S3Test):
         return next((record for record in c.work_left() if record["key"] == key), {})
 
     def pending(self, c, name="k", parts=PARTS):
-        key = "%s/%s" % (self.b, name)
+        key = "%s/%s" % (self.bucket, name)
         self.assertEqual(text(self.put_in_parts(key, parts), "ETag"), joined_etag(parts))
         self.assert_pending(c, key)
         return key

@@ -33,17 +33,17 @@ def rule(action, prefix="", terms="", status="Enabled"):
 class LifecycleTest(S3Test):
     def set_rules(self, *rules):
         body = "<LifecycleConfiguration>%s</LifecycleConfiguration>" % "".join(rules)
-        self.ok(self.s3.put(self.b, body.encode(), lifecycle=""))
+        self.ok(self.s3.put(self.bucket, body.encode(), lifecycle=""))
 
     def versioning(self, status="Enabled"):
         body = "<VersioningConfiguration><Status>%s</Status></VersioningConfiguration>" % status
-        self.ok(self.s3.put(self.b, body.encode(), versioning=""))
+        self.ok(self.s3.put(self.bucket, body.encode(), versioning=""))
 
     def put(self, name, body=b"v", headers=None):
-        return self.ok(self.s3.put(self.b + "/" + name, body, headers)).headers.get("x-amz-version-id")
+        return self.ok(self.s3.put(self.bucket + "/" + name, body, headers)).headers.get("x-amz-version-id")
 
     def listed(self, path="Version/Key"):
-        return texts(self.ok(self.s3.get(self.b, versions="")), path)
+        return texts(self.ok(self.s3.get(self.bucket, versions="")), path)
 
     def wait_listed(self, expected, path="Version/Key"):
         poll("%s to be %s" % (path, expected), 20 * SLOW, lambda: self.listed(path) == expected)

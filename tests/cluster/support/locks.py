@@ -18,21 +18,22 @@ def versioning(status):
 
 class LockTest(S3Test):
     def enter(self, master, **options):
-        self.s3, self.b = endpoint_of(master, **options), "/bucket-%03d" % next(self._buckets)
-        self.k = self.b + "/k"
+        self.s3, self.bucket = endpoint_of(master, **options), "/bucket-%03d" % next(self._buckets)
+        self.object_key = self.bucket + "/k"
         # A master that has just started refuses this until it knows the releases of the other servers.
-        self.patiently(lambda: self.s3.put(self.b, None, {"x-amz-bucket-object-lock-enabled": "true"}), 200)
+        self.patiently(lambda: self.s3.put(self.bucket, None, {"x-amz-bucket-object-lock-enabled": "true"}),
+                       200)
 
     def put(self, fields=None):
-        return self.ok(self.s3.put(self.k, b"value", fields)).headers["x-amz-version-id"]
+        return self.ok(self.s3.put(self.object_key, b"value", fields)).headers["x-amz-version-id"]
 
     def retain(self, mode, until, fields=None, **query):
         body = "<Mode>%s</Mode><RetainUntilDate>%s</RetainUntilDate>" % (mode, until) if mode else ""
-        return self.s3.put(self.k, ("<Retention>%s</Retention>" % body).encode(), fields,
+        return self.s3.put(self.object_key, ("<Retention>%s</Retention>" % body).encode(), fields,
                            retention="", **query)
 
     def hold(self, status, **query):
-        return self.s3.put(self.k, ("<LegalHold><Status>%s</Status></LegalHold>" % status).encode(),
+        return self.s3.put(self.object_key, ("<LegalHold><Status>%s</Status></LegalHold>" % status).encode(),
                            legal_hold="", **query)
 
     def lock_of(self, key, **query):
@@ -41,11 +42,11 @@ class LockTest(S3Test):
 
     def batch_errors(self, version, fields=None):
         batch = "<Delete><Object><Key>k</Key><VersionId>%s</VersionId></Object></Delete>" % version
-        return texts(self.ok(self.s3.post(self.b, batch.encode(), fields, delete="")), "Error/Code")
+        return texts(self.ok(self.s3.post(self.bucket, batch.encode(), fields, delete="")), "Error/Code")
 
     def denied(self, answer):
         self.refused(answer, 403, "AccessDenied")
 
     def is_locked(self, version, fields=None):
-        self.denied(self.s3.delete(self.k, fields, versionId=version))
-        self.assertEqual(self.ok(self.s3.get(self.k, versionId=version)).body, b"value")
+        self.denied(self.s3.delete(self.object_key, fields, versionId=version))
+        self.assertEqual(self.ok(self.s3.get(self.object_key, versionId=version)).body, b"value")

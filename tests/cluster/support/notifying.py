@@ -22,7 +22,7 @@ class NotificationTest(LifecycleTest):
         return store
 
     def notify(self, *rules):
-        self.ok(self.s3.put(self.b, document(*rules), notification=""))
+        self.ok(self.s3.put(self.bucket, document(*rules), notification=""))
 
     def all_events(self, master, receiver=None, target="app"):
         """Returns the bucket's events in the order of their changes, once no more can arrive.
@@ -37,7 +37,7 @@ class NotificationTest(LifecycleTest):
             self.ok(s3.put(key, b""))
             receiver.wait(1, key)
         wait_queue(master, target, backlog=0)
-        return sorted(receiver.events(self.b + "/"), key=lambda event: event.sequencer)
+        return sorted(receiver.events(self.bucket + "/"), key=lambda event: event.sequencer)
 
     def wait_problem(self, master, text, is_reported=True):
         def matches():
@@ -81,7 +81,7 @@ class Writers:
             thread.join()
 
     def _attempt(self, rng):
-        s3, key = rng.choice(self.endpoints), "%s/%02d" % (self.test.b, rng.randrange(self.KEYS))
+        s3, key = rng.choice(self.endpoints), "%s/%02d" % (self.test.bucket, rng.randrange(self.KEYS))
         body = rng.randbytes(20) if rng.random() < 0.8 else None
         try:
             response = s3.put(key, body) if body else s3.delete(key)
@@ -108,9 +108,10 @@ class Writers:
 
     def _changes(self, master):
         """Returns the key, version and ETag of every change. Those of one key are oldest first."""
-        listing = ElementTree.fromstring(self.test.ok(endpoint_of(master).get(self.test.b, versions="")).body)
+        listing = ElementTree.fromstring(self.test.ok(endpoint_of(master).get(self.test.bucket,
+                                                                              versions="")).body)
         self.test.assertEqual(listing.findtext("{*}IsTruncated"), "false")
-        return [(self.test.b + "/" + entry.findtext("{*}Key"), entry.findtext("{*}VersionId"),
+        return [(self.test.bucket + "/" + entry.findtext("{*}Key"), entry.findtext("{*}VersionId"),
                  entry.findtext("{*}ETag", "").strip('"') or None)
                 for entry in reversed(listing) if entry.find("{*}VersionId") is not None]
 
@@ -121,7 +122,7 @@ class Writers:
         test.receiver.status = 200
         test.all_events(leader)
         changes = sorted(self._changes(leader), key=lambda change: change[0])
-        events = sorted(test.receiver.events(test.b + "/"), key=lambda event: event.key)
+        events = sorted(test.receiver.events(test.bucket + "/"), key=lambda event: event.key)
         test.assertEqual(set(self.acknowledged) - set(changes), set())
         test.assertEqual([(event.key, event.version, event.object.get("eTag")) for event in events], changes)
         test.assertEqual(events, sorted(events, key=lambda event: (event.key, event.sequencer)))

@@ -18,18 +18,19 @@ def snapshot(*directories):
 
 class OldDiskTest(Recovery):
     def one_replica(self, *master_options, subvolumes=1):
-        self.c = self.store("--grace", "0s", "--overwrite", *master_options, volumes=1, subvolumes=subvolumes)
+        self.cluster = self.store("--grace", "0s", "--overwrite", *master_options, volumes=1,
+                                  subvolumes=subvolumes)
         self.values = {}
-        return self.c
+        return self.cluster
 
     def upload(self, *keys, size=3000):
         for key in keys:
             self.values[key] = os.urandom(size)
-            self.soon(lambda key=key: self.c.put(key, self.values[key]), 201, 204)
+            self.soon(lambda key=key: self.cluster.put(key, self.values[key]), 201, 204)
 
     def give_up(self, *volumes):
         """Replaces volumes with others of new names, and returns a directory with the old disks."""
-        c = self.c
+        c = self.cluster
         for volume in volumes:
             self.run_tool(c, 0, "add-volume", c.new_volume().address)
             volume.stop()
@@ -40,14 +41,15 @@ class OldDiskTest(Recovery):
         return c.path("mount")
 
     def copy_of(self, volume, name="old"):
-        return shutil.copytree(volume.dir, self.c.path(name), ignore=shutil.ignore_patterns("tmp", "*.new"))
+        return shutil.copytree(volume.dir, self.cluster.path(name),
+                               ignore=shutil.ignore_patterns("tmp", "*.new"))
 
     def wipe(self, volume):
-        for path in self.c.files(volume):
+        for path in self.cluster.files(volume):
             os.unlink(os.path.join(volume.dir, path))
 
     def recovers(self, status, *arguments):
-        done = self.run_tool(self.c, status, "recover", *arguments)
+        done = self.run_tool(self.cluster, status, "recover", *arguments)
         said = (done.stderr + done.stdout).decode()
         self.assertEqual("You may erase" in said, status == 0 and "--dry-run" not in arguments, said)
         return said
@@ -55,7 +57,7 @@ class OldDiskTest(Recovery):
     def erase(self, said):
         """Erases exactly what a verdict has named."""
         for directory in re.search(r"You may erase (.*)\. The store", said)[1].split(", "):
-            self.assertTrue(directory.startswith(self.c.dir + "/"), said)
+            self.assertTrue(directory.startswith(self.cluster.dir + "/"), said)
             shutil.rmtree(directory)
 
     def keys_in(self, disk):
@@ -74,10 +76,10 @@ class OldDiskTest(Recovery):
 
         def are_saved():
             # An owner is saved only if the index has changed.
-            self.c.put("/tick", "x")
-            self.c.delete("/tick")
+            self.cluster.put("/tick", "x")
+            self.cluster.delete("/tick")
             try:
-                return all(is_saved(state.parent) for volume in self.c.volumes
+                return all(is_saved(state.parent) for volume in self.cluster.volumes
                            for state in pathlib.Path(volume.dir).rglob(".larder"))
             except FileNotFoundError:
                 return False
@@ -85,7 +87,7 @@ class OldDiskTest(Recovery):
 
     def survives_a_rebuild(self, *deleted):
         self.is_intact()
-        self.rebuild(self.c)
+        self.rebuild(self.cluster)
         self.is_intact()
         for key in deleted:
-            self.expect(self.c.get(key), 404)
+            self.expect(self.cluster.get(key), 404)

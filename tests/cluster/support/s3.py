@@ -157,7 +157,7 @@ def damage(path):
 
 
 class S3Test(ClusterTest):
-    """Each test has the client `s3` and the bucket `b`, in the store of its class or in one from store()."""
+    """Each test has the client `s3` and its own `bucket`, in the store of its class or in one from store()."""
 
     SHARED = False
     _buckets = itertools.count()
@@ -177,8 +177,8 @@ class S3Test(ClusterTest):
         return c
 
     def enter(self, master, **options):
-        self.s3, self.b = endpoint_of(master, **options), "/bucket-%03d" % next(self._buckets)
-        self.ok(self.s3.put(self.b))
+        self.s3, self.bucket = endpoint_of(master, **options), "/bucket-%03d" % next(self._buckets)
+        self.ok(self.s3.put(self.bucket))
 
     def ok(self, answer):
         return self.expect(answer, 200)
@@ -213,4 +213,4 @@ class S3Test(ClusterTest):
 
     def wait_no_uploads(self, c):
         poll("the files of uploads are gone", 20 * SLOW, every=0.1, condition=lambda: not (
-            files_of(c, "/admin/s3/p" + self.b) or files_of(c, "/admin/s3/u" + self.b)))
+            files_of(c, "/admin/s3/p" + self.bucket) or files_of(c, "/admin/s3/u" + self.bucket)))

@@ -56,7 +56,7 @@ class ShardedS3Test(S3Test, ShardsTest):
         return store
 
     def keys_at(self, name, names):
-        return (key for key in map((self.b + "/k{:03}").format, range(999)) if owner(key, names) == name)
+        return (key for key in map((self.bucket + "/k{:03}").format, range(999)) if owner(key, names) == name)
 
     def use_all(self, names):
         keys = [next(self.keys_at(name, names)) for name in names]
@@ -73,11 +73,11 @@ class ShardedS3Test(S3Test, ShardsTest):
         for key in keys:
             self.put_in_parts(key, [PART, b"end"], FIELDS)
             self.has(key, PART + b"end", FIELDS)
-        short = sorted(key[len(self.b) + 1:] for key in keys)
-        self.assertEqual(texts(self.s3.get(self.b), "Contents/Key"), short)
-        self.refused(self.s3.delete(self.b), 409, "BucketNotEmpty")
-        answer = self.ok(self.s3.post(self.b, delete_document(short), delete=""))
+        short = sorted(key[len(self.bucket) + 1:] for key in keys)
+        self.assertEqual(texts(self.s3.get(self.bucket), "Contents/Key"), short)
+        self.refused(self.s3.delete(self.bucket), 409, "BucketNotEmpty")
+        answer = self.ok(self.s3.post(self.bucket, delete_document(short), delete=""))
         self.assertEqual(sorted(texts(answer, "Deleted/Key")), short)
-        self.expect(self.s3.delete(self.b), 204)
+        self.expect(self.s3.delete(self.bucket), 204)
         for key in keys:
             self.refused(self.s3.put(key, b"x"), 404, "NoSuchBucket")

@@ -26,7 +26,7 @@ def failed_check(message):
 
 
 class WebIdentityTest(S3Test):
-    """After serve(), a test has `issuer`, the store `c`, and the object `object` in the bucket `b`."""
+    """After serve(), a test has `issuer`, the store `cluster`, and the object `object` in `bucket`."""
 
     def setUp(self):
         self.issuer, self.secret = self.new_issuer(), Secret()
@@ -43,23 +43,23 @@ class WebIdentityTest(S3Test):
 
     def serve(self, *more, **how):
         options = self.options(*more)
-        self.c = self.new_cluster(**with_endpoint(*options.pop("master_options"), **options, **how))
-        if self.c.master.running():
-            self.furnish(self.c.master)
-        return self.c
+        self.cluster = self.new_cluster(**with_endpoint(*options.pop("master_options"), **options, **how))
+        if self.cluster.master.running():
+            self.furnish(self.cluster.master)
+        return self.cluster
 
     def furnish(self, master):
         self.master = master
         self.enter(master, account=ROOT)
-        self.object = self.b + "/a"
+        self.object = self.bucket + "/a"
         self.ok(self.s3.put(self.object, b"value"))
 
     def restart(self, *oidc_options):
         """Starts the master again with only these options for single sign-on."""
         self.master.stop()
-        self.master = self.c.master = self.c.new_master(
+        self.master = self.cluster.master = self.cluster.new_master(
             ["--s3", str(self.s3.port), *self.security, *oidc_options])
-        self.c.start_master()
+        self.cluster.start_master()
 
     def larder(self, *args, data="", programs=BIN):
         return subprocess.run([programs + "/larder", *args, "-m", self.master.url], capture_output=True,
@@ -94,7 +94,7 @@ class WebIdentityTest(S3Test):
 
     def abilities(self, session):
         """Returns "r" if the session may read `object`, followed by "w" if it may write beside it."""
-        responses = {"r": session.get(self.object), "w": session.put(self.b + "/written", b"value")}
+        responses = {"r": session.get(self.object), "w": session.put(self.bucket + "/written", b"value")}
         return "".join(letter for letter, response in responses.items()
                        if self.expect(response, 200, 403).status == 200)
 

@@ -15,8 +15,8 @@ DATA = b"written once"
 class AbandonedVersionsTest(S3Test):
     def versioned_store(self, volumes, *options):
         c = self.store(*options, volumes=volumes, replicas=3)
-        self.ok(self.s3.put(self.b, ENABLED, versioning=""))
-        return c, self.b + "/k"
+        self.ok(self.s3.put(self.bucket, ENABLED, versioning=""))
+        return c, self.bucket + "/k"
 
     def holders(self, c, prefix):
         """Returns the volumes on which a key with this prefix has a file that holds DATA."""
@@ -36,7 +36,7 @@ class AbandonedVersionsTest(S3Test):
                         "--volumes", ",".join(c.names()), master=False)
         self.assertEqual(done.returncode, 0, done.stderr)
         c.start_master()
-        return texts(self.patiently(lambda: self.s3.get(self.b, versions=""), 200), "Version/VersionId")
+        return texts(self.patiently(lambda: self.s3.get(self.bucket, versions=""), 200), "Version/VersionId")
 
     def complete_after_failed_join(self):
         """Returns the store, the key and the version ID."""
@@ -52,14 +52,14 @@ class AbandonedVersionsTest(S3Test):
             answer = self.ok(completing.result())
         poll("the fallback is logged", 20, lambda: "event=parts-through-master" in c.master.log_text())
         self.assertTrue(texts(answer, "ETag"), answer)
-        version, = texts(self.ok(self.s3.get(self.b, versions="")), "Version/VersionId")
+        version, = texts(self.ok(self.s3.get(self.bucket, versions="")), "Version/VersionId")
         return c, key, version
 
     def test_failed_join(self):
         c, _, version = self.complete_after_failed_join()
         self.assertEqual(self.versions_after_rebuild(c), [version])
         c.wait_idle()
-        self.assertEqual(len(files_of(c, self.b + "/k")), 3)
+        self.assertEqual(len(files_of(c, self.bucket + "/k")), 3)
 
     def test_deleted_key_stays_deleted(self):
         c, key, version = self.complete_after_failed_join()

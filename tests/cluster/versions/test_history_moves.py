@@ -56,7 +56,7 @@ class LongHistoryTest(HistoryTest, ShardsTest):
     def test_move(self):
         store = self.new_store(**with_endpoint(volumes=1))
         self.enter(store.master)
-        key = next(key for n in range(100) if owner(key := "%s/k%d" % (self.b, n), [1, 2]) == 2)
+        key = next(key for n in range(100) if owner(key := "%s/k%d" % (self.bucket, n), [1, 2]) == 2)
         self.write(key, b"null")
         self.set_versioning()
         oldest = self.write(key, b"oldest")

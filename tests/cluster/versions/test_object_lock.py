@@ -19,24 +19,25 @@ class Requests(LockTest):
     SHARED = True
 
     def test_configuration(self):
-        self.assertEqual(text(self.s3.get(self.b, object_lock=""), "ObjectLockEnabled"), "Enabled")
-        self.assertEqual(text(self.s3.get(self.b, versioning=""), "Status"), "Enabled")
-        self.refused(self.s3.put(self.b, versioning("Suspended"), versioning=""), 409, "InvalidBucketState")
+        self.assertEqual(text(self.s3.get(self.bucket, object_lock=""), "ObjectLockEnabled"), "Enabled")
+        self.assertEqual(text(self.s3.get(self.bucket, versioning=""), "Status"), "Enabled")
+        self.refused(self.s3.put(self.bucket, versioning("Suspended"), versioning=""), 409,
+                     "InvalidBucketState")
         disabled = configuration().replace(b">Enabled<", b">Disabled<")
-        self.refused(self.s3.put(self.b, disabled, object_lock=""), 400, "MalformedXML")
-        self.assertGreaterEqual(self.s3.delete(self.b, object_lock="").status, 400)
-        self.ok(self.s3.get(self.b, object_lock=""))
+        self.refused(self.s3.put(self.bucket, disabled, object_lock=""), 400, "MalformedXML")
+        self.assertGreaterEqual(self.s3.delete(self.bucket, object_lock="").status, 400)
+        self.ok(self.s3.get(self.bucket, object_lock=""))
 
     def test_enabling_it_later(self):
-        self.b += "-plain"
-        self.k = self.b + "/k"
-        self.ok(self.s3.put(self.b))
-        self.ok(self.s3.put(self.k, b"value", {HOLD: "OFF"}))
-        self.refused(self.s3.get(self.b, object_lock=""), 404, "ObjectLockConfigurationNotFoundError")
-        self.refused(self.s3.post(self.k, None, {HOLD: "ON"}, uploads=""), 400, "InvalidRequest")
-        self.refused(self.s3.put(self.b, configuration(), object_lock=""), 409, "InvalidBucketState")
-        self.ok(self.s3.put(self.b, versioning("Enabled"), versioning=""))
-        self.ok(self.s3.put(self.b, configuration(), object_lock=""))
+        self.bucket += "-plain"
+        self.object_key = self.bucket + "/k"
+        self.ok(self.s3.put(self.bucket))
+        self.ok(self.s3.put(self.object_key, b"value", {HOLD: "OFF"}))
+        self.refused(self.s3.get(self.bucket, object_lock=""), 404, "ObjectLockConfigurationNotFoundError")
+        self.refused(self.s3.post(self.object_key, None, {HOLD: "ON"}, uploads=""), 400, "InvalidRequest")
+        self.refused(self.s3.put(self.bucket, configuration(), object_lock=""), 409, "InvalidBucketState")
+        self.ok(self.s3.put(self.bucket, versioning("Enabled"), versioning=""))
+        self.ok(self.s3.put(self.bucket, configuration(), object_lock=""))
         self.ok(self.hold("ON"))
         self.is_locked("null")
         self.put()
@@ -44,17 +45,18 @@ class Requests(LockTest):
 
     def test_a_write_during_delete_bucket_keeps_the_bucket_locked(self):
         for _ in range(60):  # DeleteBucket aborts these after it has found the bucket empty.
-            self.upload(self.k)
-        self.ok(self.s3.put(self.b, configuration("<Mode>COMPLIANCE</Mode><Days>1</Days>"), object_lock=""))
-        writing = self.held(self.k, b"value")
+            self.upload(self.object_key)
+        self.ok(self.s3.put(self.bucket, configuration("<Mode>COMPLIANCE</Mode><Days>1</Days>"),
+                            object_lock=""))
+        writing = self.held(self.object_key, b"value")
         with ThreadPoolExecutor() as pool:
-            deletion = pool.submit(endpoint_of(self.cluster.master).delete, self.b)
-            while not deletion.done() and len(texts(self.s3.get(self.b, uploads=""), "Upload")) == 60:
+            deletion = pool.submit(endpoint_of(self.cluster.master).delete, self.bucket)
+            while not deletion.done() and len(texts(self.s3.get(self.bucket, uploads=""), "Upload")) == 60:
                 pass
             written = writing.send(b"e").answer()
         if written.status == 200:
             self.refused(deletion.result(), 409, "BucketNotEmpty")
-            self.assertEqual(text(self.s3.get(self.b, object_lock=""), "ObjectLockEnabled"), "Enabled")
+            self.assertEqual(text(self.s3.get(self.bucket, object_lock=""), "ObjectLockEnabled"), "Enabled")
             self.is_locked(written.headers["x-amz-version-id"])
         else:  # The settings were removed first.
             self.assertEqual((written.status, deletion.result().status), (503, 204))
@@ -63,9 +65,9 @@ class Requests(LockTest):
         self.refused(self.hold("ON"), 404, "NoSuchKey")
         self.put()
         self.refused(self.hold("ON", versionId="1v"), 404, "NoSuchVersion")
-        self.refused(self.s3.get(self.k, retention=""), 404, "NoSuchObjectLockConfiguration")
-        self.refused(self.s3.get(self.k, legal_hold=""), 404, "NoSuchObjectLockConfiguration")
-        marker = self.s3.delete(self.k).headers["x-amz-version-id"]
+        self.refused(self.s3.get(self.object_key, retention=""), 404, "NoSuchObjectLockConfiguration")
+        self.refused(self.s3.get(self.object_key, legal_hold=""), 404, "NoSuchObjectLockConfiguration")
+        marker = self.s3.delete(self.object_key).headers["x-amz-version-id"]
         self.refused(self.hold("ON", versionId=marker), 405, "MethodNotAllowed")
 
     def test_governance(self):
@@ -74,43 +76,46 @@ class Requests(LockTest):
         self.ok(self.retain("GOVERNANCE", LATE))
         self.denied(self.retain("GOVERNANCE", EARLY))
         self.ok(self.retain("GOVERNANCE", EARLY, BYPASS))
-        self.assertEqual(self.lock_of(self.k), ("GOVERNANCE", EARLY, None))
-        self.expect(self.cluster.request("DELETE", self.k, query="versionId=" + version), 403)
+        self.assertEqual(self.lock_of(self.object_key), ("GOVERNANCE", EARLY, None))
+        self.expect(self.cluster.request("DELETE", self.object_key, query="versionId=" + version), 403)
         self.assertEqual(self.batch_errors(version), ["AccessDenied"])
         self.assertEqual(self.batch_errors(self.put({MODE: "GOVERNANCE", UNTIL: EARLY}), BYPASS), [])
-        self.expect(self.s3.delete(self.k, BYPASS, versionId=version), 204)
+        self.expect(self.s3.delete(self.object_key, BYPASS, versionId=version), 204)
 
     def test_compliance_binds_every_route(self):
         version = self.put()
         self.ok(self.retain("COMPLIANCE", LATE))
         self.denied(self.retain("COMPLIANCE", EARLY, BYPASS))
-        self.expect(self.s3.delete(self.k, tagging=""), 204)
+        self.expect(self.s3.delete(self.object_key, tagging=""), 204)
         self.is_locked(version, BYPASS)
-        self.expect(self.cluster.request("DELETE", self.k, query="versionId=" + version), 403)
-        self.assertEqual(self.cluster.larder("rm", self.k).returncode, 0)  # This adds a delete marker.
+        self.expect(self.cluster.request("DELETE", self.object_key, query="versionId=" + version), 403)
+        self.assertEqual(self.cluster.larder("rm", self.object_key).returncode,
+                         0)  # This adds a delete marker.
         self.assertEqual(self.batch_errors(version, BYPASS), ["AccessDenied"])
-        self.refused(self.s3.delete(self.b), 409, "BucketNotEmpty")
+        self.refused(self.s3.delete(self.bucket), 409, "BucketNotEmpty")
         self.is_locked(version, BYPASS)
 
     def test_default_retention(self):
-        self.ok(self.s3.put(self.b, configuration("<Mode>COMPLIANCE</Mode><Days>2</Days>"), object_lock=""))
+        self.ok(self.s3.put(self.bucket, configuration("<Mode>COMPLIANCE</Mode><Days>2</Days>"),
+                            object_lock=""))
         self.put({MODE: "GOVERNANCE", UNTIL: EARLY, HOLD: "ON"})
-        self.assertEqual(self.lock_of(self.k), ("GOVERNANCE", EARLY, "ON"))
-        self.ok(self.s3.put(self.k + "-s3", b"value"))
-        self.ok(self.s3.copy(self.k, self.k + "-copy"))
-        self.put_in_parts(self.k + "-parts", [b"part"])
+        self.assertEqual(self.lock_of(self.object_key), ("GOVERNANCE", EARLY, "ON"))
+        self.ok(self.s3.put(self.object_key + "-s3", b"value"))
+        self.ok(self.s3.copy(self.object_key, self.object_key + "-copy"))
+        self.put_in_parts(self.object_key + "-parts", [b"part"])
         forged = {"Larder-Retention": "GOVERNANCE 1"}
-        self.expect(self.cluster.request("PUT", self.k + "-native", b"value", forged), 201)
-        self.expect(self.cluster.request("PUT", self.k + "-from", None, forged, "from=" + self.k), 201)
+        self.expect(self.cluster.request("PUT", self.object_key + "-native", b"value", forged), 201)
+        self.expect(self.cluster.request("PUT", self.object_key + "-from", None, forged,
+                                         "from=" + self.object_key), 201)
         for name in ("-s3", "-copy", "-parts", "-native", "-from"):
-            mode, until, hold = self.lock_of(self.k + name)
+            mode, until, hold = self.lock_of(self.object_key + name)
             self.assertEqual((mode, hold), ("COMPLIANCE", None), name)
             self.assertAlmostEqual(seconds_of(until),
                                    time.time() + 2 * 86400, delta=600)
-        self.put_in_parts(self.k, [b"part"], {MODE: "GOVERNANCE", UNTIL: LATE, HOLD: "ON"})
-        self.assertEqual(self.lock_of(self.k), ("GOVERNANCE", LATE, "ON"))
-        marker = self.s3.delete(self.k).headers["x-amz-version-id"]
-        self.expect(self.s3.delete(self.k, versionId=marker), 204)
+        self.put_in_parts(self.object_key, [b"part"], {MODE: "GOVERNANCE", UNTIL: LATE, HOLD: "ON"})
+        self.assertEqual(self.lock_of(self.object_key), ("GOVERNANCE", LATE, "ON"))
+        marker = self.s3.delete(self.object_key).headers["x-amz-version-id"]
+        self.expect(self.s3.delete(self.object_key, versionId=marker), 204)
 
 
 class S3Groups(Joining, S3Masters):
@@ -130,12 +135,12 @@ class Stores(LockTest, ShardsTest):
         self.assertEqual(done.returncode, 0, done)
         c.start_master()
         self.is_locked(stamped)
-        self.expect(self.s3.delete(self.k, versionId=unlocked), 204)
+        self.expect(self.s3.delete(self.object_key, versionId=unlocked), 204)
         c.volumes[0].stop()
-        self.denied(self.s3.delete(self.k, BYPASS, versionId=changed))
+        self.denied(self.s3.delete(self.object_key, BYPASS, versionId=changed))
         c.volumes[0].start()
-        poll("the volume is back", 20 * SLOW, lambda: self.s3.get(self.k).status == 200)
-        self.assertEqual(self.lock_of(self.k), ("COMPLIANCE", LATE, None))
+        poll("the volume is back", 20 * SLOW, lambda: self.s3.get(self.object_key).status == 200)
+        self.assertEqual(self.lock_of(self.object_key), ("COMPLIANCE", LATE, None))
         self.is_locked(changed, BYPASS)
 
     def test_permissions(self):
@@ -151,18 +156,19 @@ class Stores(LockTest, ShardsTest):
         self.is_locked(version, BYPASS)
         self.assertEqual(self.batch_errors(version, BYPASS), ["AccessDenied"])
         self.denied(self.retain("GOVERNANCE", EARLY, BYPASS))
-        self.denied(self.s3.put(self.b, configuration(), object_lock=""))
-        redirected = self.ok(c.request("GET", self.k, None, basic(":".join(app))))
+        self.denied(self.s3.put(self.bucket, configuration(), object_lock=""))
+        redirected = self.ok(c.request("GET", self.object_key, None, basic(":".join(app))))
         self.assertNotIn("larder-retention", redirected.headers)
-        self.expect(admin.delete(self.k, BYPASS, versionId=version), 204)
+        self.expect(admin.delete(self.object_key, BYPASS, versionId=version), 204)
 
         # DeleteObjects is sent to the bucket, but needs each permission for each of its keys.
         self.s3, version = admin, self.put({MODE: "GOVERNANCE", UNTIL: LATE})
         for action in "s3:BypassGovernanceRetention", "s3:DeleteObjectVersion":
-            deny = dict(Effect="Deny", Principal="*", Action=action, Resource="arn:aws:s3:::" + self.k[1:])
-            self.expect(admin.put(self.b, json.dumps({"Statement": [deny]}).encode(), policy=""), 204)
+            deny = dict(Effect="Deny", Principal="*", Action=action,
+                        Resource="arn:aws:s3:::" + self.object_key[1:])
+            self.expect(admin.put(self.bucket, json.dumps({"Statement": [deny]}).encode(), policy=""), 204)
             self.assertEqual(self.batch_errors(version, BYPASS), ["AccessDenied"], action)
-        self.expect(admin.delete(self.b, policy=""), 204)
+        self.expect(admin.delete(self.bucket, policy=""), 204)
         self.assertEqual(self.batch_errors(version, BYPASS), [])
 
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
@@ -171,14 +177,14 @@ class Stores(LockTest, ShardsTest):
         self.enter(next(master for master in store.masters if not store.report(master)["writes"]))
         versions = {}
         for n in range(8):
-            self.k = "%s/k%d" % (self.b, n)
-            versions[self.k] = self.put()
+            self.object_key = "%s/k%d" % (self.bucket, n)
+            versions[self.object_key] = self.put()
             self.ok(self.retain("GOVERNANCE", EARLY))
             self.put()
         store.join([])
-        for self.k, version in versions.items():
+        for self.object_key, version in versions.items():
             self.is_locked(version)
             self.ok(self.hold("ON", versionId=version))
             self.is_locked(version, BYPASS)
             self.ok(self.hold("OFF", versionId=version))
-            self.expect(self.s3.delete(self.k, BYPASS, versionId=version), 204)
+            self.expect(self.s3.delete(self.object_key, BYPASS, versionId=version), 204)

@@ -40,7 +40,7 @@ class Requests(TagsTest):
     SHARED = True
 
     def test_a_change_leaves_the_object_as_it_is(self):
-        key = self.b + "/k"
+        key = self.bucket + "/k"
         self.ok(self.s3.put(key, b"value", {"x-amz-tagging": "a=1&b=2", "x-amz-meta-m": "kept"}))
         before = self.s3.head(key).headers
         self.has_tags(key, {"a": "1", "b": "2"})
@@ -52,7 +52,7 @@ class Requests(TagsTest):
         self.has(key, b"value", {name: before[name] for name in ("etag", "last-modified", "x-amz-meta-m")})
 
     def test_copies_and_multipart_uploads(self):
-        key, copy = self.b + "/k", self.b + "/copy"
+        key, copy = self.bucket + "/k", self.bucket + "/copy"
         self.put_in_parts(key, [b"part"], {"x-amz-tagging": "a=1"})
         self.has_tags(key, {"a": "1"})
         self.tag(key, {"b": "2"})
@@ -67,7 +67,7 @@ class Requests(TagsTest):
         self.has_tags(copy + "2", {"b": "2"})
 
     def test_refusals(self):
-        key = self.b + "/k"
+        key = self.bucket + "/k"
         self.refused(self.s3.put(key, tagging([("a", "1")]), tagging=""), 404, "NoSuchKey")
         self.refused(self.s3.get("/no-bucket/k", tagging=""), 404, "NoSuchBucket")
         self.refused(self.s3.put(key, b"", {"x-amz-tagging": "a=1&a=2"}), 400, "InvalidTag")
@@ -82,16 +82,16 @@ class Requests(TagsTest):
         self.has_tags(key, {"a": "1"})
 
     def test_clients_cannot_send_the_internal_header(self):
-        self.ok(self.s3.put(self.b + "/s3", b"1", {"Larder-Tags": "a=1"}))
-        self.expect(self.cluster.request("PUT", self.b + "/native", b"1", {"Larder-Tags": "a=1"}), 201)
-        self.has_tags(self.b + "/s3", {})
-        self.has_tags(self.b + "/native", {})
-        self.ok(self.s3.put(self.b + "/k", b"1", {"x-amz-tagging": "a=1"}))
-        relayed = self.ok(self.cluster.request("GET", self.b + "/k", query="relay"))
+        self.ok(self.s3.put(self.bucket + "/s3", b"1", {"Larder-Tags": "a=1"}))
+        self.expect(self.cluster.request("PUT", self.bucket + "/native", b"1", {"Larder-Tags": "a=1"}), 201)
+        self.has_tags(self.bucket + "/s3", {})
+        self.has_tags(self.bucket + "/native", {})
+        self.ok(self.s3.put(self.bucket + "/k", b"1", {"x-amz-tagging": "a=1"}))
+        relayed = self.ok(self.cluster.request("GET", self.bucket + "/k", query="relay"))
         self.assertNotIn("larder-tags", relayed.headers)
 
     def test_the_sidecar_goes_with_its_object(self):
-        key = self.b + "/k"
+        key = self.bucket + "/k"
 
         def unlink():
             self.expect(self.cluster.request("UNLINK", key), 204)
@@ -108,7 +108,8 @@ class Requests(TagsTest):
 class Recovery(TagsTest, ShardsTest):
     def test_new_objects_with_large_tags(self):
         c = self.store(volumes=1)
-        put, joined, copy, native = keys = [self.b + name for name in ("/put", "/joined", "/copy", "/native")]
+        put, joined, copy, native = keys = [self.bucket + name
+                                            for name in ("/put", "/joined", "/copy", "/native")]
         self.ok(self.s3.put(put, b"value", LARGE_HEADERS))
         self.put_in_parts(joined, [b"value"], LARGE_HEADERS)
         self.ok(self.s3.copy(put, copy))
@@ -121,7 +122,7 @@ class Recovery(TagsTest, ShardsTest):
 
     def test_a_new_object_does_not_inherit_a_sidecar_that_has_survived(self):
         c = self.store(volumes=1)
-        key = self.b + "/k"
+        key = self.bucket + "/k"
         self.ok(self.s3.put(key, b"same"))
         self.tag(key, {"a": "1"})
         (sidecar,) = files_of(c, SIDECARS + key)
@@ -136,7 +137,7 @@ class Recovery(TagsTest, ShardsTest):
     def test_shards(self):
         store = self.new_store(Shards, **with_endpoint(volumes=1))
         self.enter(store.master)
-        keys = ["%s/k%d" % (self.b, n) for n in range(12)]
+        keys = ["%s/k%d" % (self.bucket, n) for n in range(12)]
         for key in keys:
             self.ok(self.s3.put(key, b"value"))
             self.tag(key, {"before": key})

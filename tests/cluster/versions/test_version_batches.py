@@ -24,26 +24,26 @@ class Batches(HistoryTest, NotificationTest):
         objects = "".join("<Object><Key>%s</Key><VersionId>%s</VersionId>%s</Object>" % (
             name, version, "<ETag>%s</ETag>" % etags[version] if version in (etags or {}) else "")
             for version in versions)
-        response = self.ok(self.s3.post(self.b, ("<Delete>%s</Delete>" % objects).encode(), delete=""))
+        response = self.ok(self.s3.post(self.bucket, ("<Delete>%s</Delete>" % objects).encode(), delete=""))
         deleted = texts(response, "Deleted/VersionId")
         for version in deleted:
-            self.histories[self.b + "/" + name].pop(version, None)
+            self.histories[self.bucket + "/" + name].pop(version, None)
         errors = zip(texts(response, "Error/VersionId"), texts(response, "Error/Code"), strict=True)
         return deleted, dict(errors)
 
     def history(self, name, count):
         """Adds versions, of which every fifth is a delete marker, and returns their IDs."""
-        return [self.write(self.b + "/" + name, None if n % 5 == 4 else b"%d" % n) for n in range(count)]
+        return [self.write(self.bucket + "/" + name, None if n % 5 == 4 else b"%d" % n) for n in range(count)]
 
     def test_versions_share_index_writes(self):
         """One after the other, each version would take at least two index writes."""
         c = self.store(*SHORT_DAY, volumes=1)
-        self.write(self.b + "/newest", b"null")
+        self.write(self.bucket + "/newest", b"null")
         self.set_versioning()
         orders = {"newest": list.reverse, "oldest": lambda _: None, "shuffled": random.Random(1).shuffle}
         for name, arrange in orders.items():
             self.history(name, COUNT)
-            versions = list(self.histories[self.b + "/" + name])
+            versions = list(self.histories[self.bucket + "/" + name])
             del versions[7], versions[2]
             arrange(versions)
             c.settle()
@@ -54,7 +54,7 @@ class Batches(HistoryTest, NotificationTest):
         self.assert_histories()
         self.wait_replicas(c)
 
-        key = self.b + "/expiring"
+        key = self.bucket + "/expiring"
         versions = [self.write(key, b"x") for _ in range(COUNT)]
         c.settle()
         before = index_writes(c.master)
@@ -68,17 +68,17 @@ class Batches(HistoryTest, NotificationTest):
         self.set_versioning()
         versions = self.history("k", 13)
         self.set_rules(rule(noncurrent(NoncurrentDays=1), "k"))
-        self.receiver.wait(12, self.b + "/")
+        self.receiver.wait(12, self.bucket + "/")
         self.assertCountEqual([event.version for event in self.all_events(c.master)], versions[:-1])
 
     def test_each_version_has_its_own_result(self):
         c = self.notifying_store()
-        self.b += "-locked"
-        self.ok(self.s3.put(self.b, b"", {"x-amz-bucket-object-lock-enabled": "true"}))
+        self.bucket += "-locked"
+        self.ok(self.s3.put(self.bucket, b"", {"x-amz-bucket-object-lock-enabled": "true"}))
         self.notify(webhook_rule("app", "s3:ObjectRemoved:Delete"))
         versions = self.history("k", 13)
         held, changed, missing = versions[5], versions[7], versions[1]
-        self.ok(self.s3.put(self.b + "/k", b"<LegalHold><Status>ON</Status></LegalHold>", versionId=held,
+        self.ok(self.s3.put(self.bucket + "/k", b"<LegalHold><Status>ON</Status></LegalHold>", versionId=held,
                             **{"legal-hold": ""}))
         self.delete("k", [missing])
         deleted, errors = self.delete("k", [*versions[::-1], versions[3]],

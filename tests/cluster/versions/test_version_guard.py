@@ -29,16 +29,16 @@ class GuardTest(HistoryTest, ShardsTest):
     def assert_refused(self, server, cause, status=409):
         """Waits for a refusal that names the server. Versioning must stay off meanwhile."""
         def refused():
-            response = self.expect(versioning(self.s3, self.b), 400, 409, 503)
+            response = self.expect(versioning(self.s3, self.bucket), 400, 409, 503)
             message = text(response, "Message")
             return response.status == status and server.address in message and cause in message
         poll("the refusal says '%s'" % cause, 20 * SLOW, refused, every=0.1)
-        self.assertIsNone(text(self.ok(self.s3.get(self.b, versioning="")), "Status"))
+        self.assertIsNone(text(self.ok(self.s3.get(self.bucket, versioning="")), "Status"))
 
     def enable_after_upgrade(self):
         """The master keeps refusing until it has heard from the upgraded server."""
         poll("versioning can be enabled", 20 * SLOW, every=0.1,
-             condition=lambda: self.expect(versioning(self.s3, self.b), 200, 409, 503).status == 200)
+             condition=lambda: self.expect(versioning(self.s3, self.bucket), 200, 409, 503).status == 200)
 
     def test_volumes(self):
         store = self.open_store(volumes=1)
@@ -59,7 +59,7 @@ class GuardTest(HistoryTest, ShardsTest):
         poll("the status names the downgraded volume", 20 * SLOW, every=0.1,
              condition=lambda: b"too old for object versions" in store.larder("status").stdout)
         for n in range(12):
-            key = "%s/%d" % (self.b, n)
+            key = "%s/%d" % (self.bucket, n)
             self.write(key, b"data")
             self.assertFalse(files_by_version(store, key, [old]))
 

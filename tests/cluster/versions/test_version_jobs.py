@@ -155,7 +155,7 @@ class RepairTest(JobTest, LateTest):
         c = self.store(volumes=2)
         self.set_versioning()
         unfinished = self.postpone_md5s(c)
-        keys, versions = [self.b + "/asked", self.b + "/left"], []
+        keys, versions = [self.bucket + "/asked", self.bucket + "/left"], []
         for key in keys:
             versions.append(self.note(key, self.put_in_parts(key, PARTS), WHOLE))
             self.assert_pending(c, key)

@@ -26,7 +26,7 @@ class VersionsTest(S3Test, BackupTest):
         return self.ok(self.s3.put(path, body, {"Content-MD5": digest}, **query))
 
     def set_versioning(self, status):
-        self.put_document(self.b, f"<VersioningConfiguration><Status>{status}</Status>"
+        self.put_document(self.bucket, f"<VersioningConfiguration><Status>{status}</Status>"
                                   "</VersioningConfiguration>", versioning="")
 
     def set_tag(self, path, value, **query):
@@ -69,14 +69,14 @@ class VersionsTest(S3Test, BackupTest):
 
     def change_randomly(self, rng, steps):
         for _ in range(steps):
-            action, path = rng.random(), self.b + "/" + rng.choice(NAMES)
+            action, path = rng.random(), self.bucket + "/" + rng.choice(NAMES)
             if action < 0.4:
                 self.write(path, rng.randbytes(rng.choice([0, 5, 50])), {"x-amz-tagging": "t=first"})
             elif action < 0.55:
                 self.expect(self.s3.delete(path), 204)
             elif action < 0.65:
                 self.set_versioning(rng.choice(["Enabled", "Enabled", "Suspended"]))
-            elif rows := self.versions(self.b):
+            elif rows := self.versions(self.bucket):
                 path, version, kind, *_ = rng.choice(rows)
                 if action < 0.85:
                     self.expect(self.s3.delete(path, versionId=version), 204)
@@ -87,8 +87,8 @@ class VersionsTest(S3Test, BackupTest):
         """Writes objects from before versioning, and then a random history."""
         rng = random.Random(harness.seed(seed))
         for name in NAMES[1:]:
-            self.write(self.b + "/" + name, b"before versioning")
-        self.expect(c.request("UNLINK", self.b + "/" + NAMES[-2]), 204)
+            self.write(self.bucket + "/" + name, b"before versioning")
+        self.expect(c.request("UNLINK", self.bucket + "/" + NAMES[-2]), 204)
         self.set_versioning("Enabled")
         self.change_randomly(rng, 50)
         return rng
@@ -160,7 +160,7 @@ class OneIndexTest(VersionsTest):
 
     def test_commands_understand_versions(self):
         c = self.store(volumes=2)
-        path = self.b + "/k"
+        path = self.bucket + "/k"
         self.write(path, b"null")
         backup, _ = self.backup(c)
         self.set_versioning("Enabled")

@@ -18,7 +18,7 @@ class VersionTest(S3Test, ShardsTest):
     def versioning(self, status="Enabled"):
         body = "<VersioningConfiguration><Status>%s</Status></VersioningConfiguration>" % status
         # A master that has just started refuses this until it knows the releases of the other servers.
-        self.patiently(lambda: self.s3.put(self.b, body.encode(), versioning=""), 200)
+        self.patiently(lambda: self.s3.put(self.bucket, body.encode(), versioning=""), 200)
 
     def put(self, key, body):
         return self.ok(self.s3.put(key, body)).headers.get("x-amz-version-id", "null")
@@ -27,7 +27,7 @@ class VersionTest(S3Test, ShardsTest):
         """Yields the versions of each page as (name, ID, is a marker, is the latest), and its folders."""
         query.update({"max-keys": size, "encoding-type": "url", "versions": ""})
         while True:
-            page = self.ok(self.s3.get(self.b, **query))
+            page = self.ok(self.s3.get(self.bucket, **query))
             rows = [(unquote(e.findtext("{*}Key")), e.findtext("{*}VersionId"), e.tag.endswith("Marker"),
                      e.findtext("{*}IsLatest") == "true")
                     for e in ElementTree.fromstring(page.body) if e.find("{*}Key") is not None]
@@ -47,7 +47,7 @@ class VersionTest(S3Test, ShardsTest):
                 self.versioning(status)
             for n in range(30 if status else 6):
                 name, dice = rng.choice(NAMES), rng.random() if status else 0
-                key, versions = self.b + "/" + name, model[name]
+                key, versions = self.bucket + "/" + name, model[name]
                 if dice > 0.85 and versions:
                     version, _ = versions.pop(rng.randrange(len(versions)))
                     self.expect(self.s3.delete(key, versionId=version), 204)
@@ -75,13 +75,13 @@ class VersionTest(S3Test, ShardsTest):
                 self.assertEqual(plain, sorted(plain))
                 self.assertEqual([name for _, folders in pages for name in folders],
                                  sorted({row[0][:cut] for row, cut in zip(inside, cuts) if cut}))
-        current = texts(self.ok(self.s3.get(self.b, **{"encoding-type": "url"})), "Contents/Key")
+        current = texts(self.ok(self.s3.get(self.bucket, **{"encoding-type": "url"})), "Contents/Key")
         self.assertEqual([unquote(name) for name in current],
                          sorted(name for name, versions in model.items() if versions and versions[0][1]))
         for name, versions in model.items():
             for i, (version, body) in enumerate(versions):
                 for query in [{"versionId": version}] + [{}] * (i == 0):
-                    response = self.s3.get(self.b + "/" + name, **query)
+                    response = self.s3.get(self.bucket + "/" + name, **query)
                     self.expect(response, 200 if body else 405 if query else 404)
                     self.assertEqual(response.headers["x-amz-version-id"], version)
                     self.assertEqual(body and response.body, body)
@@ -89,17 +89,18 @@ class VersionTest(S3Test, ShardsTest):
     def empty_while_listing(self):
         """Deletes each page with DeleteObjects before it asks for the next."""
         for rows, _ in self.pages(7):
-            self.refused(self.s3.delete(self.b), 409, "BucketNotEmpty")
+            self.refused(self.s3.delete(self.bucket), 409, "BucketNotEmpty")
             plain = [row for row in rows if "\x01" not in row[0]]  # XML cannot hold that character.
             for name, version, _, _ in set(rows) - set(plain):
-                self.expect(self.s3.delete(self.b + "/" + name, versionId=version), 204)
+                self.expect(self.s3.delete(self.bucket + "/" + name, versionId=version), 204)
             objects = "".join("<Object><Key>%s</Key><VersionId>%s</VersionId></Object>" % row[:2]
                               for row in plain)
-            response = self.ok(self.s3.post(self.b, ("<Delete>%s</Delete>" % objects).encode(), delete=""))
+            response = self.ok(self.s3.post(self.bucket, ("<Delete>%s</Delete>" % objects).encode(),
+                                            delete=""))
             self.assertCountEqual(texts(response, "Deleted/VersionId"), [row[1] for row in plain])
             self.assertCountEqual(texts(response, "Deleted/DeleteMarkerVersionId"),
                                   [row[1] for row in plain if row[2]])
-        self.expect(self.s3.delete(self.b), 204)
+        self.expect(self.s3.delete(self.bucket), 204)
 
 
 class OneMaster(VersionTest):
@@ -111,21 +112,21 @@ class OneMaster(VersionTest):
 
     def test_invalid_requests(self):
         self.versioning()
-        version = self.put(self.b + "/k", b"v")
+        version = self.put(self.bucket + "/k", b"v")
         for markers in ({"version-id-marker": version}, {"key-marker": "k", "version-id-marker": "x"}):
-            self.refused(self.s3.get(self.b, versions="", **markers), 400, "InvalidArgument")
-        self.refused(self.s3.put(self.b + "/k", b"w", versionId=version), 400, "InvalidArgument")
+            self.refused(self.s3.get(self.bucket, versions="", **markers), 400, "InvalidArgument")
+        self.refused(self.s3.put(self.bucket + "/k", b"w", versionId=version), 400, "InvalidArgument")
         self.assertEqual(list(self.pages(0)), [([], [])])
 
     def test_a_bucket_with_only_history_exists(self):
         self.versioning()
-        self.expect(self.s3.delete(self.b + "/k"), 204)
-        self.ok(self.cluster.request("DELETE", "/admin/stored/admin/s3/b" + self.b))
-        self.ok(self.s3.head(self.b))
-        self.refused(self.s3.delete(self.b), 409, "BucketNotEmpty")
+        self.expect(self.s3.delete(self.bucket + "/k"), 204)
+        self.ok(self.cluster.request("DELETE", "/admin/stored/admin/s3/b" + self.bucket))
+        self.ok(self.s3.head(self.bucket))
+        self.refused(self.s3.delete(self.bucket), 409, "BucketNotEmpty")
 
     def test_native_api(self):
-        c, key = self.cluster, self.b + "/a key"
+        c, key = self.cluster, self.bucket + "/a key"
         self.versioning()
         one = self.expect(c.put(key, b"one"), 201).headers["larder-version"]
         two = self.put(key, b"second")
@@ -140,7 +141,8 @@ class OneMaster(VersionTest):
 
         listed, start = [], ""
         for _ in range(3):
-            page = json.loads(self.ok(c.request("GET", self.b, query="list&versions&limit=1" + start)).body)
+            page = json.loads(self.ok(c.request("GET", self.bucket,
+                                                query="list&versions&limit=1" + start)).body)
             listed += [(e["key"], e["version"], e["latest"], e["marker"], e["size"])
                        for e in page["versions"]]
             start = "&start=" + page["next"]
@@ -172,10 +174,10 @@ class SeveralMasters(VersionTest):
         self.check(model)
         for name, versions in model.items():
             for version, body in [entry for entry in versions if entry[1]][-1:]:
-                source = "%s/%s?versionId=%s" % (self.b, quote(name), version)
-                copy = self.ok(self.s3.put(self.b + "/copy", b"", x_amz_copy_source=source))
+                source = "%s/%s?versionId=%s" % (self.bucket, quote(name), version)
+                copy = self.ok(self.s3.put(self.bucket + "/copy", b"", x_amz_copy_source=source))
                 self.assertEqual(copy.headers["x-amz-copy-source-version-id"], version)
-                self.has(self.b + "/copy", body, {"x-amz-version-id": copy.headers["x-amz-version-id"]})
+                self.has(self.bucket + "/copy", body, {"x-amz-version-id": copy.headers["x-amz-version-id"]})
         self.empty_while_listing()
 
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
@@ -188,8 +190,8 @@ class SeveralMasters(VersionTest):
         poll("it serves", 30 * SLOW, lambda: endpoint_of(follower).put("/ready").status == 200)
         self.enter(follower)
         self.versioning()
-        version = self.put(self.b + "/k", b"v")
-        deleted = self.expect(self.s3.delete(self.b + "/k"), 204).headers
+        version = self.put(self.bucket + "/k", b"v")
+        deleted = self.expect(self.s3.delete(self.bucket + "/k"), 204).headers
         self.assertEqual(deleted["x-amz-delete-marker"], "true")
         self.assertEqual(list(self.pages(9)), [
             ([("k", deleted["x-amz-version-id"], True, True), ("k", version, False, False)], [])])

@@ -19,9 +19,9 @@ class WithoutAttributes(LockTest, BackupTest):
         c.start_master()
         self.enter(c.master)
         for fields in {MODE: "COMPLIANCE", UNTIL: LATE}, {HOLD: "ON"}, {"x-amz-tagging": "a=1"}:
-            answer = self.expect(self.s3.put(self.k, b"value", fields), 501)
+            answer = self.expect(self.s3.put(self.object_key, b"value", fields), 501)
             self.assertIn(b"extended attributes", answer.body)
-        self.assertEqual(texts(self.ok(self.s3.get(self.b, versions="")), "Version/Key"), [])
+        self.assertEqual(texts(self.ok(self.s3.get(self.bucket, versions="")), "Version/Key"), [])
         version = self.put()
         self.ok(self.retain("COMPLIANCE", LATE, versionId=version))
 
@@ -37,4 +37,4 @@ class WithoutAttributes(LockTest, BackupTest):
                       "--volumes", ",".join(c.names()))
         c.start_master()
         self.is_locked(version)
-        self.assertEqual(self.lock_of(self.k, versionId=version), ("COMPLIANCE", LATE, None))
+        self.assertEqual(self.lock_of(self.object_key, versionId=version), ("COMPLIANCE", LATE, None))

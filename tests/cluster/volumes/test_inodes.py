@@ -12,7 +12,7 @@ MANY_INODES = 100_000
 
 class Inodes(ClusterTest):
     def setUp(self):
-        c = self.c = self.new_cluster(volumes=0, replicas=1, subvolumes=1, start=False)
+        c = self.cluster = self.new_cluster(volumes=0, replicas=1, subvolumes=1, start=False)
         self.disk = Path(c.path("disk"))
         self.disk.mkdir()
         options = f"size=64m,nr_inodes={MANY_INODES}"
@@ -44,25 +44,25 @@ class Inodes(ClusterTest):
             (self.disk / f"other-{percent}-{number}").touch()
 
     def cycle(self, key):
-        self.expect(fetch("PUT", self.c.url + key, b"x"), 201)
-        self.expect(fetch("DELETE", self.c.url + key), 204)
+        self.expect(fetch("PUT", self.cluster.url + key, b"x"), 201)
+        self.expect(fetch("DELETE", self.cluster.url + key), 204)
 
     def test_old_and_new_empty_directories_are_removed(self):
         for number in range(20):
             self.cycle(f"/old/{number}" + "x" * 40 * number)
         for path in ("00/00", "ff/ff", ".larder/tombstones/00/01", ".larder/tombstones/ff/ff/long-"):
             (self.top / path).mkdir(parents=True, exist_ok=True)
-        self.c.settle()
+        self.cluster.settle()
         self.assertGreater(len(self.empty_directories()), 20)
         self.use_inodes(60)
         self.wait_until_none_is_empty()
 
         for number in range(20):
             self.cycle(f"/new/{number}" + "x" * 40 * number)
-        self.c.settle()
+        self.cluster.settle()
         self.wait_until_none_is_empty()
-        self.assertEqual(self.c.larder("get", "/kept").stdout, b"kept")
-        self.assertEqual(self.c.larder("verify").returncode, 0)
+        self.assertEqual(self.cluster.larder("get", "/kept").stdout, b"kept")
+        self.assertEqual(self.cluster.larder("verify").returncode, 0)
 
     def test_a_small_disk_never_collects_empty_directories(self):
         """A cache would use up the inodes between two checks of the disk."""
@@ -71,22 +71,22 @@ class Inodes(ClusterTest):
         self.volume.start()
 
         for batch in range(3):
-            urls = [f"{self.c.url}/cache/{batch}/{number}" for number in range(400)]
+            urls = [f"{self.cluster.url}/cache/{batch}/{number}" for number in range(400)]
             with ThreadPoolExecutor(8) as pool:
                 list(pool.map(lambda url: self.expect(fetch("PUT", url, b"x"), 201), urls))
                 list(pool.map(lambda url: self.expect(fetch("DELETE", url), 204), urls))
-            self.c.settle()
+            self.cluster.settle()
             self.wait_until_none_is_empty()
 
     def test_the_status_warns(self):
         self.use_inodes(90)
         poll("the status warns", 30 * SLOW,
-             lambda: b"(90% of its inodes used)" in self.c.larder("status").stdout)
-        self.assertEqual(self.c.larder("status").returncode, 0)
+             lambda: b"(90% of its inodes used)" in self.cluster.larder("status").stdout)
+        self.assertEqual(self.cluster.larder("status").returncode, 0)
 
     def test_writers_share_a_directory_that_comes_and_goes(self):
         self.use_inodes(60)
-        alone = self.c.new_volume(directory=str(self.disk / "alone"), options=["--reserve", "1M"])
+        alone = self.cluster.new_volume(directory=str(self.disk / "alone"), options=["--reserve", "1M"])
 
         def write(number):
             url = f"{alone.url}/0a/0{number % 2}/{number}"

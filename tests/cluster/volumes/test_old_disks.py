@@ -10,62 +10,62 @@ from timing import racing
 
 class OlderCopyTest(ClusterTest):
     def setUp(self):
-        self.c = self.new_cluster(volumes=3, subvolumes=2)
-        self.volume = self.c.volumes[0]
-        self.objects = replicas.fill(self.c, 40)
+        self.cluster = self.new_cluster(volumes=3, subvolumes=2)
+        self.volume = self.cluster.volumes[0]
+        self.objects = replicas.fill(self.cluster, 40)
 
     def copy(self, disk):
-        subprocess.run(["cp", "-a", self.volume.dir + disk, self.c.path("copy")], check=True)
+        subprocess.run(["cp", "-a", self.volume.dir + disk, self.cluster.path("copy")], check=True)
 
     def put_back(self, disk):
         shutil.rmtree(self.volume.dir + disk)
-        shutil.move(self.c.path("copy"), self.volume.dir + disk)
-        self.assertTrue(replicas.short(self.c, self.objects))
+        shutil.move(self.cluster.path("copy"), self.volume.dir + disk)
+        self.assertTrue(replicas.short(self.cluster, self.objects))
 
     def restart_and_write(self):
         self.volume.start()
         for n in range(20):
             key = "/later/%d" % n
             self.objects[key] = key.encode()
-            self.soon(lambda k=key: self.c.put(k, k), 201)
-        self.c.wait_idle()
-        replicas.wait_recorded(self.c, [self.c.master])
+            self.soon(lambda k=key: self.cluster.put(k, k), 201)
+        self.cluster.wait_idle()
+        replicas.wait_recorded(self.cluster, [self.cluster.master])
 
     def test_one_disk_is_refilled_automatically(self):
-        self.c.catch_up()
+        self.cluster.catch_up()
         self.volume.stop()
         self.copy("/sv01")
         self.restart_and_write()
         self.volume.kill()
         self.put_back("/sv01")
         self.volume.start()
-        poll("the disk is refilled", 30, lambda: not replicas.short(self.c, self.objects), every=0.1)
-        log = self.c.master.log_text()
+        poll("the disk is refilled", 30, lambda: not replicas.short(self.cluster, self.objects), every=0.1)
+        log = self.cluster.master.log_text()
         self.assertIn("disk=sv01 event=disk-replaced", log)
         self.assertEqual(log.count("event=disk-replaced"), 1)
 
     def test_a_whole_volume_while_the_master_is_down(self):
-        self.c.catch_up()
+        self.cluster.catch_up()
         self.volume.stop()
         self.copy("")
         self.restart_and_write()
-        self.c.master.stop()
+        self.cluster.master.stop()
         self.volume.stop()
         self.put_back("")
         self.volume.start()
         with racing():  # The command must wait for the repair itself.
-            self.c.start_master()
-        self.assertEqual(self.c.larder("repair", "--wait").returncode, 0)
-        replicas.confirm(self.c, self.objects)
+            self.cluster.start_master()
+        self.assertEqual(self.cluster.larder("repair", "--wait").returncode, 0)
+        replicas.confirm(self.cluster, self.objects)
 
     def test_writes_raise_the_stamp_and_a_crash_is_no_rollback(self):
-        replicas.wait_recorded(self.c, [self.c.master])
+        replicas.wait_recorded(self.cluster, [self.cluster.master])
         before = replicas.stamps(self.volume)
-        self.assertEqual(self.c.put("/one-more", "data").status, 201)
+        self.assertEqual(self.cluster.put("/one-more", "data").status, 201)
         poll("a stamp rises", 30, lambda: replicas.stamps(self.volume) != before)
         self.volume.kill()
         self.restart_and_write()
-        self.assertNotIn("event=disk-replaced", self.c.master.log_text())
+        self.assertNotIn("event=disk-replaced", self.cluster.master.log_text())
 
 
 class DeletedKeysTest(ClusterTest):

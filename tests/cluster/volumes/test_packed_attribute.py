@@ -17,7 +17,7 @@ class PackedAttribute(RebuildTest):
             value = b"x" * size
             headers = {"content-type": "text/odd",
                        "x-amz-checksum-crc32": b64(zlib.crc32(value).to_bytes(4, "big"))}
-            kept, lost, copy = ("%s/%s-%d" % (self.b, name, size) for name in ("kept", "lost", "copy"))
+            kept, lost, copy = ("%s/%s-%d" % (self.bucket, name, size) for name in ("kept", "lost", "copy"))
             self.ok(self.s3.put(kept, value, headers))
             self.ok(self.s3.put(lost, value, headers))
             os.removexattr(*files_of(c, lost), INFO)

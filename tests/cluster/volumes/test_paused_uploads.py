@@ -11,51 +11,52 @@ HALF = b"x" * 100000
 class PausedUploads(S3Test):
     def setUp(self):
         super().setUp()
-        self.c = self.store(volumes=3, replicas=2)
-        self.key = self.b + "/paused"
+        self.cluster = self.store(volumes=3, replicas=2)
+        self.key = self.bucket + "/paused"
 
     def locked_keys(self):
-        return self.c.admin("/admin/status")["queues"]["locked_keys"]
+        return self.cluster.admin("/admin/status")["queues"]["locked_keys"]
 
     def pause(self, fields=None):
         """Returns the connection of an upload that has unlocked its key."""
         connection = self.s3.begin("PUT", self.key, HALF * 2, fields)
         self.addCleanup(connection.close)
         connection.send(HALF)
-        poll("the upload has paused", 30 * SLOW, lambda: self.c.record(self.key) and not self.locked_keys())
+        poll("the upload has paused", 30 * SLOW,
+             lambda: self.cluster.record(self.key) and not self.locked_keys())
         return connection
 
     def test_the_client_disconnects(self):
         connection = self.pause()
-        leaving = self.c.volumes[0].address
-        self.assertEqual(self.c.larder("drain", leaving).returncode, 0)
+        leaving = self.cluster.volumes[0].address
+        self.assertEqual(self.cluster.larder("drain", leaving).returncode, 0)
         poll("the refusal names the upload", 30 * SLOW, lambda: b"If an upload has paused" in self.expect(
-            fetch("POST", self.c.url + "/admin/remove-volume", leaving.encode()), 409).body)
+            fetch("POST", self.cluster.url + "/admin/remove-volume", leaving.encode()), 409).body)
         connection.close()
-        self.c.wait_idle()
-        done = self.c.larder("remove-volume", leaving)
+        self.cluster.wait_idle()
+        done = self.cluster.larder("remove-volume", leaving)
         self.assertEqual(done.returncode, 0, done)
 
     def test_the_client_continues_and_then_disconnects(self):
         self.pause().send(HALF[1:]).close()
-        self.c.wait_idle()
+        self.cluster.wait_idle()
 
     def test_the_condition_fails_after_the_pause(self):
         connection = self.pause({"If-None-Match": "*"})
         self.ok(self.s3.put(self.key, b"other"))
         self.expect(connection.send(HALF).answer(), 412)
-        self.c.wait_idle()
+        self.cluster.wait_idle()
         self.has(self.key, b"other")
 
     def test_another_upload_has_locked_the_key(self):
         connection = self.pause()
-        with Raw(self.c.port, 60) as other:  # A native upload keeps its lock while it pauses.
+        with Raw(self.cluster.port, 60) as other:  # A native upload keeps its lock while it pauses.
             other.send(b"PUT %s HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\n" % self.key.encode())
             poll("the key is locked", 30 * SLOW, self.locked_keys)
             connection.close()
             time.sleep(1)  # If the master needs longer to notice, this only repeats the first test.
             self.expect(other.send(b"other").answer(), 201)
-        self.c.wait_idle()
+        self.cluster.wait_idle()
         self.has(self.key, b"other")
 
 

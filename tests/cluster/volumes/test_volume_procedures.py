@@ -20,23 +20,23 @@ MOVE = "Move or rename a volume"
 
 class ProceduresTest(ClusterTest):
     def store(self, volumes=3, **options):
-        self.c = self.new_cluster(volumes=volumes, replicas=2, subvolumes=2,
-                                  master_options=["--grace", "0s"], **options)
-        self.objects = replicas.fill(self.c, 40)
-        self.volume = self.c.volumes[0]
+        self.cluster = self.new_cluster(volumes=volumes, replicas=2, subvolumes=2,
+                                        master_options=["--grace", "0s"], **options)
+        self.objects = replicas.fill(self.cluster, 40)
+        self.volume = self.cluster.volumes[0]
         self.fill = {"VOLUME": self.volume.address, "DIR": self.volume.dir, "DISK": "sv01"}
-        return self.c, self.volume
+        return self.cluster, self.volume
 
     def follow(self, heading, instead=None, without=None, **fill):
         """Runs a procedure, checks the replicas, and returns the status. The volume `without` leaves."""
         with racing():  # A procedure must include all the waiting that it needs.
-            output = procedures.run(self.c, PAGE, heading, dict(self.fill, **fill), instead)
+            output = procedures.run(self.cluster, PAGE, heading, dict(self.fill, **fill), instead)
             if heading == REMOVE:
                 without.stop()
-            status = self.c.larder("status")
+            status = self.cluster.larder("status")
         self.assertEqual(status.returncode, 0, output + status.stdout.decode())
         self.assertRegex(status.stdout, b"(?m)^ready$")
-        replicas.confirm(self.c, self.objects, [v for v in self.c.volumes if v is not without])
+        replicas.confirm(self.cluster, self.objects, [v for v in self.cluster.volumes if v is not without])
         return status.stdout.decode()
 
     def test_no_procedure_is_left_out(self):

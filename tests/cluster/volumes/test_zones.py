@@ -196,7 +196,7 @@ class MultipartZones(S3Test):
         c.master = c.new_master()
         c.start_master()
         self.enter(c.master)
-        key = self.b + "/joined"
+        key = self.bucket + "/joined"
         self.put_in_parts(key, [PART, b"the end"])
         self.has(key, PART + b"the end")
         record = c.record(key)

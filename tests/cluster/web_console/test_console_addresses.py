@@ -31,14 +31,14 @@ class AddressTest(S3Test):
 
     def setUp(self):
         self.enter(self.cluster.master, account=ROOT)
-        self.key = self.b + "/k"
+        self.key = self.bucket + "/k"
         self.ok(self.s3.put(self.key, b"v"))
 
     def deny(self, operator):
         statement = {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject",
                      "Resource": "arn:aws:s3:::" + self.key[1:],
                      "Condition": {operator: {"aws:SourceIp": OFFICE}}}
-        self.expect(self.s3.put(self.b, json.dumps({"Statement": [statement]}).encode(), policy=""), 204)
+        self.expect(self.s3.put(self.bucket, json.dumps({"Statement": [statement]}).encode(), policy=""), 204)
 
     def downloads(self, console):
         """Returns the statuses of a download from HERE and of one from OFFICE."""
