@@ -1,4 +1,4 @@
-/* Begins and ends the jobs of `larder disk`, `larder join` and `larder token`, and has the checks,
+/* Begins and ends the jobs that change the package's service, and has the checks,
  * questions and edits of server.conf that they share. */
 #include "tools/larder/commands/machine/job.h"
 
@@ -38,6 +38,15 @@ bool job_reload(struct job *job)
         if (disk_survey_find_disk(&job->survey, options->forget.items[i]))
             ok = disk_survey_add(&job->survey, options->forget.items[i]);
     return ok;
+}
+
+bool job_lock(struct job *job)
+{
+    if (!service_lock(&job->service) || !server_conf_check(&job->service))
+        return false;
+    if (!job_reload(job))
+        return false;
+    return job_check_temporary(job);
 }
 
 bool job_knows(const struct job *job, const char *path)
@@ -191,11 +200,9 @@ bool job_require_store(const struct job *job)
                      "their place and run 'larder disk replace DIR...'",
                      buf_text(&job->service.conf_path));
     else
-        output_error("the service has no store yet. To create a store, make a directory on each "
-                     "disk with 'install -d -o larder -g larder DIR...', list them in the line "
-                     "'dir' of %s, and run 'systemctl enable --now " SERVICE_UNIT
-                     "'. To add this machine to a store, use 'larder join'. %s",
-                     buf_text(&job->service.conf_path), job->by_hand);
+        output_error("the service has no store yet. To create a store, run 'larder init DIR...'. "
+                     "To add this machine to a store, use 'larder join'. %s",
+                     job->by_hand);
     return false;
 }
 

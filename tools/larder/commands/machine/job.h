@@ -1,5 +1,5 @@
 /*
- * A *job* is one run of `larder disk`, `larder join` or `larder token`. These commands change the
+ * A *job* is one run of a command such as `larder init`, `disk` or `join`. These change the
  * package's service by editing server.conf, and by running `larder server --setup-only`, systemctl,
  * and other commands of larder. Each job has the same stages:
  *
@@ -45,6 +45,7 @@ struct job {
     const char *by_hand; /* What to do instead if the service does not run the store. */
     char paths[DISKS_MAX][DISK_PATH_SIZE]; /* The directories on the command line. */
     size_t count;
+    bool keeps_disks; /* `larder join` was given no directories, so `paths` has those that work. */
 
     struct service service;
     struct server_conf conf;
@@ -75,6 +76,9 @@ struct job {
  * directories, `work` begins with the service's lock. */
 int job_run(bool (*work)(struct job *job), const struct job_options *options, const char *by_hand,
             char *const *dirs, size_t count);
+/* Takes the service's lock, checks server.conf and the temporary directories, and reloads the job.
+ * A job without directories calls this before it checks what it will change. */
+bool job_lock(struct job *job) MUST_CHECK;
 /* Loads server.conf, and surveys the machine again. Pointers to disks become invalid. */
 bool job_reload(struct job *job) MUST_CHECK;
 

@@ -51,6 +51,29 @@ static bool check_directories(struct job *job)
     return true;
 }
 
+/* Gives a job without directories the working disks of this machine, which must be a member. */
+static bool keep_disks(struct job *job)
+{
+    if (!job_lock(job))
+        return false;
+
+    const struct membership *members = job->survey.members;
+    for (size_t i = 0; members && i < members->disk_count; i++) {
+        const struct disk *disk = &members->disks[i];
+        if (disk_survey_condition(&job->survey, disk) == DISK_WORKS)
+            memcpy(job->paths[job->count++], disk->path, DISK_PATH_SIZE);
+    }
+    if (!job->count) {
+        output_error("%s lists no working disk of a store, so give one directory for each disk, as "
+                     "in 'ssh OTHER larder token | larder join /mnt/disk1/larder'",
+                     buf_text(&job->service.conf_path));
+        return false;
+    }
+
+    job->keeps_disks = true;
+    return job_check_other_disks(job, false);
+}
+
 /* Checks that a member belongs to the token's store, and that the command names exactly its disks.
  * Each disk that has been initialized must still work. */
 static bool check_member(const struct job *job, const struct token *token)
@@ -67,7 +90,7 @@ static bool check_member(const struct job *job, const struct token *token)
                      "you no longer need that store, run 'systemctl stop " SERVICE_UNIT
                      "', and move its directories away",
                      members->disks[0].path);
-    else if (!fits)
+    else if (!fits && !job->keeps_disks)
         output_error("this machine is already part of the store, with %zu disk%s, beginning with "
                      "%s. To change its disks, use 'larder disk add', 'replace' or 'remove'",
                      members->disk_count, members->disk_count == 1 ? "" : "s",
@@ -209,10 +232,21 @@ static bool needs_secret(const struct job *job, const struct token *token)
     return revocations_have(&token->revoked, &secret);
 }
 
-/* Returns whether server.conf lists exactly the job's directories. */
+/* Returns whether the store has replaced secrets, and the member has yet to learn of that. */
+static bool has_new_revocations(const struct membership *members, const struct token *token)
+{
+    struct revocations merged = members->revoked;
+    revocations_merge(&merged, &token->revoked);
+    return strcmp(merged.hex, members->revoked.hex) != 0;
+}
+
+/* Returns whether server.conf lists exactly the disks that the machine is to have. */
 static bool is_configured(const struct job *job)
 {
     const struct option_list *dirs = &job->conf.options.dirs;
+    if (job->keeps_disks)
+        return true;
+
     bool is_same = dirs->count == job->count;
     for (size_t i = 0; i < job->count && is_same; i++)
         is_same = inspection_is_listed(dirs, job->paths[i]);
@@ -296,6 +330,13 @@ static bool run_setup(struct job *job, const struct buf *token)
     for (size_t i = 0; i < job->count; i++)
         if (job_is_unfinished(job, "replace", job->paths[i]) && !job->survey.members)
             child_add(&setup, "--replace=%s", job->paths[i]);
+
+    /* The setup needs every disk, unless it is excused. */
+    for (size_t i = 0; job->keeps_disks && i < job->survey.members->disk_count; i++) {
+        const char *path = job->survey.members->disks[i].path;
+        if (!job_names(job, path) && !inspection_is_listed(&job->conf.options.without, path))
+            child_add(&setup, "--without=%s", path);
+    }
     return service_run(&job->service, &setup, token, &banner);
 }
 
@@ -321,11 +362,16 @@ static bool set_up(struct job *job, const struct contact *contact, const struct 
         return false;
 
     if (needs_secret(job, &contact->machine.token)) {
-        const char *path = find_setting(job, SETTING_SECRET);
-        conf_edit_set(&job->conf.text, "secret", path);
-        if (!server_conf_write_secret(&job->service, path, &contact->machine.token.secret))
+        SCOPED_BUF path = BUF_INIT;
+        buf_addf(&path, "%s/secret", buf_text(&job->service.config_dir));
+        conf_edit_set(&job->conf.text, "secret", buf_text(&path));
+        if (!server_conf_write_secret(&job->service, buf_text(&path),
+                                      &contact->machine.token.secret))
             return false;
     }
+    /* That line would override the secret that the machine keeps for decrypting the access keys. */
+    if (is_member && has_new_revocations(job->survey.members, &contact->machine.token))
+        conf_edit_remove(&job->conf.text, "previous-secret", NULL);
     if (!server_conf_write_token(&job->service, token) || !job_save(job))
         return false;
 
@@ -417,9 +463,7 @@ bool join_refill(struct job *job)
 static bool needs_token(const struct membership *members, const struct token *token)
 {
     char path[FILE_PATH_SIZE];
-    struct revocations merged = members->revoked;
-    revocations_merge(&merged, &token->revoked);
-    return strcmp(merged.hex, members->revoked.hex) != 0 ||
+    return has_new_revocations(members, token) ||
            (members->secrets_at[0] && !stored_token_find(members, path));
 }
 
@@ -435,7 +479,11 @@ static bool join_store(struct job *job, struct contact *contact, const struct bu
     bool is_set_up = is_member && is_configured(job) &&
                      !needs_secret(job, &contact->machine.token) &&
                      !needs_token(job->survey.members, &contact->machine.token);
-    if (is_member && !is_set_up) {
+    if (is_member && has_new_revocations(job->survey.members, &contact->machine.token)) {
+        /* The machines with the new secrets cannot work with this one, so there is nothing to ask.
+         */
+        say("The store has replaced its secrets, so the service will restart with the new ones.\n");
+    } else if (is_member && !is_set_up) {
         job_examine_others(job);
         if (!job_announce_restart(job))
             return false;
@@ -488,7 +536,8 @@ bool join_again(struct job *job)
 
 static bool join(struct job *job)
 {
-    if (!check_directories(job))
+    bool has_directories = job->count ? check_directories(job) : keep_disks(job);
+    if (!has_directories)
         return false;
     return join_with(job, job->options.token);
 }
@@ -532,6 +581,8 @@ static const char summary[] =
     "installed the package and mounted the disks. Give one DIR for each disk. The command reads\n"
     "the output of 'larder token' from standard input, writes /etc/larder/server.conf, starts\n"
     "the service, and waits for the result. If it is interrupted, run it again.\n\n"
+    "A machine that already belongs to the store needs no DIR. The command then installs the\n"
+    "token's secrets, if they are newer than the machine's.\n\n"
     "A store gets failover as soon as three of its machines have the package etcd-server.\n\n"
     "To replace a machine, check it with 'larder ok-to-stop', switch it off, and give the new\n"
     "machine its host name or address.\n"
@@ -559,13 +610,13 @@ int join_run(int argc, char **argv)
          "continue without asking, unless objects would be lost"},
         JOB_OPTIONS(o),
     };
-    const struct option_program program = {"larder join", "[OPTION]... DIR...", summary, options,
+    const struct option_program program = {"larder join", "[OPTION]... [DIR]...", summary, options,
                                            sizeof options / sizeof *options};
 
     int rest = argc;
     enum options_result parsed = options_parse(&program, argc, argv, &rest);
     int result = parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
-    if (parsed == OPTIONS_OK && arguments_check_count(program.name, argc - rest, 1, DISKS_MAX) &&
+    if (parsed == OPTIONS_OK && arguments_check_count(program.name, argc - rest, 0, DISKS_MAX) &&
         read_token(path, &token))
         result = job_run(join, &o, BY_HAND("start 'larder server' with '--token FILE'"),
                          argv + rest, (size_t)(argc - rest));
