@@ -43,7 +43,9 @@ bool encrypted_disks_check_new(const struct machine *machine)
     for (size_t i = 0; i < members->disk_count; i++)
         if (!members->disks[i].initialized) {
             output_error("cannot add %s to the store, because a bucket has default encryption. "
-                         "Encrypt this machine's disks, and " DECLARE ". See " MANUAL,
+                         "Encrypt this machine's disks, and " DECLARE ". If you have removed the "
+                         "default encryption while this machine was stopped, start the machine "
+                         "once without the new disk. See " MANUAL,
                          members->disks[i].path);
             return false;
         }
