@@ -112,7 +112,7 @@ class Screenshots(NetworkTest):
         store = self.start_store()
         self.fill_store(store)
         self.sign_in(store)
-        self.take("console.png", "/", "Your data is safe")
+        self.take("pictures/console.png", "/", "Your data is safe")
         self.take("pictures/console-buckets.png", "/buckets", "photos")
         self.take("pictures/console-objects.png", "/keys?prefix=/photos/", "cat.jpg")
         self.take("pictures/console-keys.png", "/access-keys", "gallery")

@@ -31,7 +31,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The index of {{ $labels.instance }} has corrupt records"
-          description: "The master's log lists them; see larder-recovery(7)."
+          description: "Replace the index with 'larder rebuild' on that machine; see larder-recovery(7), 'The index is corrupt or lost'."
 
       - alert: LarderFailoverNotReady
         expr: max by (store, shard) (larder_failover_wanted) > max by (store, shard) (larder_failover_ready)
@@ -86,7 +86,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Only {{ $value | humanizePercentage }} of the store's capacity is free"
-          description: "Add a volume with 'larder add-volume HOST:PORT', or free up space."
+          description: "Free up space, or add a disk with 'larder disk add'; see larder-disks(7), 'Add a disk'."
 
       - alert: LarderDiskClosed
         expr: larder_volume_subvolume_state{state!="up"} == 1

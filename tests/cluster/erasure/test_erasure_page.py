@@ -22,7 +22,8 @@ class Page(CodedTest):
         c, key = self.coded_store("4+2", "--overwrite"), "/photos/??? a.jpg"
         for value in b"replaced", content(key):
             self.expect(c.put(key, value), 201, 204)
-        self.assertIn("4+2", procedures.run(c, PAGE, "Turn it on", instead={1: lambda: None}))
+        already_set = {"larder config set erasure 4+2": lambda: None}
+        self.assertIn("4+2", procedures.run(c, PAGE, "Turn it on", instead=already_set))
         wait_labels(c, key, labels_of("4+2"))
         c.master.stop()
         first, = pathlib.Path(c.dir).glob("*/??/??/*.1of4+2")
