@@ -1,4 +1,4 @@
-/* Lets `larder recover` run the checks of `larder verify`. */
+/* Lets other commands run the checks of `larder verify`. */
 #ifndef LARDER_TOOLS_VERIFY_H
 #define LARDER_TOOLS_VERIFY_H
 
@@ -28,6 +28,9 @@ struct verify_result {
 /* Several threads call this at once, each with its own client. */
 typedef void verify_visit(void *arg, struct client *client, const struct key *home,
                           const struct findings *findings);
+
+/* Works like `larder verify` without options. */
+struct verify_result verify_listed(const struct verify_plan *plan);
 
 /* Works like --missing-files, but calls `visit` for each unreadable version instead of printing. */
 struct verify_result verify_unreadable(const struct verify_plan *plan, verify_visit *visit,
