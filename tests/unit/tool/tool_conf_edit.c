@@ -27,6 +27,10 @@ START_TEST(an_edit_changes_only_its_lines)
         {conf_edit_set, "listen", "::", "listen = a\nrelay\nListen=b\n#\n",
          "relay\nlisten = ::\n#\n"},
         {conf_edit_set, "listen", "::", "# listen = a\n", "# listen = a\nlisten = ::\n"},
+        {conf_edit_put, "cors", "a,b", "cors = c\nrelay\nCORS=d,e\n#\n", "relay\ncors = a,b\n#\n"},
+        {conf_edit_put, "relay", "on", "no-relay # a=b\n# relay\n", "# a=b\nrelay = on\n# relay\n"},
+        {conf_edit_put, "relay", "off", "relay = yes\r\nrelay\r\ntls", "relay = off\r\ntls"},
+        {conf_edit_put, "name", "", "name = a\n", "name = \n"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         SCOPED_BUF text = BUF_INIT;

@@ -752,6 +752,9 @@ static const char *advice_for(enum http_fault fault)
 {
     if (fault == HTTP_FAULT_PORT_CLOSED && local_config_is_service())
         return ". Start it, or find out why it has stopped with 'systemctl status larder-server'";
+    if (fault == HTTP_FAULT_PORT_CLOSED && local_config_awaits_store())
+        return ". Start it, or specify its address with -m URL or LARDER_MASTER. If this machine "
+               "has no store yet, create one with 'larder init DIR...'";
     if (fault == HTTP_FAULT_PORT_CLOSED)
         return ". Start it, or specify its address with -m URL or LARDER_MASTER";
     if (fault == HTTP_FAULT_NAME)

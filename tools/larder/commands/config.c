@@ -1,5 +1,6 @@
 /* Implements `larder config`, which shows the report of `larder server` (server/settings/report.h),
- * and `larder config unset`, which leaves the work to that server (server/settings/unset.h). */
+ * and `larder config unset`, which leaves the work to that server (server/settings/unset.h).
+ * `larder config set` is a job (machine/config_set.h). */
 #include <ctype.h>
 #include <errno.h>
 #include <stdlib.h>
@@ -7,6 +8,8 @@
 #include <unistd.h>
 
 #include "common/base/loop.h"
+#include "tools/larder/commands/machine/config_set.h"
+#include "tools/larder/commands/machine/job.h"
 #include "tools/larder/commands/server.h"
 #include "tools/larder/server/options/given.h"
 #include "tools/larder/server/settings/report.h"
@@ -137,15 +140,8 @@ static bool announce(const struct settings_report *report, const struct setting_
 
     say("This machine's servers will restart.\n");
 
-    /* Name the other settings for which the store overrides this machine's own value. */
-    for (size_t i = 0; i < json_count(report->rows); i++) {
-        struct setting_row other = setting_row_read(json_item(report->rows, i));
-        if (other.origin != FROM_STORE || !*other.place)
-            continue;
-        say("The restart may also replace the store's '%s = %s' with this machine's value (%s).\n",
-            other.name, other.value, other.place);
+    if (settings_report_say_overridden(report))
         is_harmless = false;
-    }
 
     if (row->origin == FROM_STORE)
         say("If another machine is configured with this setting, its next start sets it again.\n");
@@ -288,15 +284,31 @@ static bool open_report(struct settings_report *report, const char *dir)
     return !error;
 }
 
+static int set(const struct config_options *options, char **words, size_t count)
+{
+    struct job_options job = {.dry_run = options->dry_run, .yes = options->yes};
+
+    /* The job refuses a store in this variable that is not the service's. */
+    if (options->store && setenv("LARDER_STORE", options->store, 1)) {
+        output_error("out of memory");
+        return EXIT_FAILED;
+    }
+    return config_set_run(&job, words, count);
+}
+
 static int run(const struct config_options *options, char **args, int count)
 {
     SCOPED_BUF dir = BUF_INIT;
     bool unsets = count && strcmp(args[0], "unset") == 0;
-    bool is_misused = unsets ? count != 2 || options->json : count > 1;
+    bool sets = count && strcmp(args[0], "set") == 0;
+    if (sets && count > 1 && !options->json)
+        return set(options, args + 1, (size_t)count - 1);
+
+    bool is_misused = unsets ? count != 2 || options->json : sets || count > 1;
     if (is_misused) {
         output_error(
-            "config: use 'larder config [--json] [NAME]' or 'larder config unset NAME'. To "
-            "set a value, edit server.conf or the server's command line, and restart it");
+            "config: use 'larder config [--json] [NAME]', 'larder config set NAME VALUE' or "
+            "'larder config unset NAME'");
         return EXIT_TROUBLE;
     }
 
@@ -334,17 +346,20 @@ int config_run(int argc, char **argv)
          "store that is configured in /etc/larder)"},
         {"json", 'j', OPTION_FLAG, &o.json, 0, 0, NULL, NULL, "print the settings as JSON"},
         {"dry-run", 'n', OPTION_FLAG, &o.dry_run, 0, 0, NULL, NULL,
-         "with unset, only say what would change"},
+         "with set or unset, only say what would change"},
         {"yes", 'y', OPTION_FLAG, &o.yes, 0, 0, NULL, NULL,
-         "with unset, do not ask for confirmation"},
+         "with set or unset, do not ask for confirmation"},
     };
 
     const struct option_program program = {
-        "larder config", "[OPTION]... [NAME | unset NAME]",
+        "larder config", "[OPTION]... [NAME | set NAME VALUE... | unset NAME]",
         "Shows the settings with which 'larder server' runs on this machine, and the origin of\n"
         "each: a file and line, the command line, a variable, a disk, the store, or the default.\n"
-        "It prints no secret. To change a setting, edit /etc/larder/server.conf, and restart the\n"
-        "service.\n\n"
+        "It prints no secret.\n\n"
+        "'set' writes one or more settings to /etc/larder/server.conf, restarts the service, and\n"
+        "says whether other machines need them too. Run it as root. It asks if a change could do\n"
+        "harm, and undoes a change with which the service cannot start. If it is interrupted, run\n"
+        "it again. A VALUE replaces a whole list, and a switch is 'on' or 'off'.\n\n"
         "A setting from a disk or the store is remembered, and applies even without its line.\n"
         "'unset' restores its default. It says what will change, asks if that could do harm, and\n"
         "restarts this machine's servers. See larder-server(8), 'Options that are remembered'.\n\n"
@@ -352,6 +367,8 @@ int config_run(int argc, char **argv)
         "Examples:\n"
         "  # Show all settings.\n"
         "  larder config\n"
+        "  # Give the store a further name, and use that name in shared links.\n"
+        "  larder config set name s3.example s3-url https://s3.example\n"
         "  # Stop trusting a proxy whose line you have deleted.\n"
         "  larder config unset trusted-proxy",
         options, sizeof options / sizeof options[0]};

@@ -39,11 +39,16 @@ static void replace_text(struct buf *text, struct buf *with)
 
 /* --- Options --- */
 
-bool conf_edit_can_hold(const char *value)
+bool conf_edit_can_put(const char *value)
 {
     size_t len = strlen(value);
-    return len && !strpbrk(value, ",\"\r\n\t\v\f") && !strchr(" '", *value) &&
-           value[len - 1] != ' ';
+    return !len ||
+           (!strpbrk(value, "\"\r\n\t\v\f") && !strchr(" '", *value) && value[len - 1] != ' ');
+}
+
+bool conf_edit_can_hold(const char *value)
+{
+    return *value && !strchr(value, ',') && conf_edit_can_put(value);
 }
 
 static void add_setting(struct buf *out, const char *name, const char *value)
@@ -57,6 +62,7 @@ struct change {
     bool removes;
     const char *removed; /* The item to remove, or NULL for all items. */
     const char *added;   /* The value of a new line, or NULL. */
+    bool is_whole;       /* That value is not a single item, and the option may be a flag. */
 };
 
 /* Copies a line of the option without the removed items. If the line changes, a comment at its end
@@ -95,10 +101,28 @@ static void copy_rest(struct buf *out, const struct buf *text, const struct line
     out->failed |= kept.failed;
 }
 
+/* Handles a line without a value, which can only be a flag. If that is the option, this copies only
+ * the line's comment, and returns true. */
+static bool copy_flag(struct buf *out, const struct line *line, const char *name)
+{
+    enum option_switch flag = OPTION_UNSET;
+    const struct option_spec spec = {.name = name, .kind = OPTION_SWITCH, .target = &flag};
+    const struct option_program program = {.name = "larder", .options = &spec, .count = 1};
+    out->failed |= !options_config_subset(&program, line->text, line->len, "server.conf");
+
+    const char *kept = flag == OPTION_UNSET ? line->text : memchr(line->text, '#', line->len);
+    if (kept)
+        buf_add(out, kept, (size_t)(line->text + line->full_len - kept));
+    return flag != OPTION_UNSET;
+}
+
 /* Copies the line with the removal applied. Returns whether the line sets the option. */
 static bool copy_line(struct buf *out, const struct buf *text, const struct line *line,
                       const struct change *change)
 {
+    if (change->is_whole && line->text[strcspn(line->text, "=#\r\n")] != '=')
+        return copy_flag(out, line, change->name);
+
     char *value = NULL;
     struct option_list items = {0};
     bool is_dir = !strcmp(change->name, "dir") || !strcmp(change->name, "forget") ||
@@ -144,7 +168,8 @@ static void apply(struct buf *text, const struct change *change)
     }
     buf_adds(&out, buf_text(&lines) + split);
 
-    out.failed |= lines.failed || (change->added && !conf_edit_can_hold(change->added));
+    bool (*is_valid)(const char *) = change->is_whole ? conf_edit_can_put : conf_edit_can_hold;
+    out.failed |= lines.failed || (change->added && !is_valid(change->added));
     replace_text(text, &out);
 }
 
@@ -161,6 +186,11 @@ void conf_edit_remove(struct buf *text, const char *name, const char *item)
 void conf_edit_set(struct buf *text, const char *name, const char *value)
 {
     apply(text, &(struct change){.name = name, .removes = true, .added = value});
+}
+
+void conf_edit_put(struct buf *text, const char *name, const char *value)
+{
+    apply(text, &(struct change){.name = name, .removes = true, .added = value, .is_whole = true});
 }
 
 /* --- Comments --- */

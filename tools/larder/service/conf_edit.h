@@ -23,6 +23,11 @@ void conf_edit_remove(struct buf *text, const char *name, const char *item);
 /* Replaces all lines of the option with one line. */
 void conf_edit_set(struct buf *text, const char *name, const char *value);
 
+/* Returns whether a line can hold `value`, which may be a whole list, or empty. */
+bool conf_edit_can_put(const char *value) MUST_CHECK;
+/* Works like conf_edit_set() for such a value. It also replaces the lines "NAME" and "no-NAME". */
+void conf_edit_put(struct buf *text, const char *name, const char *value);
+
 /* Counts the lines "# COMMENT". If `comment` ends with a space, any text may follow it. */
 size_t conf_edit_count_comments(const struct buf *text, const char *comment) MUST_CHECK;
 /* Removes those lines, and appends one if `is_wanted` is set. */

@@ -10,7 +10,7 @@
 #include "tools/larder/server/processes/child.h"
 #include "tools/larder/terminal/output.h"
 
-enum { DEFAULT_PORT = 3000, PORT_MAX = 65535, LISTED = 9, SPECS = LISTED + SETTINGS };
+enum { DEFAULT_PORT = 3000, PORT_MAX = 65535, LISTED = 11, SPECS = LISTED + SETTINGS };
 
 /* --- Files --- */
 
@@ -93,6 +93,25 @@ bool server_conf_write_secret(const struct service *service, const char *path,
     return false;
 }
 
+void server_conf_find_password(const struct service *service, struct buf *path)
+{
+    buf_addf(path, "%s/root-password", buf_text(&service->config_dir));
+}
+
+bool server_conf_read_password(const struct service *service, struct buf *password)
+{
+    SCOPED_BUF path = BUF_INIT;
+    server_conf_find_password(service, &path);
+    return read_file(service, &path, password);
+}
+
+bool server_conf_write_password(const struct service *service, const struct buf *password)
+{
+    SCOPED_BUF path = BUF_INIT;
+    server_conf_find_password(service, &path);
+    return write_file(service, &path, password);
+}
+
 /* --- Options --- */
 
 /* Fills `specs` with the options that these commands read, whose targets are in `conf`. */
@@ -111,6 +130,10 @@ static struct option_program describe(struct server_conf *conf, struct option_sp
          .max = PORT_MAX},
         {.name = "s3", .kind = OPTION_TEXT, .target = (void *)&conf->s3},
         {.name = "console", .kind = OPTION_TEXT, .target = (void *)&conf->console},
+        {.name = "root-user", .kind = OPTION_TEXT, .target = (void *)&o->root_user},
+        {.name = "root-password-file",
+         .kind = OPTION_TEXT,
+         .target = (void *)&o->root_password_file},
         {.name = "tls", .kind = OPTION_SWITCH, .target = &o->tls}};
 
     memcpy(specs, listed, sizeof listed);

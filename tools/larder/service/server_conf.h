@@ -16,7 +16,8 @@
 struct server_conf {
     struct buf text;
     struct buf saved; /* The text as it was last loaded or saved. */
-    /* The options in `saved` that concern directories, addresses and TLS. The others are zero. */
+    /* The options in `saved` that concern directories, addresses, TLS and the root access key.
+     * The others are zero. */
     struct server_options options;
     struct option_list machines;
     char *s3, *console; /* The values of those lines, or NULL. */
@@ -40,5 +41,13 @@ bool server_conf_write_token(const struct service *service, const struct buf *to
  * may come from a false record, so any other path is refused. */
 bool server_conf_write_secret(const struct service *service, const char *path,
                               const struct buf *secret) MUST_CHECK;
+
+/* Appends the path of the file root-password beside server.conf. */
+void server_conf_find_password(const struct service *service, struct buf *path);
+/* Appends the text of that file, or nothing if there is no such file. */
+bool server_conf_read_password(const struct service *service, struct buf *password) MUST_CHECK;
+/* Replaces that file atomically. Only root and the service can read a new file. */
+bool server_conf_write_password(const struct service *service,
+                                const struct buf *password) MUST_CHECK;
 
 #endif

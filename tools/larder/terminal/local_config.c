@@ -410,6 +410,18 @@ bool local_config_is_service(void)
     return is_service;
 }
 
+bool local_config_awaits_store(void)
+{
+    SCOPED_BUF path = BUF_INIT;
+    local_config_find_dir(&path);
+    if (!has_searched || master.len || has_skipped_file || !path.len)
+        return false;
+
+    /* A container has that file too, but no service. */
+    buf_adds(&path, "/server.conf");
+    return access(buf_text(&path), F_OK) == 0 && access("/run/systemd/system", F_OK) == 0;
+}
+
 static const char *text_or_null(const struct buf *result)
 {
     return result->len ? buf_text(result) : NULL;

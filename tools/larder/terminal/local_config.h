@@ -30,6 +30,8 @@ void local_config_load_for(const char *masters);
 void local_config_discover(void);
 /* Returns whether that search has found the store of the service larder-server. */
 bool local_config_is_service(void);
+/* Returns whether that search has found the package's server.conf, but no store. */
+bool local_config_awaits_store(void);
 
 /* Returns the masters, in the syntax of --master. */
 const char *local_config_master(void);

@@ -69,7 +69,8 @@ static const struct {
     {"alias|configure|config|login",
      "To choose a store, set LARDER_MASTER, LARDER_ACCESS_KEY and LARDER_SECRET_KEY. On the "
      "store's machine, --store DIR is enough"},
-    {"serve|start|run|init", "To run a store, run 'larder server DIR'"},
+    {"serve|start|run", "To run a store, run 'larder server DIR'"},
+    {"setup|install|bootstrap", "To set up a store as a service, run 'larder init DIR...'"},
     {"stop|restart|service",
      "Stop 'larder server' with Ctrl-C, or use systemctl if it runs as a service"},
     {"admin", "The commands for administration need no prefix, as in 'larder status'"},

@@ -151,6 +151,21 @@ void settings_report_warn(const struct settings_report *report)
     }
 }
 
+size_t settings_report_say_overridden(const struct settings_report *report)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < json_count(report->rows); i++) {
+        struct setting_row row = setting_row_read(json_item(report->rows, i));
+        if (row.origin != FROM_STORE || !*row.place)
+            continue;
+
+        say("The restart may also replace the store's '%s = %s' with this machine's value (%s).\n",
+            row.name, row.value, row.place);
+        count++;
+    }
+    return count;
+}
+
 void settings_report_close(struct settings_report *report)
 {
     if (report->dir >= 0)

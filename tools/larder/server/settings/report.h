@@ -62,6 +62,9 @@ int settings_report_reload(struct settings_report *report) MUST_CHECK;
 void settings_report_find_home(struct settings_report *report);
 /* Prints a warning for each setting that is left over. */
 void settings_report_warn(const struct settings_report *report);
+/* Names each setting for which a restart may replace the store's value with this machine's own.
+ * Returns their number. */
+size_t settings_report_say_overridden(const struct settings_report *report);
 void settings_report_close(struct settings_report *report);
 
 /* The supervisor marks its home directory until it closes it, to show that it is running. */

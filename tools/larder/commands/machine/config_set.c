@@ -1,0 +1,280 @@
+/*
+ * Implements `larder config set`. It writes lines of server.conf, and restarts the service. The
+ * service's report (server/settings/report.h) then shows whether the lines are in force, which also
+ * tells a repeated run whether it must still restart.
+ */
+#include "tools/larder/commands/machine/config_set.h"
+
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "tools/larder/commands/machine/store_steps.h"
+#include "tools/larder/server/failover/role.h"
+#include "tools/larder/server/network/addresses.h"
+#include "tools/larder/server/options/given.h"
+#include "tools/larder/server/options/shared_options.h"
+#include "tools/larder/server/settings/report.h"
+#include "tools/larder/service/conf_edit.h"
+#include "tools/larder/service/new_settings.h"
+#include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/output.h"
+#include "tools/larder/terminal/question.h"
+
+/* --- The report --- */
+
+/* Opens the report of the service's last run. If there is none, the report has no rows. */
+static void open_report(const struct job *job, struct settings_report *report)
+{
+    const char *dir = disk_survey_find_file(&job->survey, REPORT_FILE);
+    *report = (struct settings_report){.dir = -1};
+    if (dir && !settings_report_open(report, dir))
+        settings_report_find_home(report);
+}
+
+static struct setting_row find_row(const struct settings_report *report,
+                                   const struct new_setting *setting)
+{
+    return setting_row_read(json_find(report->rows, "name", setting->spec->name));
+}
+
+/* Returns whether the running service has read the present server.conf, and follows the lines. */
+static bool is_in_force(const struct job *job, const struct settings_report *report)
+{
+    const struct new_settings *settings = job->options.details;
+    uint64_t stamp = given_stamp(buf_text(&job->service.conf_path));
+    if (!job->service.is_active || !buf_equal(&job->conf.text, &job->conf.saved))
+        return false;
+
+    for (size_t i = 0; i < settings->count; i++) {
+        struct setting_row row = find_row(report, &settings->items[i]);
+        if (row.origin != FROM_FILE || row.stamp != stamp)
+            return false;
+    }
+    return true;
+}
+
+/* --- Checks --- */
+
+static bool check_file(const struct new_setting *setting)
+{
+    const char *path = buf_text(&setting->value);
+    if (!new_setting_names_file(setting) || access(path, R_OK) == 0)
+        return true;
+
+    output_error("the service cannot read %s: %s. Put the file there, or into /etc/larder, with "
+                 "'install -g larder -m 640'",
+                 path, strerror(errno));
+    return false;
+}
+
+static bool check_for_store(const struct job *job, const struct new_setting *setting)
+{
+    const struct membership *members = job->survey.members;
+    size_t disks = 0;
+    for (size_t i = 0; i < members->volumes.count; i++)
+        disks += !members->volumes.items[i].lost && !members->volumes.items[i].removed;
+
+    unsigned replicas = new_setting_replicas(setting);
+    if (setting_belongs_to_store(setting->spec) && role_of(members) == ROLE_VOLUMES)
+        output_error("%s applies to the whole store, and this machine has no master. Run the "
+                     "command on a machine that 'larder status' lists as a master",
+                     setting->spec->name);
+    else if (replicas > disks)
+        output_error("keeping %u replicas requires %u disks, but the store has only %zu. Add a "
+                     "disk first",
+                     replicas, replicas, disks);
+    else
+        return true;
+    return false;
+}
+
+/* Says what will change, and returns whether that needs no confirmation. */
+static bool announce(const struct job *job, const struct settings_report *report)
+{
+    const struct new_settings *settings = job->options.details;
+    bool is_harmless = true;
+
+    for (size_t i = 0; i < settings->count; i++) {
+        const struct new_setting *setting = &settings->items[i];
+        const char *before = find_row(report, setting).value;
+        const char *after = setting->value.len ? setting->value.data : "an empty value";
+        if (*before)
+            say("%s will change from %s to %s.\n", setting->spec->name, before, after);
+        else
+            say("%s will change to %s.\n", setting->spec->name, after);
+
+        const char *risk = new_setting_risk(setting, job->survey.members->replicas,
+                                            addresses_has_other_volumes(job->survey.members));
+        if (risk)
+            say("%s\n", risk);
+        is_harmless &= !risk;
+    }
+
+    size_t overridden = settings_report_say_overridden(report);
+    return is_harmless && !overridden;
+}
+
+static bool confirm(struct job *job)
+{
+    if (!job->options.yes && !job->options.dry_run)
+        job->options.yes = question_can_ask() && question_ask("Continue?");
+    if (job->options.yes || job->options.dry_run)
+        return true;
+
+    output_error("nothing was changed. To confirm the change, add --yes");
+    return false;
+}
+
+static bool plan(struct job *job, const struct settings_report *report)
+{
+    const struct new_settings *settings = job->options.details;
+    for (size_t i = 0; i < settings->count; i++)
+        if (!check_for_store(job, &settings->items[i]))
+            return false;
+    if (!job_check_temporary(job) || !job_check_other_disks(job, false))
+        return false;
+
+    if (!announce(job, report) && !confirm(job))
+        return false;
+    job_examine_others(job);
+    return job_announce_restart(job);
+}
+
+/* --- The verdict --- */
+
+/* Returns whether the store's roster has the value in this machine's row, if it keeps that. */
+static bool is_in_roster(const struct roster *roster, const struct setting_spec *spec,
+                         const struct setting_row *row)
+{
+    enum roster_option option = shared_options_find(spec->name);
+    if (!roster || option == ROSTER_OPTIONS)
+        return true;
+
+    const char *value = roster->options[option];
+    return strcmp(row->value, value && *value ? setting_in_words(spec, value) : row->standard) == 0;
+}
+
+static bool has_store_decided(const struct job *job)
+{
+    const struct new_settings *settings = job->options.details;
+    struct settings_report report;
+    open_report(job, &report);
+
+    bool has_decided = settings_report_is_running(&report);
+    for (size_t i = 0; i < settings->count && has_decided; i++) {
+        struct setting_row row = find_row(&report, &settings->items[i]);
+        has_decided = is_in_roster(job->store.roster, settings->items[i].spec, &row);
+    }
+
+    settings_report_close(&report);
+    return has_decided;
+}
+
+static void say_other_machines(const struct setting_spec *spec)
+{
+    if (setting_belongs_to_store(spec))
+        say("The other machines adopt it, and their masters restart in turn. If their server.conf\n"
+            "has a line '%s' too, delete it, because their next start would apply it.\n",
+            spec->name);
+    else
+        say("It applies only to this machine. Run the command on each machine that needs it.\n");
+}
+
+/* Prints each setting's value, and returns whether all lines are in force. */
+static bool judge(const struct job *job)
+{
+    const struct new_settings *settings = job->options.details;
+    struct settings_report report;
+    bool ok = true;
+    open_report(job, &report);
+
+    for (size_t i = 0; i < settings->count; i++) {
+        const struct setting_spec *spec = settings->items[i].spec;
+        struct setting_row row = find_row(&report, &settings->items[i]);
+        if (row.origin != FROM_FILE) {
+            output_error("%s has the new line, but %s is still %s. 'larder config' and "
+                         "'journalctl -u " SERVICE_UNIT "' show why",
+                         buf_text(&job->service.conf_path), spec->name, row.value);
+            ok = false;
+            continue;
+        }
+
+        say("Done: %s is %s.\n", spec->name, row.value);
+        if (addresses_has_other_volumes(job->survey.members))
+            say_other_machines(spec);
+    }
+
+    settings_report_close(&report);
+    return ok;
+}
+
+/* --- The job --- */
+
+/* Only writes the lines, because a start would create a store. */
+static bool set_before_store(struct job *job)
+{
+    if (job_end_if_dry_run(job))
+        return true;
+    if (!job_save(job))
+        return false;
+
+    say("Saved in %s, for the store that 'larder init' or 'larder join' sets up.\n",
+        buf_text(&job->service.conf_path));
+    return true;
+}
+
+static bool set_in_store(struct job *job)
+{
+    struct settings_report report;
+    open_report(job, &report);
+    bool needs_restart = !is_in_force(job, &report);
+    bool may_continue = !needs_restart || plan(job, &report);
+    settings_report_close(&report);
+
+    if (!may_continue)
+        return false;
+    if (job_end_if_dry_run(job))
+        return true;
+    if (needs_restart && !job_restart_or_undo(job))
+        return false;
+
+    if (!job_await_disks(job) || !job_await(job, has_store_decided, "the store has the setting") ||
+        !job_await_failover(job))
+        return false;
+    return judge(job);
+}
+
+static bool set(struct job *job)
+{
+    const struct new_settings *settings = job->options.details;
+    if (!service_lock(&job->service) || !server_conf_check(&job->service) || !job_reload(job))
+        return false;
+
+    for (size_t i = 0; i < settings->count; i++) {
+        const struct new_setting *setting = &settings->items[i];
+        if (!check_file(setting))
+            return false;
+        conf_edit_put(&job->conf.text, setting->spec->name, buf_text(&setting->value));
+    }
+
+    if (!job->survey.members && access(SERVICE_STATE_FILE, F_OK))
+        return set_before_store(job);
+    if (!job_require_store(job))
+        return false;
+    return set_in_store(job);
+}
+
+int config_set_run(struct job_options *options, char **words, size_t count)
+{
+    struct new_settings settings = {0};
+    options->details = &settings;
+
+    int result = EXIT_TROUBLE;
+    if (new_settings_parse(&settings, words, count) && new_settings_check(&settings))
+        result = job_run(set, options, BY_HAND("restart 'larder server' with the option"), NULL, 0);
+
+    new_settings_free(&settings);
+    options->details = NULL;
+    return result;
+}

@@ -1,0 +1,232 @@
+/* Parses and judges the arguments of `larder config set`; see new_settings.h. */
+#include "tools/larder/service/new_settings.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "common/base/text.h"
+#include "tools/larder/commands/server.h"
+#include "tools/larder/server/files.h"
+#include "tools/larder/service/conf_edit.h"
+#include "tools/larder/terminal/output.h"
+
+/* --- Rules --- */
+
+struct remark {
+    const char *names, *text;
+};
+
+/* The settings that need more than a line and a restart, with what to do instead. */
+static const struct remark other_jobs[] = {
+    {"dir|replace|forget|without|allow-loss",
+     "Use 'larder init' for a new store, and afterwards 'larder disk add', 'replace' or 'remove'"},
+    {"machines|token", "Add a machine with 'larder join', and remove it with 'larder retire'"},
+    {"secret|previous-secret", "Use 'larder secrets replace', or see larder-secrets(7)"},
+    {"sole-master", "Use 'larder take-over'"},
+    {"failover", "See larder-failover(7), 'Turn failover on or off'"},
+    {"state-file", "The service sets it itself"},
+};
+
+static const struct remark risks[] = {
+    {"erasure|erasure-above",
+     "The store will convert existing objects. That changes how much space they need, and which "
+     "failures they survive."},
+    {"min-replicas|sync", "That decides which failures can lose a write that was acknowledged."},
+    {"lifecycle-day", "If a day becomes shorter, lifecycle rules delete objects earlier."},
+    {"abandon-after", "Multipart uploads that have been open for longer will be deleted."},
+    {"secrets-dir",
+     "The secrets will move. Unless they are on the data disks, you must back them up; see "
+     "larder-secrets(7)."},
+    {"root-user", "The former root access key will be removed, if it has another name."},
+    {"tls|listen", "That decides who can reach the store, and clients may have to change between "
+                   "http:// and https://."},
+};
+
+static const char *find_remark(const struct remark *remarks, size_t count, const char *name)
+{
+    for (size_t i = 0; i < count; i++)
+        if (text_is_one_of(remarks[i].names, name))
+            return remarks[i].text;
+    return NULL;
+}
+
+/* Returns NULL if the command can change the setting, and otherwise what to do instead. */
+static const char *find_other_job(const struct setting_spec *spec)
+{
+    if (spec->scope == SCOPE_OWN_FILE)
+        return "Write it into the file that 'volume-config' names, without the prefix";
+
+    const char *job = find_remark(other_jobs, sizeof other_jobs / sizeof *other_jobs, spec->name);
+    if (!job && spec->scope == SCOPE_ACTION)
+        return "It is meant for a single start of 'larder server'";
+    return job;
+}
+
+static bool has_placeholder(const struct setting_spec *spec, const char *placeholders)
+{
+    return text_is_one_of(placeholders, spec->argument);
+}
+
+bool new_setting_names_file(const struct new_setting *setting)
+{
+    return setting->value.len && has_placeholder(setting->spec, "FILE");
+}
+
+unsigned new_setting_replicas(const struct new_setting *setting)
+{
+    uint64_t number;
+    if (setting->spec->rule != RULE_REPLICAS || !decimal_parse(buf_text(&setting->value), &number))
+        return 0;
+    return (unsigned)number;
+}
+
+const char *new_setting_risk(const struct new_setting *setting, unsigned replicas,
+                             bool has_other_machines)
+{
+    const struct setting_spec *spec = setting->spec;
+    unsigned wanted = new_setting_replicas(setting);
+    if (wanted && wanted < replicas)
+        return "The store will delete replicas of every object, and will survive fewer failures.";
+
+    bool links_machines = spec->links_machines || text_is_one_of("port|volume-port", spec->name);
+    if (links_machines && has_other_machines)
+        return "The other machines depend on this setting, and may no longer reach this machine.";
+    return find_remark(risks, sizeof risks / sizeof *risks, spec->name);
+}
+
+/* --- Parsing --- */
+
+/* Finds a setting that the command can change. Its name may have capitals and underscores. */
+static const struct setting_spec *find_spec(const char *typed, size_t len)
+{
+    SCOPED_BUF name = BUF_INIT;
+    for (size_t i = 0; i < len; i++)
+        buf_addc(&name, (char)(typed[i] == '_' ? '-' : tolower((unsigned char)typed[i])));
+    const char *text = name.len ? text_trim(name.data) : "";
+
+    const struct setting_spec *spec = settings_find(text);
+    const char *other_job = spec ? find_other_job(spec) : NULL;
+    if (!spec)
+        output_error("there is no setting '%s'. 'larder config' lists them all. Separate the items "
+                     "of a list with commas, and turn a setting off with 'NAME off'",
+                     options_redact(text));
+    else if (other_job)
+        output_error("'larder config set' does not change %s. %s", spec->name, other_job);
+    return other_job ? NULL : spec;
+}
+
+static bool add_setting(struct new_settings *settings, const struct setting_spec *spec,
+                        const char *value)
+{
+    char path[DISK_PATH_SIZE];
+    for (size_t i = 0; i < settings->count; i++)
+        if (settings->items[i].spec == spec) {
+            output_error("%s is given twice. Separate the items of a list with commas", spec->name);
+            return false;
+        }
+
+    if (*value && has_placeholder(spec, "FILE|DIR")) {
+        if (!files_absolute(value, false, path))
+            return false;
+        value = path;
+    }
+    if (!conf_edit_can_put(value)) {
+        output_error("the value of %s must be one line, without quotation marks or surrounding "
+                     "spaces",
+                     spec->name);
+        return false;
+    }
+
+    struct new_setting *setting = &settings->items[settings->count++];
+    setting->spec = spec;
+    buf_adds(&setting->value, value);
+    if (!buf_ok(&setting->value))
+        output_error("out of memory");
+    return buf_ok(&setting->value);
+}
+
+bool new_settings_parse(struct new_settings *settings, char *const *words, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        const char *equals = strchr(words[i], '=');
+        const struct setting_spec *spec = find_spec(words[i], strcspn(words[i], "="));
+        if (!spec)
+            return false;
+
+        if (!equals && i + 1 < count && strcmp(words[i + 1], "=") == 0)
+            i++;
+        if (!equals && ++i == count) {
+            output_error("the value is missing. Write 'larder config set %s %s'", spec->name,
+                         setting_is_flag(spec) ? "on" : "VALUE");
+            return false;
+        }
+
+        const char *value = equals ? equals + 1 + strspn(equals + 1, " ") : words[i];
+        if (!add_setting(settings, spec, value))
+            return false;
+    }
+    return true;
+}
+
+void new_settings_free(struct new_settings *settings)
+{
+    for (size_t i = 0; i < settings->count; i++)
+        buf_free(&settings->items[i].value);
+    settings->count = 0;
+}
+
+/* --- Checking the values --- */
+
+/* Checks the value's type and range. An error names the setting, and not a line of a file. */
+static bool check_type(const struct new_setting *setting)
+{
+    const struct setting_spec *spec = setting->spec;
+    struct settings_parser parser = {.program = {.name = "larder", .count = 1}};
+    parser.program.options = parser.specs;
+    parser.specs[0] = (struct option_spec){spec->name, 0,         spec->kind,    parser.targets,
+                                           spec->min,  spec->max, spec->choices, spec->argument,
+                                           spec->help};
+
+    SCOPED_BUF option = BUF_INIT;
+    char program[] = "larder";
+    int rest;
+    buf_addf(&option, "--%s=%s", spec->name, buf_text(&setting->value));
+    bool ok = buf_ok(&option) &&
+              options_parse(&parser.program, 2, (char *[]){program, option.data, NULL}, &rest) ==
+                  OPTIONS_OK;
+
+    options_free(&parser.program);
+    return ok;
+}
+
+/* Has `larder server` parse the lines from a file in memory, for its further rules. */
+static bool check_lines(const struct buf *lines)
+{
+    SCOPED_BUF path = BUF_INIT;
+    int fd = memfd_create("larder", MFD_CLOEXEC);
+    bool ok = fd >= 0 && !durable_write_all(fd, buf_text(lines), lines->len);
+    if (!ok)
+        output_error("cannot check the settings: %s", strerror(errno));
+
+    buf_addf(&path, "/proc/self/fd/%d", fd);
+    if (ok)
+        ok = server_check_config(buf_text(&path));
+    if (fd >= 0)
+        (void)close(fd);
+    return ok;
+}
+
+bool new_settings_check(const struct new_settings *settings)
+{
+    SCOPED_BUF lines = BUF_INIT;
+    for (size_t i = 0; i < settings->count; i++) {
+        const struct new_setting *setting = &settings->items[i];
+        if (!check_type(setting))
+            return false;
+        conf_edit_put(&lines, setting->spec->name, buf_text(&setting->value));
+    }
+    return check_lines(&lines);
+}

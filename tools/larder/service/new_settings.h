@@ -1,0 +1,36 @@
+/*
+ * The settings on the command line of `larder config set`, and the rules by which that command
+ * refuses them or asks first. Functions that return false have printed an error.
+ */
+#ifndef LARDER_TOOLS_NEW_SETTINGS_H
+#define LARDER_TOOLS_NEW_SETTINGS_H
+
+#include "tools/larder/server/settings/table.h"
+
+struct new_setting {
+    const struct setting_spec *spec;
+    struct buf value; /* A path is absolute. */
+};
+
+struct new_settings {
+    struct new_setting items[SETTING_SPECS_MAX];
+    size_t count;
+};
+
+/* Reads "NAME VALUE", "NAME=VALUE" or "NAME = VALUE" for each setting, into a zeroed struct. It
+ * refuses a setting that another command changes. Free the struct even after a failure. */
+bool new_settings_parse(struct new_settings *settings, char *const *words, size_t count) MUST_CHECK;
+/* Checks the values with the parser of `larder server`. */
+bool new_settings_check(const struct new_settings *settings) MUST_CHECK;
+void new_settings_free(struct new_settings *settings);
+
+/* Returns whether the value is a file that the service must read. It prints nothing. */
+bool new_setting_names_file(const struct new_setting *setting) MUST_CHECK;
+/* Returns the number of replicas that the setting fixes, or 0. */
+unsigned new_setting_replicas(const struct new_setting *setting);
+/* Describes the harm that the change may do to a store that keeps this many replicas. Returns NULL
+ * if the change needs no confirmation. */
+const char *new_setting_risk(const struct new_setting *setting, unsigned replicas,
+                             bool has_other_machines);
+
+#endif
