@@ -3,6 +3,8 @@ import pathlib
 import re
 import shlex
 
+import by_hand
+import procedures
 from clone import CloneTest
 from harness import ROOT
 from machines import AWS, MachinesTest, on, section
@@ -39,6 +41,7 @@ do sleep 0.1; done
 # With job control, the commands get their own process group, as they do in a terminal.
 WITHOUT_SYSTEMD = """
 apt install ./larder_*.deb; rm -r /run/systemd
+{prepare}
 set -m
 start() {{
     bash -ec {start} >>$TOP/clone/store.log 2>&1 &
@@ -86,8 +89,11 @@ class OneMachineTest(MachinesTest):
         self.assertRegex(said, r"(?m)^ready\nsurvives: no failure: there is only one replica$")
 
     def test_without_the_service(self):
-        start = shlex.quote(commands(section(INSTALL, "Run without the service")))
-        said = self.apart("boot 1\n" + on("store1", WITHOUT_SYSTEMD.format(start=start)))
+        directories, configuration, start = [
+            "\n".join(lines) for lines in procedures.steps(by_hand.PAGE, "Create a store")]
+        script = WITHOUT_SYSTEMD.format(prepare=f"{directories}\n{configuration}", start=shlex.quote(start))
+
+        said = self.apart(self.boot(["store1"]) + on("store1", script))
         self.assertRegex(said, r"(?s)\bready\n.*\bready\n.*\bhello\n$")
 
     def test_every_step(self):
@@ -96,7 +102,8 @@ class OneMachineTest(MachinesTest):
         install_files = own_certificate[:own_certificate.index("\nssh ") + 1]
         said = self.apart(
             AWS + "boot 5 client\n" + self.boot(["store1"], ["/mnt/disk1", "/mnt/disk2", "/mnt/disk3"])
-            + self.follow("Set up the store") + on("store1", ADD_APP) + on("client", USE_APP.format(ca=ca))
+            + self.follow("Set up the store") + on("store1", on_terminal("larder status"))
+            + on("store1", ADD_APP) + on("client", USE_APP.format(ca=ca))
             + on("client", "scp store1:/etc/larder/root-password .\n"
                  + sign_in("https://store1:3080", "$(cat root-password)", "--cacert ca.pem"))
             + on("store1", "set_up_copy")

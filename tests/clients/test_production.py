@@ -7,8 +7,10 @@ from machines import (AWS, COMPARE_FILES, HOSTS, PRODUCTION, SECRET_KEY, START, 
                       access_runbooks, on, restore_index, runbook, section)
 from transcript import assert_shown
 
+ONE_MACHINE = "tools/manual/larder-one-machine.7.md"
 METRICS = "tools/manual/larder-metrics.7.md"
 OFFSITE = "tools/manual/larder-offsite.7.md"
+JOIN_AGAIN = "ssh {other} larder token | larder join --yes /mnt/disk{{1,2}}/larder"
 STORE_HELLO = "larder bucket photos --create; echo hello | larder put photos/hello.txt"
 ASK_NGINX = ("curl -s -o /dev/null -w 'nginx: %{http_code}\\n' --retry 5 "
              "--cacert /mnt/disk1/larder/security/ca.pem https://store1/")
@@ -52,11 +54,7 @@ class ProductionTest(MachinesTest):
     SCRIPT_SECONDS = 480
 
     def follow(self, steps, hosts):
-        """After step 3, the reader repeats `larder status` until the cluster has formed."""
-        return "".join(self.blocks(section(PRODUCTION, f"Step {step}"), hosts, typed=True)
-                       + (on("store1", "until larder status | grep 'any one machine fails' >/dev/null; "
-                                       "do sleep 0.2; done") if step == 3 else "")
-                       for step in steps)
+        return "".join(self.blocks(section(PRODUCTION, f"Step {step}"), hosts, typed=True) for step in steps)
 
     def monitor(self, host):
         text = section(METRICS, "Set up Prometheus").replace("# On monitor", f"# On {host}")
@@ -65,7 +63,11 @@ class ProductionTest(MachinesTest):
         return self.blocks(text, HOSTS, typed=True)
 
     def install(self, host):
-        return self.boot([host]) + self.follow([2], [host])
+        return self.boot([host]) + by_hand.prepare([host])
+
+    def replace(self, host):
+        """Unplugs a machine, and installs the packages on a new machine with its name."""
+        return self.unplug(host) + self.boot([host]) + self.follow([2], [host])
 
     def install_unlisted(self, host):
         listen = "; echo 'listen = 0.0.0.0' >>server.conf" if host == "store1" else ""
@@ -87,8 +89,7 @@ class ProductionTest(MachinesTest):
         said = self.apart(
             "".join(self.install(host) + on(host, "sed -i 's|,/mnt/disk2.*||' /etc/larder/server.conf")
                     for host in HOSTS)
-            + self.follow([3], HOSTS) + on("store1", STORE_FILES)
-            + self.boot(["store5"]) + self.follow([2], ["store1"]).replace("ssh store1", "ssh store5")
+            + by_hand.found() + await_failover("store1") + on("store1", STORE_FILES) + self.install("store5")
             + "".join(on(host, "sed -i 's|,/mnt/disk2.*||; /^machines/s/$/,store5/' /etc/larder/server.conf")
                       for host in [*HOSTS, "store5"])
             + by_hand.join("store5", "store1") + by_hand.replace_only_disk(self, "store5")
@@ -97,38 +98,37 @@ class ProductionTest(MachinesTest):
 
     def test_change_the_cluster_secret(self):
         said = self.apart(
-            self.boot(HOSTS) + self.follow([2, 3], HOSTS) + on("store1", ADD_READER + "; set_up_copy")
+            "".join(map(self.install, HOSTS)) + by_hand.found() + await_failover("store1")
+            + on("store1", ADD_READER + "; set_up_copy")
             + "".join(on(host, "systemctl stop larder-server") for host in HOSTS)
-            + self.follow([3], HOSTS) + await_failover("store2") + on("store2", "larder key list")
+            + by_hand.found() + await_failover("store2") + on("store2", "larder key list")
             + on("store1", "run_night"))
         self.assertRegex(said, r"\nreader +read")
 
     def test_from_the_package_to_a_new_disk_and_the_access_log(self):
-        text = section(PRODUCTION, "Connect clients")
-        ca, console, user = re.search(r"(?s)the file `(\S+)`.* sign in at `(\S+)` as `(\w+)`", text).groups()
-        add_keys = re.sub(rf"larder key add {user} .*", r"\g<0> | tee $TOP/owner", text)
+        ca, console, user, password = re.search(
+            r"(?s)certificate, `(\S+)`.* open `(\S+)`. Sign in as `(\w+)`, with the password in `(\S+)`",
+            section(ONE_MACHINE, "Connect a client")).groups()
         lines, _ = procedures.steps("tools/manual/larder-access-log.7.md", "Who deleted this object?")
         search = "\n".join(lines).replace("DIR", "/mnt/disk1/larder") + " || true"  # It may find nothing.
         said = self.apart(
             AWS + self.boot(HOSTS) + self.follow([2, 3], HOSTS)
-            + self.blocks(add_keys, HOSTS) + f"{SECRET_KEY} $TOP/owner >$TOP/password\n"
+            + on("store1", f"cp {password} $TOP/password")
             + on("store1", USE_THE_KEY.format(ca=ca, console=console, user=user))
             + by_hand.replace_disk(self, "store2", "/mnt/disk2")
             + on("store1", f"curl -fsS --cacert {ca} https://store3:9000/photos/dog.jpg")
             + "".join(on(host, search) for host in HOSTS))
-        self.assertIn(f"Added '{user}' to the store.", said)
         self.assertRegex(said, r"(?s)>photos<.*\nready\n.*\nhello\n")
         self.assertRegex(said, rf'"access_key":"{user}".*"operation":"DeleteObject".*"status":204')
 
     def test_larder_server(self):
         one_address = section(PRODUCTION, "Give the store one address") + section(PRODUCTION, "HAProxy")
         said = self.apart(
-            "boot 4 lb\n" + self.boot(HOSTS) + self.follow([2, 3, 4], HOSTS)
+            "boot 4 lb\n" + self.boot(HOSTS) + self.follow([2, 3], HOSTS) + on("store1", "larder status")
             + on("store1", STORE_HELLO) + on("store2", "larder get photos/hello.txt; larder verify --deep")
             + runbook("store2", "Back up the index", page=OFFSITE) + self.monitor("store3")
             + on("store2", "set_up_copy") + self.blocks(one_address, [*HOSTS, "lb"])
-            + await_failover("store1") + self.blocks(section(PRODUCTION, "Connect clients"), HOSTS)
-            + on("store1", "larder key add app --bucket photos")
+            + await_failover("store1") + on("store1", "larder key add app --bucket photos")
             + self.blocks(section(PRODUCTION, "A reverse proxy"), HOSTS) + on("store1", ASK_NGINX)
             + await_failover("store1") + on("store3", READ_METRICS + "; larder stat photos/hello.txt")
             + on("store1", STORE_FILES)  # These are newer than the backup.
@@ -143,24 +143,24 @@ class ProductionTest(MachinesTest):
             + switch_failover("store1", "--failover") + await_failover("store1")
             + by_hand.replace_disk(self, "store2", "/mnt/disk2")
             + by_hand.replace_disk(self, "store1", "/mnt/disk1")
-            + await_failover("store1") + self.unplug("store3") + self.install("store3")
-            + by_hand.join("store3", "store1")
-            + await_failover("store3") + self.unplug("store1") + self.install("store1")
+            + await_failover("store1") + self.replace("store3")
+            + on("store3", JOIN_AGAIN.format(other="store1"))
+            + await_failover("store3") + self.replace("store1")
             + on("lb", READ_THROUGH_PROXY) + on("lb", READ_SHARED_LINK)
-            + by_hand.join("store1", "store3")
+            + on("store1", JOIN_AGAIN.format(other="store3"))
             + await_failover("store1") + on("store1", "larder key list")
             + access_runbooks("/mnt/disk1/larder/security")
             + runbook("store3", "Remove a machine")
             + await_status("store1", "Failover needs a third machine") + on("store1", COMPARE_FILES)
             + "ip link delete port$(cat $TOP/lb.pid)\n" + on("store2", "run_night"))
-        assert_shown(said, section(PRODUCTION, "Step 4"))
+        assert_shown(said, section(PRODUCTION, "Step 3"))
         first_status = said.partition("\nhello\n")[0]
         self.assertIn("with 3 replicas of each object", first_status)
         self.assertCountEqual(re.findall(r"/volume +store(\d):300[12] +up", first_status), "112233")
         self.assertCountEqual(re.findall(r"store(\d):3000 +(?:leader|follower) +up", first_status), "123")
         self.assertRegex(said, r"(?s)\nhello\n.*every replica was read; all is well\n"
                                r".*/var/backups/larder/index: \d+ keys.*SUCCESS: 1 rule files found")
-        self.assertIn("Added 'owner' to the store.", said)
+        self.assertRegex(said, r"\nowner +admin,keys")
         self.assertCountEqual(re.findall(r"store(\d):300[12]\S* +there", said), "123")
         self.assertIn("\nnginx: 403\n", said)
         self.assertRegex(said, r"\napp +read,write +/photos/\n")

@@ -10,22 +10,21 @@ import textwrap
 import http11
 import kinds
 from booted import BootedTest, Container
-from harness import ROOT, Raw, poll
+from harness import ROOT, Raw
 from namespaces import NetworkTest
 from offsite_drill import DrillSteps
 from supervised import Endpoint
 
 FIRST_DISK = "/mnt/disk1/larder"
-# The machines have no ssh, so this function leaves the copying to the test.
-SCP = 'scp() { echo "scp $PWD/${*: -2}"; }\n'
+# The machines have no ssh, so the test runs such a command, and gives its output to the rest of the line.
+SSH = re.compile(r"(?m)^ssh (\w+) (.*?) \| ")
 
 
 def blocks(page, first_heading, last_heading):
-    """Returns the kind and the text of the commands and files from one heading up to another."""
+    """Returns the blocks of commands from one heading up to another."""
     text = pathlib.Path(ROOT, f"tools/manual/larder-{page}.7.md").read_text()
     section = text[text.index("# " + first_heading):text.index("# " + last_heading)]
-    return [(kind, textwrap.dedent(block))
-            for kind, block in re.findall(r"(?ms)^ *```(sh|ini)\n(.*?)^ *```", section)]
+    return [textwrap.dedent(block) for block in re.findall(r"(?ms)^ *```sh\n(.*?)^ *```", section)]
 
 
 class NamedEndpoint(Endpoint):
@@ -52,9 +51,9 @@ class NamedContainer(Container):
     def s3_as(self, account):
         return NamedEndpoint(self, account)
 
-    def sign_in(self, secret_key):
+    def sign_in(self):
         self.publish_ca(FIRST_DISK)
-        self.s3 = self.s3_as(("owner", secret_key))
+        self.s3 = self.s3_as(("owner", self.run("cat", "/etc/larder/root-password").strip()))
         return self
 
 
@@ -77,37 +76,28 @@ class ManualStores(DrillSteps, BootedTest, NetworkTest):
 
     def follow(self, *section):
         """Runs each block on the machines that its first line names, and returns the last output."""
-        for kind, block in blocks(*section):
+        for block in blocks(*section):
             title = block.partition("\n")[0]
             for machine in map(self.machines.get, re.findall(r"store\d", title)):
-                if kind == "ini":
-                    output = machine.run("tee", title.split()[1], data=block)
-                else:
-                    output = machine.shell(SCP + block)
-
-                for path, host, folder in re.findall(r"(?m)^scp (\S+) (\w+):(\S+)$", output):
-                    self.shell(f"podman cp {machine.name}:{path} {self.machines[host].name}:{folder}")
+                remote = SSH.search(block)
+                piped = self.machines[remote[1]].shell(remote[2]) if remote else None
+                output = machine.run("bash", "-eo", "pipefail", "-c", SSH.sub("", block), data=piped)
         return output
 
     def set_up_one_machine(self):
         store = NamedContainer(self, "store1", disks=3)
         self.machines = {"store1": store}
 
-        status = self.follow("one-machine", "Set up the store", "Keep an existing store")
-        self.assertIn("ready\nsurvives: any two disks", status)
-        return store.sign_in(store.run("cat", "/etc/larder/root-password").strip())
+        verdict = self.follow("one-machine", "Set up the store", "Connect a client")
+        self.assertIn("the store is ready.\nSurvives: any two disks", verdict)
+        return store.sign_in()
 
     def set_up_three_machines(self):
         self.machines = {name: NamedContainer(self, name, disks=2) for name in ("store1", "store2", "store3")}
-        store = self.machines["store1"]
 
-        self.follow("production", "Step 2", "Step 4")
-        has_failover = re.compile("(?s)ready\n.*if any one machine fails")
-        poll("the cluster has formed", 180, every=1,
-             condition=lambda: has_failover.match(store.shell("larder status || :")))
-
-        added = self.follow("production", "Connect clients", "Give the store one address")
-        return store.sign_in(re.search(r"Secret key: +(\S+)", added)[1])
+        verdict = self.follow("production", "Step 2", "Give the store one address")
+        self.assertIn("stays available if any one machine fails", verdict)
+        return self.machines["store1"].sign_in()
 
     def lose_everything(self):
         for machine in self.machines.values():
