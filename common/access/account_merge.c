@@ -14,6 +14,7 @@
 #include "common/access/account_links.h"
 #include "common/access/account_marks.h"
 #include "common/access/account_overrides.h"
+#include "common/access/account_rotation.h"
 #include "common/access/account_stamp.h"
 #include "common/access/account_text.h"
 #include "common/access/credentials.h"
@@ -383,7 +384,12 @@ static void merge_line(struct merge *merge, const struct account *given,
     if (merge->rules == RULES_IMPORT && account_marks_resemble_root(line))
         update_guessed_digest(merge->table, name, account, line);
 
-    if (may_be_root && revives_secret(merge, name, line)) {
+    /* A line without the mark may bring a root password back, but not if that has leaked. */
+    bool is_leaked_root = merge->source == SOURCE_MIRROR &&
+                          account_line_is_root(account_table_line(merge->table, name)) &&
+                          account_rotation_may_have_leaked(merge->table, line);
+
+    if ((may_be_root || is_leaked_root) && revives_secret(merge, name, line)) {
         merge->has_revoked_root = true;
     } else if (!is_root && !account->details[DETAIL_GROUPS] && ends_membership(merge, name, line)) {
         refuse(merge, name);

@@ -12,10 +12,29 @@
 
 /* Each rotation revokes this impossible line, so that the table remembers the revision. */
 #define ERA_LINE "#rotation -"
+/* Each demand for a rotation revokes this line in the same way. */
+#define LEAK_LINE "#leak -"
 
 uint64_t account_rotation_era(const struct account_table *table)
 {
     return account_table_revoked_at(table, ERA_LINE) + 1;
+}
+
+void account_rotation_demand(struct account_table *table)
+{
+    account_table_revoke(table, LEAK_LINE, true);
+}
+
+bool account_rotation_is_due(const struct account_table *table)
+{
+    return account_table_revoked_at(table, LEAK_LINE) > account_table_revoked_at(table, ERA_LINE);
+}
+
+bool account_rotation_may_have_leaked(const struct account_table *table, const char *line)
+{
+    uint64_t revoked_at = account_table_revoked_at(table, line);
+    return revoked_at && revoked_at <= account_table_revoked_at(table, ERA_LINE) &&
+           account_table_revoked_at(table, LEAK_LINE);
 }
 
 static bool has_secret_key(const struct account_entry *entry)

@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/stat.h>
 
 #include "common/base/buf.h"
@@ -31,7 +32,7 @@
 
 enum { LIFETIME_S = 15 * 60, SECRET_MIN = 16, PROOF_SIZE = 20 + 1 + SHA256_HEX + 1 };
 
-static bool is_set, has_previous;
+static bool is_set, has_previous, follows_leak;
 static unsigned char key[SHA256_SIZE], previous_key[SHA256_SIZE];
 
 static const char *const ticket_kinds[] = {
@@ -341,6 +342,8 @@ static const char *derive_key(const struct buf *raw, unsigned char derived[SHA25
 
     if (!crypto_digest(CRYPTO_SHA256, text.data, text.len, derived))
         return status_text(ST_NO_MEMORY);
+    if (derived == key)
+        follows_leak = strncasecmp(text.data, NEW_CA_PREFIX, strlen(NEW_CA_PREFIX)) == 0;
     return NULL;
 }
 
@@ -380,6 +383,11 @@ bool secret_setup(const char *path, char why[SECRET_WHY])
     if (is_set)
         http_signing_add(&signer);
     return is_set;
+}
+
+bool secret_follows_leak(void)
+{
+    return follows_leak;
 }
 
 bool secret_setup_previous(const char *path, char why[SECRET_WHY])

@@ -32,6 +32,10 @@ enum ticket_for { TICKET_FOR_VOLUME, TICKET_FOR_MASTER };
  * `why`. */
 bool secret_setup(const char *path, char why[SECRET_WHY]) MUST_CHECK;
 bool secret_is_set(void) MUST_CHECK;
+/* A secret with this prefix replaces secrets that have leaked, including the store's CA. */
+#define NEW_CA_PREFIX "larder-new-ca:"
+/* Returns whether the secret of secret_setup() has that prefix. */
+bool secret_follows_leak(void) MUST_CHECK;
 /* Fills an empty buffer with the secret in a file's content. For a text file, the encoding and
  * white space are ignored, so it does not matter how an editor saved it. A binary file is used
  * unchanged. Returns false if memory runs out. */

@@ -67,6 +67,7 @@ struct accounts {
     _Atomic uint64_t inputs; /* What `in_force` was made from, or 0 if it must be made again. */
     _Atomic uint64_t unstored_since_ms, oversized_until_ms; /* These are 0 if all is well. */
     _Atomic unsigned percent_full;
+    _Atomic bool needs_rotation;
     /* The lock protects the remaining members, and serializes the changes of `in_force`. */
     pthread_mutex_t lock;
     struct buf file; /* The last content of the file that was valid and had accounts. */
@@ -355,6 +356,8 @@ static bool compute(struct master *master)
 
     const char *why = accounts_read_stored(master, &stored);
     accounts->percent_full = account_space_percent(&stored.table, ACCOUNTS_TABLE_MAX);
+    accounts->needs_rotation = account_rotation_is_due(&stored.table) ||
+                               (stored.needs_reencryption && secret_follows_leak());
     stored.table.is_doubtful = why != NULL;
 
     lines.failed = merge_file(master, &stored.table) != ST_OK;
@@ -436,6 +439,11 @@ bool accounts_confirm(struct master *master, const struct account *account)
 unsigned accounts_percent_full(const struct master *master)
 {
     return master->accounts ? master->accounts->percent_full : 0;
+}
+
+bool accounts_need_rotation(const struct master *master)
+{
+    return master->accounts && master->accounts->needs_rotation;
 }
 
 /* --- Edits that cannot be stored --- */

@@ -47,6 +47,9 @@ bool accounts_are_stored(const struct master *master) MUST_CHECK;
 /* Returns how full the stored table was at the last accounts_refresh(). */
 unsigned accounts_percent_full(const struct master *master);
 
+/* Returns whether the cluster secret was replaced after a leak, but the secret keys were not. */
+bool accounts_need_rotation(const struct master *master) MUST_CHECK;
+
 /* Appends the first few names whose lines had this slip at the last accounts_refresh(). */
 void accounts_name_slips(const struct master *master, enum account_slip kind, struct buf *names);
 

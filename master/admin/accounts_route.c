@@ -223,6 +223,7 @@ void accounts_show(struct worker *worker, struct http_request *req)
     json_begin(&out);
     json_put_uint(&out, "revision", stored.table.revision);
     json_put_bool(&out, "needs_previous_secret", stored.needs_reencryption);
+    json_put_bool(&out, "needs_rotation", account_rotation_is_due(&stored.table));
     json_put_bool(&out, "separate_file", master->config->credentials_role == SOURCE_SEPARATE);
     if (!why && lists)
         add_list(master, &stored.table, &out);

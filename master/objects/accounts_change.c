@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "common/access/account_overrides.h"
+#include "common/access/account_rotation.h"
 #include "common/access/account_space.h"
 #include "common/access/secret.h"
 #include "common/base/idle.h"
@@ -180,6 +181,8 @@ static void attempt(void *arg)
     account_table_free(&change->table);
     change->table = stored.table;
     change->table.size_limit = change->is_full ? ACCOUNTS_TABLE_MAX : 0;
+    if (stored.needs_reencryption && secret_follows_leak() && !change->discards)
+        account_rotation_demand(&change->table);
 
     bool was_over_limit = is_over_limit(&change->table);
     size_t old_demand = account_space_demand(&change->table);

@@ -95,6 +95,10 @@ void accounts_name_slips(const struct master *master UNUSED, enum account_slip k
                          struct buf *names UNUSED)
 {
 }
+bool accounts_need_rotation(const struct master *master UNUSED)
+{
+    return false;
+}
 bool accounts_have_oversized_file(const struct master *master UNUSED)
 {
     return false;

@@ -161,10 +161,59 @@ START_TEST(no_old_file_revives_a_secret_key)
 }
 END_TEST
 
+/* Stores the root password "old", and takes these steps: 'l' is a leak, 'r' a rotation, 'b' both in
+ * one change, and 'p' a change of the password. */
+static void take_steps(const char *steps)
+{
+    account_table_set(&table, "root", "root old" ROOT);
+    commit(SPACIOUS);
+
+    for (const char *step = steps; *step; step++) {
+        SCOPED_BUF secrets = BUF_INIT;
+        buf_addf(&secrets, "'root':'new%zu'", strlen(step));
+        if (strchr("lb", *step))
+            account_rotation_demand(&table);
+        if (strchr("rb", *step))
+            ck_assert(rotate(table.revision, secrets.data, SPACIOUS) == ST_OK);
+        if (*step == 'p')
+            account_table_set(&table, "root", "root other" ROOT);
+        commit(SPACIOUS);
+    }
+}
+
+START_TEST(a_leak_demands_a_rotation_that_no_edit_undoes)
+{
+    static const struct {
+        const char *name, *steps;
+        bool is_due, can_return;
+    } rows[] = {
+        {"a new password", "p", false, true},
+        {"a routine rotation", "r", false, true},
+        {"a leak", "l", true, true},
+        {"a leak and its rotation", "lr", false, false},
+        {"both in one change", "b", false, false},
+        {"a password from before the leak", "plr", false, false},
+        {"a leak after a rotation", "rl", true, false},
+    };
+    FOR_EACH (row, rows) {
+        SCOPED_BUF mirror = BUF_INIT;
+        take_steps(row->steps);
+        ck_row(account_rotation_is_due(&table) == row->is_due);
+
+        /* `larder server` makes this edit if its root password is changed back. */
+        buf_adds(&mirror, "root old admin #+keys\n");
+        account_stamp_add(&mirror, table.revision, &table);
+        ck_row(revives(mirror.data, SOURCE_MIRROR) == row->can_return);
+        clear();
+    }
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {only_the_secret_key_changes, a_request_must_match_the_table,
-                                  no_old_file_revives_a_secret_key, NULL};
+                                  no_old_file_revives_a_secret_key,
+                                  a_leak_demands_a_rotation_that_no_edit_undoes, NULL};
     Suite *suite = suite_create("account_rotation");
     suite_case(suite, "account_rotation", tests);
     return suite_run(suite);

@@ -33,7 +33,7 @@ bool revocations_is_disguised(const struct revocations *list, const struct buf *
 }
 
 /* The plain SHA-256 of a cluster secret is the key of its signatures, so this uses an HMAC. */
-static bool make_fingerprint(const struct buf *secret, char hex[FINGERPRINT_LENGTH + 1])
+bool revocations_fingerprint(const struct buf *secret, char hex[FINGERPRINT_LENGTH + 1])
 {
     static const char purpose[] = "revoked";
     unsigned char digest[SHA256_SIZE];
@@ -79,13 +79,13 @@ bool revocations_are_same(const struct buf *secret, const struct buf *other)
 bool revocations_have(const struct revocations *list, const struct buf *secret)
 {
     char hex[FINGERPRINT_LENGTH + 1];
-    return make_fingerprint(secret, hex) && has_fingerprint(list, hex);
+    return revocations_fingerprint(secret, hex) && has_fingerprint(list, hex);
 }
 
 void revocations_add(struct revocations *list, const struct buf *former, const struct buf *present)
 {
     char hex[FINGERPRINT_LENGTH + 1];
-    if (!revocations_are_same(former, present) && make_fingerprint(former, hex))
+    if (!revocations_are_same(former, present) && revocations_fingerprint(former, hex))
         add_fingerprint(list, hex);
 }
 

@@ -11,10 +11,10 @@
 
 #include <stdbool.h>
 
+#include "common/access/secret.h"
 #include "common/base/attr.h"
 
-#define NEW_CA_PREFIX "larder-new-ca:"
-#define SEE_LEAK      "see larder-secrets(7), 'A disk, machine or token is lost'"
+#define SEE_LEAK "see larder-secrets(7), 'A disk, machine or token is lost'"
 
 struct buf;
 struct json;
@@ -35,6 +35,8 @@ struct revocations {
 
 enum ca_request { CA_KEPT, CA_REPLACED, CA_SECRET_TOO_SHORT };
 enum ca_request revocations_find_request(const struct buf *secret) MUST_CHECK;
+/* Returns false if the secret is empty. A fingerprint does not reveal the secret. */
+bool revocations_fingerprint(const struct buf *secret, char hex[FINGERPRINT_LENGTH + 1]) MUST_CHECK;
 bool revocations_are_same(const struct buf *secret, const struct buf *other) MUST_CHECK;
 bool revocations_have(const struct revocations *list, const struct buf *secret) MUST_CHECK;
 /* Returns whether `secret` is just the prefix, followed by `last` or by a revoked secret. */

@@ -502,11 +502,12 @@ bool root_key_store(struct machine *machine, struct buf *why)
     bool is_revoked =
         ok && key->outcome.has_changed && revision == account_stamp_revision(buf_text(&accounts));
 
-    /* The operator has changed the key back on purpose, so send it without the mark first. */
+    /* The operator has changed the key back on purpose, so send it without the mark first. The
+     * store ignores even that if the key was revoked after a leak. */
     if (is_revoked && has_operator_changed_key(machine)) {
-        is_revoked = false;
         ok = send_edit(machine, "", &accounts, &again, why) &&
              send_edit(machine, ACCOUNT_ROOT_MARK, &accounts, &again, why);
+        is_revoked = ok && revision == account_stamp_revision(buf_text(&accounts));
     }
 
     if (ok)

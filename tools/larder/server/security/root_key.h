@@ -5,7 +5,8 @@
  * is found by that mark and removed, so that a default such as minioadmin does not stay valid.
  *
  * A secret key that the store has revoked stays revoked while a machine merely keeps starting with
- * it. It applies again only if the operator changes the machine's root key back to it.
+ * it. It applies again only if the operator changes the machine's root key back to it, and never
+ * in this way if the store's secrets were replaced after a leak.
  *
  * No message contains the name, because it often equals the secret key.
  */
