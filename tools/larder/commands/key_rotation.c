@@ -46,6 +46,7 @@ struct rotation {
     size_t skipped;        /* The number of access keys that a separate master's file defines. */
     /* Whether new secret keys have been sent, and whether an earlier file has become FILE.old-N. */
     bool has_sent, has_renamed;
+    bool omits_root_password; /* The caller reports on the root password. */
     struct offsite_copies copies;
     struct buf *why;
 };
@@ -161,20 +162,27 @@ static void sign(void *secret, struct buf *lines, const struct http_head *head)
     access_key_sign(access_key_name(), buf_text(secret), NULL, lines, head);
 }
 
-/* Signs further requests with the caller's secret key in this file. Returns false if the file has
- * no such secret key. */
-static bool adopt_secret(struct rotation *rotation, const char *path)
+bool key_rotation_read_secret(const char *path, const char *name, struct buf *secret)
 {
     SCOPED_BUF text = BUF_INIT, start = BUF_INIT;
-    buf_addf(&start, "\n%s ", access_key_name());
+    buf_addf(&start, "\n%s ", name);
     if (durable_read(AT_FDCWD, path, &text))
         return false;
     const char *line = strstr(buf_text(&text), buf_text(&start));
     if (!line)
         return false;
 
-    buf_clear(&rotation->own_secret);
-    buf_add(&rotation->own_secret, line + start.len, strcspn(line + start.len, "\n"));
+    buf_clear(secret);
+    buf_add(secret, line + start.len, strcspn(line + start.len, "\n"));
+    return buf_ok(secret);
+}
+
+/* Signs further requests with the caller's secret key in this file. Returns false if the file has
+ * no such secret key. */
+static bool adopt_secret(struct rotation *rotation, const char *path)
+{
+    if (!key_rotation_read_secret(path, access_key_name(), &rotation->own_secret))
+        return false;
     http_signing_override(sign, &rotation->own_secret);
     return true;
 }
@@ -313,7 +321,7 @@ static const struct unchanged {
     {UNCHANGED_CLIENT_SECRET, "The OIDC client secret in ", ". Get a new one from the issuer.",
      false},
     {UNCHANGED_TLS_KEY, "Your TLS key in ", ". Have its certificate revoked too.", false},
-    {"offsite_credentials", "The credentials of an off-site copy, if 'larder follow' keeps one.",
+    {"offsite_credentials", "The credentials for the target of an offsite copy, if you have one.",
      "", true},
 };
 
@@ -351,7 +359,9 @@ static void add_unchanged(const struct rotation *rotation, bool json, struct buf
         /* Skip the TLS key that `larder server` has generated, and replaces along with its CA. */
         bool is_named = detail ? fnmatch("*/security*/server.pem", detail, 0) != 0
                                : unchanged[i].is_always_named;
-        if (is_named)
+        bool is_omitted = rotation->omits_root_password &&
+                          strcmp(unchanged[i].kind, UNCHANGED_ROOT_PASSWORD) == 0;
+        if (is_named && !is_omitted)
             add_advice(out, json, &unchanged[i], detail ? detail : "");
     }
 }
@@ -390,9 +400,49 @@ static void describe(const struct rotation *rotation, bool json, struct buf *out
     buf_adds(out, buf_text(&locked_out));
     buf_adds(out,
              "\nThis command does not replace the cluster secret and the CA. If they have leaked,\n"
-             "and a machine still has them, follow larder-secrets(7), and then run it again.\n");
+             "and a machine still has them, see 'larder secrets --help'.\n");
     buf_adds(out, "\nRemove any access key that you do not know with 'larder key remove NAME'.\n"
                   "Check 'anonymous' and the bucket policies too, which need no secret key.\n\n");
+}
+
+/* --- The interface --- */
+
+static void end_rotation(struct rotation *rotation)
+{
+    http_signing_override(NULL, NULL);
+    edited_file_close(&rotation->file);
+    json_free(rotation->list);
+    json_free(rotation->response);
+    buf_free(&rotation->own_secret);
+}
+
+bool key_rotation_check_file(const char *path, bool *is_used, struct buf *why)
+{
+    struct edited_file file = {.dir_fd = -1};
+    bool ok = key_open_secret_file(&file, path, HEADING, why);
+    *is_used = file.content.len > 0;
+    edited_file_close(&file);
+    return ok;
+}
+
+bool key_rotation_run_quietly(struct client *client, const char *path,
+                              struct rotation_outcome *outcome, struct buf *why)
+{
+    struct rotation rotation = {
+        .client = client, .file.dir_fd = -1, .omits_root_password = true, .why = why};
+
+    bool ok = key_open_secret_file(&rotation.file, path, HEADING, why);
+    if (ok)
+        ok = rotate(&rotation);
+
+    if (ok) {
+        outcome->has_root_key = json_member(rotation.response, UNCHANGED_ROOT_PASSWORD) != NULL;
+        add_unchanged(&rotation, false, &outcome->unchanged);
+        offsite_advise_new_tokens(&outcome->unchanged, &rotation.copies);
+    }
+
+    end_rotation(&rotation);
+    return ok;
 }
 
 bool key_rotation_run(struct client *client, const char *path, bool json,
@@ -419,10 +469,6 @@ bool key_rotation_run(struct client *client, const char *path, bool json,
                      why->len ? "; " : "", path);
     }
 
-    http_signing_override(NULL, NULL);
-    edited_file_close(&rotation.file);
-    json_free(rotation.list);
-    json_free(rotation.response);
-    buf_free(&rotation.own_secret);
+    end_rotation(&rotation);
     return ok;
 }

@@ -5,8 +5,8 @@
 #include <stdbool.h>
 
 #include "common/base/attr.h"
+#include "common/base/buf.h"
 
-struct buf;
 struct client;
 struct edited_file;
 struct json;
@@ -18,6 +18,21 @@ typedef bool key_list_printer(void *arg, const struct json *list);
  * appends the reason to `why`. */
 bool key_rotation_run(struct client *client, const char *path, bool json,
                       key_list_printer *print_list, void *arg, struct buf *why) MUST_CHECK;
+
+struct rotation_outcome {
+    bool has_root_key;
+    /* The report's list of the secrets that are unchanged, except for the root password. */
+    struct buf unchanged;
+};
+
+/* Works like key_rotation_run(), but fills in a zeroed `outcome` instead of printing a report. */
+bool key_rotation_run_quietly(struct client *client, const char *path,
+                              struct rotation_outcome *outcome, struct buf *why) MUST_CHECK;
+/* Checks that a rotation would accept the file. `is_used` says that an earlier one has written it.
+ */
+bool key_rotation_check_file(const char *path, bool *is_used, struct buf *why) MUST_CHECK;
+/* Reads the secret key of an access key from a rotation's file. It prints nothing. */
+bool key_rotation_read_secret(const char *path, const char *name, struct buf *secret) MUST_CHECK;
 
 /* Opens and locks a file for secret keys, which only the caller will be able to read. It refuses a
  * path in a data directory, and a file that has content but does not start with `heading`. */

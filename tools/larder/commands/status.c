@@ -13,6 +13,7 @@
 #include "common/protocol/routes.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/report.h"
+#include "tools/larder/commands/machine/secrets.h"
 #include "tools/larder/server/settings/report.h"
 #include "tools/larder/status/layouts.h"
 #include "tools/larder/terminal/arguments.h"
@@ -147,12 +148,16 @@ static int show_status(void *arg, char *const *none UNUSED, int count UNUSED)
     SCOPED_CLIENT *client = client_new(options->master);
     if (!client)
         return EXIT_TROUBLE;
-    if (!fetch_when_counted(client, &master) || !fetch(client, ROUTE_VOLUMES, &volumes))
-        return EXIT_FAILED;
 
-    int result = print_status(&master, &volumes, options);
-    if (!options->json)
+    bool has_responses = fetch_when_counted(client, &master);
+    if (has_responses)
+        has_responses = fetch(client, ROUTE_VOLUMES, &volumes);
+    int result = has_responses ? print_status(&master, &volumes, options) : EXIT_FAILED;
+
+    if (has_responses && !options->json)
         warn_of_deleted_lines();
+    if (!options->json)
+        secrets_warn_if_unfinished();
     return result;
 }
 

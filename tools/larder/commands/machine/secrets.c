@@ -1,10 +1,613 @@
-/* The entry point of `larder secrets`. */
+/*
+ * Implements `larder secrets replace`:
+ *
+ * 1. It restarts the service with a cluster secret that revokes the old secret and CA
+ *    (server/security/revocations.h).
+ * 2. It waits while the operator carries that secret to the other machines with `larder join`. The
+ *    secret must not travel through the store, because a thief has the store's keys.
+ * 3. It rotates all secret keys. That comes last, because a thief could read them until then.
+ *
+ * A comment in server.conf marks the job as unfinished. It has the fingerprint of the new secret,
+ * and is saved first, so a repeated run can tell whether that secret has reached its file.
+ */
+#include "tools/larder/commands/machine/secrets.h"
+
+#include <fcntl.h>
+#include <string.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+
+#include "common/base/json.h"
+#include "common/base/loop.h"
+#include "common/base/text.h"
+#include "common/protocol/routes.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/commands/key_rotation.h"
+#include "tools/larder/commands/machine/secrets_probe.h"
+#include "tools/larder/commands/machine/store_steps.h"
+#include "tools/larder/offsite/config.h"
+#include "tools/larder/server/files.h"
+#include "tools/larder/server/processes/child.h"
+#include "tools/larder/server/security/security.h"
+#include "tools/larder/service/conf_edit.h"
+#include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
+#include "tools/larder/terminal/question.h"
+
+#define UNFINISHED "Unfinished, so run 'larder secrets replace' again. The secret's fingerprint is "
+#define JOIN_LINE  "ssh %s larder token | larder join"
+
+enum { SECRET_BYTES = 32, POLL_MS = 1000, PATIENCE_MS = 30 * 60 * 1000 };
+
+struct replacement {
+    const char *keys_path;  /* The absolute path of FILE. */
+    struct buf secret_path; /* The file `secret` beside server.conf. */
+    struct buf secret;      /* The new cluster secret, once it is in that file. */
+    struct secrets_probe others;
+    struct secrets_probe planned; /* The machines as they were when the operator agreed. */
+    struct rotation_outcome rotation;
+};
+
+/* --- What other commands need --- */
+
+bool secrets_check_same_everywhere(struct job *job)
+{
+    struct secrets_probe probe = {0};
+    SCOPED_BUF hosts = BUF_INIT;
+    const char *own = job->survey.members->host;
+    bool ok = secrets_probe_run(&probe, job);
+    size_t count = secrets_probe_list(&probe, SECRETS_DIFFER, &hosts);
+    secrets_probe_free(&probe);
+    if (!ok || !count)
+        return ok;
+
+    if (conf_edit_count_comments(&job->conf.saved, UNFINISHED))
+        output_error("nothing was changed, because the store's secrets are half replaced. These "
+                     "machines are running with the old secrets: %s. Run '" JOIN_LINE "' on each",
+                     buf_text(&hosts), own);
+    else
+        output_error("nothing was changed, because these machines are running with other secrets, "
+                     "or with a wrong clock: %s. If the secrets were replaced there, run "
+                     "'ssh %.*s larder token | larder join' here. If they were replaced here, run "
+                     "'" JOIN_LINE "' there",
+                     buf_text(&hosts), (int)strcspn(buf_text(&hosts), ","), buf_text(&hosts), own);
+    return false;
+}
+
+void secrets_warn_if_unfinished(void)
+{
+    SCOPED_BUF path = BUF_INIT, text = BUF_INIT;
+    local_config_find_dir(&path);
+    buf_adds(&path, "/server.conf");
+    if (!local_config_is_service() || durable_read(AT_FDCWD, buf_text(&path), &text))
+        return;
+
+    if (conf_edit_count_comments(&text, UNFINISHED))
+        output_error("warning: this machine has not finished replacing the store's secrets, so the "
+                     "old secrets may still work. Machines that have the old secrets seem to be "
+                     "down until they have run 'larder join'. Unless that command is still "
+                     "running here, continue with 'larder secrets replace ~/new-keys'");
+}
+
+/* --- Checks --- */
+
+static bool format_comment(const struct buf *secret, struct buf *comment)
+{
+    char fingerprint[FINGERPRINT_LENGTH + 1];
+    if (!revocations_fingerprint(secret, fingerprint))
+        return false;
+    buf_addf(comment, UNFINISHED "%s", fingerprint);
+    return buf_ok(comment);
+}
+
+/* Reads the new secret, if an interrupted run has written it. */
+static void recall_secret(const struct job *job, struct replacement *replacement)
+{
+    SCOPED_BUF comment = BUF_INIT;
+    struct buf *secret = &replacement->secret;
+    bool is_new = !durable_read(AT_FDCWD, buf_text(&replacement->secret_path), secret) &&
+                  format_comment(secret, &comment) &&
+                  conf_edit_count_comments(&job->conf.saved, buf_text(&comment));
+    if (!is_new)
+        buf_clear(secret);
+}
+
+/* Reads the token of the service's last start, in which the next start finds the old secret. */
+static bool read_last_token(const struct job *job, struct token *token)
+{
+    static const char *const names[] = {"security/token", "security-copy/token"};
+    const char *secrets_at = job->survey.members->secrets_at;
+
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        const char *dir = *secrets_at ? secrets_at : disk_survey_find_file(&job->survey, names[i]);
+        SCOPED_BUF path = BUF_INIT;
+        if (!dir)
+            continue;
+
+        buf_addf(&path, "%s/%s", dir, names[i]);
+        if (token_try_read(token, buf_text(&path)))
+            return true;
+        token_free(token);
+    }
+    return false;
+}
+
+static bool check_old_secret(const struct job *job)
+{
+    struct token last = {0};
+    bool is_readable = read_last_token(job, &last);
+    token_free(&last);
+
+    if (!is_readable)
+        output_error("nothing was changed, because this machine has lost its copy of the old "
+                     "cluster secret, which decrypts the access keys. See larder-secrets(7), "
+                     "'The secrets directory is lost'");
+    return is_readable;
+}
+
+static bool check_keys_file(const struct job *job, const char *path)
+{
+    SCOPED_BUF why = BUF_INIT;
+    bool is_used;
+    service_become_root();
+    bool ok = key_rotation_check_file(path, &is_used, &why);
+    service_become_user(&job->service);
+
+    if (!ok)
+        output_error("%s", buf_text(&why));
+    else if (is_used && !conf_edit_count_comments(&job->conf.saved, UNFINISHED))
+        output_error("nothing was changed, because no replacement is unfinished here, and %s has "
+                     "the secret keys of an earlier one. To replace all secrets once more, name "
+                     "a new file",
+                     path);
+    else
+        return true;
+    return false;
+}
+
+/* A file that is replaced keeps its mode. */
+static bool check_private(const struct job *job, const char *path)
+{
+    struct stat dir, file;
+    bool is_public = !stat(buf_text(&job->service.config_dir), &dir) && (dir.st_mode & S_IXOTH) &&
+                     !stat(path, &file) && (file.st_mode & S_IROTH);
+    if (is_public)
+        output_error("nothing was changed, because every user could read the new secret in %s. "
+                     "First run 'chgrp larder %s; chmod 640 %s'",
+                     path, path, path);
+    return !is_public;
+}
+
+static struct json *fetch_accounts_state(const struct job *job)
+{
+    return client_get_json(job->client, ROUTE_ACCOUNTS "?revision", NULL);
+}
+
+/* Returns whether the store accepts writes, and has encrypted the access keys with its secret. */
+static bool can_change_keys(const struct job *job)
+{
+    if (!job->store.status.ready)
+        return false;
+    SCOPED_JSON *state = fetch_accounts_state(job);
+    return !json_bool(json_member(state, "needs_previous_secret"), true);
+}
+
+static bool check_store(struct job *job)
+{
+    if (!job_examine_store(job, NULL) || !can_change_keys(job)) {
+        output_error("nothing was changed, because the store must accept writes, and be able to "
+                     "read its access keys. 'larder status' says what to do first");
+        return false;
+    }
+
+    SCOPED_JSON *state = fetch_accounts_state(job);
+    if (!json_bool(json_member(state, "needs_rotation"), false))
+        return true;
+    output_error("nothing was changed, because an earlier replacement is unfinished. Run this "
+                 "command again on the machine where it began. If you began it by hand, or that "
+                 "machine is lost, finish it with 'larder key rotate-all ~/new-keys'");
+    return false;
+}
+
+static bool check_beginning(struct job *job, const struct replacement *replacement)
+{
+    return check_old_secret(job) && check_private(job, buf_text(&replacement->secret_path)) &&
+           secrets_check_same_everywhere(job) && check_store(job);
+}
+
+/* --- Consent --- */
+
+static void announce(const struct job *job, const struct replacement *replacement)
+{
+    if (replacement->secret.len) {
+        say("Continuing the unfinished replacement, with the cluster secret that it has created.\n"
+            "If that secret has leaked too, replace the secrets once more afterwards.\n");
+        return;
+    }
+
+    say("The cluster secret%s and all secret keys will be replaced, and all sessions\n"
+        "and shared links will end. Each client is locked out until you update it.\n",
+        security_issues_certificates(job->survey.members) ? ", the CA" : "");
+    if (replacement->planned.count)
+        say("The store will be unavailable until you have run one command on the other "
+            "machines.\n");
+    else
+        say("The service will restart, and the store will be unavailable meanwhile.\n");
+    say("The old secrets work until the end, so first close the store's ports in your firewall to\n"
+        "all but its remaining machines, and stop any proxy on those machines.\n");
+}
+
+static bool confirm(const struct job *job, const struct replacement *replacement)
+{
+    SCOPED_BUF hosts = BUF_INIT;
+    size_t absent = secrets_probe_list(&replacement->planned, SECRETS_UNKNOWN, &hosts);
+    if (absent)
+        say("These machines do not respond, and will keep accepting the old secrets: %s.\n",
+            buf_text(&hosts));
+
+    bool has_agreed = replacement->secret.len && !absent;
+    if (has_agreed || job->options.yes || job->options.dry_run)
+        return true;
+    if (question_ask_tty(absent ? "Continue without them?" : "Continue?"))
+        return true;
+    output_error("nothing was changed. To continue without a question, add --yes");
+    return false;
+}
+
+/* --- Step 1: this machine --- */
+
+static bool create_secret(struct job *job, struct replacement *replacement)
+{
+    unsigned char bytes[SECRET_BYTES];
+    char hex[2 * SECRET_BYTES + 1];
+    SCOPED_BUF secret = BUF_INIT, comment = BUF_INIT;
+    const char *path = buf_text(&replacement->secret_path);
+    if (getrandom(bytes, sizeof bytes, 0) != (ssize_t)sizeof bytes) {
+        output_error("the kernel provides no random numbers");
+        return false;
+    }
+
+    hex_encode(hex, bytes, sizeof bytes);
+    buf_addf(&secret, NEW_CA_PREFIX "%s\n", hex);
+    job->conf.text.failed |= !format_comment(&secret, &comment);
+    conf_edit_set_comment(&job->conf.text, UNFINISHED, false);
+    conf_edit_set_comment(&job->conf.text, buf_text(&comment), true);
+    if (!job_save(job))
+        return false;
+    if (!server_conf_write_secret(&job->service, path, &secret))
+        return false;
+
+    recall_secret(job, replacement);
+    if (!replacement->secret.len)
+        output_error("the service cannot read %s. Run 'chgrp larder %s; chmod 640 %s', and run "
+                     "this command again",
+                     path, path, path);
+    return replacement->secret.len > 0;
+}
+
+static bool runs_with_secret(const struct job *job, const struct buf *secret)
+{
+    struct token last = {0};
+    bool is_same = read_last_token(job, &last) && revocations_are_same(&last.secret, secret);
+    token_free(&last);
+    return is_same && job->service.is_active;
+}
+
+/* A failure is not undone, because the start may already have revoked the old secret. */
+static bool install_secret(struct job *job, struct replacement *replacement)
+{
+    if (!replacement->secret.len && !create_secret(job, replacement))
+        return false;
+    if (runs_with_secret(job, &replacement->secret))
+        return true;
+
+    /* The line `previous-secret` would hide the old secret, which the start keeps for the master.
+     */
+    conf_edit_set(&job->conf.text, "secret", buf_text(&replacement->secret_path));
+    conf_edit_remove(&job->conf.text, "previous-secret", NULL);
+    if (!job_save(job))
+        return false;
+    if (!server_conf_write_token(&job->service, &(struct buf)BUF_INIT))
+        return false;
+
+    if (!service_restart(&job->service))
+        return false;
+    return job_reload(job) && job_require_store(job);
+}
+
+/* --- Step 2: the other machines --- */
+
+static bool was_absent(const struct replacement *replacement, const char *host)
+{
+    const struct secrets_probe *planned = &replacement->planned;
+    for (size_t i = 0; i < planned->count; i++)
+        if (strcmp(planned->machines[i].host, host) == 0)
+            return planned->machines[i].state == SECRETS_UNKNOWN;
+    return false;
+}
+
+/* Appends the machines that must still join. A machine that has stopped responding since the
+ * operator agreed is one of them, because it restarts while it joins. */
+static void list_awaited(const struct replacement *replacement, struct buf *hosts)
+{
+    for (size_t i = 0; i < replacement->others.count; i++) {
+        const struct probed_machine *machine = &replacement->others.machines[i];
+        bool is_skipped =
+            machine->state == SECRETS_UNKNOWN && was_absent(replacement, machine->host);
+        if (machine->state != SECRETS_MATCH && !is_skipped)
+            buf_addf(hosts, "%s%s", hosts->len ? ", " : "", machine->host);
+    }
+}
+
+static bool await_machines(struct job *job, struct replacement *replacement)
+{
+    SCOPED_BUF said = BUF_INIT;
+    for (uint64_t until_ms = loop_now_ms() + PATIENCE_MS; loop_now_ms() < until_ms;) {
+        SCOPED_BUF hosts = BUF_INIT;
+        if (!secrets_probe_run(&replacement->others, job))
+            return false;
+        list_awaited(replacement, &hosts);
+        if (!hosts.len)
+            return true;
+
+        if (!said.len)
+            say("This machine has the new secrets. Run this as root on each machine below:\n\n"
+                "  " JOIN_LINE "\n\n"
+                "To do without a machine, switch it off, press Ctrl-C, and repeat this command.\n",
+                job->survey.members->host);
+        if (!buf_equal(&hosts, &said))
+            say("Waiting for %s.\n", buf_text(&hosts));
+        buf_clear(&said);
+        buf_adds(&said, buf_text(&hosts));
+
+        interrupt_sleep(POLL_MS);
+    }
+
+    output_error("gave up waiting for %s, so the old secret keys still work. Run the same command "
+                 "again to continue",
+                 buf_text(&said));
+    return false;
+}
+
+/* --- Step 3: the secret keys --- */
+
+static bool rotate_keys(struct job *job, struct replacement *replacement)
+{
+    SCOPED_BUF why = BUF_INIT;
+    output_note("Replacing the secret keys.");
+
+    service_become_root();
+    bool ok =
+        key_rotation_run_quietly(job->client, replacement->keys_path, &replacement->rotation, &why);
+    service_become_user(&job->service);
+
+    if (!ok)
+        output_error("cannot replace the secret keys: %s", buf_text(&why));
+    return ok;
+}
+
+/* Writes the root access key's new secret key to its file, and returns whether it has done so. Root
+ * writes only the usual file, because the service's user may control any other directory. */
+static bool update_root_password(const struct job *job, const char *keys_path)
+{
+    char *user = NULL, *file = NULL;
+    const struct option_spec specs[] = {
+        {.name = "root-user", .kind = OPTION_TEXT, .target = (void *)&user},
+        {.name = "root-password-file", .kind = OPTION_TEXT, .target = (void *)&file}};
+    const struct option_program program = {.name = "larder", .options = specs, .count = 2};
+    SCOPED_BUF usual = BUF_INIT, password = BUF_INIT;
+    server_conf_find_password(&job->service, &usual);
+
+    bool ok = options_config_subset(&program, buf_text(&job->conf.saved), job->conf.saved.len,
+                                    buf_text(&job->service.conf_path)) &&
+              user && file && strcmp(file, buf_text(&usual)) == 0;
+    if (ok) {
+        service_become_root();
+        ok = key_rotation_read_secret(keys_path, user, &password);
+        service_become_user(&job->service);
+    }
+
+    buf_addc(&password, '\n');
+    if (ok)
+        ok = server_conf_write_password(&job->service, &password);
+    if (ok)
+        say("The new password of '%s' is in %s.\n", user, file);
+    options_free(&program);
+    return ok;
+}
+
+/* `larder offsite status` renews the token of this machine's copy, if there is one. */
+static void renew_offsite_copy(const struct job *job)
+{
+    SCOPED_BUF name = BUF_INIT, report = BUF_INIT;
+    struct child command = {0};
+    service_become_root();
+    offsite_config_read_name(&name);
+
+    if (name.len) {
+        child_set_program(&command, "larder offsite", "larder");
+        child_add(&command, "offsite");
+        child_add(&command, "status");
+        if (service_run(NULL, &command, NULL, &report))
+            say("This machine's offsite copy has the new secrets.\n");
+        else
+            output_error("warning: this machine's offsite copy has a problem; see 'larder offsite "
+                         "status'");
+    }
+    service_become_user(&job->service);
+}
+
+/* --- The verdict --- */
+
+static void say_tasks(const struct job *job, const struct replacement *replacement,
+                      bool has_saved_password)
+{
+    const struct membership *members = job->survey.members;
+    const char *home = disk_survey_find_file(&job->survey, "security/ca.pem");
+
+    say("\nThese tasks remain:\n"
+        "  - Check 'larder key list' and the bucket policies, because a thief may have added an\n"
+        "    access key or changed a policy.\n"
+        "  - Give each client its secret key from %s. Then delete %s*.\n",
+        replacement->keys_path, replacement->keys_path);
+    if (security_issues_certificates(members))
+        say("  - Give each client, Prometheus and any proxy the new %s/security/ca.pem.\n"
+            "    Remove the old CA from every client, browser and system trust store.\n",
+            home ? home : "DIR");
+    if (replacement->rotation.has_root_key && (replacement->others.count || !has_saved_password))
+        say("  - Put the root access key's new secret key into the root password's file or "
+            "variable\n    on any %smachine that has one. The old password is revoked.\n",
+            has_saved_password ? "other " : "");
+    say("  - Make new backups of the secrets and the access keys, and delete the old backups.\n"
+        "  - Open the firewall again.\n");
+
+    say("\nlarder cannot change these secrets, so replace them yourself:\n%s\n",
+        buf_text(&replacement->rotation.unchanged));
+}
+
+static void say_verdict(const struct job *job, const struct replacement *replacement)
+{
+    SCOPED_BUF hosts = BUF_INIT;
+    if (!secrets_probe_list(&replacement->others, SECRETS_UNKNOWN, &hosts)) {
+        say("Done: the store's secrets are replaced.\n");
+        return;
+    }
+    say("Done: the store's secrets are replaced, except on %s.\n"
+        "Such a machine accepts the old secrets, so keep its firewall closed until you have run\n"
+        "'" JOIN_LINE "' on it. If it is gone for good, see 'larder retire --help'.\n",
+        buf_text(&hosts), job->survey.members->host);
+}
+
+static bool finish(struct job *job, struct replacement *replacement)
+{
+    if (!service_lock(&job->service) || !server_conf_load(&job->conf, &job->service))
+        return false;
+    if (!conf_edit_count_comments(&job->conf.saved, UNFINISHED)) {
+        output_error("another run of this command has finished the replacement; see its output");
+        return false;
+    }
+
+    if (!rotate_keys(job, replacement))
+        return false;
+    bool has_saved_password = update_root_password(job, replacement->keys_path);
+    renew_offsite_copy(job);
+    say_tasks(job, replacement, has_saved_password);
+
+    conf_edit_set_comment(&job->conf.text, UNFINISHED, false);
+    if (!job_save(job))
+        return false;
+    say_verdict(job, replacement);
+    return true;
+}
+
+/* --- The job --- */
+
+static bool check_machine(struct job *job, const struct replacement *replacement)
+{
+    if (!job_lock(job) || !job_require_store(job))
+        return false;
+
+    if (!job->survey.members->secured) {
+        output_error("the store has no secrets to replace, because it is open to every user of "
+                     "this machine. To require access keys, see larder-security(7)");
+        return false;
+    }
+    return check_keys_file(job, replacement->keys_path) && job_check_other_disks(job, false);
+}
+
+static bool replace_secrets(struct job *job, struct replacement *replacement)
+{
+    if (!check_machine(job, replacement))
+        return false;
+    recall_secret(job, replacement);
+    if (!replacement->secret.len && !check_beginning(job, replacement))
+        return false;
+    if (!secrets_probe_run(&replacement->planned, job))
+        return false;
+
+    announce(job, replacement);
+    if (!confirm(job, replacement))
+        return false;
+    if (job_end_if_dry_run(job))
+        return true;
+
+    if (!install_secret(job, replacement))
+        return false;
+
+    service_unlock(&job->service);
+    if (!await_machines(job, replacement))
+        return false;
+    if (!job_await(job, can_change_keys, "the store accepts writes with its new secret"))
+        return false;
+    return finish(job, replacement);
+}
+
+static bool work(struct job *job)
+{
+    struct replacement replacement = {.keys_path = job->options.details};
+    buf_addf(&replacement.secret_path, "%s/secret", buf_text(&job->service.config_dir));
+    bool ok = replace_secrets(job, &replacement);
+
+    buf_free(&replacement.secret_path);
+    buf_free(&replacement.secret);
+    buf_free(&replacement.rotation.unchanged);
+    secrets_probe_free(&replacement.others);
+    secrets_probe_free(&replacement.planned);
+    return ok;
+}
+
+/* --- The command line --- */
+
+static const char summary[] =
+    "Replaces the cluster secret, the CA and all secret keys after a leak or a theft, and ends\n"
+    "all sessions and shared links. Objects, users and policies remain. Run it as root on one\n"
+    "machine. It prints a command for the other machines, and waits until you have run that.\n"
+    "It saves the new secret keys in FILE, and lists what you must then do for the clients.\n"
+    "If it is interrupted, run it again on the same machine.\n\n"
+    "The old secrets work until the command has finished, so first close the store's ports to\n"
+    "all but its own machines. Each client is locked out until you update it.\n"
+    "Exit status: 0 the job is done, 1 it was refused or is unfinished, 2 usage error.\n\n"
+    "Examples:\n"
+    "  # Find out what would happen.\n"
+    "  larder secrets replace --dry-run ~/new-keys\n"
+    "  # Replace all secrets.\n"
+    "  larder secrets replace ~/new-keys";
+
+static int run(struct job_options options, char *const *args, int count)
+{
+    char path[DISK_PATH_SIZE];
+    if (count != 2 || strcmp(args[0], "replace") != 0 || strcmp(args[1], "-") == 0) {
+        output_error("secrets: give 'replace' and a file for the new secret keys, as in 'larder "
+                     "secrets replace ~/new-keys'; see 'larder secrets --help'");
+        return EXIT_TROUBLE;
+    }
+    if (!files_absolute(args[1], false, path))
+        return EXIT_FAILED;
+
+    options.details = path;
+    return job_run(work, &options,
+                   BY_HAND("install a new cluster secret, and run 'larder key rotate-all FILE'"),
+                   NULL, 0);
+}
 
 int secrets_run(int argc, char **argv)
 {
-    (void)argc;
-    output_error("'%s' is not available yet", argv[0]);
-    return EXIT_TROUBLE;
+    struct job_options o = {0};
+    const struct option_spec options[] = {
+        {"dry-run", 'n', OPTION_FLAG, &o.dry_run, 0, 0, NULL, NULL,
+         "only check, and say what would happen"},
+        {"yes", 'y', OPTION_FLAG, &o.yes, 0, 0, NULL, NULL,
+         "continue without asking, even if a machine does not respond"},
+    };
+    const struct option_program program = {"larder secrets", "replace [OPTION]... FILE", summary,
+                                           options, sizeof options / sizeof *options};
+
+    int rest = argc;
+    enum options_result parsed = options_parse(&program, argc, argv, &rest);
+    if (parsed != OPTIONS_OK)
+        return parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
+    return run(o, argv + rest, argc - rest);
 }

@@ -1,0 +1,18 @@
+/* What other commands need to know about `larder secrets replace`. */
+#ifndef LARDER_TOOLS_MACHINE_SECRETS_H
+#define LARDER_TOOLS_MACHINE_SECRETS_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+struct job;
+
+/* Checks that no running machine of the store has other secrets than this machine. The job must
+ * have a store, but its service may be stopped. On failure, it prints an error. */
+bool secrets_check_same_everywhere(struct job *job) MUST_CHECK;
+/* Prints a warning if the command uses the service's store, and this machine has begun to replace
+ * the secrets but has not finished. */
+void secrets_warn_if_unfinished(void);
+
+#endif
