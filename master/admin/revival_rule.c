@@ -1,6 +1,13 @@
 /* The conditions under which a version or a sidecar may return. See revival_rule.h. */
 #include "master/admin/revival_rule.h"
 
+/* A new delete marker lets a version return as an older one. Without versioning, that delete would
+ * destroy the current object. */
+#define DELETE_AGAIN                                                                               \
+    "it would supersede the key's current version or delete marker. Make sure that the bucket's "  \
+    "versioning is on, delete the key again with 'larder rm KEY', and repeat this command"
+#define THEN_UNDO ". The key stays deleted until you then run 'larder undo KEY'"
+
 /*
  * Returns true if the store's record describes the offered object. A record without an MD5 is
  * compared only by its generation. If the MD5 is pending, generation 0 may be a later upload.
@@ -33,8 +40,7 @@ static const char *version_refusal(const struct record *rec, const struct reviva
     if (facts->version || facts->is_unlinked || (facts->has_versions && rec->state == KEY_UNLINKED))
         return "the store has another object with this key. To get both, first rename that object";
     if (facts->has_versions && rec->generation >= facts->newest)
-        return "it would supersede the key's current version or delete marker. First write or "
-               "delete the key again, so that this version can return as an older one";
+        return naming_is_marker(rec->naming) ? DELETE_AGAIN : DELETE_AGAIN THEN_UNDO;
 
     /* The two would share a sidecar, so deleting this version would remove the other one's lock. */
     if (facts->has_generation)

@@ -27,6 +27,7 @@
 #include "master/context.h"
 #include "master/index/clock.h"
 #include "master/index/index.h"
+#include "master/index/rebuild_advice.h"
 #include "master/index/trust.h"
 #include "master/repair/census/census.h"
 #include "master/shards/view.h"
@@ -42,7 +43,8 @@
 
 #define NO_INDEX_ADVICE                                                                            \
     "Wait until this master has fetched the index. If no running master has it, start a machine "  \
-    "that does. If every index is lost, see 'The index is corrupt or lost' in larder-recovery(7)"
+    "that does. If every index is lost, run 'larder rebuild --take-over' on one machine; see "     \
+    "larder-recovery(7)"
 
 #define CODE(name) ((struct health_label){.code = (name)})
 
@@ -375,6 +377,16 @@ static void check_cluster(struct master *master, struct health *health)
                    "%s", etcd_problem(trouble) ? trouble : "there is currently no leader");
 }
 
+static void report_corrupt_records(const char *path, uint64_t count, struct health *health)
+{
+    SCOPED_BUF advice = BUF_INIT;
+    buf_adds(&advice,
+             "The master's log lists them; see larder-recovery(7). To replace the index, ");
+    rebuild_advice_add(&advice, path);
+    health_add(health, HEALTH_SOME_READS, buf_text(&advice),
+               "the index has corrupt records (%" PRIu64 ")", count);
+}
+
 /*
  * Checks the index.
  *
@@ -396,13 +408,12 @@ static void check_index(struct master *master, struct health *health)
     enum health_effect unwritable = master_may_write(master) ? HEALTH_WRITES : HEALTH_WARNING;
 
     if (statvfs(path, &disk))
-        health_add_labeled(
-            health, CODE(PROBLEM_CODE_INDEX_MISSING), unwritable,
-            "Mount its disk again, and restart the master. If the index is lost, run "
-            "'larder disk replace DIR', or restart 'larder server' with --replace DIR; see "
-            "larder-recovery(7)",
-            "the index directory (%s) %s", path,
-            errno == ENOENT ? "is missing" : "cannot be accessed");
+        health_add_labeled(health, CODE(PROBLEM_CODE_INDEX_MISSING), unwritable,
+                           "Mount its disk again, and restart the master. If that disk is lost, "
+                           "replace it. If only "
+                           "the index is lost, run 'larder rebuild'; see larder-recovery(7)",
+                           "the index directory (%s) %s", path,
+                           errno == ENOENT ? "is missing" : "cannot be accessed");
     else if ((uint64_t)disk.f_bavail * disk.f_frsize < reserve)
         health_add_labeled(
             health, CODE(PROBLEM_CODE_INDEX_DISK_FULL), unwritable,
@@ -422,8 +433,7 @@ static void check_index(struct master *master, struct health *health)
                    "the index in %s cannot be written: %s", path, status_text(st));
 
     if (damaged)
-        health_add(health, HEALTH_SOME_READS, "The master's log lists them; see larder-recovery(7)",
-                   "the index has corrupt records (%" PRIu64 ")", damaged);
+        report_corrupt_records(path, damaged, health);
 }
 
 /*

@@ -35,6 +35,7 @@
 #include "master/index/index_state.h"
 #include "master/index/index_version.h"
 #include "master/index/ledger.h"
+#include "master/index/rebuild_advice.h"
 
 enum {
     GROUP_MAX = 4 * 1024 * 1024,    /* The approximate limit on the bytes in one write. */
@@ -769,9 +770,6 @@ static const char *advice_for(enum status st)
     if (st == ST_LOCKED)
         return "another process, such as a larder or minikeyvalue master, has this index open: "
                "stop it first";
-    if (st == ST_CORRUPT)
-        return "create a new index from the volumes with 'larder rebuild'; this one has not been "
-               "changed";
     if (st == ST_NO_MEMORY)
         return "free some memory, or lower --cache";
     return "check the index disk (dmesg shows disk errors); if files of the index are lost, see "
@@ -783,13 +781,21 @@ static const char *advice_for(enum status st)
 static void log_open_failure(enum status st, const char *path, const char *error)
 {
     SCOPED_BUF cause = BUF_INIT, remedy = BUF_INIT;
-    if (file_advice_directory(path, NULL, st, &cause, &remedy))
+    if (file_advice_directory(path, NULL, st, &cause, &remedy)) {
         log_event(LOG_ERROR, "index", "event=open-failed path=\"%s\" error=\"%s\" advice=\"%s\"",
                   path, buf_text(&cause), buf_text(&remedy));
-    else
-        log_event(LOG_ERROR, "index",
-                  "event=open-failed path=\"%s\" status=\"%s\" error=\"%s\" advice=\"%s\"", path,
-                  status_text(st), error ? error : "", advice_for(st));
+        return;
+    }
+
+    if (st == ST_CORRUPT) {
+        buf_adds(&remedy, "this index has not been changed. To replace it, ");
+        rebuild_advice_add(&remedy, path);
+    } else {
+        buf_adds(&remedy, advice_for(st));
+    }
+    log_event(LOG_ERROR, "index",
+              "event=open-failed path=\"%s\" status=\"%s\" error=\"%s\" advice=\"%s\"", path,
+              status_text(st), error ? error : "", buf_text(&remedy));
 }
 
 enum status index_open_db(struct index *index)

@@ -17,6 +17,7 @@
 #include "common/base/table.h"
 #include "master/index/index_cursor.h"
 #include "master/index/index_state.h"
+#include "master/index/rebuild_advice.h"
 
 /* --- Records that cannot be parsed --- */
 
@@ -43,15 +44,15 @@ static enum status report_if_corrupt(struct index *index, enum status st, const 
     if (st != ST_CORRUPT || !remember_corrupt(index, hash_bytes(0, key, len)))
         return st;
 
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = BUF_INIT, remedy = BUF_INIT;
     key_encode(&text, key, len);
+    rebuild_advice_add(&remedy, index->path);
     log_event(
         LOG_ERROR, "index",
         "event=damaged-record key=\"%s\" error=\"this release of larder cannot parse the record\" "
         "advice=\"Requests for this key fail with 500, and its replicas are not repaired. If a "
-        "later release has used this index, upgrade this master. Otherwise stop it and run "
-        "'larder rebuild'\"",
-        buf_text(&text));
+        "later release has used this index, upgrade this master. Otherwise, %s\"",
+        buf_text(&text), buf_text(&remedy));
     return st;
 }
 

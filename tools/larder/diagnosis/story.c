@@ -122,7 +122,7 @@ static void tell_no_index(struct story_item *item, const struct writer *writer)
     else
         buf_adds(&item->advice,
                  "Start a machine that has the index, such as the first one. If every index is "
-                 "lost, see 'The index is corrupt or lost' in larder-recovery(7)");
+                 "lost, run 'larder rebuild --take-over' on one machine; see larder-recovery(7)");
 }
 
 static void add_machines_down(struct buf *out, const struct writer *writer)

@@ -127,7 +127,7 @@ bool files_remove_directory(const struct disk *disk, const char *name)
     return false;
 }
 
-static bool rename_entry(const struct disk *disk, const char *from, const char *to)
+bool files_rename(const struct disk *disk, const char *from, const char *to)
 {
     if (!renameat(disk->fd, from, disk->fd, to) && !fsync(disk->fd))
         return true;
@@ -143,9 +143,9 @@ bool files_set_aside(const struct disk *disk, const char *name)
     if (!files_exist(disk, name))
         return true;
 
-    if (files_exist(disk, old) && !rename_entry(disk, old, older))
+    if (files_exist(disk, old) && !files_rename(disk, old, older))
         return false;
-    if (!rename_entry(disk, name, old))
+    if (!files_rename(disk, name, old))
         return false;
 
     say("%s/%s is out of date, and was renamed to %s.\n", disk->path, name, old);

@@ -34,6 +34,8 @@ void files_remove_generated(const struct disk *disk, const char *name, const cha
 bool files_remove_directory(const struct disk *disk, const char *name) MUST_CHECK;
 /* Works like that, but keeps the directory as NAME.old. An earlier one becomes NAME.old-TIME. */
 bool files_set_aside(const struct disk *disk, const char *name) MUST_CHECK;
+/* Durably renames a file or a directory. On failure, it prints an error and returns false. */
+bool files_rename(const struct disk *disk, const char *from, const char *to) MUST_CHECK;
 
 /* Creates a directory and its missing parents. On failure, it prints an error and returns false. */
 bool files_create_directory(const char *path) MUST_CHECK;

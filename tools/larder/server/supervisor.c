@@ -151,10 +151,12 @@ static bool rebuild_index(struct supervisor *supervisor)
      * rebuild that fails leaves an earlier index in place, and that is out of date. */
     ino_t index = identify_index(machine);
     if (!index || index == earlier_index) {
-        output_error("the index could not be rebuilt. All other disks must be available, so start "
-                     "the store's other machines, and run the command again. To give up a disk of "
-                     "another machine, add '--forget HOST:PORT'. If that disk's volume server is "
-                     "running but cannot be read, stop that server too");
+        output_error(
+            "the index could not be rebuilt. All other disks must be available, so start "
+            "the store's other machines, and start this machine again. To give up a disk "
+            "of another machine, run 'larder rebuild --store %s --forget HOST:PORT'. If "
+            "that disk's volume server is running but cannot be read, stop that server too",
+            directories_home(machine)->path);
         return false;
     }
 

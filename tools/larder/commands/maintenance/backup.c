@@ -17,8 +17,10 @@
  * the shards follow in the same order.
  *
  * A restore loads the entries into a new index (newindex.h), which replaces DIR only when it is
- * complete.
+ * complete. Without --db, machine/new_index.h decides where that index goes.
  */
+#include "tools/larder/commands/maintenance/backup.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -37,9 +39,11 @@
 #include "common/checkpoint/checkpoint.h"
 #include "common/checkpoint/checkpoint_fetch.h"
 #include "common/checkpoint/checkpoint_load.h"
+#include "common/format/index_keys.h"
 #include "common/format/network/scheme.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
+#include "tools/larder/commands/machine/new_index.h"
 #include "tools/larder/recovery/newindex.h"
 #include "tools/larder/recovery/topology.h"
 #include "tools/larder/terminal/arguments.h"
@@ -65,9 +69,10 @@ struct backup {
     /* The number of bytes and keys that precede the current shard's checkpoint. */
     uint64_t bytes_before, keys_before;
 
-    struct newindex *index; /* The index that a restore creates. */
-    uint64_t size;          /* The size of the file to restore, or 0 if it is not known. */
-    unsigned shard;         /* The shard to restore, or 0 if the backup has no shards. */
+    struct newindex *index; /* The index that a restore creates, or NULL if it only checks. */
+    char store[IDENTITY_SIZE + 1]; /* The ID of the store from which the backup comes. */
+    uint64_t size;                 /* The size of the file to restore, or 0 if it is not known. */
+    unsigned shard;                /* The shard to restore, or 0 if the backup has no shards. */
     size_t skip;  /* The number of checkpoints that remain to be skipped before that of `shard`. */
     uint64_t fed; /* The number of bytes given to the reader since the current checkpoint began. */
 };
@@ -454,8 +459,12 @@ static int back_up(void *arg, char *const *args, int count UNUSED)
 /* This function and the next ignore the checkpoints that precede the shard to restore. */
 static enum status load_head(void *arg, const struct checkpoint_header *head)
 {
-    const struct backup *backup = arg;
-    return backup->skip ? ST_OK : checkpoint_load_sink.header(newindex_load(backup->index), head);
+    struct backup *backup = arg;
+    if (backup->skip)
+        return ST_OK;
+
+    (void)snprintf(backup->store, sizeof backup->store, "%.*s", IDENTITY_SIZE, head->store);
+    return backup->index ? checkpoint_load_sink.header(newindex_load(backup->index), head) : ST_OK;
 }
 
 static enum status load_entry(void *arg, const char *key, size_t key_len, const char *value,
@@ -464,7 +473,13 @@ static enum status load_entry(void *arg, const char *key, size_t key_len, const 
     struct backup *backup = arg;
     if (backup->skip)
         return ST_OK;
+
     count_key(backup, key);
+    if (key_len == strlen(INDEX_STORE) && !memcmp(key, INDEX_STORE, key_len) &&
+        value_len == IDENTITY_SIZE)
+        memcpy(backup->store, value, IDENTITY_SIZE);
+    if (!backup->index)
+        return ST_OK;
     return checkpoint_load_sink.entry(newindex_load(backup->index), key, key_len, value, value_len);
 }
 
@@ -490,7 +505,7 @@ static void explain_restore_error(const struct backup *backup, enum status st)
         output_error("%s is incomplete or is not a backup: it ends after %" PRIu64
                      " key%s. Nothing was restored",
                      backup->file, backup->keys, backup->keys == 1 ? "" : "s");
-    else if (st != ST_CLOSED && !backup->reported &&
+    else if (st != ST_CLOSED && !backup->reported && backup->index &&
              checkpoint_load_explain(newindex_load(backup->index), st, &why))
         output_error("%s", buf_text(&why));
 }
@@ -562,12 +577,17 @@ static enum status load(struct backup *backup)
     return st ? st : ST_CORRUPT;
 }
 
-static void report_restore(const struct backup *backup, const char *db)
+static void report_contents(const struct backup *backup, const char *where, const char *name)
 {
     SCOPED_BUF text = BUF_INIT;
     progress_counts(&text, "# keys, as of ", &backup->keys);
     add_time(&text, backup);
-    say("The index in %s has %s.\n", db, buf_text(&text));
+    say("%s %s has %s.\n", where, name, buf_text(&text));
+}
+
+static void report_restore(const struct backup *backup, const char *db)
+{
+    report_contents(backup, "The index in", db);
     if (backup->shard)
         say("Start the master of shard %u on it. Add --join URL if other shards have new "
             "addresses.\n"
@@ -576,50 +596,80 @@ static void report_restore(const struct backup *backup, const char *db)
             backup->shard);
     else
         say("Start the master on it, and run 'larder verify --repair'. Until that finishes, the\n"
-            "master refuses writes, and serves only objects not changed or converted since the\n"
-            "backup. If shards were added after the backup, start the master with --join URL.\n"
-            "It then serves no keys until the repair "
-            "ends.\n");
+            "master refuses writes, and reads and listings may show the state of the backup.\n"
+            "If shards were added after the backup, start the master with --join URL. It then\n"
+            "serves no keys until the repair ends.\n");
+}
+
+/* Loads the backup, and puts the new index in place. The arguments are as in backup_restore(). */
+static enum status restore(struct backup *backup, const char *store, const char *db)
+{
+    char *old = NULL;
+    enum status st = backup_init(backup, &index_sink, "restoring") ? ST_OK : ST_NO_MEMORY;
+    if (!st && db)
+        st = newindex_restore(&backup->index, db);
+    if (!st)
+        st = load(backup);
+    progress_free(backup->progress);
+
+    if (!st && *store && strcmp(store, backup->store) != 0) {
+        output_error("%s is the backup of another store. Nothing was restored", backup->file);
+        st = ST_CONFLICT;
+    }
+    if (!st && db)
+        st = newindex_finish(backup->index, &old);
+
+    if (st && interrupt_seen())
+        output_error("interrupted; nothing was restored");
+    else if (st == ST_NO_MEMORY)
+        output_error("%s", status_text(st));
+    newindex_free(backup->index);
+    return st;
+}
+
+static const char *name_input(const char *file)
+{
+    return strcmp(file, "-") == 0 ? "standard input" : file;
+}
+
+bool backup_restore(int fd, const char *file, const char *store, const char *db)
+{
+    struct backup backup = {.file = name_input(file), .fd = fd};
+    enum status st = restore(&backup, store, db);
+    if (!st)
+        report_contents(&backup, "The backup in", backup.file);
+
+    backup.fd = -1; /* The caller closes it. */
+    backup_release(&backup);
+    return !st;
 }
 
 struct restore_options {
     char *db;
     unsigned shard;
+    struct new_index_options server;
 };
 
 /* Runs `larder restore`. */
 static int restore_all(void *arg, char *const *args, int count UNUSED)
 {
-    const struct restore_options *options = arg;
+    struct restore_options *options = arg;
     const char *file = args[0], *db = options->db;
-    if (!db) {
-        output_error("restore: --db DIR is required; DIR is the master's index directory");
+    if (db ? new_index_has_options(&options->server) : options->shard) {
+        output_error("restore: %s", db ? NEW_INDEX_NOT_WITH_DB : "--shard requires --db DIR");
         return EXIT_TROUBLE;
     }
 
-    bool is_stdin = strcmp(file, "-") == 0;
-    char *old = NULL;
-    struct backup backup = {.file = is_stdin ? "standard input" : file,
-                            .fd = is_stdin ? STDIN_FILENO : -1,
+    options->server.backup = file;
+    if (!db)
+        return new_index_run(&options->server);
+
+    struct backup backup = {.file = name_input(file),
+                            .fd = strcmp(file, "-") == 0 ? STDIN_FILENO : -1,
                             .shard = options->shard};
-
-    enum status st = ST_NO_MEMORY;
-    if (backup_init(&backup, &index_sink, "restoring"))
-        st = newindex_restore(&backup.index, db);
-    if (!st)
-        st = load(&backup);
-    progress_free(backup.progress);
-    if (!st)
-        st = newindex_finish(backup.index, &old);
-
+    enum status st = restore(&backup, "", db);
     if (!st)
         report_restore(&backup, db);
-    else if (interrupt_seen())
-        output_error("interrupted; nothing was restored");
-    else if (st == ST_NO_MEMORY)
-        output_error("%s", status_text(st));
-
-    newindex_free(backup.index);
     backup_release(&backup);
     return st ? EXIT_FAILED : EXIT_OK;
 }
@@ -636,7 +686,7 @@ int backup_run(int argc, char **argv)
         "larder backup", "FILE|-",
         "Saves a snapshot of a running master's index to FILE, or to standard output ('-').\n"
         "Clients can keep using the store. The backup does not contain the objects. To recover,\n"
-        "run 'larder restore' and then 'larder verify --repair'; see larder-recovery(7).\n\n"
+        "run 'larder restore'; see larder-recovery(7).\n\n"
         "The backup is written to FILE.part, and renamed to FILE when it is complete and synced.\n"
         "An interrupted backup resumes if you run the command again within two minutes. If the\n"
         "store has shards, FILE contains all their indexes, and the backup always starts over.\n\n"
@@ -654,29 +704,36 @@ int backup_run(int argc, char **argv)
 
 int restore_run(int argc, char **argv)
 {
-    struct restore_options restore = {0};
+    struct restore_options given = {0};
     const struct option_spec options[] = {
-        {"db", 'd', OPTION_TEXT, &restore.db, 0, 0, NULL, "DIR",
-         "directory of the index (required)"},
-        {"shard", 0, OPTION_UNSIGNED, &restore.shard, 1, INT32_MAX, NULL, "NAME",
-         "number of the shard to restore (required if the backup has several)"},
+        NEW_INDEX_OPTIONS(given.server),
+        {"db", 'd', OPTION_TEXT, &given.db, 0, 0, NULL, "DIR",
+         "directory of a separate master's index"},
+        {"shard", 0, OPTION_UNSIGNED, &given.shard, 1, INT32_MAX, NULL, "NAME",
+         "with --db, number of the shard to restore (required if the backup has several)"},
     };
     const struct option_program program = {
-        "larder restore", "FILE|- --db DIR",
-        "Restores an index from a backup in FILE, or on standard input ('-'). DIR must be\n"
-        "missing, empty, or an index without keys. It does not change until the new index is\n"
-        "complete and verified, so you can interrupt the command and run it again.\n\n"
-        "Afterwards, start the master and run 'larder verify --repair'. Until that finishes, the\n"
-        "master refuses writes, and serves only objects not changed or converted since the "
-        "backup.\n\n"
-        "Exit status: 0 the index is in place, 1 it is not, 2 usage error.\n\n"
+        "larder restore", "[OPTION]... FILE|-",
+        "Replaces a lost or corrupt index from a backup in FILE, or on standard input ('-'). Run\n"
+        "it as root on the master's machine. It checks the backup and the disks, restarts the\n"
+        "service with the restored index, and adds the later changes with 'larder verify\n"
+        "--repair'. Until that finishes, writes are refused, and reads and listings may show the\n"
+        "state of the backup. The old index is kept. If another machine has the current index,\n"
+        "this machine fetches that instead. If the command is interrupted, run it again.\n\n"
+        "For a stopped 'larder server' that you start yourself, add --store DIR. For a separate\n"
+        "master, add --db DIR, which must be missing, empty, or an index without keys. In both\n"
+        "cases, you then start the store and run 'larder verify --repair'.\n\n"
+        "Exit status: 0 success, 1 it was refused, has failed or has found problems, 2 usage "
+        "error.\n\n"
         "Examples:\n"
-        "  # Restore a backup into a new directory.\n"
+        "  # Restore a backup into a new directory, for a separate master.\n"
         "  larder restore index.backup --db new-index\n"
+        "  # Replace the index of this machine's service.\n"
+        "  larder restore /var/backups/larder/index\n"
         "  # Restore the index of shard 2 from the backup of a store with shards.\n"
         "  larder restore index.backup --db new-index --shard 2",
         options, sizeof options / sizeof options[0]};
 
-    int result = arguments_run(&program, argc, argv, 1, 1, restore_all, &restore);
+    int result = arguments_run(&program, argc, argv, 1, 1, restore_all, &given);
     return output_flush() ? result : EXIT_FAILED;
 }

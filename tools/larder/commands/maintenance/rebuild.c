@@ -10,6 +10,8 @@
  *
  * If the command fails or is interrupted before step 4, it removes its temporary files and leaves
  * the index directory unchanged.
+ *
+ * Without --db, machine/new_index.h makes `larder server` run these steps at its next start.
  */
 #include <stdbool.h>
 #include <stdio.h>
@@ -29,6 +31,7 @@
 #include "common/format/placement/placement.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
+#include "tools/larder/commands/machine/new_index.h"
 #include "tools/larder/recovery/history.h"
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/recovery/metadata.h"
@@ -42,9 +45,9 @@
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
-#include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
 
+enum { DEFAULT_SUBVOLUMES = 10, DEFAULT_REPLICAS = 3 };
 enum { NOTES_SHOWN = 20 }; /* The maximum number of keys that the summary names. */
 
 struct rebuild {
@@ -55,6 +58,7 @@ struct rebuild {
     unsigned replicas;
     unsigned threads;
     char *join, *shard;
+    struct new_index_options server;
 
     /* The store's shards, with --join. The new index gets this shard map. */
     struct topology topology;
@@ -526,26 +530,28 @@ static bool is_complete(const struct rebuild *rebuild)
 
 /* --- The command --- */
 
-#define BY_SERVER                                                                                  \
-    "'larder server' rebuilds its own index if you move the old one away and give it --replace "   \
-    "DIR; see larder-recovery(7), 'Rebuild the index from the objects'"
-
 /* Checks that the required options are present and that none conflict. Prints an error if not. */
 static bool check_usage(const struct rebuild *rebuild, int arguments)
 {
+    bool is_for_separate_master = rebuild->volumes.count || rebuild->without.count ||
+                                  rebuild->join || rebuild->shard || rebuild->subvolumes ||
+                                  rebuild->replicas || rebuild->threads;
     const char *why = NULL;
-    if (!rebuild->db && local_config_disk())
-        why = BY_SERVER ". For a separate master, give --db DIR";
-    else if (!rebuild->db)
-        why = "--db DIR is required; DIR is the index directory of a separate master. " BY_SERVER;
+    if (!rebuild->db && is_for_separate_master)
+        why = "--db DIR is required with these options; DIR is the index directory of a separate "
+              "master. For 'larder server', leave them out, and name any lost disk in --forget";
+    else if (rebuild->db && new_index_has_options(&rebuild->server))
+        why = NEW_INDEX_NOT_WITH_DB;
     else if (arguments)
-        why = "there are too many arguments. Separate the items of a list with commas";
+        why = "there are too many arguments. Separate the items of a list with commas. To name a "
+              "store, use --store DIR";
     else if (rebuild->shard && !rebuild->join)
         why = "--shard requires --join URL, the master of another shard";
     else if (rebuild->join && rebuild->volumes.count)
         why = "--volumes cannot be used with --join, which gets the volumes from the store";
-    else if (!rebuild->join && !rebuild->volumes.count)
-        why = "--volumes HOST:PORT,... or --join URL is required for a separate master. " BY_SERVER;
+    else if (rebuild->db && !rebuild->join && !rebuild->volumes.count)
+        why = "--volumes HOST:PORT,... or --join URL is required for a separate master. For "
+              "'larder server', leave out --db";
     if (why)
         output_error("rebuild: %s", why);
     return !why;
@@ -558,6 +564,13 @@ static int rebuild_all(void *arg, char *const *none UNUSED, int count)
     struct rebuild *rebuild = arg;
     if (!check_usage(rebuild, count))
         return EXIT_TROUBLE;
+    if (!rebuild->db)
+        return new_index_run(&rebuild->server);
+
+    if (!rebuild->subvolumes)
+        rebuild->subvolumes = DEFAULT_SUBVOLUMES;
+    if (!rebuild->replicas)
+        rebuild->replicas = DEFAULT_REPLICAS;
 
     interrupt_watch();
     enum status st = rebuild->join ? rebuild_join(rebuild) : rebuild_begin(rebuild);
@@ -596,34 +609,43 @@ static int rebuild_all(void *arg, char *const *none UNUSED, int count)
 }
 
 static const char summary[] =
-    "Creates a new index from the files on the volumes. Stop the master first. DIR does not\n"
-    "change until the new index is complete, so you can interrupt the command and run it again.\n"
-    "The old index is kept as DIR.old-TIME. The file system that holds DIR needs space for the\n"
-    "new index and for a scratch database, DIR.rebuild-scan.\n\n"
-    "This command is for a separate larder-master. 'larder server' rebuilds its own index, with\n"
-    "--replace DIR; see larder-recovery(7), 'Rebuild the index from the objects'.\n\n"
+    "Replaces a lost or corrupt index by scanning the files on the volumes. Run it as root on\n"
+    "the master's machine. It checks that all disks are available, restarts the service, and\n"
+    "waits for the new index. The old index is kept. If another machine has the current index,\n"
+    "this machine fetches that instead. If the command is interrupted, run it again. See\n"
+    "larder-recovery(7), 'What a rebuild cannot recover'.\n\n"
+    "For a stopped 'larder server' that you start yourself, add --store DIR. Its next start then\n"
+    "rebuilds the index.\n\n"
+    "For a separate master, stop it, and give --db DIR and --volumes. DIR does not change until\n"
+    "the new index is complete, and the old index is kept as DIR.old-TIME. The file system that\n"
+    "holds DIR needs space for the new index and for a scratch database, DIR.rebuild-scan.\n"
     "The rebuild stops if a volume of the store is offline or missing from --volumes. You can\n"
     "skip it with --without, but objects that exist only there will not be in the index. WebDAV\n"
     "volumes (nginx) do not record MD5s, unlinks or deletions; those cannot be recovered.\n\n"
     "With --join, rebuilds the index of one shard while the others keep running. The volumes,\n"
     "--replicas and --subvolumes then come from the store. See larder-services(7).\n\n"
-    "Prints a summary, the first 20 keys whose replicas differ or are corrupt, and the first 20\n"
-    "files that are not replicas.\n"
+    "The summary names the first 20 keys whose replicas differ or are corrupt, and the first 20\n"
+    "files that are not replicas. Without --db, it is in the store's log.\n"
     "Exit status: 0 success; 1 the rebuild failed, or it finished but some files were unreadable,\n"
     "or objects or their metadata are lost; 2 usage error, including a volume that is missing\n"
     "from --volumes.\n\n"
     "Examples:\n"
-    "  # Rebuild the index of a store with two volumes and two replicas.\n"
+    "  # Rebuild the index of this machine's service.\n"
+    "  larder rebuild\n"
+    "  # Rebuild the index of a separate master with two volumes and two replicas.\n"
     "  larder rebuild --db index --replicas 2 --volumes vol1:3001,vol2:3001\n"
     "  # Rebuild the index of the shard that is down.\n"
     "  larder rebuild --db index2 --join http://index1:3000";
 
 int rebuild_run(int argc, char **argv)
 {
-    struct rebuild rebuild = {.subvolumes = 10, .replicas = 3};
+    struct rebuild rebuild = {0};
     const struct option_spec options[] = {
+        NEW_INDEX_OPTIONS(rebuild.server),
+        {"forget", 0, OPTION_LIST, &rebuild.server.forget, 0, 0, NULL, "DISK,...",
+         "give up these lost directories of this machine, other machines, or their volumes"},
         {"db", 'd', OPTION_TEXT, &rebuild.db, 0, 0, NULL, "DIR",
-         "directory of the index (required)"},
+         "directory of a separate master's index; the following options need it"},
         {"volumes", 'v', OPTION_LIST, &rebuild.volumes, 0, 0, NULL, "HOST:PORT[/PATH],...",
          "the addresses of all volumes (required without --join)"},
         {"join", 0, OPTION_TEXT, &rebuild.join, 0, 0, NULL, "URL",
@@ -639,9 +661,8 @@ int rebuild_run(int argc, char **argv)
         {"threads", 't', OPTION_UNSIGNED, &rebuild.threads, 1, WALK_THREADS_MAX, NULL, "N",
          "directories to list at a time (default: 2 per disk, at least 16)"},
     };
-    const struct option_program program = {"larder rebuild",
-                                           "--db DIR --volumes HOST:PORT,... [OPTION]...", summary,
-                                           options, sizeof options / sizeof options[0]};
+    const struct option_program program = {"larder rebuild", "[OPTION]...", summary, options,
+                                           sizeof options / sizeof options[0]};
 
     char **words = volumes_option_repeat(&argc, argv);
     if (!words) {

@@ -82,13 +82,16 @@ static bool check_contents(struct membership *members, struct disk *disk, bool r
                        !files_exist(disk, INDEX_EVIDENCE);
 
     bool must_rebuild = lacks_index && role_of(members) == ROLE_SOLE;
-    if ((lacks_volume || must_rebuild) && !replace) {
-        output_error("%s/%s is missing or empty. Put it back, or add '--replace %s' to "
-                     "%s. " REPLACE_IN_SERVICE,
-                     disk->path, lacks_volume ? "volume" : "index", disk->path,
-                     lacks_volume ? "refill it from the other disks"
-                                  : "rebuild the index from the objects",
-                     disk->path);
+    if (lacks_volume && !replace) {
+        output_error("%s/volume is missing or empty. Put it back, or add '--replace %s' to refill "
+                     "it from the other disks. " REPLACE_IN_SERVICE,
+                     disk->path, disk->path, disk->path);
+        return false;
+    }
+    if (must_rebuild && !replace) {
+        output_error("%s/index is missing or empty. Put it back, or run 'larder rebuild --store "
+                     "%s'. If you have a backup of the index, use 'larder restore' instead",
+                     disk->path, disk->path);
         return false;
     }
 

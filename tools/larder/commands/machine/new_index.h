@@ -1,0 +1,42 @@
+/*
+ * Replaces the lost or corrupt index of `larder server`. This is `larder rebuild` and `larder
+ * restore` without --db. For the package's service, it is a job (job.h). For a stopped store that
+ * --store names, it only prepares the directories, and the operator starts the store.
+ *
+ * Nothing records how far a run has come, because every step can be repeated, and each index that
+ * is replaced stays on the disk as index.old-TIME.
+ */
+#ifndef LARDER_TOOLS_MACHINE_NEW_INDEX_H
+#define LARDER_TOOLS_MACHINE_NEW_INDEX_H
+
+#include <stdbool.h>
+
+#include "common/base/options.h"
+
+struct new_index_options {
+    bool dry_run, yes, allow_loss, take_over;
+    struct option_list forget; /* Only a rebuild has these. */
+    const char *backup;        /* The file to restore, "-" for standard input, or NULL. */
+};
+
+/* clang-format off */
+#define NEW_INDEX_OPTIONS(o)                                                                       \
+    {"dry-run", 'n', OPTION_FLAG, &(o).dry_run, 0, 0, NULL, NULL,                                  \
+     "only check, and say what would happen"},                                                     \
+    {"yes", 'y', OPTION_FLAG, &(o).yes, 0, 0, NULL, NULL,                                          \
+     "do not ask before the present index is set aside"},                                          \
+    {"allow-loss", 0, OPTION_FLAG, &(o).allow_loss, 0, 0, NULL, NULL,                              \
+     "continue without asking even if objects may be lost"},                                       \
+    {"take-over", 0, OPTION_FLAG, &(o).take_over, 0, 0, NULL, NULL,                                \
+     "in a store with failover, confirm that no machine has an index any more"}
+/* clang-format on */
+
+#define NEW_INDEX_NOT_WITH_DB                                                                      \
+    "--dry-run, --yes, --allow-loss, --take-over and --forget cannot be used with --db"
+
+/* Returns whether any option was given. None of them applies with --db. */
+bool new_index_has_options(const struct new_index_options *options) MUST_CHECK;
+/* Returns the exit status. Call it from the handler of arguments_run(). */
+int new_index_run(const struct new_index_options *options);
+
+#endif

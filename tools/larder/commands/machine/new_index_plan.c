@@ -1,0 +1,322 @@
+/* Asks the masters and the volumes before an index is replaced; see new_index_plan.h. */
+#include "tools/larder/commands/machine/new_index_plan.h"
+
+#include <fcntl.h>
+#include <string.h>
+
+#include "common/base/json.h"
+#include "common/format/network/address.h"
+#include "common/format/network/url.h"
+#include "common/http/client/http_fetch.h"
+#include "common/protocol/routes.h"
+#include "common/protocol/volume_health.h"
+#include "tools/larder/api/volume.h"
+#include "tools/larder/commands/machine/store_steps.h"
+#include "tools/larder/server/failover/role.h"
+#include "tools/larder/server/files.h"
+#include "tools/larder/server/network/addresses.h"
+#include "tools/larder/terminal/arguments.h"
+#include "tools/larder/terminal/local_config.h"
+#include "tools/larder/terminal/output.h"
+
+enum { STATUS_MS = 10 * 1000 };
+
+/* --- The masters of a cluster --- */
+
+/* Returns the role of the master at `address`, or CLUSTER_ROLE_OTHER if it does not respond. */
+static enum cluster_role ask_role(const char *address)
+{
+    SCOPED_BUF url = BUF_INIT;
+    SCOPED_STATUS status = {0};
+    struct http_fetcher *fetcher = http_fetcher_new();
+    url_begin(&url, address, ROUTE_STATUS);
+
+    const struct http_call_spec spec = {
+        .method = "GET", .url = buf_text(&url), .timeout_ms = STATUS_MS};
+    if (fetcher && !http_fetch(fetcher, &spec) && http_fetch_status(fetcher) == 200) {
+        size_t len;
+        const char *body = http_fetch_body(fetcher, &len);
+        (void)!store_status_take(&status, json_parse(body, len, NULL));
+    }
+
+    http_fetcher_free(fetcher);
+    return status.has_cluster ? status.cluster.role : CLUSTER_ROLE_OTHER;
+}
+
+static enum cluster_role ask_own_role(const struct membership *members)
+{
+    const struct roster_machine *self =
+        members->roster ? roster_find(members->roster, members->machine) : NULL;
+    return self ? ask_role(self->address) : CLUSTER_ROLE_OTHER;
+}
+
+static bool is_current(enum cluster_role role)
+{
+    return role == CLUSTER_ROLE_LEADER || role == CLUSTER_ROLE_FOLLOWER;
+}
+
+bool new_index_is_fetched(const struct job *job)
+{
+    return is_current(ask_own_role(job->survey.members));
+}
+
+/* Returns the address of another master that has the current index, or NULL. */
+static const char *find_other_index(const struct membership *members)
+{
+    for (size_t i = 0; i < members->roster->count; i++) {
+        const char *address = role_other_master(members, i);
+        if (address && is_current(ask_role(address)))
+            return address;
+    }
+    return NULL;
+}
+
+/* Chooses between fetching the index and a takeover. Only the operator can choose the takeover,
+ * because a machine that does not respond may still have the index. */
+static bool plan_for_cluster(const struct job *job, struct index_plan *plan)
+{
+    const struct new_index_options *options = plan->options;
+    const char *other = find_other_index(job->survey.members);
+    enum cluster_role own = ask_own_role(job->survey.members);
+
+    if (other && (options->take_over || options->forget.count)) {
+        output_error("the master at %s has the index, so this machine can fetch it. Leave out %s",
+                     other, options->take_over ? "--take-over" : "--forget");
+        return false;
+    }
+    if (other) {
+        plan->source = FROM_MACHINE;
+        plan->is_under_way = own == CLUSTER_ROLE_JOINING;
+        return true;
+    }
+
+    if (is_current(own)) {
+        output_error("this machine has the only index that is in use, so it must keep it. Start "
+                     "the other machines, and see 'larder status'");
+        return false;
+    }
+    if (!options->take_over) {
+        output_error("this store has failover, but no other master offers the index. Start the "
+                     "other machines, and run this command again. If every index is lost, add "
+                     "--take-over; see larder-recovery(7), 'The index is corrupt or lost'");
+        return false;
+    }
+    plan->takes_over = true;
+    return true;
+}
+
+/* --- Disks that are given up --- */
+
+static bool names_disk(const char *word, const struct disk *disk)
+{
+    char path[DISK_PATH_SIZE];
+    return !files_make_absolute(word, false, path) && strcmp(path, disk->path) == 0;
+}
+
+static bool names_volume(const char *word, const struct membership *members,
+                         const struct member_volume *volume)
+{
+    return !addresses_is_local(members, volume) &&
+           (address_same(word, volume->name) || address_same(word, volume->address) ||
+            address_has_host(volume->address, word));
+}
+
+bool new_index_forgets_disk(const struct index_plan *plan, const struct disk *disk)
+{
+    for (size_t i = 0; i < plan->options->forget.count; i++)
+        if (names_disk(plan->options->forget.items[i], disk))
+            return true;
+    return false;
+}
+
+bool new_index_forgets_volume(const struct index_plan *plan, const struct membership *members,
+                              const struct member_volume *volume)
+{
+    for (size_t i = 0; i < plan->options->forget.count; i++)
+        if (names_volume(plan->options->forget.items[i], members, volume))
+            return true;
+    return false;
+}
+
+static bool check_known(const struct membership *members, const char *word)
+{
+    for (size_t i = 0; i < members->disk_count; i++)
+        if (names_disk(word, &members->disks[i]))
+            return true;
+    for (size_t i = 0; i < members->volumes.count; i++)
+        if (names_volume(word, members, &members->volumes.items[i]))
+            return true;
+
+    output_error("--forget %s: the store has no such disk. Give a directory of this machine, "
+                 "another machine, or the HOST:PORT of another machine's volume. If an earlier run "
+                 "has given that disk up, leave the option out",
+                 word);
+    return false;
+}
+
+/* --- The disks that a rebuild or a reconciliation must read --- */
+
+static bool refuse_absent(const char *disk, const char *remedy)
+{
+    output_error("the new index needs all disks, but %s is not available. %s, and run this command "
+                 "again. If that disk is lost for good, run 'larder rebuild --forget %s'",
+                 disk, remedy, disk);
+    return false;
+}
+
+static bool refuse_working(const char *disk)
+{
+    output_error("%s still works, so it is not given up. Leave it out of --forget, or stop using "
+                 "that disk first",
+                 disk);
+    return false;
+}
+
+static bool check_own_disks(const struct job *job, const struct index_plan *plan)
+{
+    const struct membership *members = job->survey.members;
+    if (job->conf.options.without.count) {
+        output_error("the new index needs all disks. Delete the line 'without' from %s",
+                     buf_text(&job->service.conf_path));
+        return false;
+    }
+
+    for (size_t i = 0; i < members->disk_count; i++) {
+        const struct disk *disk = &members->disks[i];
+        bool works = disk_survey_condition(&job->survey, disk) == DISK_WORKS;
+        bool is_forgotten = new_index_forgets_disk(plan, disk);
+        if (works && is_forgotten)
+            return refuse_working(disk->path);
+        if (!works && !is_forgotten && disk->initialized)
+            return refuse_absent(disk->path, "Mount it");
+    }
+    return true;
+}
+
+/* Returns whether another master than this machine's may have written to the volume last. Every
+ * master claims all disks that it reaches, so a volume in another epoch was either down or with
+ * another master. The second is possible only in a store that has had failover. */
+static bool may_be_separate(const struct job *job, const struct index_plan *plan,
+                            const struct member_volume *volume, const char *owner_line)
+{
+    const struct membership *members = job->survey.members;
+    const struct listed_volume *entry = volume_list_by_name(&job->store.volumes, volume->name);
+    struct owner owner;
+    if (entry && entry->stale)
+        return true;
+    if (!members->roster || !members->roster->remembers_options || !plan->owner.store[0] ||
+        !owner_parse(&owner, owner_line))
+        return false;
+
+    return strcmp(owner.epoch.id, plan->owner.epoch.id) != 0 &&
+           !address_has_host(owner.master, members->host);
+}
+
+/* Checks that a volume of another machine can be read, and sets `*is_doubtful` if its files may
+ * come from a separate store. */
+static bool check_volume(const struct job *job, const struct index_plan *plan,
+                         const struct member_volume *volume, bool *is_doubtful)
+{
+    char why[VOLUME_WHY] = "";
+    SCOPED_VOLUME_HEALTH health = {0};
+    struct http_fetcher *fetcher = http_fetcher_new();
+    bool responds = fetcher && !volume_get_health(fetcher, volume->address, 0, &health, why);
+    http_fetcher_free(fetcher);
+
+    bool is_forgotten = new_index_forgets_volume(plan, job->survey.members, volume);
+    if (responds && is_forgotten) {
+        output_error("%s still responds, so it is not given up. Leave it out of --forget, or "
+                     "unmount its disk and restart its machine's service first",
+                     volume->address);
+        return false;
+    }
+    if (!responds && (is_forgotten || volume->lost))
+        return true;
+    if (!responds || !health.disk_count || !*health.id)
+        return refuse_absent(volume->address, "Start that machine, and mount its disks");
+
+    if (may_be_separate(job, plan, volume, health.disks[0].owner)) {
+        output_error("%s was last used by another master than this machine's disks",
+                     volume->address);
+        *is_doubtful = true;
+    }
+    return true;
+}
+
+static bool check_other_machines(struct job *job, const struct index_plan *plan)
+{
+    const struct membership *members = job->survey.members;
+    bool ok = true, is_doubtful = false;
+    for (size_t i = 0; i < members->volumes.count; i++) {
+        const struct member_volume *volume = &members->volumes.items[i];
+        if (!volume->removed && !addresses_is_local(members, volume))
+            ok &= check_volume(job, plan, volume, &is_doubtful);
+    }
+    if (!ok || !is_doubtful)
+        return ok;
+
+    output_error("if such a disk has run in a separate store, the new index would get that store's "
+                 "writes and deletions in place of yours. In that case, stop its machine, and run "
+                 "'larder rebuild --forget MACHINE'. If the disk was only down, you can continue");
+    return job_accept_loss(job);
+}
+
+/* --- The plan --- */
+
+static bool find_home(const struct job *job, struct index_plan *plan)
+{
+    const struct membership *members = job->survey.members;
+    const struct disk *home = NULL;
+    for (size_t i = 0; i < members->disk_count; i++)
+        if (members->disks[i].has_index)
+            home = &members->disks[i];
+
+    if (!home || role_of(members) == ROLE_VOLUMES) {
+        output_error("this machine has no index, because it runs only volume servers. Run the "
+                     "command on the master's machine, which 'larder status' names");
+        return false;
+    }
+    if (disk_survey_condition(&job->survey, home) != DISK_WORKS) {
+        output_error("the disk of %s, which has the index, is missing or has failed. Mount it, or "
+                     "replace it, which also brings the index back; see %s, 'Replace a disk'",
+                     home->path, plan->is_service ? "larder-disks(7)" : "larder-by-hand(7)");
+        return false;
+    }
+
+    SCOPED_BUF path = BUF_INIT, line = BUF_INIT;
+    plan->home = *home;
+    buf_addf(&path, "%s/volume/.larder/" OWNER_FILE, home->path);
+    if (!durable_read(AT_FDCWD, buf_text(&path), &line))
+        (void)!owner_parse(&plan->owner, buf_text(&line));
+    return true;
+}
+
+bool new_index_plan(struct job *job, struct index_plan *plan)
+{
+    const struct new_index_options *options = plan->options;
+    const struct membership *members = job->survey.members;
+    if (!find_home(job, plan) || !local_config_load_store(plan->home.path) ||
+        !arguments_connect(local_config_master(), NULL, NULL))
+        return false;
+
+    plan->source = options->backup ? FROM_BACKUP : FROM_OBJECTS;
+    plan->is_under_way = members->needs_rebuild && !options->backup && !options->forget.count;
+    if (role_of(members) == ROLE_MEMBER && !plan_for_cluster(job, plan))
+        return false;
+    if (plan->source == FROM_MACHINE)
+        return true;
+
+    if (options->backup && members->takes_over) {
+        output_error("this machine is replacing the master's machine, and must rebuild the index "
+                     "for that. Run 'larder rebuild' instead");
+        return false;
+    }
+    for (size_t i = 0; i < options->forget.count; i++)
+        if (!check_known(members, options->forget.items[i]))
+            return false;
+
+    /* A master that still runs knows which volumes it refuses. */
+    if (job->service.is_active && !plan->takes_over)
+        (void)job_examine_store(job, NULL);
+    return check_own_disks(job, plan) && check_other_machines(job, plan);
+}

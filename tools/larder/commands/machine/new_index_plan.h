@@ -1,0 +1,34 @@
+/* Decides where a new index comes from (new_index.h), and checks that this can succeed. */
+#ifndef LARDER_TOOLS_MACHINE_NEW_INDEX_PLAN_H
+#define LARDER_TOOLS_MACHINE_NEW_INDEX_PLAN_H
+
+#include "common/format/owner.h"
+#include "tools/larder/commands/machine/job.h"
+#include "tools/larder/commands/machine/new_index.h"
+
+enum index_source { FROM_MACHINE, FROM_OBJECTS, FROM_BACKUP };
+
+struct index_plan {
+    const struct new_index_options *options;
+    bool is_service; /* Otherwise the job has only its options and its survey. */
+    int backup_fd;
+
+    /* new_index_plan() sets the rest. */
+    struct disk home;   /* The disk with the index. */
+    struct owner owner; /* The owner of its volume, or zeros if that is unknown. */
+    enum index_source source;
+    bool takes_over;   /* This machine must become the only master of what was a cluster. */
+    bool is_under_way; /* The machine is already rebuilding or fetching its index. */
+};
+
+/* Changes nothing. If the index cannot be replaced, it prints an error and returns false. */
+bool new_index_plan(struct job *job, struct index_plan *plan) MUST_CHECK;
+
+/* These return whether --forget names a disk of this machine, or a volume of another machine. */
+bool new_index_forgets_disk(const struct index_plan *plan, const struct disk *disk) MUST_CHECK;
+bool new_index_forgets_volume(const struct index_plan *plan, const struct membership *members,
+                              const struct member_volume *volume) MUST_CHECK;
+/* Returns whether this machine's master follows or leads the cluster's log. */
+bool new_index_is_fetched(const struct job *job) MUST_CHECK;
+
+#endif
