@@ -132,7 +132,8 @@ static inline struct http_call *call_to(const char *volume)
     return NULL;
 }
 
-/* Reads up to `max` bytes of the request's body. Returns their number, or HTTP_READ_…. */
+/* Reads up to `max` bytes of the request's body. Returns their number, or one of the HTTP_READ_
+ * codes. */
 static inline size_t call_reads(struct http_call *call, size_t max)
 {
     if (call->got_len + max > call->got_cap) {

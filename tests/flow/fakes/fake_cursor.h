@@ -15,7 +15,7 @@ static struct {
     enum status fails; /* The cursor ends with this error at the key `fails_at`. */
     size_t fails_at;
     const char *work;     /* If not NULL, it is the only work entry, or "" if there is none. */
-    unsigned begun, open; /* The numbers of cursors. */
+    unsigned begun, open; /* How many cursors were created, and how many are still open. */
     size_t read;          /* The number of keys that all cursors have read. */
 } fake_cursor;
 
@@ -30,7 +30,7 @@ void index_cursor_begin(struct index_cursor *cursor, struct index *index UNUSED,
                         size_t prefix_len, const struct buf *start)
 {
     *cursor = (struct index_cursor){.at = 0};
-    if (start && start->len > prefix_len + 1) /* It is one of the keys, or one with a NUL. */
+    if (start && start->len > prefix_len + 1) /* `start` is a key, perhaps with a NUL. */
         cursor->at = strtoul(start->data + prefix_len + 1, NULL, 10) + !start->data[start->len - 1];
     buf_add(&cursor->prefix, prefix, prefix_len);
     fake_cursor.begun++;

@@ -38,7 +38,7 @@ struct fake_key {
     size_t before_len;
 };
 
-/* A transaction that is still on its way after its sender has given it up. */
+/* A transaction that is still in transit after its sender has stopped waiting for it. */
 struct fake_late {
     bool there;
     struct etcd_txn txn;
@@ -50,10 +50,10 @@ static struct {
     struct fake_key keys[FAKE_KEYS];
     size_t count;
     int64_t revision;
-    /* The fault of each request in turn. Later ones have none. */
+    /* The fault of each request in turn. Requests after the end of the script have no fault. */
     enum fake_fault script[FAKE_STEPS];
     enum fake_fault reads, writes; /* These apply to all such requests, and override the script. */
-    void (*responding)(const struct etcd *etcd); /* runs after each successful request */
+    void (*responding)(const struct etcd *etcd); /* Runs after each successful request. */
     unsigned requests;
     struct fake_late late;
     void (*usurp)(void);

@@ -13,7 +13,7 @@ static struct {
     unsigned count;   /* The number of fanouts so far. */
     bool pending;
     size_t items;
-    struct label label; /* That of the first item. */
+    struct label label; /* The label of the first item. */
     void (*answered)(void *arg, const struct fanout_response *answers, size_t count);
     void *arg;
 } questions;

@@ -138,7 +138,7 @@ const char *http_request_query(const struct http_request *req, size_t *len)
     return client.query ? client.query : "";
 }
 
-/* The head has only the path and the query. */
+/* Of the request line and the headers, the fake supplies only the path and the query. */
 const struct http_head *http_request_head(const struct http_request *req)
 {
     static struct http_head head;

@@ -28,7 +28,7 @@ static struct {
     unsigned fail_at;             /* The commit that fails, counted from 1, or 0 for none. */
     enum status fail_with;
     enum status health;
-    bool has_hidden_write; /* It lasts until a commit succeeds. */
+    bool has_hidden_write; /* A successful commit clears this flag. */
     bool restored;
     enum status read_fails;
     unsigned kept; /* The number of index_cache_view() calls. */

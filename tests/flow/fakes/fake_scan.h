@@ -84,7 +84,7 @@ enum status index_scan_states(struct index *index, const struct buf *prefix,
     return index_scan(index, prefix, start, scan_state, NULL);
 }
 
-/* Every fourth key has work. */
+/* Every fourth key has a work entry. */
 enum status index_scan_work(struct index *index UNUSED, const struct buf *start,
                             bool (*fn)(void *arg, const char *key, size_t len,
                                        const struct record *rec),

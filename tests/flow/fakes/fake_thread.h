@@ -59,7 +59,8 @@ static inline struct fake_thread *fake_next_due(uint64_t until_ms)
     return next;
 }
 
-/* Blocks the caller, which is the test or a thread, for `ms` of fake time. The others run. */
+/* Blocks the caller, which is the test or a thread, for `ms` of fake time. The other threads run
+ * meanwhile. */
 static inline void elapse(uint64_t ms)
 {
     uint64_t until_ms = fake_now + ms;

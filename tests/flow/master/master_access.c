@@ -279,8 +279,12 @@ START_TEST(each_request_needs_its_action)
         buf_addf(&only, ALLOW(TO("%s") ON("%s")), need->action, on_object ? "b/k" : "b");
         buf_addf(&others, ALLOW(NOT_TO("%s") ON("*")), need->action);
         buf_addf(&minio, EXCEPT("%s"), or_else(need->on_minio, need->action));
+
+        /* The action is sufficient, and all other actions together are not. */
         expect_in_both_buckets(need, true, (struct row){"only the action", .aws = only.data});
         expect_in_both_buckets(need, false, (struct row){"all other actions", .aws = others.data});
+
+        /* The same holds for a policy from MinIO, which may use another action. */
         expect_in_both_buckets(
             need, true, (struct row){"all of MinIO's actions", .minio = ALLOW(TO("*") ON("b/*"))});
         expect_in_both_buckets(need, false,
@@ -295,8 +299,11 @@ START_TEST(each_request_needs_its_permission_or_grant)
                                           "cdn",   "home",   "stranger"};
     static const char *const grants[] = {"READ", "WRITE", "READ_ACP", "WRITE_ACP"};
     FOR_EACH (need, needs) {
+        /* Only the listed senders have a permission that covers the request. */
         FOR_EACH (by, senders)
             expect_need(need, strstr(need->senders, *by), (struct row){*by, .by = *by});
+
+        /* A stranger needs exactly the listed grant, on the bucket or on the object. */
         FOR_EACH (grant, grants) {
             SCOPED_BUF acl = BUF_INIT, object = BUF_INIT;
             buf_addf(&acl, "owner %s:stranger", *grant);
@@ -307,6 +314,8 @@ START_TEST(each_request_needs_its_permission_or_grant)
                         (struct row){object.data, .by = "stranger", .object = object.data});
         }
     }
+
+    /* Bypassing a retention takes the admin permission. */
     ck_assert(actions[ACTION_BypassGovernanceRetention].right == RIGHT_ADMIN);
 }
 END_TEST
@@ -319,6 +328,8 @@ START_TEST(some_requests_need_more_or_less_than_their_action)
         {"HeadBucket with a policy", REFUSED, "HEAD /b/", .aws = EXCEPT("ListBucket")},
         {"a listing of the own prefix", ALLOWED, "GET /b/?prefix=home%2F", .by = "home"},
         {"a shorter prefix", REFUSED, "GET /b/?prefix=home", .by = "home"},
+
+        /* The bucket's policy and its other settings have rules of their own. */
         {"reading no policy", "NoSuchBucketPolicy", "GET /b/?policy", "cdn", .then = handle},
         {"reading a policy", REFUSED, "GET /b/?policy", "writer", .policy = OPEN("GetObject"),
          .then = handle},
@@ -334,6 +345,8 @@ START_TEST(some_requests_need_more_or_less_than_their_action)
         {"a reader's notifications", REFUSED, "PUT /b/?notification", .by = "reader"},
         {"a setting that cannot be deleted", "NotImplemented", "DELETE /b/?location",
          .by = "owner"},
+
+        /* A writer cannot delete a bucket whose settings protect or share it. */
         {"a bucket with a policy", REFUSED, "DELETE /b/", "writer", .policy = SHUT("GetObject"),
          .why = "deleting a bucket"},
         {"a bucket with a block", REFUSED, "DELETE /b/", "writer", .block = ""},
@@ -341,10 +354,14 @@ START_TEST(some_requests_need_more_or_less_than_their_action)
         {"a shared bucket", REFUSED, "DELETE /b/", "writer", .acl = "owner READ:cdn"},
         {"a private bucket", ALLOWED, "DELETE /b/", "writer", .acl = "owner READ:owner"},
         {"an admin's bucket with locks", ALLOWED, "DELETE /b/", "owner", .has_lock = true},
+
+        /* A batch of deletions needs a right to some of the bucket's objects. */
         {"a batch within a prefix", ALLOWED, "POST /b/?delete", .by = "home"},
         {"a batch under a policy", ALLOWED, "POST /b/?delete",
          .policy = ALLOW(ANYONE TO("*") ON("b/k"))},
         {"a stranger's batch", REFUSED, "POST /b/?delete", "stranger", .has_lock = true},
+
+        /* An upload needs a further action for each property that it sets. */
         {"an upload with tags", REFUSED, PUT WITH_TAG, .aws = EXCEPT("PutObjectTagging")},
         {"an upload with a retention", REFUSED, PUT "\nx-amz-object-lock-mode: GOVERNANCE",
          .aws = EXCEPT("PutObjectRetention")},
@@ -356,6 +373,8 @@ START_TEST(some_requests_need_more_or_less_than_their_action)
         {"tags under an ACL", ALLOWED, PUT WITH_TAG, .acl = "owner WRITE:*all"},
         {"a new object has no tags", ALLOWED, PUT WITH_TAG, .aws = ALLOW(ALL) DENY(ALL IF_RED),
          .object = TAGGED},
+
+        /* A native upload that would create its bucket needs CreateBucket. */
         {"a new bucket", REFUSED, PUT, .aws = EXCEPT("CreateBucket"), .lookup = ST_NOT_FOUND,
          .api = NATIVE},
         {"an allowed new bucket", ALLOWED, PUT, .aws = ALLOW(ALL), .lookup = ST_NOT_FOUND,
@@ -363,15 +382,19 @@ START_TEST(some_requests_need_more_or_less_than_their_action)
         {"a bucket without a marker", ALLOWED, PUT, .aws = ONLY("PutObject"),
          .lookup = ST_NOT_FOUND, .has_keys = true, .api = NATIVE},
         {"an old bucket is not enough", REFUSED, PUT, .aws = ONLY("GetObject"), .api = NATIVE},
+
+        /* An import needs the rights to the settings that it bypasses. */
         {"an import", ALLOWED, PUT "\n" IMPORT_HEADER ": 1", "owner", .then = import},
         {"no import", REFUSED, PUT, "owner", .then = import},
         {"an import skips events", REFUSED, PUT "\n" IMPORT_HEADER ": 1",
          .aws = EXCEPT("PutBucketNotification"), .then = import},
         {"an import skips locks", REFUSED, PUT "\n" IMPORT_HEADER ": 1",
          .aws = EXCEPT("PutBucketObjectLock*"), .then = import},
+
         {"an unsigned selector", REFUSED,
          "DELETE /b/?publicAccessBlock&AWSAccessKeyId=a&Signature=1", .by = "owner"},
     };
+
     FOR_EACH (row, rows)
         expect(row);
 }
@@ -406,12 +429,16 @@ START_TEST(the_native_port_guards_the_store)
         {GET "\nAuthorization: AWS a:b", ""},
     };
     static const char *const senders[] = {"root", "admin", "monitor", "owner"};
+
+    /* Only the listed senders are allowed, and no policy opens these routes. */
     FOR_EACH (row, rows) {
         FOR_EACH (by, senders)
             expect(&(struct row){*by, strstr(row->senders, *by) ? ALLOWED : REFUSED, row->request,
                                  *by, .api = NATIVE});
         expect(&(struct row){"policies", REFUSED, row->request, .aws = ALLOW(ALL), .api = NATIVE});
     }
+
+    /* Escaping a letter does not turn an internal key into a public object. */
     expect(&(struct row){"an escaped path", REFUSED, "GET /%61dmin/s3/c/b", .anonymous = "read",
                          .api = NATIVE});
 }
@@ -432,6 +459,8 @@ START_TEST(a_buckets_policy_allows_and_denies)
          .logged = "s3:GetObject,(bucket policy),3", .api = BOTH},
         {"a Deny stops a key's policy", REFUSED, GET, .aws = ALLOW(ALL),
          .policy = DENY(ANYONE ALL ",'Sid':'No'"), .logged = "s3:GetObject,(bucket policy),No"},
+
+        /* An admin can undo a policy that denies everything. */
         {"an admin reads the policy", ALLOWED, "GET /b/?policy", "owner", .policy = SHUT("*")},
         {"an admin replaces it", ALLOWED, "PUT /b/?policy", "owner", .policy = SHUT("*")},
         {"an admin deletes it", ALLOWED, "DELETE /b/?policy", "owner", .policy = SHUT("*")},
@@ -441,6 +470,8 @@ START_TEST(a_buckets_policy_allows_and_denies)
         {"the store's admin and the quota", ALLOWED, "PUT /b/?quota", "admin", .policy = SHUT("*")},
         {"the bucket's admin and the quota", REFUSED, "GET /b/?quota", "owner",
          .policy = SHUT("*")},
+
+        /* A principal names a user, and covers that user's service accounts. */
         {"the ARN of a user", ALLOWED, PUT, "cdn",
          .policy = ALLOW(USER("arn:aws:iam:::user/cdn") ALL)},
         {"the ARN of an account", ALLOWED, PUT, "cdn",
@@ -452,12 +483,16 @@ START_TEST(a_buckets_policy_allows_and_denies)
          .policy = DENY(USER("job") ALL)},
         {"an exception for a service account", REFUSED, GET, "cdn", .job = "",
          .policy = DENY(",'NotPrincipal':{'AWS':'job'}" ALL)},
+
+        /* A request may name a version. */
         {"the only version", REFUSED, DELETE "?versionId=null", "root",
          .policy = SHUT("DeleteObject"), .api = BOTH},
         {"one of several versions", ALLOWED, DELETE "?" VERSION, "root",
          .policy = SHUT("DeleteObject"), .versioning = VERSIONING_SUSPENDED},
         {"an Allow implies no version", REFUSED, GET "?versionId=null",
          .policy = OPEN("GetObject")},
+
+        /* A Deny for unsigned requests also stops a key that has no rights of its own. */
         {"a Deny for anonymous clients", REFUSED, GET,
          .policy = OPEN("*") DENY(ANYONE ALL WHEN(IS_UNSIGNED))},
         {"a stranger names the version", REFUSED, GET "?versionId=null", "stranger",
@@ -470,6 +505,8 @@ START_TEST(a_buckets_policy_allows_and_denies)
         {"a reader signs", ALLOWED, GET, "reader", .policy = DENY(ANYONE ALL WHEN(IS_UNSIGNED))},
         {"a key's own Deny for anonymous clients", ALLOWED, GET,
          .aws = ALLOW(ALL) DENY(ALL WHEN(IS_UNSIGNED))},
+
+        /* A public access block affects only public policies. */
         {"RestrictPublicBuckets", REFUSED, GET, "stranger", .policy = OPEN("*"), .block = RESTRICT},
         {"a blocked policy again", REFUSED, "PUT /b/?policy", "root", .policy = OPEN("*"),
          .block = BLOCK("BlockPublicPolicy"), .then = repeat_policy},
@@ -480,6 +517,9 @@ START_TEST(a_buckets_policy_allows_and_denies)
              BLOCK("BlockPublicPolicy") "<RestrictPublicBuckets>false</RestrictPublicBuckets>"},
         {"a policy that is not public", ALLOWED, GET, .policy = ALLOW(ANYONE ALL FROM("10.1.2.3")),
          .block = RESTRICT, .api = BOTH},
+
+        /* The access key "anonymous" shares its reads, but not its writes, with other access
+         * keys. */
         {"the key anonymous", ALLOWED, GET, .anonymous = "download", .api = BOTH},
         {"the key anonymous, restricted", REFUSED, GET, .anonymous = "read", .block = RESTRICT,
          .why = "public access block", .api = BOTH},
@@ -492,6 +532,8 @@ START_TEST(a_buckets_policy_allows_and_denies)
          .api = BOTH},
         {"a key may only download", REFUSED, GET "?list", "cdn", .why = "only download",
          .api = NATIVE},
+
+        /* The policy status reports each way in which a bucket can be public. */
         {"a public policy's status", ALLOWED, "GET /b/?policyStatus", "cdn",
          .policy = OPEN("GetObject"), .then = handle, .why = "true"},
         {"a public ACL's status", ALLOWED, "GET /b/?policyStatus", "cdn", .acl = "owner READ:*all",
@@ -502,6 +544,7 @@ START_TEST(a_buckets_policy_allows_and_denies)
          .acl = "owner READ:*all", .block = BLOCK("IgnorePublicAcls") RESTRICT, .then = handle,
          .why = "false"},
     };
+
     FOR_EACH (row, rows)
         expect(row);
 }
@@ -525,6 +568,7 @@ START_TEST(a_master_grants_nothing_on_doubtful_settings)
         {"a follower's own status", ALLOWED, "GET /admin/status", "root", .is_clustered = true,
          .is_revoked = true, .api = NATIVE},
     };
+
     FOR_EACH (row, rows)
         expect(row);
 }
@@ -543,6 +587,7 @@ START_TEST(each_bucket_can_forbid_a_listing_across_buckets)
         {"unknown settings", LATER, "GET /?list", "root", .is_unknown = true, .api = NATIVE},
         {"unknown buckets", LATER, "GET /?list", "root", .is_incomplete = true, .api = NATIVE},
     };
+
     FOR_EACH (row, rows)
         expect(row);
 }
@@ -566,6 +611,8 @@ START_TEST(conditions_see_the_request_and_the_object)
          .aws = ALLOW(ALL) DENY(TO("GetObject") ON("*") IF_RED)},
         {"a missing object has no tags", REFUSED, GET, .aws = ALLOW(ALL IF_RED), .object = TAGGED,
          .lookup = ST_NOT_FOUND},
+
+        /* Tags that cannot be read never help a request. */
         {"unreadable tags and an Allow", LATER, GET, .policy = ALLOW(ANYONE ALL IF_RED),
          .lookup = ST_UNAVAILABLE},
         {"unreadable tags and a key's Deny", LATER, GET, .aws = ALLOW(ALL) DENY(ALL IF_RED),
@@ -585,6 +632,8 @@ START_TEST(conditions_see_the_request_and_the_object)
          .object = LOST_LABEL_LINE},
         {"lost tags that no policy reads", ALLOWED, GET, .aws = ALLOW(ALL), .object = LOST_TAGS},
         {"an unreadable ACL", REFUSED, GET, .lookup = ST_UNAVAILABLE},
+
+        /* Conditions see how the request was sent, and by whom. */
         {"a form", ALLOWED, PUT, .aws = ALLOW(ALL PROVIDED("StringEquals", "s3:authType", "POST")),
          .is_form = true},
         {"TLS", ALLOWED, GET, .aws = ALLOW(ALL PROVIDED("Bool", "aws:SecureTransport", "true")),
@@ -596,6 +645,8 @@ START_TEST(conditions_see_the_request_and_the_object)
          .aws = ALLOW(TO("*") ON("b") PROVIDED("StringEquals", "s3:prefix", "${aws:username}/"))},
         {"a session", ALLOWED, GET, .aws = ALLOW(ALL IF_ROLE), .session = ""},
         {"a service account", REFUSED, GET, .aws = ALLOW(ALL IF_ROLE), .job = ""},
+
+        /* A request for a browser must be allowed from both addresses. */
         {"a browser gains nothing", REFUSED, GET "\nLarder-Browser: 10.9.9.9:1",
          .aws = ALLOW(ALL FROM("10.9.9.9"))},
         {"a browser loses an Allow", REFUSED, GET "\nLarder-Browser: 10.9.9.9:1",
@@ -604,6 +655,8 @@ START_TEST(conditions_see_the_request_and_the_object)
          .policy = DENY(ANYONE ALL FROM("10.9.9.9"))},
         {"a browser evades no Deny", REFUSED, GET "\nLarder-Browser: 10.9.9.9:1", "root",
          .policy = DENY(ANYONE ALL FROM("10.1.2.3"))},
+
+        /* Conditions see how an upload is encrypted. */
         {"an unencrypted upload", REFUSED, "POST /b/k?uploads", "root",
          .policy = DENY(ANYONE ALL IF_PLAIN), .why = "--sse"},
         {"a native upload", REFUSED, PUT "\nx-amz-server-side-encryption: AES256", "root",
@@ -630,6 +683,7 @@ START_TEST(conditions_see_the_request_and_the_object)
         {"a part where encryption is denied", ALLOWED, PUT "?uploadId=1", "root",
          .policy = DENY(ANYONE ALL PROVIDED("Null", "s3:x-amz-server-side-encryption", "false"))},
     };
+
     FOR_EACH (row, rows)
         expect(row);
 }
@@ -659,6 +713,7 @@ START_TEST(a_missing_object_is_hidden_from_those_who_may_not_list)
         {"a forbidden source", REFUSED, PUT, .aws = ONLY("PutObject"), .lookup = ST_UNAVAILABLE,
          .then = copy},
     };
+
     FOR_EACH (row, rows)
         expect(row);
 }
@@ -682,6 +737,8 @@ START_TEST(the_policies_of_a_key_and_of_its_parents_must_all_allow)
         {"an Allow for another service", REFUSED, GET,
          .aws = ALLOW(TO("*") ",'Resource':'arn:aws:sqs:::*'")},
         {"a skipped statement", REFUSED, GET, .aws = ALLOW(TO("GetObject") ON("b?k") IF_RED)},
+
+        /* A service account or a session never has more rights than its parent. */
         {"the parent's name", ALLOWED, "GET /b/ann", .aws = ALLOW(TO("*") ON("b/${aws:username}")),
          .job = ""},
         {"a narrow service account", REFUSED, PUT, "root", .job = ONLY("GetObject"),
@@ -694,6 +751,8 @@ START_TEST(the_policies_of_a_key_and_of_its_parents_must_all_allow)
         {"an admin's session", REFUSED, "PUT /b/?policy", "root", .session = ""},
         {"a narrow grandparent", REFUSED, PUT, .aws = ONLY("GetObject"), .job = "",
          .session = ALLOW(ALL)},
+
+        /* The policies decide which buckets ListBuckets shows. */
         {"an unsigned ListBuckets", REFUSED, "GET /", .policy = OPEN("*")},
         {"ListAllMyBuckets", "shown", "GET /", .aws = ONLY("ListAllMyBuckets"), .then = show},
         {"ListAllMyBuckets for one bucket", "hidden", "GET /",
@@ -710,6 +769,7 @@ START_TEST(the_policies_of_a_key_and_of_its_parents_must_all_allow)
         {"a parent's other bucket", "hidden", "GET /", .aws = ALLOW(TO("*") ON("c")),
          .job = ALLOW(ALL), .then = show, .logged = ""},
     };
+
     FOR_EACH (row, rows)
         expect(row);
 }
@@ -745,7 +805,9 @@ START_TEST(a_copy_reads_its_source_and_moves_its_tags)
          .minio = ALLOW(TO("GetObject") ON("b/source")) ALLOW(TO("PutObject") ON("b/k")),
          .object = TAGGED},
     };
+
     FOR_EACH (at, rows) {
+        /* Each row has the same outcome for all three forms of a copy. */
         SCOPED_BUF request = BUF_INIT;
         struct row row = *at;
         buf_addf(&request, PUT "?%s", at->request);
@@ -759,6 +821,8 @@ START_TEST(a_copy_reads_its_source_and_moves_its_tags)
         row.api = NATIVE;
         expect(&row);
     }
+
+    /* A reader cannot copy, because a copy is also a write. */
     expect(&(struct row){"a reader", REFUSED, COPY, "reader", .api = NATIVE});
 }
 END_TEST
@@ -781,6 +845,7 @@ START_TEST(a_ticket_does_not_cover_tags_that_its_holder_may_not_copy)
          "POST /admin/repair\nOrigin: null\nAuthorization: Basic eDp5", "root",
          .why = "another origin", .api = NATIVE},
     };
+
     FOR_EACH (row, rows)
         expect(row);
 }
@@ -805,6 +870,8 @@ START_TEST(a_policy_from_minio_keeps_its_meaning)
          .minio = ALLOW(TO("*") ON("b/a*"))},
         {"a version's attributes", REFUSED, GET "?attributes&" VERSION,
          .minio = ONLY("GetObjectAttributes" AND "GetObjectVersion")},
+
+        /* A Deny with NotAction spares fewer requests than its list suggests. */
         {"a Deny spares no deletion of versions", REFUSED, DELETE "?" VERSION,
          .minio = ALLOW(ALL) DENY(NOT_TO("DeleteObject") ON("*"))},
         {"a Deny spares no listing of versions", REFUSED, "GET /b/?versions",
@@ -815,6 +882,8 @@ START_TEST(a_policy_from_minio_keeps_its_meaning)
          .minio = ALLOW(ALL) DENY(NOT_TO("GetObject") ON("*"))},
         {"an exception by its full name", REFUSED, GET "?acl",
          .minio = ALLOW(ALL) DENY(NOT_TO("GetObjectAcl") ON("*"))},
+
+        /* A statement may have both Action and NotAction. */
         {"Action and NotAction", ALLOWED, GET,
          .minio = ALLOW(TO("Get*") NOT_TO("*Tagging") ON("*"))},
         {"in NotAction", REFUSED, GET "?tagging",
@@ -823,6 +892,8 @@ START_TEST(a_policy_from_minio_keeps_its_meaning)
          .minio = ALLOW(",'Action':'s3:Get*'" NOT_TO("*Tagging") ON("*"))},
         {"not in Action on MinIO", REFUSED, GET "?acl",
          .minio = ALLOW(TO("GetObject*") NOT_TO("*Tagging") ON("*"))},
+
+        /* A wildcard in a policy from MinIO does not allow setting an object's ACL. */
         {"an ACL by a wildcard", REFUSED, PUT "?acl", .minio = ONLY("PutObject*"),
          .why = "s3:PutBucketPolicy"},
         {"an ACL within a folder", REFUSED, PUT "?acl", .minio = ALLOW(TO("*") ON("b/k*"))},
@@ -831,6 +902,8 @@ START_TEST(a_policy_from_minio_keeps_its_meaning)
          .minio = ONLY("GetObject")},
         {"an ACL by the second policy", REFUSED, PUT "?acl", .aws = ONLY("GetObject"),
          .minio = ONLY("PutObject*")},
+
+        /* Tags and principals follow MinIO's rules. */
         {"an upload's tags", ALLOWED, PUT WITH_TAG, .minio = ONLY("PutObject")},
         {"later tags", REFUSED, PUT "?tagging", .minio = ONLY("PutObject")},
         {"reading tags", REFUSED, GET "?tagging", .minio = ONLY("GetObject")},
@@ -845,6 +918,7 @@ START_TEST(a_policy_from_minio_keeps_its_meaning)
         {"a new tag on AWS", ALLOWED, PUT "?tagging", .aws = ALLOW(ALL) DENY(ALL IF_RED),
          .minio = ALLOW(ALL), .then = tag_red},
     };
+
     FOR_EACH (row, rows)
         expect(row);
 }
@@ -875,6 +949,7 @@ START_TEST(an_acl_grants_unless_it_is_turned_off)
         {"a disabled ACL", ALLOWED, GET "?acl", "cdn", .object = SHARED, .ownership = ENFORCED,
          .then = handle, .why = "FULL_CONTROL"},
     };
+
     FOR_EACH (row, rows)
         expect(row);
 }
@@ -916,6 +991,7 @@ START_TEST(an_upload_gets_its_acl_only_where_acls_are_on)
          .session = ""},
         {"MinIO's owner", STORED("ann READ:cdn"), PUT GRANT, .minio = ALLOW(TO("*") ON("b/*"))},
     };
+
     FOR_EACH (row, rows)
         expect_with(upload, *row);
 }
@@ -932,12 +1008,16 @@ START_TEST(an_acl_is_changed_only_by_those_who_may_share)
          "PUT /b/?acl\nx-amz-grant-write: id=cdn\nx-amz-grant-read-acp: "
          "id=home\nx-amz-grant-write-acp: id=root\nx-amz-grant-full-control: id=admin",
          .by = "owner"},
+
+        /* A malformed ACL is refused. */
         {"an unknown grantee", "InvalidArgument", "PUT /b/?acl" GRANT ",id=nobody", .by = "owner"},
         {"a missing comma", "InvalidArgument", "PUT /b/?acl" GRANT " ;id=home", .by = "owner"},
         {"an unknown canned ACL", "InvalidArgument", "PUT /b/?acl\nx-amz-acl: public",
          .by = "owner"},
         {"two forms", "InvalidRequest", "PUT /b/?acl" PRIVATE GRANT, .by = "owner"},
         {"no form", "InvalidRequest", "PUT /b/?acl", .by = "owner"},
+
+        /* A writer cannot change who has access to a bucket. */
         {"a writer shares a bucket", REFUSED, "PUT /b/?acl" GRANT, .by = "writer"},
         {"a writer confirms a private bucket", ALLOWED, "PUT /b/?acl" PRIVATE, .by = "writer"},
         {"a writer closes a bucket", REFUSED, "PUT /b/?acl" PRIVATE, "writer",
@@ -945,6 +1025,8 @@ START_TEST(an_acl_is_changed_only_by_those_who_may_share)
         {"MinIO's bucket", REFUSED, "PUT /b/?acl" GRANT, .minio = ONLY("PutBucketAcl")},
         {"MinIO's private bucket", "ann FULL_CONTROL:ann", "PUT /b/?acl" PRIVATE,
          .minio = ONLY("PutBucketAcl")},
+
+        /* A private ACL is refused if the access key "anonymous" would still have access. */
         {"the bucket would stay public", "NotImplemented", "PUT /b/?acl" PRIVATE, "owner",
          .anonymous = "read"},
         {"the object would stay readable", "NotImplemented", PUT "?acl" PRIVATE, "owner",
@@ -952,9 +1034,13 @@ START_TEST(an_acl_is_changed_only_by_those_who_may_share)
         {"the object would stay writable", "NotImplemented", PUT "?acl" PRIVATE, "owner",
          .anonymous = "write"},
         {"another object is public", "", PUT "?acl" PRIVATE, "owner", .anonymous = "read /b/k2"},
+
+        /* The bucket's settings can forbid an ACL. */
         {"an enforced owner", "AccessControlListNotSupported", PUT "?acl" GRANT, "owner",
          .ownership = ENFORCED},
         {"a blocked ACL", REFUSED, PUT "?acl" PUBLIC, "owner", .block = BLOCK("BlockPublicAcls")},
+
+        /* Sharing an object takes the right to read it, or a grant to change its ACL. */
         {"a writer shares", "owner READ:cdn", PUT "?acl" GRANT, "writer", .object = SHARED},
         {"another's full control", "writer FULL_CONTROL:cdn",
          PUT "?acl\nx-amz-grant-full-control: id=cdn", .by = "writer"},
@@ -972,6 +1058,7 @@ START_TEST(an_acl_is_changed_only_by_those_who_may_share)
          .why = "s3:PutBucketPolicy"},
         {"MinIO's private object", "", PUT "?acl" PRIVATE, .minio = ONLY("PutObjectAcl")},
     };
+
     FOR_EACH (row, rows)
         expect_with(handle, *row);
 }
@@ -999,6 +1086,7 @@ START_TEST(only_an_admin_creates_a_shared_bucket)
         {"MinIO", "", "PUT /b/" PUBLIC,
          .minio = ONLY("CreateBucket" AND "PutBucketAcl" AND "PutBucketOwnershipControls")},
     };
+
     FOR_EACH (row, rows)
         expect_with(create, *row);
 }
@@ -1034,6 +1122,7 @@ START_TEST(a_block_refuses_only_new_public_settings)
          {.acl = "a READ:a", .ownership = ENFORCED},
          {0}},
     };
+
     struct setting_error error;
     FOR_EACH (row, rows) {
         struct bucket_settings before, after;
@@ -1045,6 +1134,8 @@ START_TEST(a_block_refuses_only_new_public_settings)
         free_settings(&before);
         free_settings(&after);
     }
+
+    /* A switch that is neither "true" nor "false" is refused. */
     static const char vague[] = "<PublicAccessBlockConfiguration><BlockPublicAcls>yes</"
                                 "BlockPublicAcls></PublicAccessBlockConfiguration>";
     void *parsed = NULL;

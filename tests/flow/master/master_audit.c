@@ -256,14 +256,19 @@ static void master_restarts(uint64_t down_ms)
 
 START_TEST(a_round)
 {
+    /* All replicas of a key are checked at once, while the search for orphans runs. */
     first_key_is_asked();
     ck_trace("v1:1 v2:1 v3:1 ");
     ck_assert(walk.under_way && walk.allowed == 1);
     copies_are(well);
+
+    /* The next key is checked only after a pause. */
     time_passes(PACE_MS - 1);
     ck_assert_uint_eq(asks.count, 0);
     time_passes(1);
     copies_are(well);
+
+    /* The pass ends with the search for orphans, and reports its totals. */
     ck_assert(report().running && !report().forced);
     walk_ends();
     struct status_audit found = report();
@@ -271,6 +276,8 @@ START_TEST(a_round)
     ck_assert(found.keys == 2 && found.suspects == 0 && found.files == 9 && found.orphans == 4);
     ck_assert_uint_eq(found.rounds, 1);
     ck_assert_uint_eq(flags.started, 0);
+
+    /* The next pass begins 30 days after this pass began. */
     time_passes((uint64_t)30 * 24 * ROUND_MS - PACE_MS - 1);
     ck_assert(!pool.count && !report().running);
     time_passes(1);
@@ -332,23 +339,30 @@ START_TEST(a_pass_keeps_to_the_wake_hours)
     fake_cursor.count = keys.counted = KEYS;
     uint64_t start_ms = loop_wall_ms() / 60000 * 60000 + ROUND_MS;
     fake_wake_hours = (struct wake_hours){(uint16_t)(start_ms / 60000 % WAKE_DAY_MINUTES), 10};
+
     time_passes(FIRST_MS);
     pool_runs();
     if (pool.count) /* The time at which the pass began to wait is saved. */
         pool_runs();
     for (unsigned day = 0; day < 3; day++, start_ms += (uint64_t)24 * ROUND_MS) {
+        /* Nothing is read or saved outside the wake hours. */
         unsigned earlier_saves = saves;
         time_passes(start_ms - 1 - loop_wall_ms());
         ck_assert(!pool.count && !asks.count && !walk.under_way && saves == earlier_saves);
         ck_assert(report().running == (day > 0) && !report().behind);
         ck_assert(report().paused == (day > 0));
+
+        /* During the wake hours, the audit checks about one day's share of the keys. */
         steps_pass(HOURS_MS / PACE_MS + 1);
         ck_assert(walk.stopped);
         walk_ends();
         ck_assert_double_eq_tol((double)report().keys, (day + 1) * KEYS / 27.0, KEYS / 27.0 * 0.3);
     }
+
+    /* A requested audit does not wait for the wake hours. */
     is_demanded();
     ck_assert(report().forced && walk.under_way);
+
     fake_cursor.count = 0;
     master_restarts(0);
 }
@@ -374,17 +388,24 @@ START_TEST(a_pass_resumes_after_a_restart)
     uint64_t days = _i ? 4 : 1;
     fake_cursor.count = 999999;
     keys.counted = 100000000;
+
     time_passes(FIRST_MS);
     steps_pass(10);
     walk.progress = (struct orphans_progress){.slice = 1, .files = 5};
     uint64_t before = report().keys;
+
+    /* The position and the counts survive the restart. */
     master_restarts(days * 24 * ROUND_MS);
     ck_assert_uint_eq(strtoul(saved.after.bytes + strlen("/k"), NULL, 10), before - 1);
     ck_assert(report().keys == before && report().files == 5 && walk.progress.slice == 1);
     ck_assert_int_eq(report().behind, _i);
+
+    /* The pace rises with each day that was missed. */
     keys_are_checked(well);
     steps_pass(49);
     ck_assert_double_eq_tol((double)(report().keys - before), 428.7 * (double)(1 + days), 5);
+
+    /* The pass completes, and has checked each key only once. */
     fake_cursor.count = 3000;
     steps_pass(200);
     walk_ends();
@@ -433,6 +454,8 @@ START_TEST(a_follower_keeps_its_position)
     fake_master.cluster = (struct cluster *)(void *)&is_leader;
     fake_master.may_write = may_write;
     is_leader = true;
+
+    /* A master that stops leading checks no further key. */
     first_key_is_asked();
     is_leader = false;
     copies_are(well);
@@ -440,6 +463,8 @@ START_TEST(a_follower_keeps_its_position)
     walk_ends();
     time_passes((uint64_t)10 * 24 * ROUND_MS);
     ck_assert(!report().running && asks.asked == 1 && saved.in_pass);
+
+    /* When it leads again, it continues with the second key. */
     is_leader = true;
     time_passes(FIRST_MS);
     keys_are_checked(well);
@@ -461,12 +486,14 @@ START_TEST(what_is_suspect)
                  {{.http = 503, .md5 = OTHER}, false},
                  {{.st = ST_PEER_TIMEOUT}, false},
                  {{.st = ST_PEER_TIMEOUT, .http = 404}, false}};
+
     first_key_is_asked();
     copies_are(cases[_i].answer);
     ck_assert_uint_eq(flags.started, cases[_i].suspect);
     ck_assert_uint_eq(report().suspects, cases[_i].suspect);
     if (cases[_i].suspect)
         flag_is_set();
+
     time_passes(PACE_MS);
     ck_assert_uint_eq(asks.count, 1); /* The audit has moved on to the next key. */
 }
@@ -513,11 +540,14 @@ START_TEST(demanded_meanwhile)
         is_demanded();
     else
         time_passes(FIRST_MS);
+
     pool_runs();
     is_demanded();
     keys_are_checked(well);
     walk_ends();
     ck_assert(report().running && report().rounds == (unsigned)_i);
+
+    /* The requested pass then runs, and counts a suspect even if it cannot be flagged. */
     time_passes(0);
     pool_runs();
     copies_are(missing);
@@ -550,11 +580,14 @@ START_TEST(a_round_breaks_off)
     fake_cursor.fails = _i ? ST_OK : ST_IO;
     fake_cursor.fails_at = PAGE;
     walk.cannot_start = _i;
+
     is_demanded();
     keys_are_checked(well);
     if (walk.under_way)
         walk_ends();
     ck_assert(report().rounds == 0 && report().keys == PAGE + (unsigned)_i);
+
+    /* The audit tries again later. */
     time_passes(ROUND_MS);
     ck_assert_uint_eq(pool.count, 1);
     pool_runs();
@@ -571,6 +604,8 @@ START_TEST(stopped)
         pool_runs();
     if (_i == 3 || _i == 4)
         copies_are(_i == 3 ? well : missing);
+
+    /* The audit becomes idle once the work in progress has ended. */
     audit_stop(audit);
     ck_assert_int_eq(audit_idle(audit), _i == 0);
     keys_are_checked(well);
@@ -578,6 +613,8 @@ START_TEST(stopped)
     if (_i >= 2)
         walk_ends();
     ck_assert(saved.in_pass == (_i >= 2) && asks.asked == (_i >= 2 && _i < 5));
+
+    /* Neither a request nor the passing of time starts it again. */
     is_demanded();
     time_passes(ROUND_MS + FIRST_MS);
     ck_assert(audit_idle(audit) && !pool.count && !asks.count && report().rounds == 0);

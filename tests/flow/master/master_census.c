@@ -186,6 +186,8 @@ static void assert_all_have(unsigned replicas)
 START_TEST(volumes_fail_and_return_without_a_new_count)
 {
     lives_for(5000);
+
+    /* The counts follow each volume that fails or returns. */
     fake_volumes[0].state = VOLUME_DOWN;
     ck_assert(!report().complete); /* The old count is outdated at once. */
     lives_for(1100);
@@ -196,6 +198,8 @@ START_TEST(volumes_fail_and_return_without_a_new_count)
     volumes_are(3);
     lives_for(1100);
     assert_all_have(3);
+
+    /* The index was read only once. */
     lives_for(LONG_MS);
     ck_assert_uint_eq(fake_cursor.read, KEYS);
 }
@@ -261,14 +265,20 @@ START_TEST(a_repair_waits_for_a_count_that_has_found_a_shortage)
     fake_config.replicas = 3;
     job_ms = 100;
     lives_for(3000);
+
+    /* The index changes, and a second count begins. */
     changes_made++;
     if (is_short)
         fake_cursor.other = "v2:1,v3:1";
     while (fake_cursor.read == KEYS)
         lives_for(10);
     assert_all_have(3);
+
+    /* If that count has found a shortage, the old result no longer counts as complete. */
     census_hurry(census);
     ck_assert_int_eq(report().complete, !is_short);
+
+    /* The second count ends, and reports any shortage. */
     lives_for(20000);
     ck_assert(report().complete);
     ck_assert_uint_eq(report().count.replicas[2], is_short ? KEYS / 1000 : 0);
@@ -279,17 +289,24 @@ START_TEST(only_the_first_count_runs_at_full_speed)
 {
     fake_cursor.count = MANY_KEYS;
     job_ms = 100;
+
+    /* The first count ends within three seconds. */
     lives_for(3000);
     assert_all_have(3);
+
+    /* The second count is less than half done after 20 seconds. */
     changes_made++;
     lives_for(20000);
     ck_assert_uint_gt(fake_cursor.read, MANY_KEYS);
     ck_assert_uint_lt(fake_cursor.read, MANY_KEYS + MANY_KEYS / 2);
+
     /* A failure shows at once, although the second count is far from its end. */
     fake_volumes[0].state = VOLUME_DOWN;
     lives_for(1100);
     assert_all_have(2);
     ck_assert_uint_gt(report().age_ms, 20000);
+
+    /* The second count ends without having to start again. */
     lives_for(20000);
     assert_all_have(2);
     ck_assert_uint_eq(report().age_ms, 0);
@@ -306,9 +323,12 @@ START_TEST(keys_written_during_an_outage_are_not_overlooked)
     fake_cursor.count = MANY_KEYS;
     job_ms = 100;
     lives_for(3000);
+
     fake_volumes[0].state = VOLUME_DOWN;
     lives_for(1100);
     assert_all_have(2);
+
+    /* A new count is needed only if the repair queue has an under-replicated key. */
     changes_made++;
     fake_cursor.work = work[_i];
     if (_i == 0)
@@ -324,6 +344,7 @@ END_TEST
 /* The counts so far are reported, and the totals are those of the last complete count. */
 START_TEST(counted_again_if_the_counts_cannot_be_updated)
 {
+    /* After a sweep, the failure of a volume starts a new count. */
     lives_for(5000);
     sweeps_ended++;
     fake_volumes[0].state = VOLUME_DOWN;
@@ -335,6 +356,8 @@ START_TEST(counted_again_if_the_counts_cannot_be_updated)
     ck_assert_uint_eq(is.bytes, 7 * is.keys);
     ck_assert_uint_lt(is.count.keys, is.keys);
     ck_assert_uint_eq(is.count.replicas[2], is.count.keys);
+
+    /* Another failure during that count still leads to the right result. */
     sweeps_ended++;
     fake_volumes[1].state = VOLUME_FOREIGN;
     lives_for(5000);

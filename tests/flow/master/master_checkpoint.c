@@ -192,12 +192,16 @@ START_TEST(it_goes_on_after_a_break)
     unsigned breaks = 0;
     ask("");
     break_off(1);
+
+    /* The snapshot stays open after each break, so that the client can resume. */
     while (breaks++ < 2) {
         const char *query = rest();
         ck_assert_uint_eq(fake.open, 1);
         ask(query);
         break_off(1);
     }
+
+    /* The pieces form a complete checkpoint, and the snapshot is then closed. */
     ask(rest());
     finish();
     check_whole();
@@ -246,15 +250,19 @@ START_TEST(more_than_may_be)
     struct snapshot *taken[SNAPSHOTS_MAX];
     for (int i = 0; i < SNAPSHOTS_MAX; i++)
         ck_assert_int_eq(snapshots_take(fake_master.snapshots, &taken[i]), ST_OK);
+
+    /* A request gets 503 while all snapshots are in use. */
     ask("");
     finish();
     ck_trace("reply:503 ");
+
     /* A new request may evict this snapshot. */
     snapshots_release(fake_master.snapshots, taken[0], true);
     ask("");
     finish();
     check_whole();
     ck_assert_uint_eq(fake.open, SNAPSHOTS_MAX - 1);
+
     for (int i = 1; i < SNAPSHOTS_MAX; i++)
         snapshots_release(fake_master.snapshots, taken[i], false);
 }
@@ -269,11 +277,15 @@ START_TEST(a_refused_reader_lets_go_of_nothing)
     (void)snprintf(query, sizeof query,
                    "id=%s&entries=0&bytes=0&chain=00000000000000000000000000000000",
                    taken[0]->header.id);
+
     ask(query);
     finish();
     ck_trace("reply:503 ");
+
+    /* The refused request has not released the snapshot that it named. */
     time_passes(SNAPSHOTS_HELD_MS + 10000);
     ck_assert_uint_eq(fake.open, SNAPSHOTS_MAX);
+
     for (int i = 0; i < SNAPSHOTS_MAX; i++)
         snapshots_release(fake_master.snapshots, taken[i], false);
     ck_assert_uint_eq(fake.open, 0);
@@ -295,11 +307,13 @@ START_TEST(the_index_fails)
     else
         fake.scan_fails = _i == 1 ? ST_CORRUPT : ST_GONE;
     fake.fail_at = _i == 3 ? 1500 : 0;
+
     ask("");
     finish();
     if (_i < 3)
         ck_assert_int_eq(client.status, _i == 2 ? 410 : 500);
     ck_assert(_i < 3 || !client.whole);
+
     /* A snapshot of a database that is gone is released. */
     ck_assert_uint_eq(fake.open, _i == 1 ? 1 : 0);
 }
@@ -330,11 +344,14 @@ static void time_goes_by(unsigned seconds)
 START_TEST(a_reader_that_takes_next_to_nothing_is_cut_off)
 {
     time_passes(3); /* This keeps the timeout from coinciding with the periodic check. */
+
     ask("");
     pool_runs();
     ck_assert(client.drained && client.req);
     time_goes_by(59);
     ck_assert(client.drained && client.req);
+
+    /* A client that reads within a minute gets the complete checkpoint. */
     if (_i) {
         client_takes(true);
         time_goes_by(5);
@@ -342,9 +359,12 @@ START_TEST(a_reader_that_takes_next_to_nothing_is_cut_off)
         check_whole();
         return;
     }
+
+    /* A client that reads nothing for a minute is disconnected. */
     time_goes_by(1);
     ck_assert_ptr_null(client.req);
     ck_assert(!client.whole);
+
     /* The snapshot stays for a while, so that the client can resume. */
     ck_assert_uint_eq(fake.open, 1);
     time_goes_by(SNAPSHOTS_HELD_MS / 1000 + 10);

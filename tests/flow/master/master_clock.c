@@ -160,6 +160,8 @@ START_TEST(a_wrong_clock_never_hastens_expiry)
         {"a jump ahead", .jump = HOUR + 1, .latest = HOUR + 1, .state = CLOCK_AHEAD},
         {"a jump back", .jump = -HOUR - 1, .earliest = -HOUR - 1, .state = CLOCK_BEHIND},
         {"a jump to 1970", .jump = 1 - ORIGIN, .earliest = 1 - ORIGIN, .state = CLOCK_BEHIND},
+
+        /* At a start, up to 31 days count as downtime. */
         {"a month of downtime", .start = 31 * DAY - 1, .earliest = 31 * DAY - 1,
          .latest = 31 * DAY - 1},
         {"longer downtime", .start = 31 * DAY + 1, .latest = 31 * DAY + 1, .state = CLOCK_AHEAD},
@@ -182,6 +184,8 @@ START_TEST(a_wrong_clock_never_hastens_expiry)
          .state = CLOCK_BEHIND, .refuses_retention = true},
         {"slightly behind since the start", .start = -9000, .earliest = -9000, .latest = 1990},
         {"set after the start", .start = -DAY, .jump = 2 * DAY, .earliest = DAY, .latest = DAY},
+
+        /* The volume servers can hold the trusted time back, but cannot advance it. */
         {"the volumes are ahead", .volumes = DAY},
         {"the volumes are an hour behind", .volumes = -HOUR},
         {"the volumes are further behind", .volumes = -HOUR - 1, .earliest = -HOUR - 1,
@@ -189,16 +193,19 @@ START_TEST(a_wrong_clock_never_hastens_expiry)
         {"the volumes limit the trusted time", .jump = DAY, .volumes = -DAY, .earliest = -DAY,
          .latest = DAY, .state = CLOCK_AHEAD},
     };
+
     FOR_EACH (row, rows) {
         setup();
         set_system_clock(row->stop);
         ck_assert_int_eq(clock_save(&fake_master, true), ST_OK);
         ck_trace("synced ");
+
         start_master(row->start);
         set_system_clock(row->start + row->jump);
         clock_tick(&fake_master);
         clock_set_volumes(&fake_master, row->volumes ? (uint64_t)(ORIGIN + row->volumes) : 0);
         time_passes(1234);
+
         ck_assert_msg(earliest() - 1234 == row->earliest && latest() - 1234 == row->latest,
                       "%s: %" PRId64 " to %" PRId64, row->name, earliest() - 1234, latest() - 1234);
         ck_assert_msg(clock_state(&fake_master) == row->state, "%s", row->name);
@@ -212,13 +219,19 @@ END_TEST
 START_TEST(only_a_clock_that_is_set_can_be_confirmed)
 {
     const int64_t year_2000 = 946684800000 - ORIGIN;
+
+    /* A clock before the year 2000 is unset. It cannot be confirmed, or start a retention. */
     start_master(year_2000 - 1);
     ck_assert(!clock_confirm(&fake_master) && clock_state(&fake_master) == CLOCK_UNSET);
     ck_assert_uint_eq(clock_retention_start_ms(&fake_master), 0);
     ck_assert_int_eq(earliest(), year_2000 - 1);
+
+    /* From the year 2000 on, the clock counts as set. */
     set_system_clock(year_2000);
     ck_assert_int_eq(clock_state(&fake_master), CLOCK_AGREES);
     clock_tick(&fake_master);
+
+    /* A later jump is trusted only once it has been confirmed. */
     set_system_clock(0);
     ck_assert_int_eq(earliest(), year_2000);
     ck_assert(clock_confirm(&fake_master));
@@ -239,9 +252,11 @@ START_TEST(the_median_of_the_volumes_counts)
         {"a removed volume", {5, 0, 0, 0, 1}, 5},
         {"without a response, the previous row stays", {0}, 5},
     };
+
     struct check checks[5] = {0}, *list[5];
     struct health_check health = {.worker = &fake_worker, .checks = list, .count = 5};
     start_master(DAY);
+
     FOR_EACH (row, rows) {
         for (size_t i = 0; i < health.count; i++) {
             struct http_call call;
@@ -252,6 +267,7 @@ START_TEST(the_median_of_the_volumes_counts)
             checks[i].volume = i;
             check_note_date(&checks[i], &call, row->hours[i] ? ST_OK : ST_UNAVAILABLE);
         }
+
         check_report_dates(&health);
         ck_assert_msg(earliest() == row->median * HOUR, "%s", row->name);
     }
@@ -280,12 +296,14 @@ START_TEST(only_an_empty_store_follows_a_jump)
         {"a shard", .store.has_shards = true},
         {"a member of a cluster", .has_cluster = true},
     };
+
     FOR_EACH (row, rows)
         for (int64_t jump = -DAY; jump <= DAY; jump += 2 * DAY) {
             setup();
             store = row->store;
             fake_master.cluster = row->has_cluster ? (struct cluster *)&store : NULL;
             struct clock_job *job = clock_job_new(&fake_worker);
+
             set_system_clock(jump);
             job_runs(0);
             ck_assert_msg((earliest() == latest()) == row->follows, "%s", row->name);
@@ -297,17 +315,25 @@ END_TEST
 START_TEST(the_time_is_saved_after_a_change_and_hourly)
 {
     struct clock_job *job = clock_job_new(&fake_worker);
+
+    /* The first run saves the time. */
     job_runs(0);
     ck_trace("saved ");
+
+    /* A small step of the clock is followed, and is not saved until an hour has passed. */
     wall_ms += 1000;
     job_runs(HOUR - 10000);
     ck_assert_int_eq(earliest(), latest());
     ck_trace("");
     job_runs(20000);
     ck_trace("saved ");
+
+    /* A jump is saved at once. */
     set_system_clock(DAY);
     job_runs(10000);
     ck_trace("saved ");
+
+    /* If the index is full after a change, the time is saved once there is space again. */
     store.sequence++;
     store.is_full = true;
     job_runs(10000);
@@ -316,6 +342,7 @@ START_TEST(the_time_is_saved_after_a_change_and_hourly)
     job_runs(10000);
     job_runs(10000);
     ck_trace("saved ");
+
     timed_job_free(job);
 }
 END_TEST

@@ -10,11 +10,15 @@
 START_TEST(a_term_begins_after_the_read_lease_of_the_predecessor)
 {
     char leader[CLUSTER_ADDRESS_MAX];
+
+    /* A master is not ready until it has started as a follower. */
     prepare();
     ck_assert(cluster_is_starting(node) && cluster_ready(node) == ST_LAGGING);
     start_as_follower();
     ck_assert(cluster_leader(node, leader) && !strcmp(leader, "b:1") && !cluster_ready(node));
     ck_assert(!node->read_lease_until_ms && !cluster_is_starting(node));
+
+    /* When the leader's lease ends, this master wins, but begins its term only 300 ms later. */
     end_lease(OTHER_LEASE);
     poll_now();
     ck_assert_str_eq(value_of("/writer"), "a:1");
@@ -23,13 +27,19 @@ START_TEST(a_term_begins_after_the_read_lease_of_the_predecessor)
     elapse(1);
     ck_assert_int_eq((int64_t)cluster_term(node), fake_key_find("/writer")->created);
     ck_assert(node->slots.term_head == HEAD && node->proposed == HEAD && cluster_has_epoch(node));
+
+    /* If the index lacks an epoch, even the leader's writes have to wait. */
     db.lacks_epoch = true;
     ck_assert(!cluster_has_epoch(node) && !handover_may_skip(node));
+
+    /* An idle leader keeps its term and its lease without writing to etcd. */
     elapse(2000);
     int64_t revision = fake_etcd.revision;
     elapse(12000);
     ck_assert_msg(fake_etcd.revision == revision, "an idle master writes to etcd");
     ck_assert(cluster_may_write(node) && db.claims == 1 && server.grants == 1);
+
+    /* A stop removes the leader key and the member key, but keeps the position. */
     cluster_stop(node);
     ck_assert(!db.term && !fake_key_find("/writer") && !fake_key_find("/members/a:1"));
     ck_assert(fake_key_find("/positions/a:1"));
@@ -62,6 +72,7 @@ START_TEST(only_a_master_with_the_complete_log_leads)
         {"key of its last run", .state = FOLLOWER_ACTIVE, .before = "a:1", .after = "a:1"},
         {"another is faster", .state = FOLLOWER_ACTIVE, .races = true, .after = "b:1"},
     };
+
     FOR_EACH (row, rows) {
         prepare();
         start();
@@ -72,10 +83,12 @@ START_TEST(only_a_master_with_the_complete_log_leads)
         fake_etcd.responding = row->races ? win_the_race : NULL;
         if (row->before)
             put("/writer", row->before, OTHER_LEASE);
+
         elapse(100);
         if (row->lags_later)
             put_entry(HEAD + 1, HEAD + 1);
         elapse(500);
+
         ck_row(!strcmp(value_of("/writer"), row->after) && !!db.term == row->leads);
     }
 }
@@ -128,6 +141,8 @@ START_TEST(a_keepalive_gives_no_read_lease_and_proves_no_quorum)
         elapse(2000);
         poll_now();
         uint64_t read_ms = fake_now, until_ms = node->read_lease_until_ms;
+
+        /* While reads fail, keepalives do not extend the read lease. */
         fake_etcd.reads = FAULT_AWAY;
         elapse(5000);
         ck_assert_uint_eq(node->read_lease_until_ms, until_ms);
@@ -167,10 +182,12 @@ START_TEST(a_term_ends_unless_a_full_etcd_could_elect_nobody)
         {"append in doubt while etcd is full", INDEX_ENDS_TERM, .is_full = true, .parks = true},
         {"rolled back", .event = ROLLED_BACK},
     };
+
     FOR_EACH (row, rows) {
         prepare();
         start_as_leader();
         fake_etcd.writes = row->is_full ? FAULT_FULL : FAULT_NONE;
+
         if (row->event == REVOKED)
             end_lease(server.lease);
         else if (row->event == LOSES_KEY)
@@ -182,22 +199,30 @@ START_TEST(a_term_ends_unless_a_full_etcd_could_elect_nobody)
         else
             put("/head", "99", 0);
         poll_now();
+
+        /* The master keeps its lease and the leader key only if it leads or is parked. */
         bool stays = row->leads || row->parks;
         ck_row(!!db.term == row->leads && cluster_may_write(node) == row->leads);
         ck_row(!!server.lease == stays && !!node->lease == stays);
         ck_row(!!fake_key_find("/writer") == stays && !!node->read_lease_until_ms == stays);
         ck_row((follower_role(node) == CLUSTER_ROLE_LEADER) == stays);
         ck_row(cluster_refusal(node) == (row->parks ? ST_NO_SPACE : ST_NOT_LEADER));
+
+        /* Once etcd accepts writes, the master leads again, unless the log was rolled back. */
         fake_etcd.writes = FAULT_NONE;
         elapse(2000);
         ck_row(cluster_may_write(node) == (row->event != ROLLED_BACK) && !node->parked);
         ck_row(!!cluster_why_no_index(node) == (row->event == ROLLED_BACK));
     }
+
+    /* A follower whose lease has ended registers again. */
     prepare();
     start_as_follower();
     end_lease(server.lease);
     elapse(2200);
     ck_assert(server.lease && fake_key_find("/members/a:1") && !server.is_emptied);
+
+    /* It notices when etcd has lost the log. */
     remove_key(fake_key_find("/head"));
     poll_now();
     ck_assert(server.is_emptied);
@@ -229,11 +254,13 @@ START_TEST(an_append_is_fenced)
         {"a key of another lease", ST_NOT_LEADER, HEAD + 2, .has_new_lease = true},
         {"a long skip with an old master", ST_TOO_LARGE, HEAD, .skips = true},
     };
+
     FOR_EACH (row, rows) {
         prepare();
         put("/positions/b:1", "100", 0);
         start_as_leader();
         hold(ELECTION, true);
+
         fake_now += row->has_expired ? 2400 : 10;
         uint64_t term = db.term, sent_ms = clock_boot_ms(), until_ms = node->read_lease_until_ms;
         db.term += row->has_ended;
@@ -241,6 +268,8 @@ START_TEST(an_append_is_fenced)
         fake_key_find("/writer")->lease += row->has_new_lease;
         fake_etcd.writes = row->writes;
         server.delay_ms = 40;
+
+        /* Only a successful append advances the log and extends the read lease. */
         ck_row(append(term, row->skips ? INDEX_SEQUENCE : "/key") == row->st);
         ck_row(node->proposed == row->proposed &&
                !strcmp(value_of("/head"), row->st ? "100" : "102"));
@@ -278,10 +307,12 @@ START_TEST(a_symptom_that_lasts_makes_a_master_sick)
         {"a long --session-ttl", SICK_NOT, .db.queued = 1, .ttl_ms = 10000},
         {"a blocked loop", SICK_LOOP_STUCK, .blocks_loop = true},
     };
+
     FOR_EACH (row, rows) {
         prepare();
         start_as_follower();
         hold(FOLLOWER, true);
+
         struct index healthy = db;
         db = row->db;
         db.sequence = HEAD - row->lags;
@@ -289,10 +320,14 @@ START_TEST(a_symptom_that_lasts_makes_a_master_sick)
         options.min_replicas = row->min_replicas ? row->min_replicas : 2;
         fake_posts.wait = row->blocks_loop;
         fake_etcd.reads = row->lacks_etcd ? FAULT_AWAY : FAULT_NONE;
+
+        /* A symptom is reported only after it has lasted for a while. */
         elapse(row->db.sync_error ? 3600 : 4600);
         ck_row(row->kind == SICK_DISK_FULL || !self_check_result(self.self_check).kind);
         elapse(row->db.sync_error ? 100 : 2100);
         ck_row(self_check_result(self.self_check).kind == row->kind);
+
+        /* The master recovers once the symptom has ended, but a slow disk takes longer. */
         db = healthy;
         fake_posts.wait = false;
         deliver_posts();
@@ -321,6 +356,7 @@ START_TEST(each_sickness_has_its_severity)
         {"cut-off", SEVERITY_NO_WRITES},
         {"of-a-later-release", SEVERITY_NO_WRITES},
     };
+
     FOR_EACH (row, rows) {
         ck_row(sickness_severity(sickness_from(row->name, "").kind) == row->severity);
     }
@@ -355,6 +391,7 @@ START_TEST(a_leader_gives_way_only_to_a_better_master)
         {"the witness is cut off", FOLLOWS(MISSES_A SICK("cut-off")), FOLLOWS(""),
          .steps_down = true},
     };
+
     FOR_EACH (row, rows) {
         prepare();
         start_as_leader();
@@ -364,6 +401,8 @@ START_TEST(a_leader_gives_way_only_to_a_better_master)
             put("/members/b:1", row->b, OTHER_LEASE);
         if (row->c)
             put("/members/c:1", row->c, OTHER_LEASE);
+
+        /* A leader never steps down at once. */
         elapse(3800);
         ck_row(cluster_may_write(node));
         elapse(2000);
@@ -404,15 +443,18 @@ START_TEST(a_sickness_that_load_can_cause_doubles_the_wait)
         {FOLLOWS(SICK("disk-hangs")), 0, 3},  {FOLLOWS(SICK("disk-fails")), 0, 3},
         {FOLLOWS(SICK("disk-fails")), 0, 3},
     };
+
     prepare();
     start_as_follower();
     hold(MEMBER_KEYS, true);
     elapse(4000);
+
     list_as(rows[0].name);
     end_lease(OTHER_LEASE);
     ck_assert_uint_eq(seconds_until(true), 3); /* A sick leader is better than none. */
     elapse(2000);
     list_as(FOLLOWS("")); /* A recovery restarts the wait. */
+
     FOR_EACH (row, rows) {
         fake_now += row->minutes_later * UINT64_C(60000);
         (void)seconds_until(true);
@@ -437,6 +479,7 @@ static void end_checks(unsigned ticks, enum status st)
 
 START_TEST(a_master_is_unreachable_after_three_checks_and_five_seconds)
 {
+    /* This master waits until a check from every other master has reached it. */
     prepare();
     put("/members/b:1", FOLLOWS(""), OTHER_LEASE);
     ck_assert(!peer_check_all_arrived(node));
@@ -444,24 +487,33 @@ START_TEST(a_master_is_unreachable_after_three_checks_and_five_seconds)
     ck_assert(!peer_check_all_arrived(node) && cluster_has_other_masters(node));
     peer_check_note(node, "b:1");
     ck_assert(peer_check_all_arrived(node));
+
+    /* Ten failed checks do not span five seconds yet, but eleven do. */
     struct peer_check *check = peer_check_new(&only_worker);
     end_checks(10, ST_UNAVAILABLE);
     ck_assert(!cluster_cannot_reach(node, "b:1"));
     end_checks(1, ST_UNAVAILABLE);
     ck_assert(cluster_cannot_reach(node, "b:1") && !cluster_cannot_reach(node, "c:1"));
+
+    /* The verdict is published in etcd, and one successful check withdraws it. */
     end_checks(2, ST_UNAVAILABLE);
     ck_assert(strstr(value_of("/members/a:1"), "\"unreachable\":[\"b:1\"]"));
     end_checks(1, ST_OK);
     ck_assert(!cluster_cannot_reach(node, "b:1"));
+
+    /* Time alone is not enough, because three checks must fail. */
     time_passes(20000); /* This master is frozen during a check. */
     end_checks(2, ST_UNAVAILABLE);
     ck_assert(!cluster_cannot_reach(node, "b:1"));
+
+    /* After a master has lost its lease, the verdict is kept for a while and then forgotten. */
     end_checks(1, ST_UNAVAILABLE);
     end_lease(OTHER_LEASE);
     end_checks(8, ST_UNAVAILABLE);
     ck_assert(cluster_cannot_reach(node, "b:1"));
     end_checks(8, ST_UNAVAILABLE);
     ck_assert(!cluster_cannot_reach(node, "b:1") && !cluster_has_other_masters(node));
+
     peer_check_free(check);
 }
 END_TEST
@@ -510,6 +562,7 @@ START_TEST(a_write_waits_for_a_leader_that_is_confirmed)
         {"the write has waited before", .waited_ms = 9000, .ms = 1000},
         {"a long outage", .lacks_etcd = true, .earlier_ms = 9000, .ms = 700},
     };
+
     FOR_EACH (row, rows) {
         prepare();
         (row->leads ? start_as_leader : start_as_follower)();
@@ -523,6 +576,7 @@ START_TEST(a_write_waits_for_a_leader_that_is_confirmed)
             poll_now();
         }
         elapse(300 + row->earlier_ms);
+
         new_request(0)->waited_ms = row->waited_ms;
         handover_await(node, &pending);
         ck_row(ends_after(row->ms, row->st));
@@ -564,12 +618,15 @@ START_TEST(a_read_on_a_follower_waits_for_what_it_must_see)
         {"a busy slot", "7 -", .slot = 5, .needed = 103},
         {"a slot, and a frozen leader", .slot = 5, .needed = 103},
     };
+
     FOR_EACH (row, rows) {
         prepare();
         start_as_follower();
         hold(FOLLOWER, true);
         put("/head", "103", 0);
         others.head = row->response;
+
+        /* The read continues exactly when the follower has applied the change that it needs. */
         ck_row(!read_index_is_current(node, row->slot));
         read_index_pass(node, new_request(row->slot), row->requested);
         elapse(0);
@@ -578,14 +635,20 @@ START_TEST(a_read_on_a_follower_waits_for_what_it_must_see)
             read_index_applied(node, ++db.sequence);
         ck_row(outcome == ST_OK && db.sequence == row->needed);
     }
+
+    /* A read that needs a change beyond the log fails after three seconds. */
     read_index_reach(node, new_request(0), 104);
     ck_assert(ends_after(3000, ST_LAGGING));
+
+    /* Without etcd, the first read fails after five seconds, and the next read at once. */
     poll_now();
     fake_etcd.reads = fake_etcd.writes = FAULT_AWAY;
     read_index_pass(node, new_request(0), 0);
     ck_assert(ends_after(5000, ST_LAGGING));
     read_index_pass(node, new_request(0), 0);
     ck_assert(ends_after(0, ST_LAGGING));
+
+    /* A read fails at once if the head of the log is malformed. */
     fake_etcd.reads = FAULT_NONE;
     put("/head", "x", 0);
     read_index_pass(node, new_request(0), 0);
@@ -600,6 +663,8 @@ START_TEST(a_read_on_the_leader_waits_for_its_own_append)
     SCOPED_BUF out = BUF_INIT;
     prepare();
     start_as_leader();
+
+    /* An append that is not applied yet affects only its own slot, and reads without a slot. */
     ck_assert(read_index_is_current(node, 0) && !append(db.term, "/key"));
     ck_assert(!read_index_is_current(node, 0) && !read_index_is_current(node, slot));
     ck_assert(read_index_is_current(node, slot + 1));
@@ -607,16 +672,22 @@ START_TEST(a_read_on_the_leader_waits_for_its_own_append)
     (void)snprintf(text, sizeof text, "%u.%u", slot, slot + 1);
     ck_assert(read_index_describe_slots(node, text, &out));
     ck_assert_str_eq(buf_text(&out), "8 -.100");
+
+    /* A read of that slot waits until the append has been applied. */
     read_index_pass(node, new_request(slot), 0);
     elapse(400);
     ck_assert(outcome == WAITS && !read_index_describe_slots(node, text, &out));
     read_index_applied(node, db.sequence = HEAD + 2);
     ck_assert_int_eq(outcome, ST_OK);
+
+    /* The slot still reports its last change if the proposed sequence number goes back. */
     poll_now();
     node->proposed = HEAD; /* An append of an earlier term has failed late. */
     buf_clear(&out);
     ck_assert(read_index_describe_slots(node, text, &out));
     ck_assert_str_eq(buf_text(&out), "8 102.100");
+
+    /* A read does not wait for ever for an append. */
     node->proposed = HEAD + 3; /* This append never reaches the log. */
     read_index_pass(node, new_request(0), 0);
     elapse(500);
@@ -660,6 +731,7 @@ START_TEST(an_index_must_belong_to_the_log)
          .member = 1},
         {"the operator's etcd", FOLLOWER_REFUSED, .db.id = "other", .member = 1},
     };
+
     FOR_EACH (row, rows) {
         enum follower_state state = FOLLOWER_ATTACHING;
         prepare();
@@ -669,12 +741,15 @@ START_TEST(an_index_must_belong_to_the_log)
         db = row->db;
         options.cluster_maintain = row->is_managed;
         etcd_select(node->etcd, row->member);
+
         enum status st = follower_attach(node, node->etcd, &state);
         ck_row(state == row->state && !!st == (state == FOLLOWER_ATTACHING));
         ck_row(st ? !etcd_selected(node->etcd) : node->head == HEAD);
         ck_row(server.is_pinned == (row->is_managed && !st));
         ck_row(db.born_ms == (row->began_blank && db.is_blank ? 5 : 0));
     }
+
+    /* A master refuses to start with the last row's index, which belongs to another store. */
     self.self_check = self_check_start(&self);
     ck_assert_int_eq(cluster_start(node, 1), ST_FOREIGN);
 }
@@ -700,6 +775,7 @@ START_TEST(only_the_first_master_creates_the_log)
         {"second", "other", "7", FAULT_USURPED, .state = FOLLOWER_REFUSED},
         {"--cluster-join", "", "", .joins = true},
     };
+
     FOR_EACH (row, rows) {
         enum follower_state state = FOLLOWER_ATTACHING;
         prepare();
@@ -709,6 +785,7 @@ START_TEST(only_the_first_master_creates_the_log)
         db.has_left_log = options.cluster_maintain = true;
         db.is_blank = row->is_blank;
         options.cluster_join = row->joins;
+
         ck_row(!!follower_attach(node, node->etcd, &state) == row->joins && state == row->state);
         ck_row(strstr(value_of("/store"), row->store) && !strcmp(value_of("/head"), row->head));
         ck_row(cluster_awaits_index(node) == row->joins && db.has_left_log == row->joins);
@@ -731,18 +808,21 @@ START_TEST(a_follower_that_misses_entries_loads_a_checkpoint)
         {"an older checkpoint", FOLLOWER_JOINING, HEAD, .checkpoint = 99},
         {"no checkpoint", FOLLOWER_EMPTY, HEAD, .is_blank = true},
     };
+
     FOR_EACH (row, rows) {
         prepare();
         put("/members/b:1", "{\"role\":\"writer\"}", OTHER_LEASE);
         put("/members/c:1", FOLLOWS(""), OTHER_LEASE);
         put("/members/d:1", "{\"role\":\"joining\"}", OTHER_LEASE);
         start_as_follower();
+
         db.is_blank = row->is_blank;
         others.checkpoint = row->checkpoint;
         put("/head", "102", 0);
         if (row->first)
             put_entry(row->first, 102);
         poll_now();
+
         bool is_active = row->state == FOLLOWER_ACTIVE;
         ck_row(node->state == row->state && db.sequence == row->sequence);
         ck_row(node->caught_up == is_active &&
@@ -751,6 +831,8 @@ START_TEST(a_follower_that_misses_entries_loads_a_checkpoint)
         ck_row(cluster_awaits_index(node) == row->is_blank && !cluster_is_behind(node));
         ck_row(!strcmp(others.sources, row->first == 101 ? "" : "http://c:1 http://b:1 "));
         ck_row(db.volumes_set == (row->checkpoint > HEAD) && !node->unsynced_bytes == !row->first);
+
+        /* A master that has not caught up is never ready. */
         node->caught_up = false;
         ck_row(cluster_ready(node) == ST_LAGGING);
     }
@@ -771,11 +853,16 @@ START_TEST(an_ability_needs_every_master)
         {"1 versions leases skips deposits fragments", ABILITY_FRAGMENTS},
         {"1 versions leases skips deposits fragments conditions", ABILITY_POLICIES_1_4},
     };
+
     unsigned expected = 0;
     char old[CLUSTER_ADDRESS_MAX];
+
+    /* A master that has not started assumes no abilities. */
     prepare();
     ck_assert(!cluster_old_master(node, old) && !cluster_abilities(node));
     start_as_follower();
+
+    /* The cluster has only the abilities of its oldest master. */
     FOR_EACH (row, rows) {
         put("/positions/b:1", row->name, 0);
         put("/positions/c:1", rows[6].name, 0);
@@ -785,6 +872,8 @@ START_TEST(an_ability_needs_every_master)
         ck_row(cluster_old_master(node, old) && !strcmp(old, expected ? "" : "b:1"));
         ck_row(cluster_abilities(node) == expected);
     }
+
+    /* Once the old masters are gone, all abilities apply. This master restores its own position. */
     remove_key(fake_key_find("/positions/a:1"));
     remove_key(fake_key_find("/positions/b:1"));
     remove_key(fake_key_find("/positions/c:1"));
@@ -805,10 +894,14 @@ START_TEST(options_that_differ_for_ten_seconds_are_reported)
     prepare();
     options.s3_domain = "d";
     start_as_follower();
+
+    /* A difference is not reported during the first ten seconds. */
     put("/members/b:1", FOLLOWS(",\"options\":\"--min-replicas=3\""), OTHER_LEASE);
     put("/members/c:1", FOLLOWS(""), OTHER_LEASE);
     elapse(10000);
     ck_assert(!cluster_options_differ(node, text));
+
+    /* The report then names each option, and ignores masters that agree or publish no options. */
     put("/members/d:1", value_of("/members/a:1"), OTHER_LEASE);
     elapse(2000);
     ck_assert(cluster_options_differ(node, text));
@@ -840,6 +933,7 @@ START_TEST(the_log_keeps_what_a_master_needs)
         {"a full etcd without a leader", "80", 80, .is_full = true},
         {"the same, on a refused index", "80", .is_full = true, .is_refused = true},
     };
+
     FOR_EACH (row, rows) {
         prepare();
         if (row->position)
@@ -852,6 +946,7 @@ START_TEST(the_log_keeps_what_a_master_needs)
         node->must_trim = row->must_trim;
         node->state = row->is_refused ? FOLLOWER_REFUSED : FOLLOWER_ATTACHING;
         fake_etcd.writes = row->is_full ? FAULT_FULL : FAULT_NONE;
+
         start();
         hold(MEMBER_KEYS, row->is_unpublished);
         elapse(row->is_full ? 1000 : 5000);
@@ -859,6 +954,8 @@ START_TEST(the_log_keeps_what_a_master_needs)
         ck_row(!row->position || !fake_key_find("/positions/b:1") == row->is_dropped);
         ck_row(!!server.compacted == (row->is_full && row->trimmed));
     }
+
+    /* The position is published only once the log's collector runs, and omits unsynced changes. */
     prepare();
     db.unsynced = 10;
     start();
@@ -868,6 +965,8 @@ START_TEST(the_log_keeps_what_a_master_needs)
     hold(LOG_GC, false);
     elapse(500);
     ck_assert(!strncmp(value_of("/positions/a:1"), "90 ", 3));
+
+    /* Once the index is synced, the log is trimmed to its head, and etcd is compacted. */
     db.unsynced = 0;
     fake_etcd.revision += 1000;
     elapse(10000);
@@ -882,12 +981,16 @@ START_TEST(a_full_etcd_is_defragmented_before_the_log_is_given_up)
         options.cluster.count = MEMBERS;
         options.cluster_maintain = server.has_alarm = server.lacks_quorum[1] = true;
         put("/positions/b:1", "80", 0);
+
+        /* The leader acts after a few seconds, and a follower only after more than a minute. */
         (leads ? start_as_leader : start_as_follower)();
         elapse(leads ? 3000 : 67000);
         ck_trace("");
         elapse(1000);
         ck_trace("compaction@0 defragment@0 defragment@2 alarm@2 ");
     }
+
+    /* The entries that "b" needs are trimmed only if etcd stays full. */
     ck_assert_uint_eq(server.trimmed, 80);
     elapse(13000);
     ck_assert(server.trimmed == HEAD && !node->must_trim);
@@ -903,6 +1006,8 @@ START_TEST(the_leader_of_etcd_leaves_a_slow_disk)
         server.leader = leader;
         db.sync_ms = 600;
         put("/members/c:1", FOLLOWS(SICK("disk-hangs")), OTHER_LEASE);
+
+        /* Leadership moves after a while, and only if this machine's member of etcd has it. */
         start_as_follower();
         elapse(6000);
         ck_trace("");

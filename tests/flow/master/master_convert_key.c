@@ -293,11 +293,13 @@ START_TEST(nothing_is_converted_without_a_current_record_and_a_complete_form)
                  false,
                  CONVERSION_WAITS},
                 {"an old volume server", {VOLUME_UP, .features = 0}, false, CONVERSION_WAITS}};
+
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         setup();
         (void)snprintf(fake_index.value, sizeof fake_index.value, "L1 live 7 larder " MD5 " v1:1");
         fake_index.has_hidden_write = rows[i].is_outdated;
         fake_volumes[NEW_FILES - 1] = rows[i].last;
+
         ck_assert(start());
         ck_assert_msg(world.has_finished && world.outcome == rows[i].outcome, "%s: %s",
                       rows[i].name, trace);

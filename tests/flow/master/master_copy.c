@@ -4,6 +4,7 @@
 
 START_TEST(copies_to_all_targets)
 {
+    /* The source's first bytes start an upload to both targets, with the object's metadata. */
     struct http_call *call = start_copy();
     ck_assert(call_brings(call, "val"));
     ck_assert_uint_gt(call->resumed, 0);
@@ -14,10 +15,14 @@ START_TEST(copies_to_all_targets)
     ck_assert_str_eq(uploads.rep->path, "/54/a9/L2s=");
     ck_assert_str_eq(uploads.rep->type, "image/png");
     ck_assert_int_eq(uploads.rep->spec.length, 5);
+
+    /* The upload ends when the source does. */
     ck_assert(call_brings(call, "ue"));
     call_ends(call, ST_OK, 200);
     ck_trace("upload-end ");
     ck_assert_mem_eq(uploads.rep->got, "value", 5);
+
+    /* The result names the targets that have stored the replica. */
     upload_ends(ST_OK, "SS");
     ck_assert_int_eq(ended, ST_OK);
     ck_assert(stored[0] && stored[1]);
@@ -89,6 +94,8 @@ START_TEST(a_full_window_pauses_the_source)
 {
     struct http_call *call = start_copy();
     ck_assert(call_brings(call, ""));
+
+    /* The source stays paused until the upload has accepted all of its bytes. */
     uploads.room = 2;
     ck_assert(call_brings(call, "value"));
     ck_assert_uint_eq(call->resumed, 0);
@@ -96,9 +103,12 @@ START_TEST(a_full_window_pauses_the_source)
     ck_assert_uint_eq(call->resumed, 0); /* Some bytes are still waiting. */
     time_passes(60000);                  /* This wait does not count against the source. */
     ck_assert_uint_eq(ends, 0);
+
+    /* It then resumes, and no byte is lost. */
     upload_has_room(10);
     ck_assert_uint_gt(call->resumed, 0);
     ck_assert_mem_eq(uploads.rep->got, "value", 5);
+
     call_ends(call, ST_OK, 200);
     ck_trace("upload:2 upload-end ");
     upload_ends(ST_OK, "SS");
@@ -171,6 +181,8 @@ END_TEST
 START_TEST(no_source_is_good)
 {
     static const enum status results[] = {ST_UNAVAILABLE, ST_NOT_FOUND, ST_NOT_FOUND, ST_CORRUPT};
+
+    /* Both sources are unreachable (0), lack the file (1, 2), or send the wrong bytes (3). */
     (void)start_copy();
     for (int i = 0; i < 2; i++) {
         struct http_call *call = call_to(sources[i]);
@@ -181,6 +193,7 @@ START_TEST(no_source_is_good)
         if (_i == 3)
             upload_ends(ST_DIGEST, "FF");
     }
+
     ck_assert_int_eq(ended, results[_i]); /* No result blames the client. */
     ck_assert_uint_eq(copied, 0);
 }

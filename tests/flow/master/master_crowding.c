@@ -43,17 +43,26 @@ static enum crowding_verdict judge(struct crowded_upload *upload, const char *co
 START_TEST(an_upload_waits_until_a_probe_has_failed_long_enough)
 {
     struct crowded_upload upload = {0};
+
+    /* An upload that two machines have stored is published at once. */
     ck_assert_int_eq(judge(&upload, (const char *[]){"a:1", "c:1"}), CROWDING_PUBLISH);
     ck_assert(!crowding_warns(&master, "b:3000"));
+
+    /* An upload that only "a" has stored waits, and only the other machines are warned. */
     ck_assert_int_eq(judge(&upload, on_a), CROWDING_WAIT);
     ck_assert(crowding_warns(&master, "b:3000") && !crowding_warns(&master, "a:3000"));
+
+    /* It is published once a reply reports an outage of 40 seconds, but not of 30 seconds. */
     fake_now += 45000;
     crowding_note_reply(30000);
     ck_assert_int_eq(judge(&upload, on_a), CROWDING_WAIT);
     crowding_note_reply(40000);
     ck_assert_int_eq(judge(&upload, on_a), CROWDING_PUBLISH);
+
     fake_now += 15000; /* The reply is out of date. */
     ck_assert_int_eq(judge(&upload, on_a), CROWDING_FAIL);
+
+    /* The warning ends some time after the last upload. */
     crowding_release();
     fake_now += 15000;
     ck_assert(!crowding_warns(&master, "b:3000"));
@@ -84,6 +93,7 @@ START_TEST(an_upload_fails_if_its_machine_was_wiped_meanwhile)
 {
     struct crowded_upload upload = {0};
     ck_assert_int_eq(judge(&upload, on_a), CROWDING_WAIT);
+
     for (size_t i = 0; i < 2; i++) {
         struct volume_facts facts;
         ck_assert(volumes_facts(volumes, on_a[i], &facts));
@@ -91,6 +101,7 @@ START_TEST(an_upload_fails_if_its_machine_was_wiped_meanwhile)
         ck_assert_int_eq(volumes_set(volumes, on_a[i], &facts), ST_OK);
         ck_state(on_a[i], VOLUME_UP);
     }
+
     crowding_note_reply(40000);
     ck_assert_int_eq(judge(&upload, on_a), CROWDING_FAIL);
     crowding_release();

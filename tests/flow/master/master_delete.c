@@ -60,6 +60,7 @@ static void start(void)
 
 START_TEST(deletes_a_key)
 {
+    /* The object stays in the index until its tombstone is durable. */
     start();
     ck_trace("lock commit ");
     ck_assert_str_eq(fake_index.event, "delete:0");
@@ -67,6 +68,8 @@ START_TEST(deletes_a_key)
     index_commits();
     ck_index("", TOMBSTONE);
     ck_trace("bury "); /* The purge begins only after the commit. */
+
+    /* The client gets its response once the purge has ended and the tombstone is removed. */
     burial_ends(NULL, NULL);
     ck_trace("commit-lazy ");
     ck_assert_str_eq(fake_index.event, ""); /* The event is not repeated. */
@@ -134,14 +137,19 @@ static void is_refused(int status)
 
 START_TEST(refuses_by_the_record)
 {
+    /* With --protect, an object that was not unlinked cannot be deleted. */
     fake_config.protect = true;
     is_refused(403);
     ck_index(VALUE, "");
+
+    /* A key that is missing or already deleted gets 404, and its tombstone stays. */
     index_holds("", "");
     is_refused(404);
     index_holds("", TOMBSTONE "holder v4:1;");
     is_refused(404);
     ck_index("", TOMBSTONE "holder v4:1;");
+
+    /* A record that is corrupt or unreadable gets 500. */
     index_holds("L1 garbled", "");
     is_refused(500);
     fake_index.read_fails = ST_IO;
@@ -211,12 +219,15 @@ START_TEST(a_failed_put_is_removed_or_gets_a_tombstone)
     index_holds("", "W1;garbage 0 mkv v1:1;garbage 0 mkv v2:1;");
     start();
     index_commits();
+
+    /* If a file cannot be removed (1), another volume keeps a tombstone for it. */
     burial_ends(_i ? "v2:1" : NULL, NULL);
     if (_i) {
         index_commits();
         burial_ends("v2:1", "v1:1");
         index_commits();
     }
+
     ck_index("", _i ? "W1;tombstone 0;garbage 0 mkv v2:1;holder v1:1;"
                     : "W1;garbage 0 mkv v1:1;garbage 0 mkv v2:1;");
     ck_assert_int_eq(client.status, 404);

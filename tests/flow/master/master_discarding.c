@@ -302,6 +302,7 @@ START_TEST(a_reported_file_goes_only_if_nothing_needs_it)
         set_scene(&finding->scene);
         client.query = finding->query;
         findings_start(&fake_worker, client_asks());
+
         if (finding->heads) {
             ck_assert_msg(strstr(trace, "HEAD("), "%s: %s", finding->name, trace);
             respond_to_heads(finding->heads);
@@ -314,6 +315,7 @@ START_TEST(a_reported_file_goes_only_if_nothing_needs_it)
                       (strstr(finding->query, "label") != NULL));
             volumes_answer(finding->deletion);
         }
+
         expect_result(finding->name, finding->result);
     }
 }
@@ -379,11 +381,14 @@ START_TEST(a_loss_is_acknowledged_only_if_no_file_can_help)
         repair_result = loss->repair;
         client.query = "key=/k";
         losses_acknowledge(&fake_worker, client_asks());
+
         if (burial.rec) {
             ck_assert(burial.careful);
             burial_is_over();
             index_commits();
         }
+
+        /* The record shows the acknowledgement only if the request has succeeded. */
         expect_result(loss->name, loss->result);
         ck_assert(!read_index(&rec, true));
         ck_assert_msg(record_is_acknowledged_loss(&rec) == !loss->result, "%s: %s", loss->name,
@@ -480,6 +485,8 @@ START_TEST(a_key_that_needs_a_leaving_volume_is_counted_once)
         volume_at("v6:1")->state = VOLUME_DOWN;
         meta.stored_size = departure->size;
         fake_index.meta = &meta;
+
+        /* The key counts once, although the scan finds both of its entries. */
         count_entry(&last, INDEX_WORK "/k", fake_index.work);
         count_entry(&last, "/k", fake_index.value);
         ck_assert_msg(last.readable == (departure->last == READABLE) &&

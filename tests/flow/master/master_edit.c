@@ -65,6 +65,7 @@ END_TEST
 
 START_TEST(waits_for_what_passes)
 {
+    /* The write waits while the disks are being claimed, and while the janitor has the lock. */
     fake_settling = true;
     write_arrives();
     time_passes(900);
@@ -72,9 +73,13 @@ START_TEST(waits_for_what_passes)
     fake_settling = false;
     time_passes(900);
     ck_trace("");
+
+    /* It runs as soon as both obstacles are gone. */
     fake_lock.quiet = false;
     time_passes(5);
     ck_trace("lock begin unlock reply:204 ");
+
+    /* No timer is left behind. */
     time_passes(10000);
     ck_trace("");
 }

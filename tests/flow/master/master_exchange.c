@@ -299,6 +299,8 @@ START_TEST(which_tokens_are_valid)
         {"a forgery", .signature = "forged", INVALID("does not match")},
         {"an unknown key", .signature = "other", INVALID("no key for")},
         {"an unknown key ID", .header = "{'alg':'ES256','kid':'other'}", INVALID("no key for")},
+
+        /* The header must name a supported algorithm and type. */
         {"the algorithm 'none'", .header = "{'alg':'none'}", INVALID("algorithm")},
         {"a symmetric algorithm", .header = "{'alg':'HS256'}", INVALID("algorithm")},
         {"an algorithm in lower case", .header = "{'alg':'es256'}", INVALID("algorithm")},
@@ -308,10 +310,14 @@ START_TEST(which_tokens_are_valid)
         {"a logout token", .header = "{'alg':'ES256','typ':'logout+jwt'}", INVALID("type")},
         {"a number as the type", .header = "{'alg':'ES256','typ':7}", INVALID("type")},
         {"an event", "'events':{}", INVALID("type")},
+
+        /* The issuer must match exactly. */
         {"no issuer", .without = "'iss'", INVALID("('iss')")},
         {"a longer issuer", "'iss':'" ISSUER "/'", INVALID("('iss')")},
         {"a shorter issuer", "'iss':'https://issuer'", INVALID("('iss')")},
         {"an issuer in upper case", "'iss':'https://ISSUER.example'", INVALID("('iss')")},
+
+        /* The audience or the authorized party must be configured. */
         {"several audiences", .claims = "'aud':['other','larder']"},
         {"a workload's audience", .claims = "'aud':'pods','azp':'other'"},
         {"no audience", .without = "'aud'", INVALID("('aud')")},
@@ -328,9 +334,13 @@ START_TEST(which_tokens_are_valid)
          INVALID("--oidc-party=larder")},
         {"the client only as an audience", "'aud':['larder','account'],'azp':'app'",
          INVALID("--oidc-audience=larder")},
+
+        /* The subject must be a text without a NUL. */
         {"no subject", .without = "'sub'", INVALID("('sub')")},
         {"a number as the subject", "'sub':7", INVALID("('sub')")},
         {"a NUL in the subject", "'sub':'job\\u0000x'", INVALID("not valid")},
+
+        /* The time is 1000, and the issuer's clock may be five minutes ahead. */
         {"half a second is left", .claims = "'exp':1000.5"},
         {"expired", "'exp':1000", .result = EXCHANGE_EXPIRED, .cause = "expired"},
         {"no expiry", .without = "'exp'", INVALID("lacks")},
@@ -343,6 +353,7 @@ START_TEST(which_tokens_are_valid)
         {"starting later", "'nbf':1301", INVALID("not valid before")},
         {"never starting", "'nbf':1e300", INVALID("not valid before")},
     };
+
     FOR_EACH (row, rows)
         play(row);
 }
@@ -365,6 +376,8 @@ START_TEST(what_a_token_is_granted)
          REFUSED("'absent', which does not")},
         {"unsafe characters", "'groups':'B\\u00fcro\\u0085\\uffff'",
          REFUSED("groups='Büro?\?\?\?\?'")},
+
+        /* If any policy is allowed, a claim names policies, but is never a pattern. */
         {"MinIO's list", "'groups':'absent, readwrite,p0'", .allows_any_policy = true,
          .grants = "readwrite,p0"},
         {"a name that the store does not allow", "'groups':'a team'", .allows_any_policy = true,
@@ -373,6 +386,8 @@ START_TEST(what_a_token_is_granted)
          NO_POLICY},
         {"a group's path", "'groups':'/p0'", .allows_any_policy = true, NO_POLICY},
         {"a claim is no pattern", "'groups':'*'", .allows_any_policy = true, NO_POLICY},
+
+        /* A subject that matches exactly has policies of its own. */
         {"a subject", "'sub':'job'", .without = "'groups'", .grants = "readwrite"},
         {"a subject and a claim", "'sub':'job'", .grants = "readonly,readwrite"},
         {"an escaped subject", "'sub':'cn=ann,ou'", .grants = "readonly,writeonly"},
@@ -380,21 +395,34 @@ START_TEST(what_a_token_is_granted)
         {"a shorter subject", .claims = "'sub':'jo'"},
         {"a subject in upper case", .claims = "'sub':'JOB'"},
         {"a subject with a missing policy", "'sub':'limited'", REFUSED("'limits', which does not")},
+
+        /* The claim's name may be a path. */
         {"a nested claim", "'a':{'b':'writeonly'}", .claim_option = "a.b", .grants = "writeonly"},
         {"a claim with a dot", "'a.b':'writeonly'", .claim_option = "a.b", .grants = "writeonly"},
         {"parts of the path", "'a':'readonly','b':'readonly'", .claim_option = "a.b", NO_POLICY},
+
+        /* A session policy grants nothing by itself. */
         {"a session policy", .session_policy = "{}"},
         {"only a session policy", "'groups':[]", .session_policy = "{}", NO_POLICY},
+
+        /* The display name is escaped. */
         {"a name", "'preferred_username':'a b','email':'c@d'", .display_name = "oidc:ann/a%20b"},
         {"an address", "'sub':'a/b','email':'c@d'", .display_name = "oidc:a%2Fb/c@d"},
     };
+
     FOR_EACH (row, rows)
         play(row);
+
+    /* If paths are allowed, the group "/p0" names the policy p0, but a nested path names none. */
     any_policy = (struct option_list)LIST("*", "/*");
     play(&(struct row){"paths", "'groups':['/p0','/a/p1','//p2','/*','/readwrite','p3']",
                        .allows_any_policy = true, .grants = "p0,p3"});
+
+    /* An exchange is refused while policies may be missing. */
     load_policies(true, "policies may be missing");
     play(&(struct row){"incomplete", .result = EXCHANGE_NOT_READY, .cause = "may be missing"});
+
+    /* An exchange waits for the sign-in secret, but not for ever. */
     load_policies(false, NULL);
     play(&(struct row){"no secret", .waits_ms = 10000, .result = EXCHANGE_NOT_READY,
                        .cause = "no sign-in secret"});
@@ -417,9 +445,12 @@ START_TEST(who_gets_a_role)
         {"another party", "'azp':'ci'", .role = "arn:minio:iam:::" ROLE},
         {"the console", .is_console = true, .grants = "readonly,p1"},
     };
+
     config.oidc.role_policies = (struct option_list)LIST("p1");
     FOR_EACH (row, rows)
         play(row);
+
+    /* A role is refused if one of its policies is missing. */
     config.oidc.role_policies = (struct option_list)LIST("p1", "limits");
     play(
         &(struct row){"a missing policy", .is_console = true, REFUSED("'limits', which does not")});
@@ -446,6 +477,7 @@ START_TEST(each_issuer_has_its_own_keys_and_grants)
          INVALID("('iss')")},
         {"the console", OF_CI("'aud':'larder'"), .is_console = true, INVALID("('iss')")},
     };
+
     SCOPED_BUF why = BUF_INIT;
     teardown();
     config.oidc.extra_issuers =
@@ -453,6 +485,7 @@ START_TEST(each_issuer_has_its_own_keys_and_grants)
                                  (ISSUER " client-id=app role-policies=p2 ca=a"));
     ck_assert(oidc_extra_parse(&config.oidc, &why));
     fake_master.issuer = issuer_new(&fake_worker);
+
     FOR_EACH (row, rows)
         play(row);
     ck_assert(web_session_grants_to_subject("p1") && web_session_grants_to_subject("p2"));
@@ -504,6 +537,9 @@ START_TEST(who_signs_in_to_the_console)
         {"a list of one audience", .claims = "'aud':['larder']"},
         {"two audiences", "'aud':['larder','other']", INVALID("('azp')")},
         {"two audiences and the party", .claims = "'aud':['larder','other'],'azp':'larder'"},
+
+        /* A claim that the token lacks comes from userinfo, which must be about the same
+         * subject. */
         {"the claim from userinfo", "'groups':null",
          .userinfo = "'sub':'ann','groups':'writeonly','email':'a@b'", .grants = "writeonly",
          .display_name = "oidc:ann/a@b"},
@@ -513,17 +549,24 @@ START_TEST(who_signs_in_to_the_console)
         {"userinfo of nobody", .without = "'groups'", .userinfo = "'groups':'readonly'",
          REFUSED("another subject")},
         {"no userinfo", "'sub':'job'", .without = "'groups'", NO_ISSUER("userinfo cannot be read")},
+
+        /* The issuer may refuse the code. */
         {"a used code", .token_status = 400, REFUSED("HTTP 400")},
         {"a wrong client secret", .token_status = 401, REFUSED("Check --oidc-client-id")},
         {"a failing issuer", .token_status = 500, NO_ISSUER("HTTP 500")},
     };
+
+    /* Nobody signs in before the issuer's configuration has been fetched. */
     play(&(struct row){"before the first fetch", .is_console = true, NO_ISSUER("is not known")});
+
     wait_for(0);
     FOR_EACH (row, rows) {
         struct row sign_in = *row;
         sign_in.is_console = true;
         play(&sign_in);
     }
+
+    /* Without --oidc-admin, the group "operators" makes nobody an admin. */
     config.oidc.admin = NULL;
     play(&(struct row){"userinfo without --oidc-admin", .without = "'groups'", .is_console = true,
                        .userinfo = "'sub':'ann','groups':['operators','readonly']"});
@@ -543,10 +586,12 @@ START_TEST(how_the_client_authenticates)
          FORM "&client_id=larder&client_secret=a%26b\n"},
         {"a public client", NULL, "'none'", FORM "&client_id=larder\n"},
     };
+
     FOR_EACH (row, rows) {
         config.oidc.client_secret_file = row->secret ? file_with(row->secret) : NULL;
         remote.auth_methods = row->methods;
         wait_for(DAY_MS);
+
         play(&(struct row){row->name, .is_console = true});
         assert_text(row->name, remote.redemption, row->sent);
     }
@@ -575,6 +620,7 @@ START_TEST(how_long_keys_are_cached)
         {{"the end of the outage", .signature = "last"}, "last", 5000, 1},
         {{"all keys withdrawn", .signature = "last", NO_ISSUER("no key")}, "", 5 * MINUTE_MS, 1},
     };
+
     FOR_EACH (row, steps) {
         remote.key = row->key;
         remote.is_down = !row->key;
@@ -583,6 +629,8 @@ START_TEST(how_long_keys_are_cached)
         play(&row->exchange);
         ck_assert_msg(remote.fetches == row->fetches, "%s", row->exchange.name);
     }
+
+    /* While the thread pool is full, tokens and codes are refused. */
     fake_pool.full = true;
     play(&(struct row){"a flood of tokens", NO_ISSUER("too many tokens")});
     play(&(struct row){"a flood of codes", .is_console = true, NO_ISSUER("too many sign-ins")});

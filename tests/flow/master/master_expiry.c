@@ -538,6 +538,8 @@ START_TEST(uploads_end_by_the_rule_or_after_a_week)
          ""},
         {"a failover during the check", .items = {{"a", .kind = PART}}, "", .later = FOLLOWER},
     };
+
+    /* The outcome does not depend on the size of a page. */
     for (row = rows; row < rows + sizeof rows / sizeof *rows; row++) {
         run_jobs(ITEMS_MAX);
         run_jobs(1);
@@ -566,6 +568,7 @@ START_TEST(a_master_that_may_be_outdated_deletes_nothing)
         {"a failover during the batch", OVERDUE, "upload:0 noncurrent:2 ", .later = FOLLOWER},
         {"new rules during the batch", OVERDUE, "upload:0 noncurrent:2 ", .later = NEW_RULES},
     };
+
     for (row = rows; row < rows + sizeof rows / sizeof *rows; row++)
         run_jobs(ITEMS_MAX);
 }

@@ -46,6 +46,7 @@ static void ask(size_t count)
 
 START_TEST(all_are_asked_at_once)
 {
+    /* Each request has its own URL and headers, and names the volume that it is meant for. */
     ask(3);
     ck_trace("DELETE:v1:1 DELETE:v2:1 DELETE:v3:1 ");
     ck_assert_str_eq(call_to("v1:1")->url, "http://v1:1/54/a9/L2s=");
@@ -54,6 +55,8 @@ START_TEST(all_are_asked_at_once)
     ck_assert_str_eq(call_to("v2:1")->fields,
                      "Larder-Internal: 1\nX-Word: one\nLarder-Identity: id-of-v2:1\n");
     ck_assert_uint_eq(call_to("v3:1")->spec.timeout_ms, 4000);
+
+    /* The callback runs only after the last response. */
     call_to("v3:1")->length = "500";
     call_to("v3:1")->md5 = "ABEiM0RVZneImaq7zN3u/w==";
     call_ends(call_to("v3:1"), ST_OK, 200);
@@ -62,6 +65,8 @@ START_TEST(all_are_asked_at_once)
     call_to("v2:1")->md5 = "nonsense";
     call_ends(call_to("v2:1"), ST_OK, 204);
     ck_assert_uint_eq(ends, 1);
+
+    /* The results have the order of the items, and a malformed MD5 is ignored. */
     ck_assert_int_eq(got[0].http, 404);
     ck_assert_int_eq(got[0].length, -1);
     ck_assert_int_eq(got[1].http, 204);
@@ -111,6 +116,7 @@ END_TEST
 
 START_TEST(calls_cannot_be_started)
 {
+    /* A call that cannot be started fails only its own item. */
     calls.fail_at = 2;
     ask(3);
     call_ends(call_to("v1:1"), ST_OK, 204);
@@ -118,6 +124,8 @@ START_TEST(calls_cannot_be_started)
     ck_assert_uint_eq(ends, 1);
     ck_assert_int_eq(got[1].st, ST_NO_MEMORY);
     ck_assert_int_eq(got[2].http, 204);
+
+    /* If no call can be started, the callback still runs once. */
     calls.fail_all = true;
     ends = 0;
     ask(3);

@@ -65,10 +65,13 @@ START_TEST(a_key_is_flagged)
     flag(_i ? FLAG_SUSPECT : FLAG_UNDER_REPLICATED);
     ck_trace("lock commit ");
     ck_assert_uint_eq(ends, 0); /* The callback waits for the commit. */
+
     index_commits();
     ck_trace("unlock ");
     ck_assert_uint_eq(ends, 1);
     ck_assert_int_eq(ended, ST_OK);
+
+    /* The record has the flag and its time, and the object is unchanged. */
     struct record rec;
     ck_assert_int_eq(read_index(&rec, true), ST_OK);
     ck_assert(rec.suspect == (_i == 1) && rec.under_replicated == (_i == 0));
@@ -183,11 +186,14 @@ START_TEST(somebody_works_on_the_key_for_long)
 {
     index_holds(VALUE, "");
     fake_lock.taken = true;
+
     flag(FLAG_UNDER_REPLICATED);
     time_passes(1900);
     ck_assert_uint_eq(ends, 0);
     time_passes(200);
     ck_assert_uint_eq(ends, 1);
+
+    /* The callback runs only once, and nothing has changed. */
     time_passes(5000);
     ck_assert_uint_eq(ends, 1);
     ck_trace("");

@@ -94,6 +94,8 @@ START_TEST(the_extent_of_a_use)
         {"an exception", EXTENT_PARTLY, READ("*") HIDE("*/private/*"), NULL},
         {"a wider Deny", EXTENT_NO, READ("b/x/y/*") HIDE("b/x*"), NULL},
         {"NotResource", EXTENT_PARTLY, ALLOW(TO("*") NOT_ON("b/x/*")), NULL},
+
+        /* A condition limits the use, unless its outcome is certain. */
         {"a network", EXTENT_PARTLY, FROM("10.0.0.0/8"), NULL},
         {"a needless condition", EXTENT_YES, FROM("10.0.0.0/8") READ("*"), NULL},
         {"a Deny by tag", EXTENT_PARTLY,
@@ -102,9 +104,12 @@ START_TEST(the_extent_of_a_use)
         {"TLS on a store without it", EXTENT_NO, READ_IF("Bool", "aws:SecureTransport", "true"),
          NULL},
         {"the parent's name", EXTENT_YES, READ_IF("StringEquals", "aws:username", "bob"), NULL},
+
+        /* A service account's own policy narrows that of its parent. */
         {"a suffix in the parent's folder", EXTENT_PARTLY, READ("b/x/*"), READ("*.jpg")},
         {"outside the parent's folder", EXTENT_NO, READ("b/x/*"), READ("b/y/*")},
     };
+
     FOR_EACH (row, rows) {
         struct account *ann = make_service(row->statements, or_else(row->own, READ("*")));
         ck_row(extent_of_reading(ann) == row->extent);
@@ -253,24 +258,33 @@ START_TEST(the_gains_of_an_edit)
         {READ("b/x/*"), READ("b/x*"), "b partly 3;"},
         {READ("log-?/*"), READ("log-*"), "log-* yes 3;"},
         {READ("b/*"), READ("c/*"), "c yes 3;"},
+
+        /* A wider network is possibly a gain. */
         {FROM("10.0.0.0/8"), FROM("10.0.0.0/8"), ""},
         {FROM("10.0.0.0/8"), FROM("0.0.0.0/0"), "b possibly 3;"},
         {FROM("10.0.0.0/8"), READ("b/*"), "b yes 3;"},
+
+        /* A variable is resolved for each user. */
         {NOTHING, READ_IF("StringEquals", "aws:username", "bob"), "b yes 1;"},
         {NOTHING, READ("${aws:username}/*"), "ann yes 1;bob yes 1;cyd yes 1;"},
         {NOTHING, READ("b/${aws:username}/*"), "b partly 3;"},
         {READ("b/cyd/*"), READ("b/${aws:username}/*"), "b partly 2;"},
         {READ("b/c*"), READ("b/${aws:username}/*"), "b partly 2;"},
         {NOTHING, READ("b/${aws:username}/*") HIDE("*yd/*"), "b partly 2;"},
+
+        /* A claim can be a gain although no access key has it. */
         {READ("b/${jwt:sub}/*"), READ("b/${jwt:sub}/*"), ""},
         {READ("b/${jwt:sub}/*"), READ("*/${jwt:sub}/*"), "* partly 0;drops"},
         {FOR_STAFF("b/*"), FOR_STAFF("b/*"), ""},
         {FOR_STAFF("b/*"), FOR_STAFF("*"), "* partly 0;drops"},
         {READ("b/*"), READ("b/*") READ("c/*") READ("*/${jwt:sub}/*"), "c yes 3;* partly 0;drops"},
+
+        /* Actions other than the ordinary uses count too. */
         {READ("b/*"), READ("b/*") ALLOW(TO("BypassGovernanceRetention") ON("b/*")), "b other 3;"},
         {READ("b/*"), READ("b/*") ALLOW(TO("DeleteBucket") ON("*")), "* other 3;drops"},
         {ALLOW(TO("*") ON("*")), ALLOW(TO("PutObjectAcl") ON("b/*")), ""},
     };
+
     FOR_EACH (row, rows) {
         SCOPED_BUF gains = BUF_INIT;
         ck_assert(!find_gains(unhurried, row->before, row->after, &gains));

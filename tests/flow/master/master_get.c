@@ -73,6 +73,8 @@ static char sent_to(void)
 START_TEST(sends_readers_to_all_copies)
 {
     bool seen[FAKE_VOLUMES + 1] = {false};
+
+    /* In 200 redirects, each of the three replicas is chosen. */
     for (int i = 0; i < 200; i++) {
         get();
         ck_trace("reply:302 ");
@@ -80,6 +82,8 @@ START_TEST(sends_readers_to_all_copies)
         seen[sent_to() - '0'] = true;
     }
     ck_assert(seen[1] && seen[2] && seen[3]);
+
+    /* The response names the file, its MD5 and its volumes. */
     ck_assert(strstr(client.fields, ":1/54/a9/L2s=\n") != NULL);
     ck_assert(answer_has("Content-Md5: 00000000000000000000000000000001"));
     ck_assert(answer_has("Key-Volumes: v1:1,v2:1,v3:1"));
@@ -89,15 +93,19 @@ END_TEST
 
 START_TEST(what_was_read_is_kept)
 {
+    /* A record that was read from the index is offered to the cache. */
     get();
     ck_assert_uint_eq(fake_index.kept, 1);
     get();
     ck_assert_uint_eq(fake_index.kept, 2); /* The record was read again. */
+
+    /* A cached record is offered again only once. */
     fake_index.knows = true;
     get();
     ck_assert_uint_eq(fake_index.kept, 3); /* The cached record gets a stamp that it lacked. */
     get();
     ck_assert_uint_eq(fake_index.kept, 3);
+
     index_holds("", "");
     get();
     ck_assert_uint_eq(fake_index.kept, 0); /* A missing key is not cached. */
@@ -116,6 +124,7 @@ END_TEST
 
 START_TEST(passes_over_volumes_that_are_down)
 {
+    /* Readers are sent only to a volume that can serve them. */
     fake_volumes[0].state = VOLUME_DOWN;
     fake_volumes[2].state = VOLUME_FOREIGN;
     for (int i = 0; i < 20; i++) {
@@ -125,6 +134,7 @@ START_TEST(passes_over_volumes_that_are_down)
     fake_volumes[1].state = VOLUME_READ_ONLY; /* That is enough for a read. */
     get();
     ck_assert_int_eq(sent_to(), '2');
+
     fake_volumes[1].state = VOLUME_DOWN;
     get();
     ck_trace("reply:503 "); /* The object exists, so this is never a 404. */
@@ -147,16 +157,20 @@ END_TEST
 
 START_TEST(avoids_what_the_reader_has_seen_fail)
 {
+    /* The reader is sent to the remaining replica, and the URL passes the list on. */
     client.query = "avoid=v1:1,v3:1";
     for (int i = 0; i < 20; i++) {
         get();
         ck_assert_int_eq(sent_to(), '2');
     }
     ck_assert(strstr(client.fields, "?avoid=v1%3A1%2Cv3%3A1\n") != NULL);
+
+    /* A reader that has tried all replicas gets 503. */
     client.query = "avoid=v1:1,v2:1,v3:1";
     get();
     ck_trace("reply:503 ");
     ck_assert_uint_ne(flags, 0); /* A replica seems to be missing, so the key is flagged. */
+
     flags = 0;
     client.query = "avoid=v1:11,xv2:1"; /* Only exact names match. */
     get();
@@ -168,14 +182,20 @@ END_TEST
 START_TEST(one_that_has_moved)
 {
     fake_volumes[1].moved = true;
+
+    /* The response has the new address, and the key still counts as balanced. */
     client.query = "avoid=v1:1,v3:1";
     get();
     ck_assert(answer_has("Location: http://a2:1/54/a9/L2s=?avoid=v1%3A1%2Cv3%3A1"));
     ck_assert(answer_has("Key-Volumes: v1:1,a2:1,v3:1"));
     ck_assert(answer_has("Key-Balance: balanced"));
+
+    /* The new address excludes the moved volume. */
     client.query = "avoid=v1:1,a2:1,v3:1";
     get();
     ck_assert_int_eq(client.status, 503);
+
+    /* The old address does not. */
     flags = 0;
     client.query = "avoid=v2:1"; /* Another server has this address now. */
     get();

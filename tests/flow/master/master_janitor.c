@@ -277,9 +277,12 @@ START_TEST(only_small_objects_are_repaired_in_greater_numbers)
     bool small = _i;
     object_size = small ? 16384 : 16385;
     keys_are(3UL * SMALL_AT_ONCE, SUSPECT);
+
+    /* A round begins with the usual number of repairs. */
     time_passes(500);
     pool_runs();
     ck_assert_uint_eq(repairs.under_way, AT_ONCE);
+
     for (int i = 0; i < SMALL_AT_ONCE; i++) { /* Each quick repair widens the window. */
         one_is_done(REPAIR_KEY_DONE);
         while (fake_pool.job)
@@ -288,6 +291,7 @@ START_TEST(only_small_objects_are_repaired_in_greater_numbers)
     /* The last slot counts as taken as soon as one key uses it. */
     ck_assert_uint_eq(repairs.under_way,
                       small ? SMALL_AT_ONCE / AT_ONCE * (AT_ONCE - 1) + 1 : AT_ONCE);
+
     round_ends(REPAIR_KEY_DONE);
     ck_assert_uint_eq(repairs.started, 3UL * SMALL_AT_ONCE);
 }
@@ -319,16 +323,20 @@ static void check_counters(uint64_t waiting, uint64_t settled)
 
 START_TEST(goes_through_all_keys_with_work)
 {
+    /* The first round starts all ten keys. */
     ck_begins_after(500);
     pool_runs();
     ck_assert_uint_eq(repairs.started, 10);
     ck_assert(!janitor_idle(janitor));
+
+    /* Seven keys are settled, and three stay in the queue. */
     for (int i = 0; i < 10; i++)
         one_is_done(i < 7 ? REPAIR_KEY_DONE : i < 9 ? REPAIR_KEY_LATER : REPAIR_KEY_BUSY);
     ck_assert(janitor_idle(janitor));
     check_counters(3, 7);
     ck_assert_uint_eq(fake_sweep.ticks, 1); /* Each gets one tick per round. */
     ck_assert_uint_eq(fake_audit.ticks, 1);
+
     ck_begins_after(10); /* The round made progress and left work, so the next follows soon. */
     round_ends(REPAIR_KEY_DONE);
     check_counters(0, 17);
@@ -340,6 +348,7 @@ START_TEST(works_on_a_few_at_once)
 {
     keys_are(PAGE + AT_ONCE, GARBAGE);
     ck_begins_after(500);
+
     while (repairs.started < PAGE + AT_ONCE) {
         ck_assert_uint_le(repairs.under_way, AT_ONCE);
         if (fake_pool.job)
@@ -347,6 +356,7 @@ START_TEST(works_on_a_few_at_once)
         else
             one_is_done(REPAIR_KEY_DONE);
     }
+
     ck_assert_uint_eq(repairs.under_way, AT_ONCE);
     round_ends(REPAIR_KEY_DONE);
     check_counters(0, PAGE + AT_ONCE);
@@ -446,12 +456,14 @@ START_TEST(repairs_have_a_pause_of_their_own)
     keys_are(10, SUSPECT);
     unsigned tries = 0;
     unsigned rounds = 0;
+
     for (uint64_t end = loop_now_ms() + 60000; loop_now_ms() < end; time_passes(10)) {
         repairs.repairs = 0;
         rounds += fake_pool.job != NULL;
         round_ends(REPAIR_KEY_LATER);
         tries += repairs.repairs > 0;
     }
+
     ck_assert_uint_ge(tries, 5);
     ck_assert_uint_le(tries, 8); /* They come after 1, 3, 7, 15, 30, 45 and 60 seconds. */
     ck_assert_uint_ge(rounds, 15);
@@ -463,17 +475,23 @@ START_TEST(a_due_repair_does_not_wait_for_much_garbage)
     keys_are(100, GARBAGE);
     fake_cursor.every = 100;
     fake_cursor.other = SUSPECT;
+
+    /* In the first round, only the repair fails. */
     time_passes(500);
     pool_runs();
     while (repairs.under_way > 1) /* The repair is the first key to start, and the last to end. */
         one_is_done(REPAIR_KEY_MORE);
     round_ends(REPAIR_KEY_LATER);
+
+    /* The next round skips the repair, which is not due yet. */
     repairs.repairs = repairs.started = 0;
     repairs.last[0] = 0;
     while (!fake_pool.job)
         time_passes(10);
     pool_runs();
     ck_assert_uint_eq(repairs.repairs, 0);
+
+    /* Once it is due, that round starts no more keys, and the following round repairs it. */
     time_passes(6000);
     round_ends(REPAIR_KEY_DONE);
     ck_assert_uint_eq(repairs.started, AT_ONCE);
@@ -491,12 +509,15 @@ START_TEST(the_most_urgent_come_first)
     fake_cursor.other = "W1\nfew 1\n";
     time_passes(500);
     round_ends(REPAIR_KEY_LATER);
+
+    /* The second round begins with only the two keys that have one replica. */
     janitor_wake(janitor);
     time_passes(20);
     repairs.last[0] = 0;
     pool_runs();
     ck_assert_uint_eq(repairs.under_way, 2);
     ck_assert_str_eq(repairs.last, "/k000002");
+
     round_ends(REPAIR_KEY_DONE);
     check_counters(0, 3);
 }
@@ -540,6 +561,8 @@ START_TEST(a_wake_up_ends_the_pause)
 {
     janitor_wake(NULL);
     fake_posts.wait = true;
+
+    /* Each kind of wake-up starts a round at once. */
     if (_i == 0)
         janitor_wake(janitor);
     else if (_i == 1)
@@ -551,11 +574,14 @@ START_TEST(a_wake_up_ends_the_pause)
     ck_assert_ptr_nonnull(fake_pool.job);
     ck_assert_uint_eq(fake_sweep.demands, _i == 1);
     ck_assert_uint_eq(fake_audit.demands, _i == 2);
+
     pool_runs();
     janitor_wake(janitor); /* A wake-up during a round causes another round. */
     loop_turns();
     round_ends(REPAIR_KEY_LATER);
     ck_begins_after(20); /* The pause has grown from 10 ms, as nothing was settled. */
+
+    /* After a stop, a wake-up starts no round. */
     janitor_stop(janitor);
     janitor_wake(janitor);
     pool_runs();
@@ -573,6 +599,8 @@ START_TEST(so_does_a_volume)
     round_ends(REPAIR_KEY_LATER);
     time_passes(1000);
     round_ends(REPAIR_KEY_LATER); /* The pause is two seconds now. */
+
+    /* The change of a volume ends the pause. */
     if (_i)
         loss_count++;
     else
@@ -580,6 +608,8 @@ START_TEST(so_does_a_volume)
     time_passes(260);
     ck_assert_ptr_nonnull(fake_pool.job);
     round_ends(REPAIR_KEY_LATER); /* The pause is four seconds now. */
+
+    /* The next round comes after about three seconds, before the pause has ended. */
     time_passes(2800);
     ck_assert_ptr_null(fake_pool.job);
     time_passes(700);
@@ -591,10 +621,13 @@ END_TEST
 START_TEST(garbage_that_is_not_due_stays)
 {
     keys_are(10, "W1\ndue 1700007000\ngarbage 3 larder v4:1\n");
+
     time_passes(500);
     round_ends(REPAIR_KEY_DONE);
     ck_assert_uint_eq(repairs.started, 0);
     check_counters(10, 0); /* The keys still count as queued. */
+
+    /* The garbage is removed once it is due, which is at 8000 ms on the loop's clock. */
     while (loop_now_ms() < 8600) {
         round_ends(REPAIR_KEY_DONE);
         ck_assert(loop_now_ms() >= 8000 || repairs.started == 0);
@@ -609,14 +642,18 @@ END_TEST
  * ready. */
 START_TEST(a_broken_index_is_tried_again)
 {
+    /* A round probes an index that has failed. */
     fake_health = ST_NO_SPACE;
     time_passes(500);
     round_ends(REPAIR_KEY_DONE);
     struct index_change *probe = fake_probe;
     ck_assert_ptr_nonnull(probe);
+
     time_passes(1000); /* No second probe begins while the first is in progress. */
     round_ends(REPAIR_KEY_DONE);
     ck_assert(!janitor_idle(janitor));
+
+    /* If the probe fails, a later round probes again. */
     fake_probe = NULL;
     probe->committed(probe->arg, ST_NO_SPACE);
     ck_assert(janitor_idle(janitor));
@@ -649,16 +686,22 @@ START_TEST(stopping_begins_no_more)
     time_passes(500);
     if (_i)
         pool_runs();
+
+    /* A stop lets the keys in progress finish, but starts no others. */
     fake_sweep.busy = fake_audit.busy = true;
     janitor_stop(janitor);
     ck_assert(fake_sweep.stopped && fake_audit.stopped && !janitor_idle(janitor));
     round_ends(REPAIR_KEY_DONE);
     ck_assert_uint_eq(repairs.started, _i ? AT_ONCE : 0);
+
+    /* The janitor is idle only once the sweep and the audit are idle too. */
     ck_assert(!janitor_idle(janitor));
     fake_sweep.busy = false;
     ck_assert(!janitor_idle(janitor));
     fake_audit.busy = false;
     ck_assert(janitor_idle(janitor));
+
+    /* No further round begins. */
     time_passes(60000);
     ck_assert_ptr_null(fake_pool.job);
 }

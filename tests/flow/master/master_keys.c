@@ -127,15 +127,20 @@ END_TEST
 
 START_TEST(gives_one_record)
 {
+    /* The response has the record, and the volumes on which the key belongs. */
     ck_assert_int_eq(key_from_bytes(&fake_key, "/k00005", 7), ST_OK);
     keys_record(&fake_worker, client_asks(), &fake_key);
     ck_assert_int_eq(client.status, 200);
     ck_assert_str_eq(client.body, "{\"key\":\"/k00005\",\"state\":\"unlinked\",\"generation\":5,"
                                   "\"naming\":\"larder\",\"md5\":\"\",\"volumes\":[],"
                                   "\"wanted\":[\"v1:1\",\"v2:1\",\"v3:1\"]}\n");
+
+    /* A missing key gets 404. */
     ck_assert_int_eq(key_from_bytes(&fake_key, "/k00010", 7), ST_OK);
     keys_record(&fake_worker, client_asks(), &fake_key);
     ck_assert_int_eq(client.status, 404);
+
+    /* A record that cannot be read gets 500. */
     fake_scan.read_fails = ST_CORRUPT;
     keys_record(&fake_worker, client_asks(), &fake_key);
     ck_assert_int_eq(client.status, 500);

@@ -165,14 +165,19 @@ START_TEST(a_version_stays_if_its_tags_have_changed)
         add_version(VERSIONING_ENABLED);
     if (had_sidecar)
         change_tags(0);
+
     struct lifecycle_rule *rule = add_rule();
     ck_assert_int_eq(xml_parse(&job.rules->document, tag, strlen(tag)), ST_OK);
     rule->tags = job.rules->document;
     rule->days = rule->noncurrent_days = 1;
+
+    /* The job has decided to remove the oldest version, but has not begun its edit. */
     start_job();
     for (int i = 0; i < (versions == 2 ? 2 : 1); i++)
         continue_job();
     ck_assert(job.resume && !job.done);
+
+    /* It removes the version only if the tags have not changed meanwhile. */
     if (changes)
         change_tags(had_sidecar);
     ck_assert_uint_eq(finish_job(), !changes);
@@ -185,6 +190,7 @@ START_TEST(a_version_stays_if_it_has_become_one_to_keep)
         add_version(i == 2 ? VERSIONING_SUSPENDED : VERSIONING_ENABLED);
     add_rule()->noncurrent_kept = 2;
     start_job();
+
     /* A client deletes one of the three newer versions, or replaces the null version. */
     if (_i < 3) {
         const struct edit_operation op = {.version = job.entries[_i].version};
@@ -193,6 +199,8 @@ START_TEST(a_version_stays_if_it_has_become_one_to_keep)
         world.settings.versioning = VERSIONING_SUSPENDED;
         ck_assert_int_eq(run(&delete_flow, (struct edit_operation){0}), ST_OK);
     }
+
+    /* The oldest version is removed only if no client has interfered (4). */
     ck_assert_uint_eq(finish_job(), _i == 4);
 }
 END_TEST

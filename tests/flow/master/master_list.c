@@ -59,6 +59,7 @@ END_TEST
 
 START_TEST(pages_follow_each_other)
 {
+    /* Each page names the first key of the next page. Unlinked keys are left out. */
     list("/k", "list&limit=3");
     ck_trace("reply:200 ");
     ck_assert_str_eq(client.body, "{\"next\":\"/k00004\",\"keys\":[\"/k00000\",\"/k00001\","
@@ -66,10 +67,13 @@ START_TEST(pages_follow_each_other)
     list("/k", "list&limit=3&start=/k00004");
     ck_assert_str_eq(client.body, "{\"next\":\"/k00009\",\"keys\":[\"/k00004\",\"/k00006\","
                                   "\"/k00007\"]}");
+
+    /* The last page names no next key, even if it is full. `start` may be escaped. */
     list("/k", "list&limit=3&start=%2fk00009");
     ck_assert_str_eq(client.body, "{\"next\":\"\",\"keys\":[\"/k00009\"]}");
     list("/k", "list&limit=1&start=/k00009");
     ck_assert_str_eq(client.body, "{\"next\":\"\",\"keys\":[\"/k00009\"]}");
+
     list("/k0000", "list&limit=0"); /* 0 means no limit. */
     ck_assert(strstr(client.body, "\"/k00009\"]}") != NULL);
 }
@@ -144,8 +148,11 @@ START_TEST(long_pages_end_early)
 {
     scan_is(16000);
     fake_scan.name_len = 1000;
+
+    /* About 16 MB of names do not fit into one page, whatever the limit is. */
     list("/k", "list&limit=1000000");
     ck_assert_uint_lt(client.body_len, (size_t)9 << 20);
+
     char next[64];
     ck_assert_int_eq(memcmp(client.body, "{\"next\":\"/k", 11), 0);
     (void)snprintf(next, sizeof next, "list&limit=1000000&start=%.7s",

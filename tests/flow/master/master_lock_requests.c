@@ -360,6 +360,8 @@ START_TEST(a_lock_is_reported_to_those_who_may_read_it)
         {"a lost hold", s3_get_legal_hold, .stored = LOST, .error = S3_ServiceUnavailable},
         {"a hold in a plain bucket", s3_get_legal_hold, .plain_bucket = true,
          .error = S3_InvalidRequest},
+
+        /* A HEAD reports only the properties that its sender may read. */
         {"HEAD without a lock", head, .stored = ""},
         {"HEAD of a released hold", head, .stored = RELEASED, S3_LOCK_LEGAL_HOLD "=OFF "},
         {"HEAD hides the retention", head, .stored = GOVERNED HELD, S3_LOCK_LEGAL_HOLD "=ON ",
@@ -371,6 +373,7 @@ START_TEST(a_lock_is_reported_to_those_who_may_read_it)
         {"HEAD hides the tags", head, .stored = PROPERTY_TAGS ": a=1\n",
          .denied = ACTION_GetObjectVersionTagging},
     };
+
     for (row = rows; row < rows + sizeof rows / sizeof *rows; row++)
         run_request();
 }

@@ -167,6 +167,8 @@ START_TEST(what_is_told_is_what_came_of_it)
         for (size_t i = 0; i < 4; i++, rest /= FAULTS)
             fake_etcd.script[i] = (enum fake_fault)(rest % FAULTS);
         patience = n % 2 ? 20 : 3;
+
+        /* A success means that the entry is in the log, and a definite failure that it is not. */
         enum status st = append(&entry);
         fake_arrive();
         bool there = is_in_log(&entry);
@@ -177,6 +179,8 @@ START_TEST(what_is_told_is_what_came_of_it)
         outcomes[st == ST_OK ? 0 : st == ST_OUTCOME_UNKNOWN ? 1 : 2]++;
         teardown();
     }
+
+    /* Successes, unknown outcomes and failures have all occurred. */
     for (size_t i = 0; i < 3; i++)
         ck_assert_uint_gt(outcomes[i], 0);
 }
@@ -211,12 +215,18 @@ START_TEST(entries_are_fetched_and_damaged_ones_refused)
     int64_t revision;
     seen = 0;
     ck_assert_int_eq(append(&entry), ST_OK);
+
+    /* The entry is fetched from its first sequence number, 11. */
     ck_assert_int_eq(oplog_fetch(&keys, &etcd, 11, true, see, NULL, &count, &revision), ST_OK);
     ck_assert_uint_eq(count, 1);
     ck_assert_uint_eq(seen, 1);
     ck_assert_int_eq(revision, fake_etcd.revision);
+
+    /* A fetch beyond the entry finds nothing. */
     ck_assert_int_eq(oplog_fetch(&keys, &etcd, 14, false, see, NULL, &count, &revision), ST_OK);
     ck_assert_uint_eq(count, 0);
+
+    /* An entry with a flipped bit is refused, and does not reach the callback. */
     char key[OPLOG_KEY_MAX];
     oplog_entry_key(&keys, 11, key);
     fake_key_find(key)->value[20] ^= 1;

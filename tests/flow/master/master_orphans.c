@@ -162,14 +162,19 @@ START_TEST(a_file_in_no_record_is_removed)
         {"", "W1;garbage 7 larder v2:1;"}, /* Another location. */
         /* The key is deleted, but this file is not listed as garbage. */
         {"", "W1;tombstone 9;garbage 8 larder v1:1;"}};
+
     index_holds(records[_i][0], records[_i][1]);
     walk_to_file(NAME ".7", STORED_MS);
+
+    /* If the key is live, its listed replica is checked first. */
     bool is_live = *records[_i][0] != 0;
     if (is_live) {
         loop_turns();
         ck_trace(_i == 1 ? "lock ask:HEAD(v2:1@7) " : "lock ask:HEAD(v1:1@8) ");
         volumes_answer("200");
     }
+
+    /* The file is removed under the key's lock, and the record stays unchanged. */
     ck_trace(is_live ? "ask:DELETE(v1:1@7) " : "lock ask:DELETE(v1:1@7) ");
     volumes_answer(_i ? "204" : "-");
     ck_trace("unlock ");
@@ -190,10 +195,13 @@ START_TEST(a_shard_removes_nothing_while_keys_move)
     map->self = shard_map_route(map, "/k", 2).to;
     map->leaves = _i == 1 ? 3 - map->self : 0;
     fake_master.shards = &shards;
+
+    /* The file is removed only in a settled store (0). */
     walk_to_file(NAME ".7", STORED_MS);
     if (!_i)
         volumes_answer("204");
     walk_is_over(1, !_i);
+
     fake_master.shards = NULL;
     free(map);
 }
@@ -205,11 +213,13 @@ START_TEST(what_a_record_knows_stays)
         {"L1 live 7 larder - v1:1", ""},      {"L1 live 7 larder - v2:1,v1:1", "W1;few;"},
         {"L1 unlinked 7 larder - v1:1", ""},  {"", "W1;garbage 7 larder v1:1;"},
         {VALUE, "W1;garbage 7 larder v1:1;"}, {"", "W1;tombstone 9;garbage 7 larder v1:1;"}};
+
     struct record rec;
     index_holds(records[_i][0], records[_i][1]);
     /* The record must be valid for the test to count. */
     ck_assert_int_eq(read_index(&rec, true), ST_OK);
     record_free(&rec);
+
     walk_to_file(NAME ".7", STORED_MS);
     ck_trace(*records[_i][0] ? "" : "lock unlock "); /* A version that lists it needs no lock. */
     walk_is_over(1, 0);
@@ -221,14 +231,17 @@ START_TEST(a_copy_that_may_be_needed_stays)
     static const char *const work[] = {"W1;few;", "W1;suspect;", "", "", "W1;corrupt 1;"};
     static const enum volume_state other[] = {VOLUME_UP, VOLUME_UP, VOLUME_DOWN, VOLUME_FOREIGN,
                                               VOLUME_UP};
+
     index_holds(VALUE, work[_i]);
     fake_volumes[1].state = other[_i];
+
     walk_to_file(NAME ".7", STORED_MS);
     loop_turns();
     while (questions.pending)
         volumes_all_answer("200");
     if (fake_index.pending)
         index_commits();
+
     ck_assert_ptr_null(strstr(trace, "DELETE"));
     walk_is_over(1, 0);
 }
@@ -240,15 +253,21 @@ START_TEST(a_surplus_copy_is_taken_back_if_the_others_are_bad)
 {
     static const char *const responses[] = {"404", "-", "500",
                                             "200=00000000000000000000000000000002"};
+
     index_holds(VALUE, "");
     fake_lock.taken = true;
+
     walk_to_file(NAME ".7", _i < 4 ? STORED_MS : WALL_MS);
     loop_turns();
     fake_lock.taken = false;
     time_passes(PAUSE_MS);
+
+    /* The listed replica is bad, so the surplus file is checked. */
     volumes_answer(responses[_i % 4]);
     ck_trace("lock ask:HEAD(v2:1@7) ask:HEAD(v1:1@7) ");
     volumes_answer("200=00000000000000000000000000000001");
+
+    /* The file is intact, so it joins the record, and the key is flagged. */
     index_commits();
     ck_assert_str_eq(fake_index.value, VALUE ",v1:1");
     ck_assert_ptr_nonnull(strstr(fake_index.work, "suspect"));
@@ -288,11 +307,15 @@ START_TEST(a_scan_resumes_at_a_slice)
     listing_is("/?meta", "[{\"name\":\"f0\",\"type\":\"directory\"},"
                          "{\"name\":\"53\",\"type\":\"directory\"},"
                          "{\"name\":\"54\",\"type\":\"directory\"}]");
+
+    /* The scan skips the directory 53, and lists nothing until it may take a step. */
     time_passes(PAUSE_MS);
     ck_assert_ptr_null(calls.first);
     step();
     ck_assert_uint_eq(orphans_progress(orphans).slice, 0x54);
     listing_is("/54/?meta", "[]");
+
+    /* The next slice is the next directory that exists. */
     step();
     ck_assert_uint_eq(orphans_progress(orphans).slice, 0xf0);
     listing_is("/f0/?meta", "[]");
@@ -309,12 +332,16 @@ START_TEST(volumes_are_listed_together_and_checked_in_turn)
     listing_is("/?meta", DIRECTORY("54"));
     step();
     listing_is("/?meta", DIRECTORY("54"));
+
+    /* Both volumes are listed at the same time. */
     orphans_allow(orphans, UINT64_MAX);
     loop_turns();
     ck_assert(call_to("v1:1") && call_to("v2:1"));
     for (int i = 0; i < 2; i++)
         listing_is("/54/?meta", DIRECTORY("a9"));
     loop_turns();
+
+    /* The two files are removed one after the other, because they need the same lock. */
     trace[0] = 0;
     for (int i = 0; i < 2; i++)
         listing_is("/54/a9/?meta", ONE_FILE);
@@ -339,6 +366,7 @@ START_TEST(too_young_or_older_than_the_index)
                  {WALL_MS + 3 * PAUSE_MS - AFTER_MS + 1, false},
                  {WALL_MS + 5000000, false},
                  {INT64_MAX, false}};
+
     walk_to_file(NAME ".7", cases[_i].stored);
     if (cases[_i].removed) {
         ck_trace("lock ask:DELETE(v1:1@7) ");
@@ -358,6 +386,7 @@ START_TEST(files_of_nobody_stay)
         (void)snprintf(text, sizeof text,
                        "[{\"name\":\"" NAME "\",\"type\":\"file\",\"created\":%d,\"loose\":%s}]",
                        (int)STORED_MS, _i == 1 ? "true" : "false");
+
     walk_to_listing(text);
     if (_i == 2) { /* The store's own file is removed. */
         ck_trace("lock ask:DELETE(v1:1@0) ");
@@ -449,6 +478,8 @@ START_TEST(only_volumes_that_are_up)
     fake_volumes[1].state = VOLUME_FOREIGN;
     fake_volumes[2].state = VOLUME_READ_ONLY;
     fake_volumes[4].state = VOLUME_FULL;
+
+    /* Only v4, v5 and v6 are listed. A full volume counts as up, and a failure stops nothing. */
     walk();
     ck_trace("GET:v4:1 ");
     call_ends(calls.first, ST_PEER_TIMEOUT, 0);
@@ -478,6 +509,7 @@ END_TEST
 START_TEST(subvolumes_are_locations_of_their_own)
 {
     index_holds("L1 live 7 larder - v1:1/sv01", "");
+
     walk();
     listing_is("/?meta", DIRECTORY("sv01"));
     step();
@@ -485,6 +517,8 @@ START_TEST(subvolumes_are_locations_of_their_own)
     step();
     listing_is("/sv01/54/?meta", DIRECTORY("a9"));
     step();
+
+    /* Generation 7 is listed on this disk and stays, whereas generation 6 is removed. */
     trace[0] = 0;
     listing_is("/sv01/54/a9/?meta",
                "[{\"name\":\"" NAME ".7\",\"type\":\"file\",\"created\":1699950000},"
@@ -530,6 +564,7 @@ START_TEST(stopped)
     if (_i == 2)
         volumes_answer("204");
     ck_trace(_i == 2 ? "lock ask:DELETE(v1:1@0) unlock " : "");
+
     time_passes(0);
     ck_assert_uint_eq(ends, 1);
     ck_assert_uint_eq(counts.slice, _i ? 0x54 : ORPHANS_SLICES); /* It would resume here. */
@@ -654,11 +689,15 @@ START_TEST(a_stray_file_goes_only_if_no_version_can_need_it)
     for (const struct stray *row = strays; row < strays + sizeof strays / sizeof *strays; row++) {
         setup();
         find_stray(row);
+
+        /* Nothing is deleted before the checks have ended. */
         for (size_t i = 0; i < 2 && row->responses[i]; i++) {
             ck_assert_msg(questions.pending && !strstr(trace, "DELETE"), "%s: %s", row->name,
                           trace);
             volumes_answer(row->responses[i]);
         }
+
+        /* The file is removed only under the key's lock. */
         ck_assert_msg(questions.pending == row->removed, "%s: %s", row->name, trace);
         if (row->removed) {
             ck_assert_msg(strstr(trace, "DELETE(v1:1@7)") && fake_lock.held &&
@@ -666,12 +705,15 @@ START_TEST(a_stray_file_goes_only_if_no_version_can_need_it)
                           "%s: %s", row->name, trace);
             volumes_answer("204");
         }
+
+        /* A file that joins the record does so with a durable commit. */
         size_t before = strlen(fake_index.value);
         if (fake_index.pending)
             index_commits();
         ck_assert_msg((strlen(fake_index.value) > before) == row->taken_back &&
                           !strstr(trace, "lazy"),
                       "%s: %s", row->name, fake_index.value);
+
         walk_is_over(1, row->removed);
         teardown();
     }

@@ -87,8 +87,11 @@ START_TEST(a_few_dozen_at_a_time)
     record_is("W1;garbage 1 larder v1:1;");
     for (unsigned i = 2; i <= 70; i++)
         ck_assert_int_eq(record_add_garbage(&rec, i, NAMING_LARDER, replica_at("v1:1")), ST_OK);
+
+    /* A careful purge (1) removes only 64 of the 70 files. A client's DELETE removes them all. */
     bury(_i);
     ck_assert_uint_eq(questions.items, _i ? 64 : 70);
+
     char answers[70 * 4 + 1] = "";
     for (unsigned i = 0; i < questions.items; i++)
         memcpy(answers + (size_t)4 * i, i + 1 < questions.items ? "204 " : "204",
@@ -107,10 +110,13 @@ START_TEST(volumes_that_cannot_delete_are_not_asked)
     fake_volumes[1].state = VOLUME_READ_ONLY;
     fake_volumes[2].state = VOLUME_FULL; /* A full volume still accepts deletions. */
     fake_volumes[3].settled = false;
+
+    /* A careful purge asks only a volume that is writable or full, and has settled. */
     bury(true);
     ck_trace("ask:DELETE(v3:1@1) ");
     volumes_answer("204");
     ck_assert_uint_eq(rec.garbage.count, 3);
+
     bury(false); /* A client's DELETE does not wait for the volume to settle. */
     ck_trace("ask:DELETE(v4:1@1) ");
     volumes_answer("204");
@@ -150,6 +156,8 @@ START_TEST(a_tombstone_goes_to_volumes_while_copies_remain)
     record_is("W1;tombstone 7;garbage 7 larder v1:1;garbage 7 larder v2:1;");
     fake_volumes[1].state = VOLUME_DOWN;
     fake_volumes[2].kind = VOLUME_PLAIN;
+
+    /* The file on v2 cannot be removed, so the tombstone goes to other larder volumes. */
     bury(false);
     volumes_answer("204");
     ck_assert_uint_eq(buried, 0);
@@ -158,12 +166,15 @@ START_TEST(a_tombstone_goes_to_volumes_while_copies_remain)
     ck_index("", "W1;tombstone 7;garbage 7 larder v2:1;maybe v1:1;maybe v4:1;maybe v5:1;");
     ck_trace("ask:DELETE(v1:1@0[Larder-Tombstone: 7],"
              "v4:1@0[Larder-Tombstone: 7],v5:1@0[Larder-Tombstone: 7]) ");
+
+    /* Only a volume that responds with 204 counts as a holder. */
     volumes_answer("204 - 404");
     ck_assert_uint_eq(buried, 1);
     ck_assert(rec.has_tombstone);
     ck_assert_uint_eq(rec.holder_count, 1); /* A 404 is no promise to keep the tombstone. */
     ck_assert_str_eq(rec.holders[0], "v1:1");
     ck_assert_uint_eq(rec.maybe_count, 2);
+
     bury(true); /* A volume keeps the tombstone already, so it is not sent again. */
     ck_trace("ask:DELETE() ");
     volumes_answer("");
@@ -175,6 +186,8 @@ START_TEST(a_tombstone_is_taken_off_volumes_in_the_end)
 {
     record_is("W1;tombstone 7;garbage 7 larder v2:1;holder v1:1;holder v3:1;");
     fake_volumes[2].state = VOLUME_DOWN;
+
+    /* Once the last file is gone, the holders that are up drop the tombstone. */
     bury(true);
     volumes_answer("204");
     ck_trace("ask:DELETE(v2:1@7) ask:DELETE(v1:1@0[Larder-Tombstone: drop]) ");
@@ -182,6 +195,8 @@ START_TEST(a_tombstone_is_taken_off_volumes_in_the_end)
     ck_assert_uint_eq(buried, 1);
     ck_assert_uint_eq(rec.holder_count, 1);
     ck_assert(rec.has_tombstone); /* It stays while any volume keeps it. */
+
+    /* The record loses the tombstone when the last holder has returned and dropped it. */
     fake_volumes[2].state = VOLUME_UP;
     bury(true);
     volumes_answer("");
@@ -196,12 +211,16 @@ START_TEST(a_tombstone_is_taken_off_volumes_that_may_have_it)
 {
     record_is("W1;tombstone 7;garbage 7 larder v2:1;maybe v1:1;maybe v3:1;");
     fake_volumes[2].state = VOLUME_DOWN;
+
+    /* The record keeps the tombstone while v3, which may have it, is offline. */
     bury(true);
     volumes_answer("204");
     ck_trace("ask:DELETE(v2:1@7) ask:DELETE(v1:1@0[Larder-Tombstone: drop]) ");
     volumes_answer("404");
     ck_assert_uint_eq(rec.maybe_count, 1);
     ck_assert(rec.has_tombstone);
+
+    /* The tombstone goes once v3 has returned and dropped it. */
     fake_volumes[2].state = VOLUME_UP;
     bury(true);
     volumes_answer("");
@@ -261,10 +280,14 @@ END_TEST
 START_TEST(questions_that_cannot_be_asked)
 {
     record_is("W1;tombstone 7;garbage 7 larder v1:1;");
+
+    /* If the first fanout cannot start, the purge fails without a callback. */
     questions.fail_at = 1;
     ck_assert_int_eq(purge_start(&fake_worker, "test", &fake_key, &rec, false, has_buried, &rec),
                      ST_NO_MEMORY);
     ck_assert_uint_eq(buried, 0);
+
+    /* If a later fanout cannot start, the purge ends, and the record forgets nothing. */
     questions.fail_at = 3; /* This fanout would store the tombstone. */
     bury(false);
     volumes_answer("500");

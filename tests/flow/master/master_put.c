@@ -131,17 +131,23 @@ START_TEST(stores_a_new_key)
     index_commits();
     ck_index("", INTENT);
     ck_trace("upload:5 read ");
+
+    /* The body streams to the volumes. */
     ck_assert_uint_eq(client_sends("val", 3), 3);
     ck_assert_uint_eq(client_sends("ue", 2), 2);
     client_ends(ST_OK);
     ck_trace("upload-end ");
     ck_assert_mem_eq(uploads.rep->got, "value", 5);
     ck_assert_str_eq(uploads.rep->path, "/54/a9/L2s=");
+
+    /* Three volumes store the object, so its record is committed together with the event. */
     upload_ends(ST_OK, "SSSUU");
     ck_trace("commit ");
     ck_assert_str_eq(fake_index.event, "put:5");
     ck_index("", INTENT); /* The object is not visible before it is durable. */
     ck_assert_uint_eq(client.answers, 0);
+
+    /* The client gets 201 only after that commit. */
     index_commits();
     ck_index("HASH" FAKE_MD5 "v1:1,v2:1,v3:1", "");
     ck_trace("unlock reply:201 ");
@@ -182,14 +188,19 @@ END_TEST
 START_TEST(a_full_window_pauses_the_client)
 {
     start_body();
+
+    /* Only the bytes that fit into the window are accepted. */
     uploads.room = 2;
     ck_assert_uint_eq(client_sends("value", 5), 2);
     ck_assert(client.full);
+
+    /* The client resumes when there is space, and no byte is lost. */
     upload_has_room(10);
     ck_trace("resume ");
     ck_assert_uint_eq(client_sends("lue", 3), 3);
     client_ends(ST_OK);
     ck_assert_mem_eq(uploads.rep->got, "value", 5);
+
     upload_ends(ST_OK, "SSSUU");
     index_commits();
     ck_assert_int_eq(client.status, 201);
@@ -259,9 +270,13 @@ START_TEST(refuses_a_key_with_too_much_garbage)
     buf_adds(&work, "W1;due 1700003000;");
     for (int i = 0; i <= 2000; i++)
         buf_addf(&work, "garbage %d larder v1:1;", i);
+
+    /* A key with 2001 files of garbage is refused. */
     fake_config.overwrite = true;
     index_holds(OLD_VALUE, buf_text(&work));
     is_refused(503);
+
+    /* A key with 2000 is accepted. */
     buf_truncate(&work, work.len - strlen("garbage 2000 larder v1:1;"));
     index_holds(OLD_VALUE, buf_text(&work));
     buf_free(&work);
@@ -349,6 +364,7 @@ START_TEST(a_large_object_avoids_disks_that_lack_the_space)
         {SPACE + 1, 0x18, "v1:1 v2:1 v3:1"}, /* A second machine that cannot store it is useless. */
         {SPACE + 1, 0x1f, "v1:1 v4:1 v5:1"}, /* The reports may be outdated. */
     };
+
     for (size_t n = 0; n < sizeof cases / sizeof cases[0]; n++) {
         machines_are_unequal(VOLUME_UP);
         plan.length = cases[n].length;
@@ -459,6 +475,7 @@ START_TEST(the_body_breaks_off)
     static const enum status why[] = {ST_CLOSED, ST_TIMEOUT, ST_BAD_REQUEST};
     static const char *const traces[] = {"unlock reply:400 ", "unlock reply:408 ",
                                          "unlock reply:400 "};
+
     start_body();
     int point = _i % 4;
     if (point == 2)
@@ -467,6 +484,8 @@ START_TEST(the_body_breaks_off)
         (void)client_sends("value", point == 1 ? 3 : 5);
     client_ends(why[_i / 4]);
     ck_trace(traces[_i / 4]);
+
+    /* The client gets one response, and the intent stays for the janitor. */
     ck_assert_uint_eq(client.answers, 1);
     ck_index("", INTENT);
 }
@@ -474,10 +493,13 @@ END_TEST
 
 START_TEST(a_chunked_body_is_empty_or_too_long)
 {
+    /* An empty body gets 411. */
     client.length = -1;
     start_body();
     client_ends(ST_OK);
     ck_trace("unlock reply:411 ");
+
+    /* A body gets 413 as soon as it exceeds the limit. */
     setup();
     client.length = -1;
     fake_config.max_value = 4;
@@ -547,6 +569,9 @@ START_TEST(overwriting_that_fails_keeps_the_old_value)
     index_holds(OLD_VALUE, "");
     fake_index.fail_at = _i == 0 ? 1 : 2;
     fake_index.fail_with = ST_IO;
+
+    /* The commit of the intent fails (0), the final commit fails (1), or the client disconnects
+     * (2). */
     start();
     index_commits();
     if (_i == 1) {
@@ -557,6 +582,7 @@ START_TEST(overwriting_that_fails_keeps_the_old_value)
     } else if (_i == 2) {
         client_ends(ST_CLOSED);
     }
+
     ck_assert_int_eq(client.status, _i == 2 ? 400 : 500);
     ck_index(OLD_VALUE, _i == 0 ? "" : NEW_INTENT);
 }
@@ -568,11 +594,15 @@ END_TEST
 START_TEST(an_unlinked_key_is_written_anew)
 {
     index_holds("DELETED" OLD_VALUE, ""); /* This needs no --overwrite. */
+
+    /* The unlinked object stays in the index while the new object is staged. */
     start_body();
     send_value();
     ck_index("DELETED" OLD_VALUE, NEW_INTENT);
     upload_ends(ST_OK, "SSSUU");
     index_commits();
+
+    /* Generation 0 is written only if all of its old files are gone. */
     volumes_answer(_i == 1 ? "204 204 -" : "204 204 404");
     if (_i != 1) {
         index_commits();
@@ -583,6 +613,8 @@ START_TEST(an_unlinked_key_is_written_anew)
     }
     if (_i == 0 || _i == 3)
         upload_ends(_i ? ST_NO_SPACE : ST_OK, _i ? "FFFFF" : "SSSUU");
+
+    /* The new object is published in every case. */
     index_commits();
     ck_assert_str_eq(fake_index.event, "put:5");
     if (_i == 0) {

@@ -146,13 +146,19 @@ START_TEST(a_write_waits_for_the_outcome_of_another)
     count(85, 0);
     ck_assert_int_eq(after(0), ST_OK);
     struct edit first = edit;
+
+    /* The second write waits for as long as the first is in progress. */
     begin_write(10);
     assert_waits_for_others();
     fake_now += 60000;
     assert_waits_for_others();
+
+    /* It exceeds the quota only if the first write has stored its bytes (1). */
     ledger_add(the_master.ledger, "b", (struct usage_bytes){.all = _i ? 10 : 0});
     quota_release(&first);
     ck_assert_int_eq(after(0), _i ? ST_QUOTA : ST_OK);
+
+    /* No reservation is left. */
     quota_release(&edit);
     ck_assert_uint_eq(reserved(), 0);
 }

@@ -142,18 +142,27 @@ static void copies_are_made(const char *as, const char *results)
 START_TEST(copies_go_where_placement_wants_them)
 {
     const char *old = "HASH" MD5 "v4:1,v2:1,v5:1";
+
+    /* The existing replicas are checked first. */
     start(old, "");
     ck_trace("lock ask:HEAD(v2:1@0mkv,v4:1@0mkv,v5:1@0mkv) ");
     volumes_answer("200 200=" MD5 " 200=" MD5);
+
+    /* The two missing replicas are then copied from them. */
     ck_trace("commit ");
     index_commits();
     ck_index(old, "W1;garbage 0 mkv v1:1;garbage 0 mkv v3:1;"); /* The intent precedes any write. */
     ck_trace("copy:v2v4v5->v1v3 ");
     copying_ends(ST_OK, "SS");
+
+    /* The new locations are committed, and the old locations become garbage after a grace
+     * period. */
     ck_trace("commit ");
     index_commits();
     ck_index("HASH" MD5 "v1:1,v2:1,v3:1",
              "W1;due 1700003000;garbage 0 mkv v4:1;garbage 0 mkv v5:1;");
+
+    /* The response says how much was moved. */
     ck_trace("unlock reply:204 ");
     ck_assert(answer_has("Larder-Moved: 200"));
     ck_assert(answer_has("Larder-Moved-Replicas: 2"));
@@ -314,15 +323,20 @@ START_TEST(a_drained_volume_has_the_only_copy)
 {
     static const char *const answers[] = {"404", "-", ("200=" OTHER)};
     static const char *const again[] = {"404 200=" MD5, "- 200=" MD5, "200=" OTHER " 200=" MD5};
+
     drain(0);
     start("HASH" MD5 "v1:1,v2:1", "W1;few 1;since 1700000000;");
+
+    /* The drained volume is asked only after the other replica has proved unusable. */
     ck_trace("lock ask:HEAD(v2:1@0mkv) ");
     volumes_answer(answers[_i]);
     ck_trace("ask:HEAD(v2:1@0mkv,v1:1@0mkv) ");
     volumes_answer(again[_i]);
+
     /* A volume that does not respond keeps its replica, but is not used as a source. */
     copies_are_made(_i == 1 ? "commit copy:v1->v3v4 " : "commit copy:v1->v2v3v4 ",
                     _i == 1 ? "SF" : "FSS");
+
     /* No replica is dropped while a wanted location is empty. */
     ck_index(_i == 1 ? "HASH" MD5 "v2:1,v3:1,v1:1" : "HASH" MD5 "v3:1,v4:1,v1:1",
              _i == 1 ? "W1;few 3;since 1700000000;garbage 0 mkv v4:1;"
@@ -379,6 +393,9 @@ START_TEST(a_step_fails)
     /* Marking the new replica of an unlinked key takes a separate request. */
     const char *old = _i == 4 ? "DELETEDHASH" MD5 "v1:1,v2:1,v4:1" : "HASH" MD5 "v1:1,v2:1,v4:1";
     const char *intent = "W1;garbage 0 mkv v3:1;";
+
+    /* The step that fails is the check (0), the intent's commit (1), the start of the copy (2), the
+     * copy (3), the marking (4) or the final commit (5). */
     questions.fail_at = _i == 0 ? 1 : _i == 4 ? 2 : 0;
     fake_index.fail_at = 0;
     copying.cannot_start = _i == 2;
@@ -395,6 +412,7 @@ START_TEST(a_step_fails)
         volumes_answer("");
     if (fake_index.pending)
         index_commits();
+
     static const int statuses[] = {500, 507, 500, 503, 500, 507};
     ck_assert_int_eq(client.status, statuses[_i]);
     ck_assert_uint_eq(count_words(trace, "unlock"), 1);

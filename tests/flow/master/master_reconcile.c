@@ -131,17 +131,24 @@ static void setup(void)
 
 START_TEST(one_at_a_time)
 {
+    /* Nobody else can begin or renew while "a" holds the reconciliation. */
     ck_assert_int_eq(says("a", "begin"), 204);
     ck_assert_int_eq(says("b", "begin"), 409);
     ck_assert_int_eq(says(NULL, "renew"), 409);
     ck_assert_int_eq(says("b", "leave"), 204); /* This has no effect, because "a" holds it. */
     ck_assert_int_eq(says("b", "renew"), 409);
+
+    /* Another client can continue once "a" has left. */
     ck_assert_int_eq(says("a", "leave"), 204);
     ck_assert_int_eq(says("b", "renew"), 204);
+
+    /* The end is committed, and starts a sweep. */
     trace[0] = 0;
     ck_assert_int_eq(says("b", "end"), 204);
     ck_trace("commit sweep reply:204 ");
     ck_assert_int_eq(says("b", "renew"), 409); /* The index no longer counts as restored. */
+
+    /* A new reconciliation can then begin. */
     ck_assert_int_eq(says("a", "begin"), 204);
 }
 END_TEST
@@ -195,6 +202,8 @@ START_TEST(long_labels_fit_into_a_log_entry)
     const struct meta meta = {.headers = headers.data};
     fake_index.meta = &meta;
     fake_index.meta_is_of_version = true;
+
+    /* Twenty records with a label of 130,000 bytes each arrive in one request. */
     for (int i = 0; i < 20; i++)
         buf_addf(&body,
                  "%s{\"key\":\"/b/%d\",\"value\":\"L1 live 9 larder - v1:1\",\"known\":true}",
@@ -205,10 +214,13 @@ START_TEST(long_labels_fit_into_a_log_entry)
     reconcile_start(&fake_worker, client_asks());
     (void)client_sends(body.data, body.len);
     client_ends(ST_OK);
+
+    /* The change still fits, because the later records are stored without their labels. */
     const struct buf *ops = &fake_index.pending->ops;
     const char *last = STORED_ENCRYPTED ": 1\nExpires: 0\n";
     ck_assert(ops->len > headers.len && ops->len <= ENTRY_OPS_MAX);
     ck_assert_str_eq(ops->data + ops->len - strlen(last), last);
+
     index_commits();
     ck_assert_int_eq(client.status, 204);
 }

@@ -92,14 +92,19 @@ static void teardown(void)
 
 START_TEST(the_next_sees_what_the_last_has_left)
 {
+    /* Only the first of three changes begins. */
     ask(&one, "v1:1", DRAIN);
     ask(&two, "v1:1", REMOVE);
     ask(&three, "v1:1", KEEP);
     ck_trace("decide commit ");
+
+    /* The second change sees the drain. */
     index_commits();
     ck_assert(facts_of("v1:1").draining);
     ck_trace("decide commit done:1 ");
     ck_assert_str_eq(two.saw, "110");
+
+    /* The third change sees the removal. */
     index_commits();
     index_commits();
     ck_assert_str_eq(three.saw, "111");
@@ -128,6 +133,7 @@ END_TEST
 
 START_TEST(one_that_is_refused_is_passed_over)
 {
+    /* A refused change commits nothing, and does not hold up the next change. */
     ask(&one, "v1:1", REFUSE);
     ck_trace("decide ");
     ask(&two, "v1:1", DRAIN);
@@ -136,11 +142,14 @@ START_TEST(one_that_is_refused_is_passed_over)
     messages_arrive();
     ck_assert_uint_eq(one.answers, 1);
     ck_assert_int_eq(one.st, ST_CONFLICT);
+
+    /* The same holds for a change that is refused after it has waited. */
     index_commits();
     ck_assert_str_eq(three.saw, "110");
     messages_arrive();
     ck_assert_int_eq(three.st, ST_CONFLICT);
     ck_trace("done:0 decide done:1 done:0 ");
+
     ask(&one, "v1:1", KEEP); /* Later changes still work. */
     ck_trace("decide commit ");
     index_commits();

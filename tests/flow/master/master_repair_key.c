@@ -201,9 +201,13 @@ END_TEST
 START_TEST(what_is_not_due_is_left_alone)
 {
     index_holds(VALUE, "W1;due 1700005000;garbage 0 larder v3:1;");
+
+    /* Garbage stays until it is due. */
     tend();
     ck_trace("lock unlock ");
     ck_ended(REPAIR_KEY_LATER);
+
+    /* Five seconds later, it is removed. */
     time_passes(5000);
     tend();
     ck_trace("lock bury ");
@@ -344,12 +348,15 @@ START_TEST(garbage_is_removed_where_nothing_is_to_be_repaired_now)
 {
     index_holds(VALUE, "W1;suspect;garbage 0 larder v4:1;");
     copies = _i != 0;
+
+    /* The repair is not attempted (0), or fails (1). */
     tend();
     record_drop_garbage(burial.rec, 0, replica_at("v4:1"));
     burial_ends();
     if (_i)
         spreading_ends(ST_NOT_FOUND, 0);
     ck_trace(_i ? "lock bury spread commit " : "lock bury commit-lazy ");
+
     index_commits();
     ck_index(VALUE, "W1;suspect;");
     ck_ended(_i ? REPAIR_KEY_LATER
@@ -366,6 +373,8 @@ START_TEST(a_key_with_much_garbage_is_waited_for)
         buf_addf(&work, "garbage %d larder v1:1;", i);
     index_holds(VALUE, buf_text(&work));
     buf_free(&work);
+
+    /* The janitor gives up after two seconds (0). */
     fake_lock.taken = true;
     tend();
     time_passes(_i ? 100 : 2000);
@@ -375,6 +384,8 @@ START_TEST(a_key_with_much_garbage_is_waited_for)
         ck_ended(REPAIR_KEY_BUSY);
         return;
     }
+
+    /* It purges the key if the lock becomes free before then (1). */
     fake_lock.taken = false;
     time_passes(5);
     ck_trace("lock bury ");

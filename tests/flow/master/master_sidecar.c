@@ -283,6 +283,8 @@ START_TEST(a_version_is_destroyed_only_if_its_lock_allows)
         {"a locked null version", HELD, .is_null = true, .st = ST_OBJECT_LOCKED},
         {"a lock outlasts the bucket's setting", HELD, .bucket = &versioned,
          .st = ST_OBJECT_LOCKED},
+
+        /* If the lock cannot be read, the version stays, unless it cannot have a lock. */
         {"a delete marker", "", .is_marker = true, .lookup_error = ST_NOT_FOUND},
         {"a malformed lock", MALFORMED, .bypass = true, .st = ST_UNAVAILABLE},
         {"the volumes are down", "", .lookup_error = ST_IO, .st = ST_UNAVAILABLE},
@@ -294,6 +296,7 @@ START_TEST(a_version_is_destroyed_only_if_its_lock_allows)
         {"lost, and so are the settings", LOST, .bucket = &plain, .st = ST_UNAVAILABLE},
         {"lost, without versioning", LOST, .bucket = &plain, .is_null = true},
     };
+
     for (row = rows; row < rows + sizeof rows / sizeof *rows; row++) {
         struct edit edit = new_edit();
         sidecar_check_lock_eager(&edit, lock_checked);
@@ -415,24 +418,30 @@ START_TEST(a_sidecar_overrides_the_version)
          .result = HELD},
         {"no memory to ask a volume", "", .sidecar = HELD, .index_error = ST_NO_METADATA,
          .lacks_memory = true, .st = ST_NO_MEMORY},
+
+        /* A sidecar that must be read from its body gets three attempts. */
         {"in the body", OTHER TAGGED, .sidecar = HELD, .only_in_body = true, .result = OTHER HELD},
         {"replaced twice", "", .sidecar = HELD, .only_in_body = true, .failing_reads = 2,
          .result = HELD},
         {"unreadable", "", .sidecar = HELD, .only_in_body = true, .failing_reads = 3, .st = ST_IO},
         {"just vanished", "", .sidecar = HELD, .only_in_body = true, .lookup_error = ST_NOT_FOUND,
          .st = ST_UNAVAILABLE},
+
+        /* A sidecar may be lost, or on its way from another shard. */
         {"lost, but in the index", "", .sidecar = HELD, .is_lost = true, .result = HELD},
         {"lost", OTHER TAGGED COMPLIANT RELEASED, .sidecar = HELD, .only_in_body = true,
          .is_lost = true, .result = OTHER COMPLIANT LOST LOST_TAGS},
         {"still on another shard", "", .is_on_its_way = true, .st = ST_SHARD_UNAVAILABLE},
         {"arrived from another shard", "", .sidecar = HELD, .is_on_its_way = true, .result = HELD},
     };
+
     for (row = rows; row < rows + sizeof rows / sizeof *rows; row++) {
         struct stored object = {
             .key = fake_key, .rec.generation = GENERATION, .meta.headers = row->headers};
         sidecar_apply_eager(&fake_worker, &object, ended, NULL);
         while (!outcome.ends)
             body_read(body_reader, outcome.reads > row->failing_reads ? ST_OK : ST_IO);
+
         outcome.has_lines = !outcome.st;
         buf_adds(&outcome.lines, object.meta.headers);
         check_outcome();

@@ -178,12 +178,14 @@ START_TEST(a_version_whose_lock_is_uncertain_gets_a_legal_hold)
         current = row;
         has_tried_to_save = false;
         ck_row(!key_from_bytes(&object.key, "/b/k", strlen("/b/k")));
+
         stored_find_eager(&worker, &object, found, &st);
         while (pending.done) {
             const struct http_call_spec call = pending;
             pending.done = NULL;
             call.done(call.arg, (void *)&pending, ST_OK);
         }
+
         ck_row(st == row->status);
         ck_row(has_header(&object, "Larder-Legal-Hold: ON") == row->is_held);
         ck_row(has_header(&object, "Larder-Retention") == row->is_retained);

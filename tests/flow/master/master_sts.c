@@ -173,6 +173,7 @@ START_TEST(a_session_gets_no_more_than_was_requested_and_is_allowed)
     struct credentials *credentials = credentials_new(NULL);
     buf_adds(&lines, ACCOUNTS);
     ck_assert(credentials_replace(credentials, &lines, NULL));
+
     FOR_EACH (row, rows) {
         SCOPED_BUF policy = BUF_INIT;
         current = row;
@@ -182,13 +183,16 @@ START_TEST(a_session_gets_no_more_than_was_requested_and_is_allowed)
         if (row->policy_len)
             buf_addf(&policy, "%*s", (int)(row->policy_len - policy.len), "");
         buf_addf(&body, "%s%s", row->body, buf_text(&policy));
+
         send_request(credentials, row);
         ck_row(result.error == row->error);
         ck_row(result.seconds == row->seconds);
         ck_row(row->error || !strcmp(buf_text(&result.policy), buf_text(&policy)));
+
         buf_free(&result.policy);
         buf_free(&body);
     }
+
     credentials_free(credentials);
 }
 END_TEST

@@ -210,12 +210,16 @@ START_TEST(demanded)
     keys_are(40007, VALUE);
     fake_cursor.every = 1000;
     fake_cursor.other = FEW;
+
     sweep_request(sweep);
     ck_assert(runs()); /* A client that waits for the end must see this at once. */
+
     sweep_tick(sweep);
     pool_runs();
     /* The sweep leaves time for the pool's other jobs. */
     ck_assert_uint_lt(fake_cursor.read, 40007);
+
+    /* One sweep flags every thousandth key, and is not repeated. */
     runs_to_the_end();
     ck_assert(report().keys == 40007 && report().flagged == 41);
     ck_assert(!begins_again());
@@ -272,6 +276,8 @@ START_TEST(what_fails_is_repeated)
     keys_are(PAGE + 1, VALUE);
     volume_is_lost();
     sweep_request(sweep);
+
+    /* A flag cannot start (0), the scan fails (1), a commit fails (2), or a flag fails (3). */
     for (int i = 0; i < 8; i++) {
         memset(flags.last, 0, sizeof flags.last);
         flags.fail_at = _i == 0 ? flags.started + 3 : 0;
@@ -286,12 +292,16 @@ START_TEST(what_fails_is_repeated)
         if (_i == 4)
             sweep_invalidate(sweep); /* Another master has changed the index. */
         runs_to_the_end();
+
+        /* The next attempt waits for the full pause. */
         ck_assert(runs());
         time_passes(pauses[i] - 1);
         sweep_tick(sweep);
         ck_assert_ptr_null(fake_pool.job);
         time_passes(1);
     }
+
+    /* Once nothing fails, the sweep flags every key and ends. */
     flags.fail_at = 0;
     fake_cursor.fails = commits.fails = ST_OK;
     ck_assert(begins_again());
@@ -307,18 +317,24 @@ START_TEST(keys_that_are_locked_for_long)
 {
     keys_are(3, VALUE);
     volume_is_lost();
+
+    /* Two locked keys do not keep the sweep from ending. */
     sweep_tick(sweep);
     pool_runs();
     one_is_flagged(ST_BUSY);
     one_is_flagged(ST_BUSY);
     one_is_flagged(ST_OK);
     ck_assert(!runs());
+
+    /* They are retried one at a time. */
     for (int i = 0; i < 3; i++) { /* One key is still locked at the second attempt. */
         ck_assert(!begins_again());
         ck_assert_uint_eq(flags.under_way, 1);
         ck_assert(!sweep_idle(sweep));
         one_is_flagged(i == 0 ? ST_BUSY : ST_OK);
     }
+
+    /* No new sweep was needed: three first attempts and three retries have flagged all keys. */
     ck_assert(!begins_again());
     ck_assert_uint_eq(flags.started, 6);
 }
@@ -329,12 +345,14 @@ START_TEST(too_many_keys_are_locked)
 {
     keys_are(_i ? 1 : PAGE + 1, VALUE);
     volume_is_lost();
+
     sweep_tick(sweep);
     while (fake_pool.job || flags.under_way)
         if (flags.under_way)
             one_is_flagged(ST_BUSY);
         else
             pool_runs();
+
     flags.fail_at = _i ? 2 : 0;
     if (_i)
         ck_assert(!begins_again()); /* This retries the key on the list. */
@@ -352,6 +370,8 @@ START_TEST(writes_are_not_overtaken)
     commits.wait = fake_posts.wait = true;
     volume_is_lost();
     sweep_tick(sweep);
+
+    /* The sweep does not read the index until its message has visited each loop. */
     for (unsigned i = 0; i < 3; i++) {
         struct loop_message *message = fake_posts.first;
         ck_assert(!sweep_idle(sweep) && runs());
@@ -361,14 +381,17 @@ START_TEST(writes_are_not_overtaken)
         message->fn(message->arg);
     }
     ck_assert(!fake_posts.first && !fake_cursor.begun);
+
     if (_i) { /* The sweep is stopped before it has begun. */
         sweep_stop(sweep);
         ck_assert(!sweep_idle(sweep));
     }
+
     keys_are(1, VALUE); /* The earlier write becomes visible before the empty commit ends. */
     it_is_committed();
     runs_to_the_end();
     ck_assert_uint_eq(flags.started, _i == 0);
+
     commits.wait = fake_posts.wait = false;
     ck_assert(!begins_again());
 }

@@ -79,6 +79,7 @@ START_TEST(only_new_undeclared_volumes_are_kept_out)
                                            .fresh = !row->was_claimed,
                                            .replaced_ms = row->was_replaced};
         current = row;
+
         ck_row(undeclared_refuse(&master, &report, why) == (row->refusal != NULL));
         ck_row(!row->refusal || strstr(why, row->refusal));
         ck_row((undeclared_hold(&master, &facts, &report) != NULL) == row->is_held);

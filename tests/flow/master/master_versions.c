@@ -138,17 +138,24 @@ END_TEST
 
 START_TEST(a_job_acts_only_on_what_it_saw)
 {
+    /* A job that expects a noncurrent version leaves the current version alone. */
     struct version_id old = add(&put_flow, VERSIONING_ENABLED);
     struct version_seen seen = {.generation = old.generation, .noncurrent = true};
     ck_assert_int_eq(destroy(old, &seen), ST_CONDITION);
+
+    /* It cannot delete the key, or a marker that is not the last version. */
     struct version_id marker = add(&delete_flow, VERSIONING_ENABLED);
     const struct version_seen last = {.generation = marker.generation, .alone = true};
     ck_assert_int_eq(destroy((struct version_id){0}, &seen), ST_CONDITION);
     ck_assert_int_eq(destroy(marker, &last), ST_CONDITION);
+
+    /* The version must have the time that the job saw. */
     seen.time_ms = loop_wall_ms() + 1;
     ck_assert_int_eq(destroy(old, &seen), ST_CONDITION);
     seen.time_ms--;
     ck_assert_int_eq(destroy(old, &seen), ST_OK);
+
+    /* A marker is removed only once it is the last version again. */
     struct version_id newer = add(&put_flow, VERSIONING_ENABLED);
     ck_assert_int_eq(destroy(marker, &last), ST_CONDITION);
     ck_assert_int_eq(destroy(newer, NULL), ST_OK);
@@ -242,12 +249,17 @@ START_TEST(only_noncurrent_versions_share_the_lock)
     (void)add(&put_flow, VERSIONING_SUSPENDED);
     struct version_id old = add(&put_flow, VERSIONING_ENABLED);
     struct version_id current = add(&put_flow, VERSIONING_ENABLED);
+
     ck_assert_int_eq(destroy_sharing(old), ST_CONFLICT); /* The key has garbage. */
     ck_assert_int_eq(index_get(NULL, &fake_key, &rec), ST_OK);
     store_record(&fake_key, &rec);
+
+    /* A deletion of the key, the null version or the current version cannot share the lock. */
     ck_assert_int_eq(destroy_sharing(plain.version), ST_CONFLICT);
     ck_assert_int_eq(destroy_sharing(null_id), ST_CONFLICT);
     ck_assert_int_eq(destroy_sharing(current), ST_CONFLICT);
+
+    /* A deletion that shares the key's lock still honours an object lock. */
     world.lock = ST_OBJECT_LOCKED;
     ck_assert_int_eq(destroy_sharing(old), ST_OBJECT_LOCKED);
     world.lock = ST_OK;
@@ -296,6 +308,7 @@ START_TEST(deletes_that_depend_on_each_other_run_in_order)
          true,
          "alone 9 alone 1 "},
     };
+
     for (const struct row *row = rows; row < rows + sizeof rows / sizeof *rows; row++) {
         struct batch_item items[] = {{.op = {"test", .version = row->first}},
                                      {.op = {"test", .version = row->second}}};
@@ -309,6 +322,7 @@ START_TEST(deletes_that_depend_on_each_other_run_in_order)
         fake_config.protect = row->protect;
         world.ended = false;
         trace[0] = 0;
+
         delete_batch_start_eager(&batch);
         loop_turns();
         ck_assert_msg(world.ended && !strcmp(trace, row->trace), "%s: %s", row->name, trace);
@@ -325,6 +339,8 @@ START_TEST(a_moved_version_keeps_its_repair_state)
     rec.bad.corrupt = 2;
     rec.since = 5;
     store_record(&fake_key, &rec);
+
+    /* A new version moves the old version into the history, with its flags and its MD5. */
     (void)add(&put_flow, VERSIONING_ENABLED);
     ck_assert_int_eq(index_get_all(NULL, &key, &rec), ST_OK);
     ck_assert(rec.suspect && rec.under_replicated && rec.bad.corrupt == 2 && rec.since == 5);
@@ -377,14 +393,20 @@ START_TEST(a_stalled_put_notices_a_marker_that_overtook_it)
     struct record rec = {
         .state = KEY_LIVE, .generation = marker.generation, .naming = NAMING_MARKER};
     struct key key = key_for(marker);
+
+    /* The PUT stalls, and releases the key's lock. */
     world.settings.versioning = VERSIONING_ENABLED;
     start(&put_flow, (struct edit_operation){.put = &put});
     finish_commit();
     time_passes(1000);
     finish_commit();
     ck_assert_uint_eq(keylock_count(fake_master.locks), 0);
+
+    /* Meanwhile, a marker with a later generation appears. */
     ck_assert_int_eq(record_add_file(&rec, replica_at("v1:1")), ST_OK);
     store_record(&key, &rec);
+
+    /* The PUT completes with a generation after the marker's, and becomes the current version. */
     sink->end(sink_arg, ST_OK);
     finish_upload();
     finish_commit();

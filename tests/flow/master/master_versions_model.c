@@ -259,11 +259,14 @@ START_TEST(the_index_matches_the_model)
 {
     seed = (unsigned)_i + 1;
     model.count = 0;
+
     for (unsigned i = 0; i < STEPS; i++) {
         if (i % 25 == 0)
             run_janitor();
         step();
     }
+
+    /* Nothing is left in the index or on the volumes once all versions are deleted. */
     while (model.count)
         destroy_version(0, true);
     run_janitor();

@@ -236,10 +236,12 @@ END_TEST
 
 START_TEST(a_volume_is_drained_before_it_is_removed)
 {
+    /* The removal of a volume that is not drained is refused. */
     operator_asks(volume_changes_remove, "", "http://v1:1");
     index_commits();
     pool_runs();
     ck_trace("read commit-lazy scan-work scan reply:409 ");
+
     /* It is also refused if the drain was ended meanwhile, even if it has begun again. */
     drained("v1:1", true);
     operator_asks(volume_changes_remove, "", "http://v1:1");
@@ -289,14 +291,19 @@ START_TEST(no_name)
 {
     static const char *const bodies[] = {" ",         "\r\n",   "https://v1:1",    "v1",
                                          "v1:1,v2:1", "v1:1?x", "http://v1:1/../x"};
+
+    /* A body that is not the name of one volume gets 400. */
     operator_asks(volume_changes_remove, "lost", bodies[_i]);
     ck_trace("read reply:400 ");
+
     char text[VOLUME_NAME_MAX + 128];
     memset(text, ' ', sizeof text); /* A name with much padding is refused, and not truncated. */
     memcpy(text, "v1:1", 4);
     text[sizeof text - 1] = 0;
     operator_asks(volume_changes_remove, "lost", text);
     ck_trace("read reply:400 ");
+
+    /* An empty body gets 411. */
     operator_asks(volume_changes_remove, "lost", "");
     ck_trace("reply:411 ");
 }

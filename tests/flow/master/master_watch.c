@@ -147,11 +147,14 @@ START_TEST(a_slow_reader_is_cut_off)
     memset(key, 'x', sizeof key);
     memcpy(key, "/a", 2);
     key[sizeof key - 1] = 0;
+
     ask("watch");
     for (unsigned i = 1; i < 500; i++)
         put(key, 100 + i);
     size_t before = client.body_len;
     ck_assert_uint_lt(before, (size_t)100); /* No events are buffered for it. */
+
+    /* When it reads again, it is told that it has fallen behind, and the response ends. */
     take_all();
     ck_trace("piece piece reply:200 ");
     ck_assert(client.whole);
@@ -165,11 +168,14 @@ START_TEST(long_runs_go_in_pieces)
     memset(key, 'x', sizeof key);
     memcpy(key, "/a", 2);
     key[sizeof key - 1] = 0;
+
     changes_free(fake_master.changes);
     fake_master.changes = changes_new((size_t)1 << 20);
     changes_reset(fake_master.changes, 100);
     for (unsigned i = 1; i <= 200; i++)
         put(key, 100 + i);
+
+    /* About 200 KB of events arrive in several pieces, up to the last event. */
     ask("watch&since=100");
     take_all();
     ck_assert_uint_ge(count_words(trace, "piece"), 4);
@@ -187,9 +193,13 @@ START_TEST(others_events_are_passed_over)
     for (unsigned i = 1; i <= 3000; i++)
         put("/b", 100 + i);
     put("/a", 3101);
+
+    /* The matching event is not reached in the loop's first iteration. */
     ask("watch&since=100");
     take_all();
     ck_assert_ptr_null(strstr(client.body, "id: 3101"));
+
+    /* It arrives a few iterations later. */
     for (int i = 0; i < 10; i++)
         loop_turns();
     take_all();
@@ -200,14 +210,18 @@ END_TEST
 
 START_TEST(there_may_be_so_many)
 {
+    /* A third watch gets 503 while two are open. */
     ck_assert(changes_admit(fake_master.changes, 2));
     ck_assert(changes_admit(fake_master.changes, 2));
     ask("watch");
     ck_trace("reply:503 ");
+
+    /* It is admitted once another watch has ended. */
     changes_leave(fake_master.changes);
     ask("watch");
     take_all();
     go_away();
+
     ask("watch"); /* The previous watch has freed its slot. */
     take_all();
     ck_assert_ptr_nonnull(client.req);

@@ -205,6 +205,7 @@ START_TEST(the_founder_goes_alone_when_no_other_master_runs)
         {"the last machine", "dissolving a abc a", .goes = true},
         {"no dissolution", THREE, .stopped = "bc"},
     };
+
     FOR_EACH (row, rows) {
         arrange(&(struct plan){.before = row->roster});
         for (size_t i = 0; i < record.roster->count; i++)
@@ -214,11 +215,13 @@ START_TEST(the_founder_goes_alone_when_no_other_master_runs)
                  "3000\"}%s]}}",
                  row->follows ? "follower" : "writer",
                  row->has_stray ? ",{\"address\":\"d:3000\"}" : "");
+
         run_round(row->is_overtaken ? 409 : 204, !row->lacks_volumes);
         bool is_stored = !row->is_overtaken && !row->lacks_volumes;
         ck_row(done.is_alone == row->goes && done.is_quiet == row->follows);
         ck_row(state.is_settled == is_stored && record.roster->revision - REVISION == is_stored);
     }
+
     /* A machine confirms a dissolution only when its master neither runs nor will start. */
     for (int bits = 0; bits < 8; bits++) {
         arrange(&(struct plan){.before = bits & 4 ? THREE : "dissolving b abc abc"});
@@ -257,6 +260,7 @@ START_TEST(a_new_machine_succeeds_only_its_predecessor)
         {"the same, without a cluster", "single d - da", .has_its_address = true, .is_gone = true,
          .clashes = true},
     };
+
     FOR_EACH (row, rows) {
         arrange(&(struct plan){
             .before = row->before, .gone = row->is_gone ? "d" : "", .follows = true});
@@ -267,6 +271,7 @@ START_TEST(a_new_machine_succeeds_only_its_predecessor)
         record.roster->machines[0].address[0] = row->has_its_address ? 'a' : 'd';
         self.no_etcd[0] = row->no_etcd ? 'x' : 0;
         self.no_master[0] = row->no_master ? 'x' : 0;
+
         run_round(204, true);
         expect_roster(row->name, record.roster, row->after ? row->after : row->before);
         const struct roster_machine *entry = roster_find(record.roster, record.machine);
@@ -288,6 +293,7 @@ START_TEST(removing_a_machine_warns_if_failover_ends)
         {"a successor", FOUR, "d", .has_its_address = true},
         {"a successor without etcd", FOUR, "d", "d", .has_its_address = true, .ends = true},
     };
+
     FOR_EACH (row, rows) {
         arrange(&(struct plan){
             .before = row->roster, .no_master = row->no_master, .no_etcd = row->no_etcd});
@@ -297,6 +303,7 @@ START_TEST(removing_a_machine_warns_if_failover_ends)
                                       .volumes = {.items = volumes, .count = 4}};
         struct volume_choice choice = {.items = &(struct chosen_volume){.entry = &volumes[2]},
                                        .count = 1};
+
         if (row->has_its_address)
             record.roster->machines[3].address[0] = 'c';
         ck_row(departure_ends_failover(&departure, &choice) == row->ends);
@@ -326,6 +333,7 @@ START_TEST(the_roster_gives_the_role)
         {"its port is in use", THREE, ROLE_VOLUMES, "b:3000,c:3000", .no_master = true},
         {"its index disk is missing", THREE, ROLE_VOLUMES, "b:3000,c:3000", .lacks_home = true},
     };
+
     FOR_EACH (row, rows) {
         SCOPED_BUF masters = BUF_INIT;
         prepare(row->roster);
@@ -336,11 +344,14 @@ START_TEST(the_roster_gives_the_role)
         home->has_index = false;
         if (row->no_master)
             record.roster->machines[0].no_master[0] = 'x';
+
         role_choose_master(&self, false);
         role_list_masters(&self, "", &masters);
         ck_row(role_of(&record) == row->role && !strcmp(buf_text(&masters), row->masters));
         ck_row(role_cluster_log(&record) == (row->role == ROLE_MEMBER ? LOG : 0));
     }
+
+    /* A retry chooses another master. */
     role_choose_master(&self, false);
     ck_assert_str_eq(self.master, "b:3000");
     role_choose_master(&self, true);
@@ -374,6 +385,7 @@ START_TEST(only_a_newer_roster_of_this_store_is_followed)
         {"its seat has moved", FOUR, "cluster a dbc abcd", LOG, 9, .absence = ABSENCE_LEFT_OUT},
         {"it never had a seat", "cluster a dbc abcd", "cluster a dbc abcde", LOG, .revision = 9},
     };
+
     FOR_EACH (row, rows) {
         prepare(row->before);
         struct roster *stored = new_roster(row->stored);
@@ -383,9 +395,11 @@ START_TEST(only_a_newer_roster_of_this_store_is_followed)
         roster_format(stored, NULL, respond("GET", 200, ""));
         roster_free(stored);
         respond("?log=5&revision=1", 204, "");
+
         self.is_new = row->is_new;
         record.needs_rebuild = row->rebuilds;
         record.awaits_cluster = true;
+
         ck_row(roster_client_refresh(&self) == (!row->is_ignored || row->is_restored));
         expect_roster(row->name, record.roster, row->is_ignored ? row->before : row->stored);
         ck_row(self.absence == row->absence && self.has_met_other_store == row->is_other);
@@ -395,6 +409,7 @@ START_TEST(only_a_newer_roster_of_this_store_is_followed)
         ck_row(roster_client_ask_all(&self) == !row->is_other);
         ck_row(self.has_met_older_log == (row->log < LOG));
     }
+
     prepare(NULL); /* A store's first roster needs the master's word that it has none. */
     respond("GET", 503, "");
     respond("?log=0&revision=0", 204, "");
@@ -450,11 +465,13 @@ START_TEST(a_member_of_etcd_never_starts_without_its_data)
         {"another address", THREE, {LOG, .address = "z:3000"}, .has_data = true},
         {"the seat has moved", "cluster a dbc abcd", {LOG, .address = "a:3000"}, .has_data = true},
     };
+
     FOR_EACH (row, rows) {
         prepare(row->roster);
         record.seat = row->seat;
         if (row->has_data)
             put_file(ETCD_EVIDENCE, "");
+
         ck_row(etcd_seat_is_valid(&self) == row->is_valid);
     }
 }
@@ -480,6 +497,7 @@ START_TEST(a_seat_is_replaced_only_beside_two_healthy_members)
         {"the removal fails", THREE, "bdc", "member/remove", .removes = true},
         {"the addition fails", THREE, "bc", "member/add", .adds = true},
     };
+
     FOR_EACH (row, rows) {
         prepare(row->roster);
         for (int is_foreign = 0; is_foreign <= !!row->foreign; is_foreign++) {
@@ -491,8 +509,10 @@ START_TEST(a_seat_is_replaced_only_beside_two_healthy_members)
         }
         if (row->failing)
             respond(row->failing, 503, "{}");
+
         record.seat = (struct seat){.log = row->has_voted ? LOG : LOG - 1, .has_begun = true};
         self.own[0] = row->has_moved ? 'z' : 'a';
+
         bool succeeds = row->founds || (row->adds && !row->failing);
         ck_row(etcd_seat_acquire(&self) == succeeds && etcd_seat_is_valid(&self) == succeeds);
         ck_row(row->removes ? has_sent("remove {\"ID\":\"d\"}") : !has_sent("remove"));

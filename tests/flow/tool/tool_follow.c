@@ -569,6 +569,7 @@ START_TEST(keys_are_classified_by_what_rclone_can_do)
                 {"/b/", "\u2400", 1, SOURCE_KEY_ENCODED},
                 {"/b/", "\u2421", 1, SOURCE_KEY_ENCODED},
                 {"/b/", "\uFF0F", 1, SOURCE_KEY_ENCODED}};
+
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
         SCOPED_BUF prefix = BUF_INIT;
         buf_adds(&prefix, keys[i].prefix);

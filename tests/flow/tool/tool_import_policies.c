@@ -121,22 +121,31 @@ START_TEST(an_import_opens_no_bucket_unasked)
         {"only larder has one", "", OPEN, OPEN, .omits = "still in force"},
         {"a removed policy", "", OPEN, "", .replaces = true},
         {"a removal in a dry run", "", OPEN, OPEN, .replaces = true, .is_dry_run = true},
+
+        /* If the source cannot report its policy, larder's policy stays. */
         {"a source without policies", "", SHUT, SHUT, .source_status = 501, .is_from_aws = true,
          .replaces = true},
         {"an unreadable source", "", SHUT, SHUT, .source_status = 403, .replaces = true,
          .omits = "the policy"},
         {"an outage of the source", "", SHUT, SHUT, .source_status = 503, .replaces = true,
          .errors = 1},
+
+        /* A policy with conditions on addresses is withheld unless they are trusted. */
         {"addresses", LOCAL, OPEN, "", .replaces = true, .errors = 1, .omits = "withheld"},
         {"trusted addresses", LOCAL, "", LOCAL, .trusts_source_ip = true},
+
+        /* If larder refuses a policy, the old policy loses its Allows but keeps its Denies. */
         {"a refused Allow", OTHER, OPEN, "", .put_status = 501, .replaces = true,
          .omits = "was removed"},
         {"a refused Deny", SHUT, SHUT OPEN TRANSLATED, SHUT TRANSLATED, .put_status = 400,
          .replaces = true, .errors = 1},
+
+        /* An outage or a malformed policy changes nothing. */
         {"an outage of larder", OTHER, OPEN, OPEN, .put_status = 503, .replaces = true,
          .errors = 1},
         {"no JSON", "{", OPEN, OPEN, .replaces = true, .errors = 1},
     };
+
     FOR_EACH (row, rows)
         expect_with(import_everything, *row);
 }
@@ -165,6 +174,7 @@ START_TEST(only_an_untranslated_copy_is_corrected)
          .errors = 1},
         {"a refused policy", SHUT, SHUT, SHUT, .put_status = 400, .errors = 1},
     };
+
     FOR_EACH (row, rows)
         expect_with(import_only_policy, *row);
 }

@@ -203,6 +203,8 @@ START_TEST(a_policys_name_keeps_its_meaning_or_denies_everything)
          .error = "'p' is different"},
         {"another dialect", "", "'p':" READING, .old_policies = POLICY("p", OLD_READING),
          .error = "'p' is different"},
+
+        /* A policy that larder cannot enforce becomes a placeholder that denies everything. */
         {"an unenforceable policy", "add p (nothing)", "'p':" ODD, .error = "denies everything",
          .says = "1 not imported"},
         {"an unenforceable built-in", "add readonly (nothing); update readonly (nothing)",
@@ -214,6 +216,8 @@ START_TEST(a_policys_name_keeps_its_meaning_or_denies_everything)
          .old_policies = POLICY("p", PLACEHOLDER) POLICY("d", PLACEHOLDER)},
         {"a placeholder in use", "", "'p':" READING, .old_keys = KEY("own", "'policies':['p']"),
          .old_policies = POLICY("p", PLACEHOLDER), .error = "'own' uses it"},
+
+        /* A built-in policy is replaced only if nothing uses it. */
         {"another built-in", "add readonly (nothing); update readonly (read)",
          "'readonly':" READING, .old_policies = POLICY("readonly", "'builtin':true"),
          .says = "replaces"},
@@ -225,13 +229,18 @@ START_TEST(a_policys_name_keeps_its_meaning_or_denies_everything)
         {"a subject's built-in", "", "'readonly':" READING,
          .old_policies = POLICY("readonly", "'builtin':true,'has_subject':true"),
          .error = "--oidc-subject"},
+
+        /* The import stops if the master does not settle a policy. */
         {"a name that was just taken", "", "'taken':" READING, ANN, .error = "stopped"},
         {"no verdict", "", "'p':" READING ",'q':{'Sid':'down'}", ANN, .error = "stopped"},
+
+        /* Conditions on addresses need --trust-source-ip. */
         {"addresses", "", "'p':{'AWS:sourceip':1},'q':" READING, .error = "--trust-source-ip"},
         {"trusted addresses", "add p ()", "'p':{'aws:SourceIp':1}", .trusts_source_ip = true},
         {"a service account's addresses", "", .users = ANN,
          .jobs = JOB("ann", "{'aws:SourceIp':1}"), .error = "--trust-source-ip"},
     };
+
     FOR_EACH (row, rows)
         expect(row);
 }
@@ -258,6 +267,8 @@ START_TEST(a_user_gets_all_of_its_policies_or_none)
          .error = "gets no rights"},
         {"a refused policy", "add p (nothing); add ann", "'p':" ODD, ANN,
          .attached = HAS("ann", "p"), .error = "gets no rights"},
+
+        /* A user may be disabled, invalid or refused. */
         {"a disabled user", "add ann disabled", .users = "'ann':{" SECRET ",'status':'off'}"},
         {"a reserved name", "", .users = "'anonymous':{" SECRET ",'status':'on'}",
          .error = "reserves"},
@@ -266,6 +277,8 @@ START_TEST(a_user_gets_all_of_its_policies_or_none)
          .jobs = JOB("taken", "null"), .error = "'taken' was not imported",
          .says = "Users: 1 added, 0 already present, 1 not"},
         {"an outage", "", .users = "'down':{" SECRET ",'status':'on'}," ANN, .error = "stopped"},
+
+        /* An access key that exists already is compared, and gains nothing. */
         {"the same user", "add ann +q +p", P_AND_Q, .attached = HAS("ann", "p,q"),
          .old_keys = KEY("ann", "'policies':['q','p']"), .says = "Users: 0 added, 1 already"},
         {"other policies", "", P_AND_Q, .attached = HAS("ann", "p"), .old_keys = OLD_ANN,
@@ -279,17 +292,23 @@ START_TEST(a_user_gets_all_of_its_policies_or_none)
         {"a removed user", "", .old_keys = OLD_ANN, .says = "'ann' is only in larder"},
         {"a removed service account", "", .old_keys = KEY("job", "'parent':'a'"),
          .says = "'job' is only in larder"},
+
+        /* Users of an external directory are not imported. */
         {"an LDAP user", "", .external = HAS("uid=x", "p"), .error = "LDAP"},
         {"an unknown user", "", .attached = HAS("x", "p"), .error = "LDAP"},
         {"no policy", "", .external = HAS("uid=x", "")},
+
         {"a warning", "add p (); add ann +p", "'p':" UPLOADING, ANN, .attached = HAS("ann", "p"),
          .says = "the policy 'p': uploads that set a lock"},
+
+        /* A malformed file is refused. */
         {"members that are no list", "", .users = ANN,
          .groups = "'g':{'status':'enabled','members':'ann'}", .error = "MinIO's format"},
         {"a member that is no name", "", .groups = "'g':{'status':'enabled','members':[1]}",
          .error = "MinIO's format"},
         {"a list of policies", "", .of_groups = "'g':{'policy':['p']}", .error = "MinIO's format"},
     };
+
     FOR_EACH (row, rows)
         expect(row);
 }
@@ -316,6 +335,9 @@ START_TEST(a_user_is_created_together_with_its_memberships)
          .attached = HAS("ann", "q"), .old_groups = "", .error = "gets no rights"},
         {"the user lacks a policy", "add g +p; add ann", P_AND_Q, G_HAS("enabled", "ann", "p"),
          .attached = HAS("ann", "gone"), .old_groups = "", .error = "gets no rights"},
+
+        /* If a group cannot be created, its members get its policies instead, unless it is
+         * disabled. */
         {"an invalid name", "add g; add ann +p in g", P_AND_Q, .old_groups = "",
          .groups = GROUP("a b", "enabled", "ann") "," GROUP("g", "enabled", "ann"),
          .of_groups = HAS("a b", "p"), .says = "each member gets its policies"},
@@ -327,6 +349,8 @@ START_TEST(a_user_is_created_together_with_its_memberships)
          .of_groups = HAS("g", "p"), .error = "'taken' is disabled"},
         {"an outage", "", P_AND_Q, .old_groups = "", .groups = GROUP("down", "enabled", "ann"),
          .error = "stopped"},
+
+        /* A user does not join a group that is different in larder. */
         {"more policies in larder", "", P_AND_Q, G_HAS("enabled", "ann", "p"),
          .old_groups = OLD_GROUP("enabled", "'p','q'"), .error = "its group 'g' is different"},
         {"fewer policies in larder", "", P_AND_Q, G_HAS("enabled", "ann", "p,q"),
@@ -339,6 +363,7 @@ START_TEST(a_user_is_created_together_with_its_memberships)
          .old_groups = OLD_GROUP("enabled", "'readonly'"),
          .old_policies = POLICY("readonly", "'builtin':true"), .error = "group 'g' uses it"},
     };
+
     FOR_EACH (row, rows)
         expect(row);
 }
@@ -367,6 +392,8 @@ START_TEST(a_repeated_import_gives_no_member_more)
          .error = "--group none"},
         {"larder's own group", "", P_AND_Q, .old_groups = OLD_GROUP("enabled", "'p'"),
          .old_keys = OLD_MEMBER, .error = "--group none", .says = "'g' is only in larder"},
+
+        /* A user who has copies of a group's policies joins the group only if no right changes. */
         {"copies", "add ann +p +q; update ann +q in g", SAME_G("enabled", "ann"),
          .attached = HAS("ann", "q"), .old_keys = KEY("ann", "'policies':['p','q']")},
         {"copies in a dry run", "", SAME_G("enabled", "ann"), .is_dry_run = true,
@@ -376,6 +403,7 @@ START_TEST(a_repeated_import_gives_no_member_more)
         {"copies of a disabled user", "", SAME_G("enabled", "ann"),
          .old_keys = KEY("ann", "'policies':['p'],'status':'disabled'"), .error = "is disabled"},
     };
+
     FOR_EACH (row, rows)
         expect(row);
 }
@@ -407,18 +435,24 @@ START_TEST(a_service_account_keeps_its_parent_policy_and_expiry)
         {"an unknown policy", "add ann", .users = ANN,
          .jobs = "'job':{" SECRET ",'parent':'ann','groups':null}", .error = "does not say"},
         {"a warning", ADDED " ()", OF_ANN(UPLOADING), .says = "'job': uploads that set a lock"},
+
+        /* The expiry is converted to UTC, and an account with an unclear expiry is not imported. */
         {"an expiry", ADDED " until 2030-01-31T11:00:00Z",
          OF_ANN("null,'expiration':'2030-01-31T12:00:00+01:00','claims':{'exp':1}")},
         {"no expiry", ADDED, OF_ANN("null,'expiration':'1970-01-01T00:00:00Z','claims':{'exp':0}")},
         {"only a claim", "add ann", OF_ANN("null,'claims':{'exp':1}"), .error = "expiry"},
         {"a claim as text", "add ann", OF_ANN("null,'claims':{'exp':'1'}"), .error = "expiry"},
         {"a malformed expiry", "add ann", OF_ANN("null,'expiration':'soon'"), .error = "expiry"},
+
+        /* An account of an external identity is not imported. */
         {"ldapUser", "add ann", OF_ANN("null,'claims':{'ldapUser':''}"), .error = "LDAP"},
         {"ldapUsername", "add ann", OF_ANN("null,'claims':{'ldapUsername':''}"), .error = "LDAP"},
         {"sub", "add ann", OF_ANN("null,'claims':{'sub':''}"), .error = "LDAP"},
         {"iss", "add ann", OF_ANN("null,'claims':{'iss':''}"), .error = "LDAP"},
         {"roleArn", "add ann", OF_ANN("null,'claims':{'roleArn':''}"), .error = "LDAP"},
         {"groups", "", .jobs = "'job':{'parent':'ann','groups':['g']}", .error = "LDAP"},
+
+        /* An account that exists already must have the same rights. */
         {"the same account", ADDED " (read)", OF_ANN(READING),
          .old_keys = KEY("job", "'parent':'ann'," FROM_MINIO)},
         {"another parent", "add ann", OF_ANN("null"), .old_keys = KEY("job", "'parent':'bob'"),
@@ -430,11 +464,15 @@ START_TEST(a_service_account_keeps_its_parent_policy_and_expiry)
         {"another expiry", "add ann", OF_ANN("null"),
          .old_keys = KEY("job", "'parent':'ann','expires':'2030-01-31T11:00:00Z'"),
          .error = "different rights"},
+
+        /* The parent must be an imported user. */
         {"a deleted parent", "", .jobs = JOB("gone", "null"), .old_keys = MANAGER("gone"),
          .error = "is not in the file"},
         {"a parent that is a service account", "",
          .jobs = JOB("minio", "null") ",'minio':{'parent':'x','groups':null}",
          .old_keys = MANAGER("a"), .error = "was not imported"},
+
+        /* An account of MinIO's root user gets a manager as its parent, if the choice is clear. */
         {"root's name", "add job of minio", .jobs = JOB("minio", "null"),
          .old_keys = MANAGER("importer") MANAGER("minio")},
         {"the importer", "add job of importer (read)", .jobs = JOB("minio", READING),
@@ -446,6 +484,7 @@ START_TEST(a_service_account_keeps_its_parent_policy_and_expiry)
         {"a renamed parent", "add job of a (nothing)", .jobs = JOB("minio", "{'Sid':'aws:userid'}"),
          .old_keys = MANAGER("a"), .error = "parent's name"},
     };
+
     FOR_EACH (row, rows)
         expect(row);
 }
@@ -476,9 +515,11 @@ START_TEST(the_size_counts_new_and_stored_entries)
         char filler;
         bool fits;
     } rows[] = {{"users", 0, 'x', true}, {"spaces", 0, ' ', false}, {"a policy", 6000, 'x', false}};
+
     SCOPED_BUF stored = BUF_INIT;
     for (int i = 0; i < 20; i++)
         buf_addf(&stored, POLICY("p%d", "'document':'%018820d'"), i, 0);
+
     FOR_EACH (row, rows) {
         SCOPED_BUF users = BUF_INIT, policy = BUF_INIT;
         char secret[255] = "";

@@ -88,6 +88,7 @@ START_TEST(no_changed_character_gives_a_label_out_of_range)
             char text[sizeof valid];
             memcpy(text, valid, sizeof valid);
             text[i] = *with;
+
             if (!parses(text))
                 continue;
             struct label label = info.record.labels[1];

@@ -63,11 +63,14 @@ START_TEST(only_what_stands_wrong_is_moved)
     add_key("/order", "unlinked", "[\"a:1\",\"b:1\"]", "[\"b:1\",\"a:1\"]");
     add_key("/dead", "deleted", "[]", "[\"a:1\"]");
     add_key("/young", "pending", "[]", "[\"a:1\"]");
+
     (void)fake_method("REBALANCE", "http://m:1/right", 204, "Larder-Moved: 0");
     (void)fake_method("REBALANCE", "http://m:1/wrong", 204, "Larder-Moved: 10");
     (void)fake_method("REBALANCE", "http://m:1/order", 204, "Larder-Moved: 1");
     (void)fake_method("REBALANCE", "http://m:1/dead", 500, NULL);
     (void)fake_method("REBALANCE", "http://m:1/young", 500, NULL);
+
+    /* A key is moved if its volumes or their order are wrong, unless it is deleted or pending. */
     ck_assert_int_eq(rebalance(""), EXIT_OK);
     ck_assert_uint_eq(asked("http://m:1/right"), 0);
     ck_assert_uint_eq(asked("http://m:1/wrong"), 1);
@@ -210,6 +213,8 @@ START_TEST(many_keys)
         add_key(key, "live", "[\"a:1\"]", "[\"c:1\"]");
         (void)fake_method("REBALANCE", url, 204, "Larder-Moved: 10");
     }
+
+    /* Each key is requested exactly once. */
     ck_assert_int_eq(rebalance("--rate 1M"), EXIT_OK);
     for (int i = 0; i < 500; i++) {
         (void)snprintf(url, sizeof url, "http://m:1/k%d", i);

@@ -24,15 +24,23 @@ START_TEST(files_become_records)
     (void)fake_copy("a:1", "/plain", 0, 5, MD5_A, "");
     (void)fake_copy("b:1/sv00", "/second", 1790000000000, 5, MD5_A, "");
     (void)fake_copy("a:1/sv00", "/second", 1790000000000, 5, MD5_A, ",\"unlinked\":true");
+
     ck_assert_int_eq(rebuild(""), EXIT_OK);
+
+    /* A key without an MD5 gets a record in minikeyvalue's format, and needs no repair. */
     struct buf value = read_index("/one");
     ck_assert(strcmp(buf_text(&value), "a:1/sv03,b:1/sv0A") == 0 ||
               strcmp(buf_text(&value), "b:1/sv0A,a:1/sv03") == 0);
     buf_free(&value);
     check_index("!w/one", "");
+
+    /* A key with one replica is flagged as under-replicated. */
     check_index("/plain", "HASH" MD5_A "a:1");
     check_index("!w/plain", "W1\nfew 1\n");
+
+    /* One unlinked replica makes the key unlinked. */
     check_has("/second", "L1 unlinked 1790000000000 larder " MD5_A " ");
+
     check_has("!va:1", "\"added\":");
     ck_assert_uint_eq(count_files("db"), 1); /* No temporary directory is left. */
 }
@@ -56,6 +64,8 @@ START_TEST(a_volume_that_has_moved_keeps_its_name)
     (void)fake_copy("a:1/sv00", "/one", 0, 5, MD5_A, "");
     (void)fake_copy("b:1/sv01", "/one", 0, 5, MD5_A, "");
     moved_volume_says("c:1");
+
+    /* The volume at b:1 keeps the name c:1, even if it later reports no name or another name. */
     for (size_t i = 0; i < 3; i++) {
         ck_assert_int_eq(rebuild(""), EXIT_OK);
         check_has("/one", "c:1/sv01");
@@ -82,15 +92,19 @@ END_TEST
 
 START_TEST(every_kind_of_name_is_found)
 {
+    /* The longest possible key has two generations. */
     char key[KEY_MAX + 1];
     memset(key, 0xfe, sizeof key);
     key[0] = '/';
     key[KEY_MAX] = 0;
     (void)fake_copy("a:1/sv00", key, 0, 5, NULL, "");
     (void)fake_copy("a:1/sv00", key, 12, 5, NULL, "");
+
+    /* Another file has minikeyvalue's naming. */
     char *url = fake_url("a:1/sv00", "/k?k?k?", 0, NAMING_MKV);
     fake_add(url)->size = 5;
     free(url);
+
     ck_assert_int_eq(rebuild(""), EXIT_OK);
     check_index(key, "L1 live 12 larder - a:1/sv00");
     check_index("/k?k?k?", "a:1/sv00"); /* minikeyvalue's record format implies its naming. */
@@ -166,10 +180,13 @@ START_TEST(listings_that_came_along_are_not_asked_for)
     struct fake_entry *second =
         fake_answer("http://a:1/sv00/54/8f/?meta&fragments&client-keys&headers&unsorted", 200,
                     "[" FILE_OF("L2s0MTI=") "]");
+
     ck_assert_int_eq(rebuild(""), EXIT_OK);
     check_index("/k153", "HASH" MD5_A "a:1/sv00");
     check_index("/k412", "HASH" MD5_A "a:1/sv00");
     check_index("/k483", "a:1/sv00");
+
+    /* The first subdirectory is not listed again, unlike the deep directory and the second. */
     ck_assert_uint_eq(first->requests, 0);
     ck_assert_uint_eq(deep->requests, 1);
     ck_assert_uint_eq(second->requests, 1);
@@ -183,6 +200,8 @@ START_TEST(a_deleted_key_stays_deleted)
     char tombstones[300];
     ck_assert_int_eq(key_from_bytes(&key, "/dead", 5), ST_OK);
     ck_assert_int_eq(name_path(&path, &key, 0, NAMING_LARDER, REPLICA_LABEL), ST_OK);
+
+    /* The list of tombstones has braces and escapes that could mislead a parser. */
     (void)snprintf(tombstones, sizeof tombstones,
                    "{\"tombstones\": [\n{\"path\": \"a}\\\"{\", \"generation\": 1},"
                    "{\"path\":\"b\\\\\", \"more\":{\"x\":{}}},"
@@ -191,6 +210,8 @@ START_TEST(a_deleted_key_stays_deleted)
     larder_volume("", tombstones);
     (void)fake_copy("a:1/sv00", "/alive", 0, 5, MD5_A, "");
     (void)fake_copy("b:1/sv05", "/dead", 7, 5, MD5_A, "");
+
+    /* The deleted key's file becomes garbage, and the tombstone's holder is recorded. */
     ck_assert_int_eq(rebuild(""), EXIT_OK);
     check_index("/dead", "");
     check_index("!w/dead", "W1\ntombstone 7\ngarbage 7 larder b:1/sv05\nholder a:1/sv00\n");

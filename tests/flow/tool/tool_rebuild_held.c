@@ -138,6 +138,8 @@ START_TEST(leftovers_of_a_killed_run_are_removed)
         ldb_batch_free(batch);
         ldb_close(left);
     }
+
+    /* The rebuild removes both directories, and uses none of their keys. */
     ck_assert_int_eq(rebuild(""), EXIT_OK);
     check_index("/left", "");
     ck_assert_uint_eq(count_files("db"), 1);

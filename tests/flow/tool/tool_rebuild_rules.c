@@ -355,6 +355,7 @@ START_TEST(volumes_give_their_index)
         begin_store(row->keys, row->responses);
         if (row->old.key)
             write_old_index(&row->old);
+
         buf_addf(&arguments, "--db %s --volumes a:1,b:1 -r 2 -s 1 -t 1 %s", db,
                  row->options ? row->options : "");
         run_row(row->name, rebuild_run, buf_text(&arguments), row->status, row->says);
@@ -363,6 +364,7 @@ START_TEST(volumes_give_their_index)
             OK(ldb_destroy(db));
         }
     }
+
     ck_assert_uint_eq(wrong_rows, 0);
 }
 END_TEST
@@ -515,6 +517,7 @@ START_TEST(a_shard_gets_its_keys_if_all_others_are_current)
         for (char key[] = "/0"; key[1] < '0' + SHARD_KEYS; key[1]++)
             (void)fake_copy("a:1", key, 0, 5, NULL, "");
         (void)fake_copy("a:1", B_SETTINGS, 0, 5, NULL, "");
+
         buf_addf(&arguments, "--db %s --join m:1 -t 1 %s", db, row->options ? row->options : "");
         run_row(row->name, rebuild_run, buf_text(&arguments), row->status, row->says);
         ck_assert_msg(announced == (row->gets_keys ? future + 1 : 0), "%s: wrong heartbeat",
@@ -524,6 +527,7 @@ START_TEST(a_shard_gets_its_keys_if_all_others_are_current)
             OK(ldb_destroy(db));
         }
     }
+
     ck_assert_uint_eq(wrong_rows, 0);
 }
 END_TEST
@@ -544,10 +548,12 @@ START_TEST(the_masters_must_know_the_shards_that_the_volumes_list)
         {STORE " 4 2 2=n:1", false, false},
         {STORE " 2 2 1=m:1 2=n:1", false, false},
     };
+
     for (size_t i = 0; i < COUNT(lists); i++) {
         struct topology topology = {.map = lists[i].has_map ? map_of(1) : NULL};
         struct owner_list list;
         ck_assert(owner_parse_list(&list, lists[i].list));
+
         ck_assert_msg((topology_check(&topology, &list) == ST_OK) == lists[i].is_accepted, "%s",
                       lists[i].list);
         topology_free(&topology);
@@ -578,6 +584,7 @@ START_TEST(a_server_skips_only_the_volumes_that_are_lost)
         {"it was removed", "http://b:1, --without=b:1, ",
          .other = {"b:1", "up:1", .lost = true, .removed = true}},
     };
+
     /* The first disk is new, and the second has moved to this host. */
     static struct member_volume volumes[2] = {{.name = "a:1", .address = "a:1"}};
     static struct membership members = {
@@ -587,6 +594,7 @@ START_TEST(a_server_skips_only_the_volumes_that_are_lost)
         .disk_count = 2,
         .volumes = {volumes, 2},
         .disks = {{.path = "/new", .has_index = true}, {.path = "/old", .name = "a:1", .slot = 1}}};
+
     for (size_t i = 0; i < COUNT(starts); i++) {
         SCOPED_BUF expected = BUF_INIT, actual = BUF_INIT;
         const struct server_options options = {.volume_port = 3001,
@@ -594,10 +602,12 @@ START_TEST(a_server_skips_only_the_volumes_that_are_lost)
         struct machine machine = {.options = &options, .members = &members};
         struct child child = {0};
         volumes[1] = starts[i].other;
+
         giving_up_find_running(&machine);
         programs_rebuild(&machine, &child);
         for (size_t at = 0; at < child.arguments.len; at += strlen(child.arguments.data + at) + 1)
             buf_addf(&actual, "%s ", child.arguments.data + at);
+
         buf_addf(
             &expected,
             "* rebuild --db=/new/index --replicas=2 --subvolumes=1 --volumes=http://here:3002,%s",
@@ -605,6 +615,7 @@ START_TEST(a_server_skips_only_the_volumes_that_are_lost)
         match_row(starts[i].name, buf_text(&actual), buf_text(&expected));
         buf_free(&child.arguments);
     }
+
     ck_assert_uint_eq(wrong_rows, 0);
 }
 END_TEST

@@ -217,6 +217,7 @@ START_TEST(old_disks_give_their_copies_and_verdicts)
                     row->responses->url ? row->responses : only_a);
         fake_before = receive_announcement;
         int lock = prepare_disks();
+
         buf_addf(&arguments, "-m m:1 %s %s/c", row->options ? row->options : "", base);
         run_row(row->name, recover_run, buf_text(&arguments), row->status, row->says);
         if (row->changes)
@@ -224,6 +225,7 @@ START_TEST(old_disks_give_their_copies_and_verdicts)
         check_copy();
         (void)close(lock);
     }
+
     end_store();
     ck_assert_uint_eq(wrong_rows, 0);
 }

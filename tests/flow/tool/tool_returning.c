@@ -60,6 +60,7 @@ START_TEST(a_takeover_trusts_no_index_of_a_cluster)
         {"another master responds", "!va !mcluster", .has_rival = true, .is_refused = true},
         {"its port is in use", .no_master = true, .is_refused = true},
     };
+
     FOR_EACH (row, rows) {
         prepare(CLUSTER);
         if (row->keys)
@@ -71,6 +72,7 @@ START_TEST(a_takeover_trusts_no_index_of_a_cluster)
         record.index_log -= row->is_detached;
         record.index_is_copy = record.roster->machines[1].stopped = true;
         self.no_master[0] = row->no_master ? 'x' : 0;
+
         ck_row(sole_master_begin(&self) == !row->is_refused);
         expect_roster(row->name, record.roster, row->is_refused ? CLUSTER : "single a - abc");
         ck_row(record.needs_rebuild == row->rebuilds);
@@ -78,10 +80,13 @@ START_TEST(a_takeover_trusts_no_index_of_a_cluster)
         ck_row(index_has(INDEX_RESTORED, row->mark) && index_has(INDEX_CLOSED, NULL));
         if (row->is_refused)
             continue;
+
+        /* A takeover begins a new log, and repeating it changes nothing more. */
         ck_row(record.roster->log == WALL_S && record.index_log == WALL_S && done.saves);
         ck_row(!record.index_is_copy && !record.roster->machines[1].stopped);
         ck_row(sole_master_begin(&self) && record.roster->revision == REVISION + 1);
     }
+
     prepare(CLUSTER); /* The log rises even if the clock is behind. */
     put_file("volume/.larder/members", "");
     record.roster->log = WALL_S;
@@ -181,6 +186,7 @@ START_TEST(only_a_volume_that_the_leader_keeps_refusing_is_set_aside)
         {"no list", .volumes = ""},
         {"it was never absent", OWN("foreign", STALE), .has_kept_up = true, .is_accepted = true},
     };
+
     FOR_EACH (row, rows) {
         prepare_leader(row->volumes, row->is_restored);
         home->replaces = row->replaces;
@@ -188,16 +194,21 @@ START_TEST(only_a_volume_that_the_leader_keeps_refusing_is_set_aside)
             put_file("rejoining", "");
         state.returning.judgment = VOLUME_UNJUDGED;
         state.returning.judged_ms = 1;
+
+        /* Nothing happens for three seconds. */
         returning_check_volumes(&state.returning);
         now_ms += 2999;
         returning_check_volumes(&state.returning);
         ck_row(!files_exist(home, SET_ASIDE) && files_exist(home, "rejoining") != row->has_kept_up);
+
+        /* The volume is then set aside or accepted, or the machine continues to wait. */
         now_ms++;
         returning_check_volumes(&state.returning);
         ck_row(files_exist(home, SET_ASIDE) == row->is_set_aside && files_exist(home, "volume"));
         ck_row(files_exist(home, "rejoining") != row->is_accepted);
         ck_row(home->replaces == (row->replaces || row->is_set_aside));
         ck_row(programs.list[PROCESS_VOLUMES].wanted != row->is_set_aside);
+
         home->replaces = row->replaces; /* The new volume must not be set aside too. */
         returning_check_volumes(&state.returning);
         ck_row(done.volumes_started == row->is_set_aside && done.saves == row->is_set_aside);
@@ -229,6 +240,7 @@ START_TEST(a_superseded_volume_stays_while_an_object_may_need_it)
         {"an unreadable version", .keys = ",\"last_readable\":0,\"last_unreadable\":1"},
         {"an old master", .keys = ""},
     };
+
     FOR_EACH (row, rows) {
         prepare_leader(row->volumes ? row->volumes : OWN("foreign", ID("new")), false);
         buf_addf(respond("b:3000" ROUTE_STATUS, 200, ""), "{\"census\":{%s}}",
@@ -238,11 +250,14 @@ START_TEST(a_superseded_volume_stays_while_an_object_may_need_it)
         options.peers.count = row->lacks_machines ? 0 : 3;
         home->replaces = row->replaces;
         state.returning.superseded_ms = 1;
+
+        /* Nothing happens for three seconds. */
         returning_check_superseded(&state.returning, false); /* This restarts the wait. */
         returning_check_superseded(&state.returning, true);
         now_ms += 2999;
         returning_check_superseded(&state.returning, true);
         ck_row(!files_exist(home, SET_ASIDE));
+
         now_ms++;
         returning_check_superseded(&state.returning, true);
         ck_row(files_exist(home, SET_ASIDE) == row->is_set_aside);
@@ -266,6 +281,7 @@ START_TEST(an_index_is_given_up_only_if_this_store_lacks_its_changes)
         {"no cluster", 409, 409, .is_single = true},
         {"an index of an earlier log", 409, 409, .is_detached = true},
     };
+
     FOR_EACH (row, rows) {
         prepare(row->is_single ? "single b - abc" : CLUSTER);
         put_in_index(INDEX_EPOCH, "e");
@@ -277,6 +293,7 @@ START_TEST(an_index_is_given_up_only_if_this_store_lacks_its_changes)
         record.store[0] = row->is_other ? '1' : '0';
         record.index_log -= row->is_detached;
         record.seat.address[0] = 'a';
+
         returning_check_divergence(&self);
         ck_row(!record.index_log == row->gives_up && !record.seat.address[0] == row->gives_up);
         ck_row(done.saves == row->gives_up && !record.needs_rebuild);

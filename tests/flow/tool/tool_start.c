@@ -50,6 +50,7 @@ START_TEST(a_token_replaces_only_the_lost_sole_master_of_its_store)
         {"the record is another store's", "single f - fbc", .has_record = true,
          .is_other_store = true, .is_refused = true},
     };
+
     FOR_EACH (row, rows) {
         prepare(NULL);
         options.replace.count = row->replaces;
@@ -62,11 +63,13 @@ START_TEST(a_token_replaces_only_the_lost_sole_master_of_its_store)
         record.secured = false;
         if (self.is_new || row->is_other_store)
             record.store[IDENTITY_SIZE - 1] = '1';
+
         struct roster *announced = new_roster(row->announced);
         if (announced) {
             announced->revision++;
             roster_format(announced, NULL, respond("b:3000/admin/machines", 200, ""));
         }
+
         ck_row(join_load_token(&self) == !row->is_refused);
         ck_row(record.takes_over == row->takes_over && record.needs_rebuild == row->takes_over);
         ck_row(record.joined == !row->takes_over && home->replaces == row->takes_over);
@@ -77,6 +80,7 @@ START_TEST(a_token_replaces_only_the_lost_sole_master_of_its_store)
             ck_row(!strcmp(record.host, "f") && self.port == 3000 && record.volumes.count == 3);
             ck_row(volumes[0].lost && !volumes[1].lost && volumes[2].lost == has(row->lost, 'c'));
         }
+
         roster_free(announced);
         token_free(&self.token);
         master_client_close(&self);
@@ -99,6 +103,7 @@ START_TEST(a_machine_joins_only_its_store_and_hides_no_unmounted_disk)
         {"--machines", .peers = 2, .replicas = 2, .is_known = true, .joins = true},
         {"--machines with one replica", .peers = 2, .replicas = 1, .is_known = true},
     };
+
     FOR_EACH (row, rows) {
         const char *address = row->is_known ? "a:3001" : "b:3001";
         prepare("single b - b");
@@ -110,6 +115,7 @@ START_TEST(a_machine_joins_only_its_store_and_hides_no_unmounted_disk)
         buf_addf(respond("/admin/volumes", 200, ""),
                  "{\"volumes\":[{\"name\":\"%s\",\"address\":\"%s\",\"zone\":\"z\"}]}", address,
                  address);
+
         ck_row(join_contact_master(&self) == row->joins);
         ck_row(home->replaces == (row->is_known && row->joins));
         master_client_close(&self);
@@ -223,11 +229,14 @@ START_TEST(a_disk_is_given_up_only_if_its_objects_stay_readable)
         {"too few fragments", "gbe", .is_coded = true, .is_lost = true},
         {"an unsealed fragment", "gbu", .is_coded = true, .is_lost = true},
     };
+
     FOR_EACH (row, rows) {
         prepare_giving_up("single a - ab");
         write_index(row);
         ck_row(giving_up_check(&self) == !row->is_lost);
     }
+
+    /* No disk is given up without an index that can be read. */
     prepare_giving_up("single a - ab");
     ck_assert_msg(!giving_up_check(&self), "a disk was given up without an index");
     put_file("index/CURRENT", "corrupt");
@@ -247,9 +256,11 @@ START_TEST(a_machine_without_a_master_needs_the_count_of_another)
         {"an older master", "{\"keys\":9}", false},
         {"an empty response", "", false},
     };
+
     FOR_EACH (row, rows) {
         prepare_giving_up("single b - ab");
         respond("GET", 200, row->counts);
+
         ck_row(giving_up_check(&self) == row->gives_up);
         ck_row(has_sent("volume=g%3A3001&leaving=l%3A3001%2Cg%3A3001 "));
         master_client_close(&self);

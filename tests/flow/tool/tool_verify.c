@@ -132,8 +132,12 @@ START_TEST(a_volume_that_has_moved)
         (void)fake_copy("a:1/sv00", two_keys[i], 3, 5, MD5_X, "");
         moved = fake_copy("c:1/sv00", two_keys[i], 3, 5, MD5_X, "");
     }
+
+    /* The replicas are read at the new address. */
     verify_says("--deep", EXIT_OK,
                 "2 keys, 4 files, 20 bytes; every replica was read; all is well");
+
+    /* A finding names the volume as the records do. */
     moved->gone = true;
     verify_says("--deep", EXIT_FAILED, "missing   /b on b:1/sv00");
 }
@@ -173,7 +177,10 @@ START_TEST(a_volume_that_has_another_md5)
     both_copies("/a", MD5_A);
     (void)fake_copy("a:1/sv00", "/b", 3, 5, MD5_A, "");
     (void)fake_copy("b:1/sv00", "/b", 3, 5, MD5_B, "");
+
     ck_assert_int_eq(verify("--json"), EXIT_FAILED);
+
+    /* The JSON report is complete, and has one finding that names the replica. */
     struct buf text = output();
     struct json *json = json_parse(buf_text(&text), text.len, NULL);
     ck_assert_ptr_nonnull(json);
@@ -184,6 +191,7 @@ START_TEST(a_volume_that_has_another_md5)
     ck_assert_int_eq(json_int(json_member(json_member(json, "problems"), "md5"), -1), 1);
     ck_assert(!json_bool(json_member(json, "ok"), true));
     ck_assert(json_bool(json_member(json, "complete"), false));
+
     json_free(json);
     buf_free(&text);
 }
@@ -233,6 +241,7 @@ START_TEST(a_value_deleted_after_the_scan_is_no_fault)
     index_has(one_key, MD5_A, "");
     both_copies("/a", MD5_A);
     (void)fake_copy("a:1/sv00", "/gone", 0, 5, MD5_A, "");
+
     /* The listing still has the file, but the volume does not. */
     struct fake_entry *entry = &fake_entries[fake_count - 1];
     char directory[200];
@@ -244,6 +253,7 @@ START_TEST(a_value_deleted_after_the_scan_is_no_fault)
     (void)fake_answer(listing, 200, buf_text(&list));
     free(entry->url);
     entry->url = strdup(directory); /* The directory must still be found. */
+
     ck_assert_int_eq(verify(""), EXIT_OK);
     buf_free(&list);
 }

@@ -301,11 +301,13 @@ START_TEST(stores_give_their_changes_and_verdicts)
             write_files(buf_text(&disks), row->old_disk);
             buf_addf(&arguments, " --old-disk %s", buf_text(&disks));
         }
+
         run_row(row->name, verify_run, buf_text(&arguments), row->status, row->says);
         match_changes(row->name, row->changes);
         if (row->meta)
             match_row(row->name, buf_text(&sent_meta), row->meta);
     }
+
     end_store();
     ck_assert_uint_eq(wrong_rows, 0);
 }

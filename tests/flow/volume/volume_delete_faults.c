@@ -157,8 +157,10 @@ START_TEST(test_tombstone_meets_no_such_file)
         int status = ask("DELETE", path, NULL, 0, "Larder-Tombstone: 7");
         faults_disarm();
         fired = faults.failed[0] != 0;
+
         ck_assert_msg(status >= 500 || is_on_disk(tombstone), "%d without a tombstone (%s)", status,
                       faults.failed);
+
         end();
         ck_assert_uint_lt(k, MANY_CALLS);
     }
@@ -216,6 +218,7 @@ START_TEST(test_list)
         int status = ask_plain("GET", directory);
         faults_disarm();
         fired = faults.failed[0] != 0;
+
         ck_assert_msg(status == 200 || (fired && status == 500), "status %d", status);
         if (status == 200 && !body_has("\"below\"")) {
             ck_assert(fired);
@@ -226,9 +229,12 @@ START_TEST(test_list)
             ck_assert(state_is("read-only"));
             refused++;
         }
+
         end();
         ck_assert_uint_lt(k, MANY_CALLS);
     }
+
+    /* Many calls can fail the listing, but only one leaves out the subdirectory. */
     ck_assert_uint_gt(refused, 5);
     ck_assert_uint_eq(left_out, 1);
 }
@@ -248,9 +254,12 @@ START_TEST(test_list_of_links)
     begin();
     make_link("linked", volume_dir);
     make_link("nowhere", "nothing");
+
+    /* A link to a directory counts as a directory. */
     ck_assert_int_eq(ask_plain("GET", "/sv00/?meta"), 200);
     ck_assert(body_has("\"linked\", \"type\":\"directory\""));
     ck_assert(body_has("\"nowhere\", \"type\":\"other\""));
+
     (void)pthread_mutex_lock(&faults.lock);
     faults.locked = "linked";
     (void)pthread_mutex_unlock(&faults.lock);
@@ -265,10 +274,13 @@ START_TEST(test_dropped_tombstone)
     for (unsigned k = 1;; k++) {
         begin();
         ck_assert_int_eq(ask("DELETE", path, NULL, 0, "Larder-Tombstone: 7"), 204);
+
         faults_arm(FAULT_ERROR, EIO, k);
         int status = ask("DELETE", path, NULL, 0, "Larder-Tombstone: drop");
         faults_disarm();
         bool fired = faults.failed[0] != 0;
+
+        /* A 204 means that the tombstone's removal is durable. */
         if (status == 204) {
             ck_assert(!is_on_disk(tombstone));
             ck_assert_uint_eq(faults.dirty_count, 0);
@@ -276,6 +288,7 @@ START_TEST(test_dropped_tombstone)
             ck_assert(fired);
             ck_assert_int_eq(status, 500);
         }
+
         end();
         if (!fired)
             break;
@@ -319,10 +332,12 @@ START_TEST(test_batch_shares_a_sync)
         begin();
         prepare_batch(&batch);
         faults_reset();
+
         faults_arm(FAULT_ERROR, EIO, k);
         ck_assert_int_eq(ask("POST", "/admin/batch", batch.data, batch.len, NULL), 200);
         faults_disarm();
         fired = faults.failed[0] != 0;
+
         if (!strncmp(faults.failed, "sync", 4)) {
             sync_failed = true;
             ck_assert(!body_has("HTTP/1.1 204"));
@@ -333,10 +348,12 @@ START_TEST(test_batch_shares_a_sync)
             ck_assert_uint_eq(faults.dirty_count, 0);
             ck_assert_uint_lt(faults.syncs, GROUP / 2);
         }
+
         buf_free(&batch);
         end();
         ck_assert_uint_lt(k, MANY_CALLS);
     }
+
     ck_assert(sync_failed);
 }
 END_TEST

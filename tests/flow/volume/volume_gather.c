@@ -143,6 +143,8 @@ START_TEST(test_each_allocation_fails)
     volume_start_with(&disk_unsynced, NULL);
     store_object(&url);
     buf_adds(&url, goals[_i].query);
+
+    /* Each allocation fails in turn, until a request needs fewer. The next request always works. */
     for (long at = 1, left = 0; left <= 0; at++) {
         ck_assert(gather(buf_text(&url), goals[_i].len));
         atomic_store(&countdown, at);
@@ -150,6 +152,7 @@ START_TEST(test_each_allocation_fails)
         left = atomic_exchange(&countdown, 0);
     }
     ck_assert_uint_gt(failures, 5);
+
     buf_free(&url);
     volume_stop();
     volume_remove_dir();
@@ -177,14 +180,22 @@ START_TEST(test_a_slow_disk_is_avoided_for_a_while)
     volume_start_with(&disk_unsynced, NULL);
     store_object(&url);
     ck_assert_int_eq(ask("PUT", "/sv01/54/a9/L2s=.1of2+1", object, WIDTH, NULL), 201);
+
+    /* Two long waits in a row make a source slow (slow_sources.h). Only the first 2 of 10 requests
+     * therefore read sv01, and the others compute its fragment from the parity. */
     read_first_fragment(buf_text(&url), 10);
     ck_assert_uint_eq(slow_reads, 2);
+
+    /* The waits are forgotten after 30 seconds, so it takes 2 more reads to avoid sv01 again. */
     fake_ms += 30000;
     read_first_fragment(buf_text(&url), 10);
     ck_assert_uint_eq(slow_reads, 4);
+
+    /* Without the parity fragment, the request needs the slow disk, and reads it once more. */
     ck_assert_int_eq(ask_plain("DELETE", PATH ".3of2+1"), 204);
     read_first_fragment(buf_text(&url), 1);
     ck_assert_uint_eq(slow_reads, 5);
+
     buf_free(&url);
     volume_stop();
     volume_remove_dir();
@@ -202,8 +213,10 @@ START_TEST(test_a_failure_names_replicas_or_fragments)
         {"fragments", "2-1", "fewer than 2 fragments", "; fragment 1 at 127.0.0.1:", "replica",
          true},
     };
+
     volume_make_dir();
     volume_start_with(&disk_unsynced, NULL);
+
     FOR_EACH (row, rows) {
         SCOPED_BUF path = BUF_INIT;
         buf_addf(&path, PATH "?gather=%s-%d&md5=%s", row->code, SIZE, md5_of(object, SIZE, proof));
@@ -213,6 +226,7 @@ START_TEST(test_a_failure_names_replicas_or_fragments)
         ck_row(ask_plain("GET", buf_text(&path)) == 503);
         ck_row(body_has(row->summary) && body_has(row->detail) && !body_has(row->wrong_word));
     }
+
     volume_stop();
     volume_remove_dir();
 }

@@ -80,14 +80,18 @@ START_TEST(test_sent_while_it_is_read)
     volume_make_dir();
     volume_start(&disk);
     ck_assert_int_eq(ask("PUT", "/sv00/aa/bb/value", value, LARGE, NULL), 201);
+
     change_file(_i == 1);
     atomic_store(&no_room, true);
     atomic_store(&holds, true);
+
+    /* Only the response for a corrupt file (1) is cut short. */
     size_t got = get_value();
     if (_i == 1)
         ck_assert_uint_lt(got, LARGE);
     else
         ck_assert_uint_eq(got, LARGE);
+
     volume_stop();
     volume_remove_dir();
 }

@@ -109,6 +109,8 @@ START_TEST(test_refuses_what_is_no_such_request)
 {
     unsigned port = server_port(volume);
     char field[512];
+
+    /* The header needs an MD5, and a source that is a file of the same version. */
     ck_assert_int_eq(pull("0123", port, FROM), 400);
     ck_assert_int_eq(pull(value_md5, port, "/sv00/other"), 400);
     /* This is another version. */
@@ -116,11 +118,13 @@ START_TEST(test_refuses_what_is_no_such_request)
     ck_assert_int_eq(pull(value_md5, port, FROM " HTTP/1.1"), 400);
     ck_assert_int_eq(pull(value_md5, port, ""), 400);
     ck_assert_int_eq(ask("PUT", TO, NULL, 0, "Larder-Copy-From: here"), 400);
+
     (void)snprintf(field, sizeof field, "Larder-Copy-From: %s http://127.0.0.1:%u" FROM, value_md5,
                    port);
     /* A PUT has a body or a source, not both. */
     ck_assert_int_eq(ask("PUT", TO, "text", 4, field), 400);
     ck_assert_int_eq(ask("PUT", "/sv01/other", NULL, 0, field), 400);
+
     ck_assert(!is_stored());
 }
 END_TEST
@@ -130,13 +134,19 @@ START_TEST(test_only_masters_may_ask)
 {
     setup_as(&disk_unsynced, NULL);
     ck_assert_int_eq(ask("PUT", FROM, value, SIZE, NULL), 201);
+
+    /* A client that is not known as a master gets 403. */
     ck_assert_int_eq(pull(value_md5, server_port(volume), FROM), 403);
     ck_assert(!is_stored());
+
+    /* The master that has named the volume may ask, also after a restart. */
     ck_assert_int_eq(ask_plain("POST", "/admin/name?name=a:1"), 200);
     ck_assert_int_eq(pull(value_md5, server_port(volume), FROM), 201);
     volume_stop();
     volume_start_with(&disk_unsynced, NULL); /* The server remembers its master. */
     ck_assert_int_eq(pull(value_md5, server_port(volume), FROM), 204);
+
+    /* With --master, only the listed masters may ask. */
     volume_stop();
     char another[] = "--master=127.0.0.9:1";
     volume_start_with(&disk_unsynced, another);
@@ -145,6 +155,7 @@ START_TEST(test_only_masters_may_ask)
     size_t len; /* The response says how to allow this master. */
     ck_assert_ptr_nonnull(
         strstr(http_fetch_body(fetcher, &len), "add 127.0.0.1:PORT to the end of --master"));
+
     teardown();
 }
 END_TEST
@@ -174,11 +185,13 @@ START_TEST(test_failing_disk)
         int status = pull(value_md5, server_port(volume), FROM);
         faults_disarm();
         was_hit = faults.failed[0] != 0;
+
         if (status == 201 || status == 204)
             ck_assert(is_stored());
         else
             ck_assert_msg(faults.renamed || !is_stored(), "%s, %d", faults.failed, status);
         ck_assert(was_hit || status == 201);
+
         teardown();
     }
 }
@@ -323,15 +336,20 @@ START_TEST(test_delete_of_one_that_is_about_to_end)
     atomic_store(&let_go, false);
     setup_as(&disk, a_master);
     ck_assert_int_eq(ask("PUT", FROM, value, SIZE, NULL), 201);
+
+    /* The copy is held in its sync, where a DELETE can no longer cancel it. */
     struct asker asker = {.port = server_port(volume)};
     atomic_store(&holds, true);
     ck_assert_int_eq(pthread_create(&asker.thread, NULL, ask_once, &asker), 0);
     wait_until_set(&is_held);
     ck_assert_int_eq(ask_plain("DELETE", TO), 503); /* The master must try again. */
+
+    /* The copy completes, and the repeated DELETE removes it. */
     atomic_store(&let_go, true);
     ck_assert_int_eq(pthread_join(asker.thread, NULL), 0);
     ck_assert_int_eq(asker.status, 201);
     ck_assert_int_eq(ask_plain("DELETE", TO), 204);
+
     teardown();
 }
 END_TEST

@@ -163,16 +163,19 @@ START_TEST(test_past_the_page_cache)
         bool in_chunks;
         unsigned bypasses;
     } puts[] = {{MIB - 1, false, 0}, {MIB, false, 1}, {MIB, true, 0}};
+
     char *big = make_big();
     volume_make_dir();
     faults_reset();
     volume_start(&twin);
+
     in_chunks = puts[_i].in_chunks;
     ck_assert_int_eq(ask("PUT", path, big, puts[_i].len, NULL), 201);
     in_chunks = false;
     ck_assert_uint_eq(faults.bypasses, puts[_i].bypasses);
     ck_assert_uint_eq(faults.dirty_count, 0);
     ck_assert(value_is(path, big, puts[_i].len));
+
     end();
     free(big);
 }
@@ -183,11 +186,13 @@ START_TEST(test_short_and_interrupted_writes)
     char *big = make_big();
     in_chunks = _i / 2;
     struct scenario scenario = {.value = big, .len = in_chunks ? BIG : DIRECT};
+
     for (unsigned k = 1; k < 12; k++) {
         begin(&scenario);
         faults_arm(_i % 2 ? FAULT_ERROR : FAULT_SHORT, EINTR, k);
         int status = ask("PUT", path, big, scenario.len, NULL);
         faults_disarm();
+
         /* Only a write can fail with EINTR here, so the other calls are not checked. */
         if (!strcmp(faults.failed, "write") || !faults.failed[0]) {
             ck_assert_int_eq(status, 201);
@@ -196,6 +201,7 @@ START_TEST(test_short_and_interrupted_writes)
         }
         end();
     }
+
     in_chunks = false;
     free(big);
 }
@@ -211,6 +217,7 @@ START_TEST(test_no_attributes)
         faults_arm(FAULT_ERROR, EOPNOTSUPP, k);
         int status = ask("PUT", path, "new", 3, NULL);
         faults_disarm();
+
         tried = !strcmp(faults.failed, "set_attribute");
         if (tried) {
             ck_assert_int_eq(status, 201);
@@ -220,6 +227,7 @@ START_TEST(test_no_attributes)
         }
         end();
     }
+
     ck_assert(tried);
 }
 END_TEST
@@ -232,9 +240,12 @@ START_TEST(test_temp_file_that_stays)
     for (unsigned k = 1; !tried && k < 40; k++) {
         begin(&scenario);
         ck_assert_int_eq(ask("PUT", "/sv00/first", "x", 1, NULL), 201);
+
+        /* The wrong MD5 makes the server discard its temporary file. */
         faults_arm(FAULT_ERROR, EIO, k);
         int status = ask("PUT", path, "new", 3, "Content-MD5: 00000000000000000000000000000000");
         faults_disarm();
+
         tried = !strcmp(faults.failed, "unlink");
         if (tried) {
             ck_assert_int_eq(status, 422);
@@ -246,6 +257,7 @@ START_TEST(test_temp_file_that_stays)
         }
         end();
     }
+
     ck_assert(tried);
 }
 END_TEST

@@ -229,14 +229,19 @@ START_TEST(test_client_that_goes_away)
     volume_make_dir();
     volume_start(&disk_real);
     ck_assert_int_eq(ask("PUT", "/sv00/part", "old", 3, NULL), 201);
+
+    /* The client disconnects once its upload has a temporary file. */
     int fd = send_part();
     uint64_t give_up = loop_now_ms() + PATIENCE_MS;
     while (files_in("sv00/.larder/tmp") == 0)
         ck_assert_uint_lt(loop_now_ms(), give_up);
     (void)close(fd);
+
+    /* The temporary file is removed, and the old object survives. */
     while (files_in("sv00/.larder/tmp") > 0)
         ck_assert_uint_lt(loop_now_ms(), give_up);
     ck_assert(value_is("/sv00/part", "old", 3));
+
     volume_stop();
     volume_remove_dir();
 }
@@ -298,13 +303,19 @@ START_TEST(test_another_volume_is_meant)
     size_t len;
     volume_make_dir();
     volume_start(&disk_unsynced);
+
+    /* A health check works with any ID, and reveals the volume's own ID. */
     ck_assert_int_eq(ask("GET", "/admin/health", NULL, 0, other), 200);
     const char *id = strstr(http_fetch_body(fetcher, &len), "\"id\":\"");
     ck_assert_ptr_nonnull(id);
     (void)snprintf(own, sizeof own, "Larder-Identity: %.32s", id + 6);
+
+    /* A PUT with another ID stores nothing. */
     ck_assert_int_eq(ask("PUT", "/sv00/x", "x", 1, other), 503);
     ck_assert_int_eq(ask_plain("GET", "/sv00/x"), 404);
     ck_assert_int_eq(ask("PUT", "/sv00/x", "x", 1, own), 201);
+
+    /* No request with another ID reads or changes an object. */
     ck_assert_int_eq(ask("DELETE", "/sv00/x", NULL, 0, other), 503);
     ck_assert_int_eq(ask("UNLINK", "/sv00/x", NULL, 0, other), 503);
     ck_assert_int_eq(ask("HEAD", "/sv00/x", NULL, 0, other), 503);
@@ -312,6 +323,7 @@ START_TEST(test_another_volume_is_meant)
     ck_assert_int_eq(ask("GET", "/sv00/x", NULL, 0, own), 200);
     ck_assert(value_is("/sv00/x", "x", 1));
     ck_assert_int_eq(ask("DELETE", "/sv00/x", NULL, 0, own), 204);
+
     volume_stop();
     volume_remove_dir();
 }

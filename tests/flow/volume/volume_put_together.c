@@ -191,6 +191,7 @@ START_TEST(test_directory_that_goes)
         faults_arm(FAULT_ERROR, ENOENT, k);
         put_all(VALUES, results);
         faults_disarm();
+
         tried = !strcmp(faults.failed, "rename");
         for (unsigned i = 0; tried && i < VALUES; i++) {
             ck_assert_int_eq(results[i], values[i].result);
@@ -198,6 +199,7 @@ START_TEST(test_directory_that_goes)
         }
         end();
     }
+
     ck_assert(tried);
 }
 END_TEST

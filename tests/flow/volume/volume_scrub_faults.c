@@ -215,16 +215,22 @@ START_TEST(test_found_and_told)
     master_start();
     begin(master.option);
     ways[_i](bad);
+
+    /* The scrub quarantines the corrupt object, and leaves the intact object. */
     scrub();
     ck_assert(body_has("\"damaged\":1"));
     ck_assert(body_has("\"values\":2"));
     ck_assert(!is_there(bad));
     ck_assert(value_is(good, value, sizeof value));
     ck_assert_uint_eq(in_quarantine("aa%bb%bad"), 1);
+
+    /* The master is told where the object was. */
     wait_for(was_told, "the report");
     ck_assert_ptr_nonnull(strstr(master.last, "\"place\":\"/sv00\""));
     ck_assert_ptr_nonnull(strstr(master.last, "\"path\":\"aa/bb/bad\""));
     wait_for(is_marked, "the mark");
+
+    /* The health report counts the object, and only its own disk lists it. */
     ck_assert_int_eq(ask_plain("GET", "/admin/health"), 200);
     ck_assert(body_has("\"quarantined\":1"));
     ck_assert_int_eq(ask_plain("GET", "/admin/quarantine?place=/sv00"), 200);
@@ -232,10 +238,13 @@ START_TEST(test_found_and_told)
     ck_assert(body_has("}]}\n") && !body_has("},\n"));
     ck_assert_int_eq(ask_plain("GET", "/admin/quarantine?place=/sv01"), 200);
     ck_assert(body_has("{\"quarantine\":[]}\n"));
+
+    /* After a restart, the object is neither found nor reported again. */
     restart(master.option);
     scrub();
     ck_assert(body_has("\"damaged\":0"));
     ck_assert_int_eq(atomic_load(&master.told), 1);
+
     end();
     master_stop();
 }
@@ -265,6 +274,7 @@ START_TEST(test_plain_files_are_left_alone)
     ck_assert_ptr_nonnull(file);
     (void)fputs("plain", file);
     (void)fclose(file);
+
     scrub();
     ck_assert(body_has("\"values\":3"));
     ck_assert(body_has("\"damaged\":0"));
@@ -290,6 +300,7 @@ START_TEST(test_unreadable)
     master_start();
     begin(master.option);
     faults.unreadable = inode_of(bad);
+
     scrub();
     ck_assert(body_has("\"damaged\":1"));
     ck_assert(!is_there(bad));
@@ -297,6 +308,7 @@ START_TEST(test_unreadable)
     wait_for(was_told, "the report");
     ck_assert(state_is("read-only"));
     ck_assert(value_is(good, value, sizeof value));
+
     end();
     master_stop();
 }
@@ -322,19 +334,24 @@ START_TEST(test_damage_on_a_read_only_disk)
 {
     master_start();
     begin(master.option);
+
+    /* A failed write makes the disk read-only. */
     faults_arm(FAULT_ERROR, EIO, 1);
     ck_assert_int_eq(ask("PUT", "/sv00/aa/bb/c", value, sizeof value, NULL), 500);
     faults_disarm();
     ck_assert(state_is("read-only"));
+
     flip_a_bit(bad);
     scrub();
     ck_assert(body_has("\"damaged\":1"));
     ck_assert(is_there(bad));
     wait_for(was_told, "the report");
+
     /* After a restart it is found again, and quarantined. */
     restart(master.option);
     scrub();
     ck_assert(!is_there(bad));
+
     end();
     master_stop();
 }
@@ -387,17 +404,22 @@ START_TEST(test_told_after_a_restart)
     master_start();
     master.answer = 503;
     begin(master.option);
+
+    /* While the master refuses the report, a note of it stays on the disk. */
     flip_a_bit(bad);
     scrub();
     ck_assert(!is_there(bad));
     ck_assert_uint_eq(in_quarantine(".untold"), 1);
     volume_stop();
     ck_assert(!was_told());
+
+    /* The server sends the report after its next start. */
     master.answer = 204;
     volume_start_with(&twin, master.option);
     wait_for(was_told, "the report");
     ck_assert_ptr_nonnull(strstr(master.last, "aa/bb/bad"));
     wait_for(is_marked, "the mark");
+
     end();
     master_stop();
 }
@@ -425,6 +447,8 @@ START_TEST(test_crash_before_the_move)
     master_start();
     begin(master.option);
     volume_stop();
+
+    /* The object is corrupt and has a note, but is not in the quarantine yet. */
     flip_a_bit(bad);
     full_path("/sv00/.larder/quarantine", full);
     ck_assert_int_eq(mkdir(full, 0755), 0);
@@ -433,11 +457,14 @@ START_TEST(test_crash_before_the_move)
     ck_assert_ptr_nonnull(file);
     (void)fputs("{\"path\": \"aa/bb/bad\"}\n", file);
     (void)fclose(file);
+
+    /* The server quarantines and reports it without a scrub, and removes the old note. */
     volume_start_with(&twin, master.option);
     wait_for(bad_is_gone, "the quarantine");
     wait_for(was_told, "the report");
     wait_for(is_marked, "the mark");
     ck_assert_uint_eq(in_quarantine("018-0"), 0);
+
     end();
     master_stop();
 }

@@ -82,6 +82,8 @@ START_TEST(test_each_value_is_read_once)
     (void)snprintf(path, sizeof path, "%s/sv00/aa", volume_dir);
     (void)snprintf(link, sizeof link, "%s/sv00/link", volume_dir);
     ck_assert_int_eq(symlink(path, link), 0);
+
+    /* Five files of one byte count, in addition to the many empty files. */
     volume_start(&disk_real);
     scrub("/admin/scrub");
     wait_for_the_end();
@@ -110,11 +112,15 @@ START_TEST(test_goes_on_after_a_place)
     write_file("sv00/a/y/3", "x");
     write_file("sv00/top", "x");
     write_file("sv00/b/w", "x");
+
+    /* The saved state belongs to an interrupted round that has read 100 objects. */
     (void)snprintf(text, sizeof text,
                    "scrub 1\nrunning 1\nforced 1\nrate 18446744073709551615\nstarted 1000\n"
                    "finished 0\nvalues 100\nbytes 100\ndamaged 0\ntotal 0\nafter %s\n",
                    places[_i].after);
     write_file("sv00/.larder/scrub", text);
+
+    /* That round continues with the objects after its saved path. */
     volume_start(&disk_real);
     wait_for_the_end();
     ck_assert_uint_eq(told("values"), 100 + places[_i].values);
@@ -134,6 +140,8 @@ START_TEST(test_restart_in_the_middle_of_a_slow_round)
         (void)snprintf(path, sizeof path, "sv00/aa/bb/%u", i);
         write_file(path, "x");
     }
+
+    /* The server stops after at least two of the five objects. */
     volume_start(&disk_real);
     scrub("/admin/scrub?rate=16384");
     uint64_t until = loop_now_ms() + DEADLINE_MS;
@@ -142,6 +150,8 @@ START_TEST(test_restart_in_the_middle_of_a_slow_round)
     uint64_t started = told("started");
     ck_assert(body_has("\"running\":true"));
     volume_stop();
+
+    /* It continues the same round at the same rate, and counts no object twice. */
     uint64_t stopped = loop_now_ms();
     volume_start(&disk_real);
     while (told("values") == 0)
@@ -197,6 +207,8 @@ START_TEST(test_a_disk_that_hangs_stops_nobody)
     write_file("sv01/aa/bb/2", "x");
     write_file("sv01/aa/bb/3", "x");
     bool two = !stat(volume_dir, &here) && !stat(other, &there) && here.st_dev != there.st_dev;
+
+    /* While one disk hangs, the other is read. That can be checked only on two devices. */
     atomic_store(&hangs, true);
     volume_start(&disk);
     scrub("/admin/scrub");
@@ -207,9 +219,12 @@ START_TEST(test_a_disk_that_hangs_stops_nobody)
             ck_assert_msg(loop_now_ms() < until, "the other disk is not read");
         ck_assert(body_has("\"running\":true"));
     }
+
+    /* The round completes once the disk responds again. */
     atomic_store(&hangs, false);
     wait_for_the_end();
     ck_assert_uint_eq(told("values"), 3);
+
     volume_stop();
     (void)nftw(other, remove_one, 16, FTW_DEPTH | FTW_PHYS);
     volume_remove_dir();

@@ -116,6 +116,7 @@ START_TEST(test_what_waits_for_a_disk)
                                         {.method = "UNLINK"},
                                         {.method = "DELETE", .field = "Larder-Tombstone: 7"},
                                         {.method = "DELETE", .field = "Larder-Tombstone: drop"}};
+
     struct sender sender = all[_i];
     begin();
     bool drops = sender.field && strstr(sender.field, "drop");
@@ -123,12 +124,16 @@ START_TEST(test_what_waits_for_a_disk)
         ck_assert_int_eq(ask("DELETE", path, NULL, 0, "Larder-Tombstone: 3"), 204);
         ck_assert_int_eq(ask("PUT", path, value, sizeof value, NULL), 201);
     }
+
+    /* The server hears of term 6 while the request is held. */
     atomic_store(&hold_next, true);
     ck_assert_int_eq(pthread_create(&sender.thread, NULL, send_one, &sender), 0);
     wait_until_set(&is_held);
     ck_assert_int_eq(ask("GET", "/admin/health", NULL, 0, "Larder-Term: 6"), 200);
     atomic_store(&let_go, true);
     ck_assert_int_eq(pthread_join(sender.thread, NULL), 0);
+
+    /* The request is refused, and has changed nothing. */
     ck_assert_int_eq(sender.status, 503);
     ck_untouched();
     ck_tombstones(drops);
@@ -144,14 +149,19 @@ START_TEST(test_what_is_not_meant_for_us)
     char field[128];
     char id[64];
     begin();
+
+    /* A term in a request for another volume is ignored. */
     ck_assert_int_eq(ask_as("GET", "/admin/health", "Larder-Term: 900",
                             "Larder-Identity: 0123456789abcdef0123456789abcdef"),
                      200);
     ck_assert_int_eq(ask("PUT", path, value, sizeof value, "Larder-Term: 6"), 204);
+
+    /* A term in a request for this volume fences the earlier terms. */
     read_id(id, sizeof id);
     (void)snprintf(field, sizeof field, "Larder-Identity: %s", id);
     ck_assert_int_eq(ask_as("GET", "/admin/health", "Larder-Term: 7", field), 200);
     ck_assert_int_eq(ask("PUT", path, value, sizeof value, "Larder-Term: 6"), 503);
+
     end();
 }
 END_TEST
