@@ -229,6 +229,7 @@ START_TEST(accounts_that_may_be_outdated_grant_nothing)
         {"a newer mirror stands in", TABLE, OWN_FILE "#revision=200\n", "own", "restored", RESTORED,
          SOURCE_MIRROR},
     };
+
     FOR_EACH (row, rows) {
         start(row->table, row->flaw, row->file, row->role);
         assert_in_force(row->name, row->in_force);
@@ -258,6 +259,7 @@ START_TEST(a_built_in_policy_is_suspended_while_a_stricter_one_may_exist)
         struct account *user;
         start(row->table, row->flaw, row->file, row->role);
         accounts_refresh(&fake_master);
+
         ck_assert(credentials_find(fake_master.credentials, "own", &user));
         assert_text(row->name, account_policy(user, 0), row->document);
         account_release(user);
@@ -285,11 +287,15 @@ START_TEST(a_follower_notices_new_and_revoked_accounts)
     struct account *account = NULL;
     start(TABLE, INTACT, NULL, SOURCE_SEPARATE);
     fake_master.cluster = (struct cluster *)&config; /* Only the fakes get it. */
+
+    /* Only an unknown access key or a wrong signature makes the follower catch up. */
     set_table(TABLE "100 0 0 " OWN_FILE);
     ck_assert(!accounts_catch_up(&fake_worker, ST_EXPIRED, find_own, &account));
     ck_assert(accounts_catch_up(&fake_worker, ST_NO_ACCOUNT, find_own, &account));
     account_release(account);
     ck_assert(accounts_catch_up(&fake_worker, ST_SIGNATURE, find_own, &account));
+
+    /* An account is confirmed only until it is revoked. */
     ck_assert(accounts_confirm(&fake_master, account));
     set_table(TABLE);
     ck_assert(!accounts_confirm(&fake_master, account));
@@ -309,14 +315,18 @@ START_TEST(after_a_new_cluster_secret_a_master_catches_up_first)
         {"only the leader is missing", "a b own", PREVIOUS_SECRET, ST_NOT_LEADER},
         {"a later outage", "a b own", INTACT, ST_LAGGING},
     };
+
     FOR_EACH (row, rows) {
         start(TABLE, row->flaw, OWN_FILE, SOURCE_SEPARATE);
         fake_master.cluster = (struct cluster *)&config;
         config.previous_secret = config.credentials; /* It is not read. */
         readiness = row->readiness;
+
         assert_in_force(row->name, row->in_force);
         set_table(TABLE); /* The log encrypts the old secret keys again before it replaces them. */
         assert_in_force(row->name, row->in_force);
+
+        /* All accounts are in force once the master is ready. */
         readiness = ST_OK;
         assert_in_force(row->name, "a b own");
     }
@@ -356,6 +366,7 @@ START_TEST(a_revocation_succeeds_only_if_it_is_stored)
         {"discarding a readable table", TABLE, "a b own", .discards = true, .st = ST_CONDITION},
         {"only encrypting again", "100 0\n50 0 0 b 2 read\n", "b own", .flaw = PREVIOUS_SECRET},
     };
+
     FOR_EACH (row, rows) {
         enum status st = ST_OK;
         struct accounts_change change = {.worker = &fake_worker,
@@ -364,11 +375,15 @@ START_TEST(a_revocation_succeeds_only_if_it_is_stored)
                                          .done = changed,
                                          .arg = &st};
         start(row->table, row->flaw, OWN_FILE, SOURCE_SEPARATE);
+
         ck_assert(!accounts_change(&change));
         loop_turns();
         if (row->rival)
             set_table(row->rival);
         uint64_t before = settings.number;
+
+        /* After any retries, the callback has run once, and only a success has changed the
+         * table. */
         for (int second = 0; second < 30; second++) {
             complete_change(row->stored);
             time_passes(1000);
@@ -474,6 +489,7 @@ START_TEST(when_the_sign_in_secret_is_replaced)
         {"no issuer", TABLE, .has_no_issuer = true, .st = ST_CONDITION},
         {"no issuer any more", TABLE "50 0 0 " OLD_SECRET "\n", .has_no_issuer = true},
     };
+
     FOR_EACH (row, rows) {
         SCOPED_BUF text = BUF_INIT;
         struct account_table table = {0};
@@ -481,9 +497,11 @@ START_TEST(when_the_sign_in_secret_is_replaced)
         fake_master.issuer =
             row->has_no_issuer ? NULL : (struct issuer *)&config; /* It is not used. */
         ck_assert(account_table_parse(&table, row->table));
+
         enum status st = sign_in_secret_replace(&(struct accounts_change){.worker = &fake_worker},
                                                 &table, &text);
         ck_assert_msg(st == row->st && table.changed == !st, "%s", row->name);
+
         account_table_commit(&table, WALL_MS, &text);
         ck_assert_msg(st || account_table_is_provisional(&table) == row->stays_provisional, "%s",
                       row->name);

@@ -274,6 +274,8 @@ START_TEST(drained)
 {
     struct volume_facts facts;
     all_are_up();
+
+    /* With one volume draining, the store is ready but warns that the drain cannot finish. */
     for (size_t i = 0; i < 2; i++) {
         ck_assert(volumes_facts(volumes, volumes_name(volumes, i), &facts));
         facts.draining = true;
@@ -282,6 +284,8 @@ START_TEST(drained)
             ck_sentence("ready, but the drain cannot finish: --replicas 3 requires 3 other "
                         "volumes, and the store has 2");
     }
+
+    /* With two, writes are refused, and the advice is to add a volume. */
     ck_sentence("writes are refused: 2 volumes are being drained (a:1, b:1), and a write needs 2 "
                 "available volumes");
     ck_assert(strstr(verdict.list[0].advice, "larder add-volume") != NULL);
@@ -299,6 +303,7 @@ START_TEST(disks_that_need_a_look)
     *report.subvolumes = (struct subvolume_report){
         .name = "sv00", .state = VOLUME_UP, .quarantined = 3, .no_xattrs = true};
     (void)volumes_checked(volumes, 0, &report);
+
     ck_sentence("ready, but corruption is not detected on disks without extended attributes (a:1)");
     ck_assert_uint_eq(verdict.count, 2);
     ck_assert_str_eq(verdict.list[1].what, "3 corrupt replicas were quarantined (a:1)");
@@ -328,6 +333,8 @@ START_TEST(the_worst_comes_first)
     health_add(&verdict, HEALTH_WARNING, NULL, "a");
     health_add(&verdict, HEALTH_WRITES, "Do it", "\"%s\"", "b");
     health_add(&verdict, HEALTH_WARNING, NULL, "c");
+
+    /* The refusal becomes the verdict, and precedes the warnings. */
     SCOPED_STATUS status = {0};
     health_fill_status(&verdict, false, &status);
     ck_assert(!status.ready);
@@ -340,6 +347,8 @@ START_TEST(the_worst_comes_first)
                      "\n{\"problem\":\"a\",\"advice\":\"\",\"refuses\":\"nothing\"},"
                      "\n{\"problem\":\"c\",\"advice\":\"\",\"refuses\":\"nothing\"}]\n");
     buf_free(&text);
+
+    /* A worse problem is kept even if the list is already full. */
     for (size_t i = 0; i <= HEALTH_FINDINGS; i++)
         health_add(&verdict, HEALTH_WARNING, NULL, "many");
     health_add(&verdict, HEALTH_ALL, NULL, "worse");

@@ -171,7 +171,7 @@ START_TEST(a_version_stays_if_its_tags_have_changed)
     rule->tags = job.rules->document;
     rule->days = rule->noncurrent_days = 1;
 
-    /* The job has decided to remove the oldest version, but has not begun its edit. */
+    /* The job has read the oldest version's tags, but has not acted on them yet. */
     start_job();
     for (int i = 0; i < (versions == 2 ? 2 : 1); i++)
         continue_job();
