@@ -156,19 +156,14 @@ static bool check_known(const struct membership *members, const char *word)
 
 /* --- The disks that a rebuild or a reconciliation must read --- */
 
-static bool refuse_absent(const char *disk, const char *remedy)
+static bool refuse_absent(const struct index_plan *plan, const char *disk, const char *remedy)
 {
+    SCOPED_BUF store = BUF_INIT;
+    if (!plan->is_service)
+        buf_addf(&store, " --store %s", plan->home.path);
     output_error("the new index needs all disks, but %s is not available. %s, and run this command "
-                 "again. If that disk is lost for good, run 'larder rebuild --forget %s'",
-                 disk, remedy, disk);
-    return false;
-}
-
-static bool refuse_working(const char *disk)
-{
-    output_error("%s still works, so it is not given up. Leave it out of --forget, or stop using "
-                 "that disk first",
-                 disk);
+                 "again. If that disk is lost for good, run 'larder rebuild%s%s --forget %s'",
+                 disk, remedy, buf_text(&store), plan->takes_over ? " --take-over" : "", disk);
     return false;
 }
 
@@ -185,10 +180,13 @@ static bool check_own_disks(const struct job *job, const struct index_plan *plan
         const struct disk *disk = &members->disks[i];
         bool works = disk_survey_condition(&job->survey, disk) == DISK_WORKS;
         bool is_forgotten = new_index_forgets_disk(plan, disk);
-        if (works && is_forgotten)
-            return refuse_working(disk->path);
+        if (works && is_forgotten) {
+            output_error("%s still works, so it is not given up. Leave it out of --forget",
+                         disk->path);
+            return false;
+        }
         if (!works && !is_forgotten && disk->initialized)
-            return refuse_absent(disk->path, "Mount it");
+            return refuse_absent(plan, disk->path, "Mount it");
     }
     return true;
 }
@@ -233,7 +231,7 @@ static bool check_volume(const struct job *job, const struct index_plan *plan,
     if (!responds && (is_forgotten || volume->lost))
         return true;
     if (!responds || !health.disk_count || !*health.id)
-        return refuse_absent(volume->address, "Start that machine, and mount its disks");
+        return refuse_absent(plan, volume->address, "Start that machine, and mount its disks");
 
     if (may_be_separate(job, plan, volume, health.disks[0].owner)) {
         output_error("%s was last used by another master than this machine's disks",
