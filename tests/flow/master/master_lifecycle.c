@@ -7,6 +7,7 @@
 #include "master/s3/lifecycle/lifecycle_page.h"
 #include "master/s3/multipart/expiry.h"
 #include "tests/flow/master/versions_fixture.h"
+#include "tests/unit/rows.h"
 
 enum { VERSIONS_MAX = 5, RULES_MAX = 2 };
 
@@ -155,15 +156,35 @@ static void change_tags(uint64_t sidecar_generation)
     store_record(&key, &rec);
 }
 
+static const struct tag_race {
+    const char *name;
+    enum versioning versioning;
+    int versions;
+    bool had_sidecar, changes;
+} tag_races[] = {
+    {"no versioning", VERSIONING_NEVER, 1, false, false},
+    {"no versioning, changed", VERSIONING_NEVER, 1, false, true},
+    {"no versioning, with a sidecar", VERSIONING_NEVER, 1, true, false},
+    {"no versioning, with a sidecar, changed", VERSIONING_NEVER, 1, true, true},
+    {"current", VERSIONING_ENABLED, 1, false, false},
+    {"current, changed", VERSIONING_ENABLED, 1, false, true},
+    {"current, with a sidecar", VERSIONING_ENABLED, 1, true, false},
+    {"current, with a sidecar, changed", VERSIONING_ENABLED, 1, true, true},
+    {"noncurrent", VERSIONING_ENABLED, 2, false, false},
+    {"noncurrent, changed", VERSIONING_ENABLED, 2, false, true},
+    {"noncurrent, with a sidecar", VERSIONING_ENABLED, 2, true, false},
+    {"noncurrent, with a sidecar, changed", VERSIONING_ENABLED, 2, true, true},
+};
+
+enum { TAG_RACES = sizeof tag_races / sizeof *tag_races };
+
 START_TEST(a_version_stays_if_its_tags_have_changed)
 {
+    const struct tag_race *row = &tag_races[_i];
     const char *tag = "<Tag><Key>temp</Key><Value>yes</Value></Tag>";
-    bool changes = _i & 1, had_sidecar = _i & 2;
-    int versions = _i / 4; /* 0 is a bucket without versioning. */
-    add_version(versions ? VERSIONING_ENABLED : VERSIONING_NEVER);
-    if (versions == 2)
-        add_version(VERSIONING_ENABLED);
-    if (had_sidecar)
+    for (int i = 0; i < row->versions; i++)
+        add_version(row->versioning);
+    if (row->had_sidecar)
         change_tags(0);
 
     struct lifecycle_rule *rule = add_rule();
@@ -173,14 +194,14 @@ START_TEST(a_version_stays_if_its_tags_have_changed)
 
     /* The job has read the oldest version's tags, but has not acted on them yet. */
     start_job();
-    for (int i = 0; i < (versions == 2 ? 2 : 1); i++)
+    for (int i = 0; i < row->versions; i++)
         continue_job();
-    ck_assert(job.resume && !job.done);
+    ck_row(job.resume && !job.done);
 
     /* It removes the version only if the tags have not changed meanwhile. */
-    if (changes)
-        change_tags(had_sidecar);
-    ck_assert_uint_eq(finish_job(), !changes);
+    if (row->changes)
+        change_tags(row->had_sidecar);
+    ck_row(finish_job() == (row->changes ? 0 : 1));
 }
 END_TEST
 
@@ -221,7 +242,7 @@ END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{a_version_stays_if_its_tags_have_changed, 12},
+    const struct played tests[] = {{a_version_stays_if_its_tags_have_changed, TAG_RACES},
                                    {a_version_stays_if_it_has_become_one_to_keep, 5},
                                    {the_job_continues_after_its_own_deletions, 1},
                                    {NULL, 0}};

@@ -8,6 +8,7 @@
 #include "tests/flow/fakes/fake_loop.h"
 #include "tests/flow/fakes/fake_master.h"
 #include "tests/flow/fakes/fake_volumes.h"
+#include "tests/unit/rows.h"
 
 enum { AFTER_MS = 10000, BORN_MS = WALL_MS - 100000, STORED_MS = WALL_MS - 50000, PAUSE_MS = 200 };
 
@@ -247,30 +248,44 @@ START_TEST(a_copy_that_may_be_needed_stays)
 }
 END_TEST
 
-/* Nothing has flagged the key yet. The file is too young to be an orphan in the second half of the
- * cases, and the key is locked at first. */
+static const struct surplus {
+    const char *name;
+    uint64_t stored_ms;   /* A young file cannot be an orphan yet. */
+    const char *response; /* The response for the listed replica. */
+} surpluses[] = {
+    {"old, missing", STORED_MS, "404"},
+    {"old, no response", STORED_MS, "-"},
+    {"old, an error", STORED_MS, "500"},
+    {"old, another MD5", STORED_MS, "200=00000000000000000000000000000002"},
+    {"young, missing", WALL_MS, "404"},
+    {"young, no response", WALL_MS, "-"},
+    {"young, an error", WALL_MS, "500"},
+    {"young, another MD5", WALL_MS, "200=00000000000000000000000000000002"},
+};
+
+enum { SURPLUSES = sizeof surpluses / sizeof *surpluses };
+
+/* Nothing has flagged the key yet, and the key is locked at first. */
 START_TEST(a_surplus_copy_is_taken_back_if_the_others_are_bad)
 {
-    static const char *const responses[] = {"404", "-", "500",
-                                            "200=00000000000000000000000000000002"};
-
+    const struct surplus *row = &surpluses[_i];
     index_holds(VALUE, "");
     fake_lock.taken = true;
 
-    walk_to_file(NAME ".7", _i < 4 ? STORED_MS : WALL_MS);
+    walk_to_file(NAME ".7", row->stored_ms);
     loop_turns();
     fake_lock.taken = false;
     time_passes(PAUSE_MS);
 
     /* The listed replica is bad, so the surplus file is checked. */
-    volumes_answer(responses[_i % 4]);
+    volumes_answer(row->response);
     ck_trace("lock ask:HEAD(v2:1@7) ask:HEAD(v1:1@7) ");
     volumes_answer("200=00000000000000000000000000000001");
 
     /* The file is intact, so it joins the record, and the key is flagged. */
     index_commits();
     ck_assert_str_eq(fake_index.value, VALUE ",v1:1");
-    ck_assert_ptr_nonnull(strstr(fake_index.work, "suspect"));
+    ck_row(strstr(fake_index.work, "suspect"));
     walk_is_over(1, 0);
 }
 END_TEST
@@ -726,7 +741,7 @@ int main(void)
                                    {a_shard_removes_nothing_while_keys_move, 3},
                                    {what_a_record_knows_stays, 6},
                                    {a_copy_that_may_be_needed_stays, 5},
-                                   {a_surplus_copy_is_taken_back_if_the_others_are_bad, 8},
+                                   {a_surplus_copy_is_taken_back_if_the_others_are_bad, SURPLUSES},
                                    {a_reused_name_is_not_taken_back_without_an_md5, 1},
                                    {a_young_surplus_copy_stays, 1},
                                    {a_scan_resumes_at_a_slice, 1},

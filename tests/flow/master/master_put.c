@@ -16,6 +16,7 @@
 #include "tests/flow/fakes/fake_replicate.h"
 #include "tests/flow/fakes/fake_route.h"
 #include "tests/flow/fakes/fake_volumes.h"
+#include "tests/unit/rows.h"
 
 #define OLD_MD5   "00000000000000000000000000000001"
 #define OLD_VALUE "HASH" OLD_MD5 "v1:1,v2:1,v3:1"
@@ -468,25 +469,41 @@ START_TEST(the_upload_fails_before_the_body_is_over)
 }
 END_TEST
 
-/* The client disconnects, stalls or sends bad chunks. That happens before the first byte, in the
- * middle, while the window is full, or after the last byte. */
+static const struct broken_body {
+    const char *name, *trace;
+    size_t sent; /* The client sends this many of the five bytes first. */
+    enum status why;
+    bool fills_window;
+} broken_bodies[] = {
+    {"disconnects at the start", "unlock reply:400 ", 0, ST_CLOSED, false},
+    {"disconnects in the middle", "unlock reply:400 ", 3, ST_CLOSED, false},
+    {"disconnects at a full window", "unlock reply:400 ", 5, ST_CLOSED, true},
+    {"disconnects after the last byte", "unlock reply:400 ", 5, ST_CLOSED, false},
+    {"stalls at the start", "unlock reply:408 ", 0, ST_TIMEOUT, false},
+    {"stalls in the middle", "unlock reply:408 ", 3, ST_TIMEOUT, false},
+    {"stalls at a full window", "unlock reply:408 ", 5, ST_TIMEOUT, true},
+    {"stalls after the last byte", "unlock reply:408 ", 5, ST_TIMEOUT, false},
+    {"a bad chunk at the start", "unlock reply:400 ", 0, ST_BAD_REQUEST, false},
+    {"a bad chunk in the middle", "unlock reply:400 ", 3, ST_BAD_REQUEST, false},
+    {"a bad chunk at a full window", "unlock reply:400 ", 5, ST_BAD_REQUEST, true},
+    {"a bad chunk after the last byte", "unlock reply:400 ", 5, ST_BAD_REQUEST, false},
+};
+
+enum { BROKEN_BODIES = sizeof broken_bodies / sizeof *broken_bodies };
+
 START_TEST(the_body_breaks_off)
 {
-    static const enum status why[] = {ST_CLOSED, ST_TIMEOUT, ST_BAD_REQUEST};
-    static const char *const traces[] = {"unlock reply:400 ", "unlock reply:408 ",
-                                         "unlock reply:400 "};
-
+    const struct broken_body *row = &broken_bodies[_i];
     start_body();
-    int point = _i % 4;
-    if (point == 2)
+    if (row->fills_window)
         uploads.room = 2;
-    if (point)
-        (void)client_sends("value", point == 1 ? 3 : 5);
-    client_ends(why[_i / 4]);
-    ck_trace(traces[_i / 4]);
+    if (row->sent)
+        (void)client_sends("value", row->sent);
 
     /* The client gets one response, and the intent stays for the janitor. */
-    ck_assert_uint_eq(client.answers, 1);
+    client_ends(row->why);
+    ck_trace(row->trace);
+    ck_row(client.answers == 1);
     ck_index("", INTENT);
 }
 END_TEST
@@ -708,7 +725,7 @@ int main(void)
                                    {the_upload_cannot_be_started, 1},
                                    {the_upload_fails, 3},
                                    {the_upload_fails_before_the_body_is_over, 2},
-                                   {the_body_breaks_off, 12},
+                                   {the_body_breaks_off, BROKEN_BODIES},
                                    {a_chunked_body_is_empty_or_too_long, 1},
                                    {memory_may_run_out_anywhere, 1},
                                    {NULL, 0}};

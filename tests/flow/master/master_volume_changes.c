@@ -191,14 +191,27 @@ START_TEST(the_index_has_it_before_the_table)
 }
 END_TEST
 
+/* How the commit of each row of `changes` fails. */
+static const struct commit_failure {
+    enum status st;
+    const char *trace;
+} commit_failures[] = {
+    {ST_IO, "reply:500 "},       {ST_NO_SPACE, "reply:507 "}, {ST_IO, "reply:500 "},
+    {ST_NO_SPACE, "reply:507 "}, {ST_IO, "reply:500 "},
+};
+
+_Static_assert(sizeof commit_failures / sizeof *commit_failures == CHANGES, "one row per change");
+
 START_TEST(the_index_cannot_be_written)
 {
+    const struct commit_failure *row = &commit_failures[_i];
     fake_index.fail_at = _i == REMOVAL ? 2 : 1;
-    fake_index.fail_with = _i % 2 ? ST_NO_SPACE : ST_IO;
+    fake_index.fail_with = row->st;
+
     play_to_commit(_i);
     index_commits();
     ck_assert_int_ge(client.status, 500);
-    ck_trace(_i % 2 ? "reply:507 " : "reply:500 ");
+    ck_trace(row->trace);
     ck_assert_str_ne(fake_index.value, changes[_i].value);
     ck_assert_int_eq(facts_of(name_of(_i)).draining, _i == REMOVAL);
     ck_assert(!facts_of(name_of(_i)).removed);
@@ -267,15 +280,31 @@ START_TEST(keys_cannot_be_counted)
 }
 END_TEST
 
+static const struct absent_volume {
+    handler *handler;
+    const char *query; /* The query of the request for the removed volume. */
+} absent_volumes[] = {
+    {volume_changes_drain, ""},
+    {volume_changes_remove, ""},
+    {volume_changes_drain, "lost"},
+    {volume_changes_remove, "lost"},
+};
+
+enum { ABSENT_VOLUMES = sizeof absent_volumes / sizeof *absent_volumes };
+
 START_TEST(a_volume_that_is_not_there)
 {
-    static handler *const handlers[] = {volume_changes_drain, volume_changes_remove};
-    operator_asks(handlers[_i % 2], "", "http://v8:1");
+    const struct absent_volume *row = &absent_volumes[_i];
+
+    /* An unknown volume gets 404. */
+    operator_asks(row->handler, "", "http://v8:1");
     ck_trace("read reply:404 ");
+
+    /* So does a volume that has been removed. */
     struct volume_facts facts = facts_of("v2:1");
     facts.removed = true;
     ck_assert_int_eq(volumes_set(members, "v2:1", &facts), ST_OK);
-    operator_asks(handlers[_i % 2], _i / 2 ? "lost" : "", "http://v2:1");
+    operator_asks(row->handler, row->query, "http://v2:1");
     ck_trace("read reply:404 ");
 }
 END_TEST
@@ -457,7 +486,7 @@ int main(void)
                                    {a_volume_with_work_is_not_removed, 4},
                                    {a_volume_is_drained_before_it_is_removed, 2},
                                    {keys_cannot_be_counted, 2},
-                                   {a_volume_that_is_not_there, 4},
+                                   {a_volume_that_is_not_there, ABSENT_VOLUMES},
                                    {what_is_added_is_asked_who_it_is, 1},
                                    {no_name, 7},
                                    {the_client_goes_away, 1},

@@ -142,14 +142,20 @@ START_TEST(test_replaced_value)
 }
 END_TEST
 
+static const struct big_upload {
+    bool in_chunks;
+    int error;
+} big_uploads[] = {{false, EIO}, {false, ENOSPC}, {true, EIO}, {true, ENOSPC}};
+
 /* A chunked upload takes many writes and a sync_file_range. An upload of known length bypasses the
  * page cache. */
 START_TEST(test_big_value)
 {
+    const struct big_upload *row = &big_uploads[_i];
     char *big = make_big();
-    in_chunks = _i / 2;
+    in_chunks = row->in_chunks;
     struct scenario scenario = {.value = big, .len = in_chunks ? BIG : DIRECT};
-    try_all(&scenario, errors[_i % 2]);
+    try_all(&scenario, row->error);
     in_chunks = false;
     free(big);
 }
@@ -181,15 +187,22 @@ START_TEST(test_past_the_page_cache)
 }
 END_TEST
 
+static const struct interruption {
+    bool in_chunks;
+    enum fault_kind fault;
+} interruptions[] = {
+    {false, FAULT_SHORT}, {false, FAULT_ERROR}, {true, FAULT_SHORT}, {true, FAULT_ERROR}};
+
 START_TEST(test_short_and_interrupted_writes)
 {
+    const struct interruption *row = &interruptions[_i];
     char *big = make_big();
-    in_chunks = _i / 2;
+    in_chunks = row->in_chunks;
     struct scenario scenario = {.value = big, .len = in_chunks ? BIG : DIRECT};
 
     for (unsigned k = 1; k < 12; k++) {
         begin(&scenario);
-        faults_arm(_i % 2 ? FAULT_ERROR : FAULT_SHORT, EINTR, k);
+        faults_arm(row->fault, EINTR, k);
         int status = ask("PUT", path, big, scenario.len, NULL);
         faults_disarm();
 
@@ -283,9 +296,10 @@ int main(void)
     tcase_set_timeout(tcase, 110);
     tcase_add_loop_test(tcase, test_new_value, 0, 2);
     tcase_add_loop_test(tcase, test_replaced_value, 0, 2);
-    tcase_add_loop_test(tcase, test_big_value, 0, 4);
+    tcase_add_loop_test(tcase, test_big_value, 0, sizeof big_uploads / sizeof *big_uploads);
     tcase_add_loop_test(tcase, test_past_the_page_cache, 0, 3);
-    tcase_add_loop_test(tcase, test_short_and_interrupted_writes, 0, 4);
+    tcase_add_loop_test(tcase, test_short_and_interrupted_writes, 0,
+                        sizeof interruptions / sizeof *interruptions);
     tcase_add_test(tcase, test_no_attributes);
     tcase_add_test(tcase, test_temp_file_that_stays);
     tcase_add_test(tcase, test_full_is_not_for_ever);
