@@ -18,6 +18,10 @@ class Init(JobsTest):
             harmless 2 'without a scheme' larder init --advertise https://store1:9000 {DIRS}
             harmless 2 'root-user is not valid' larder init --root-user 'a b' {DIRS}
 
+            install -m 644 /dev/stdin /etc/larder/root-password <<<'my own password'
+            refuses 'every user of this machine can read' larder init {DIRS}
+            chgrp larder /etc/larder/root-password; chmod 640 /etc/larder/root-password
+
             cp {CONF} ~/conf
             echo 'dir = /mnt/disk2/mine' >>{CONF}
             refuses 'lists other directories' larder init {DIRS}
@@ -29,7 +33,8 @@ class Init(JobsTest):
             cat ~/conf - >{CONF} <<<'s3 = 3000'
             cp {CONF} ~/conf
             expect 1 'was undone.*was not created' larder init {DIRS}
-            cmp {CONF} ~/conf"""))
+            cmp {CONF} ~/conf
+            says 'my own password' cat /etc/larder/root-password"""))
 
     def test_it_never_replaces_a_store(self):
         self.check(self.installed("store1", 2), on("store1", f"""

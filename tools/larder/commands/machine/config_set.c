@@ -224,6 +224,22 @@ static bool set_before_store(struct job *job)
     return true;
 }
 
+/* Undoing an edit does not drop a value that the failed start has already recorded. */
+static bool restart(struct job *job)
+{
+    const struct new_settings *settings = job->options.details;
+    if (job_restart_or_undo(job))
+        return true;
+
+    for (size_t i = 0; i < settings->count; i++) {
+        const struct setting_spec *spec = settings->items[i].spec;
+        if (spec->memory == BY_DISKS || spec->memory == BY_STORE)
+            output_error("the new value of %s may be remembered. Check it with 'larder config %s'",
+                         spec->name, spec->name);
+    }
+    return false;
+}
+
 static bool set_in_store(struct job *job)
 {
     struct settings_report report;
@@ -236,7 +252,7 @@ static bool set_in_store(struct job *job)
         return false;
     if (job_end_if_dry_run(job))
         return true;
-    if (needs_restart && !job_restart_or_undo(job))
+    if (needs_restart && !restart(job))
         return false;
 
     if (!job_await_disks(job) || !job_await(job, has_store_decided, "the store has the setting") ||

@@ -6,6 +6,7 @@
  * password and the directories exist before server.conf names them.
  */
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/access/account_text.h"
@@ -164,6 +165,24 @@ static bool check_unused(const struct job *job)
     return false;
 }
 
+/* Checks that a password that the operator has chosen is not open to the machine's other users. */
+static bool check_password(const struct job *job)
+{
+    SCOPED_BUF usual = BUF_INIT;
+    struct stat info;
+    server_conf_find_password(&job->service, &usual);
+    const char *path = job->conf.options.root_password_file;
+    if (!path)
+        path = buf_text(&usual);
+
+    if (stat(path, &info) || !(info.st_mode & S_IROTH))
+        return true;
+    output_error("every user of this machine can read the administrator's password. Run 'chgrp "
+                 "larder %s' and 'chmod 640 %s', and then this command again",
+                 path, path);
+    return false;
+}
+
 /* Surveys the job's directories in place of those in server.conf, and checks that they are new. */
 static bool check_directories(struct job *job)
 {
@@ -189,7 +208,7 @@ static bool check_directories(struct job *job)
 /* The text of server.conf is edited first, because that needs the survey of its own directories. */
 static bool plan(struct job *job)
 {
-    if (!check_unused(job) || !edit_conf(job) || !check_directories(job))
+    if (!check_unused(job) || !check_password(job) || !edit_conf(job) || !check_directories(job))
         return false;
 
     say("A new store will be created on %zu disk%s, with the index in %s.\n", job->count,
@@ -253,9 +272,11 @@ static bool create_store(struct job *job)
 
 /* --- The verdict --- */
 
+/* A new store knows which failures it survives once it has counted its replicas. */
 static bool is_ready(const struct job *job)
 {
-    return job->store.status.ready;
+    const struct store_status *status = &job->store.status;
+    return status->ready && (status->survives.known || status->census.whole);
 }
 
 /* Prints a service's URL, unless it is turned off. `port` is its line in server.conf, or NULL. */
@@ -365,8 +386,6 @@ static bool check_options(const struct init_options *init)
     }
 
     const char *why = init->root_user ? account_text_check_name(init->root_user) : NULL;
-    if (init->root_user && !why && !conf_edit_can_put(init->root_user))
-        why = "server.conf cannot hold its quotation marks";
     if (why)
         output_error("--root-user is not valid: %s", why);
     return !why;
