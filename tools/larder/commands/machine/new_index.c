@@ -26,7 +26,8 @@
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/question.h"
 
-/* A backup is restored under this name while the store may still run. */
+/* A directory beside the index. A backup is restored there while the store may still run, and the
+ * reconciliation later uses it as scratch space. */
 #define STAGED "index.restored"
 
 /* --- Consent --- */
@@ -74,6 +75,15 @@ static bool confirm(struct job *job, const struct index_plan *plan)
 
 /* --- Changing the directories --- */
 
+static bool remove_staged(const struct index_plan *plan)
+{
+    struct disk home = plan->home;
+    home.fd = open(home.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool ok = files_remove_directory(&home, STAGED);
+    (void)close(home.fd);
+    return ok;
+}
+
 /* Checks the backup and, unless this is a dry run, restores it as STAGED. */
 static bool stage_backup(const struct job *job, const struct index_plan *plan)
 {
@@ -82,13 +92,10 @@ static bool stage_backup(const struct job *job, const struct index_plan *plan)
     if (job->options.dry_run)
         return backup_restore(plan->backup_fd, name, plan->owner.store, NULL);
 
-    struct disk home = plan->home;
-    home.fd = open(home.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool ok = files_remove_directory(&home, STAGED); /* A killed run may have left it. */
-    (void)close(home.fd);
-
-    buf_addf(&path, "%s/" STAGED, home.path);
-    return ok && backup_restore(plan->backup_fd, name, plan->owner.store, buf_text(&path));
+    if (!remove_staged(plan)) /* A killed run may have left it. */
+        return false;
+    buf_addf(&path, "%s/" STAGED, plan->home.path);
+    return backup_restore(plan->backup_fd, name, plan->owner.store, buf_text(&path));
 }
 
 static bool set_index_aside(const struct disk *home)
@@ -226,6 +233,20 @@ static bool change_service(struct job *job, const struct index_plan *plan)
     return service_run(&job->service, &setup, NULL, &banner);
 }
 
+/* The scratch database is as large as an index, so it goes to the index's disk and not to /tmp. */
+static bool reconcile(const struct job *job, const struct index_plan *plan)
+{
+    SCOPED_BUF scratch = BUF_INIT;
+    buf_addf(&scratch, "%s/" STAGED, plan->home.path);
+    if (!files_create_directory(buf_text(&scratch)))
+        return false;
+
+    output_note("Adding the changes since the backup.");
+    const char *const verify[] = {"verify", "--repair", "--scratch", buf_text(&scratch), NULL};
+    bool is_complete = job_run_command(job, verify, NULL);
+    return remove_staged(plan) && is_complete;
+}
+
 /* Prints the store's problems, which include a clock that the new index does not trust. Returns
  * false if one of them affects clients. */
 static bool judge_store(struct job *job)
@@ -258,7 +279,7 @@ static bool await_index(struct job *job, const struct index_plan *plan)
 
     bool is_complete = true;
     if (plan->source == FROM_BACKUP)
-        is_complete = job_run_command(job, (const char *[]){"verify", "--repair", NULL}, NULL);
+        is_complete = reconcile(job, plan);
     else
         say("The index is rebuilt. 'journalctl -u " SERVICE_UNIT "' has the summary, which names "
             "any\nobjects that need attention.\n");
@@ -295,7 +316,6 @@ static bool replace_in_service(struct job *job)
         output_note("'journalctl -fu " SERVICE_UNIT "' shows the progress of the rebuild.");
     if (!service_start(&job->service) || !job_reload(job) || !job_require_store(job))
         return false;
-    service_unlock(&job->service);
     return await_index(job, &plan);
 }
 

@@ -191,23 +191,28 @@ static bool check_own_disks(const struct job *job, const struct index_plan *plan
     return true;
 }
 
-/* Returns whether another master than this machine's may have written to the volume last. Every
- * master claims all disks that it reaches, so a volume in another epoch was either down or with
- * another master. The second is possible only in a store that has had failover. */
-static bool may_be_separate(const struct job *job, const struct index_plan *plan,
-                            const struct member_volume *volume, const char *owner_line)
+/* Every master claims all disks that it reaches. A volume in another epoch than the index's disk
+ * was therefore either down, or with another master. */
+bool new_index_may_be_separate(const struct owner *home, const struct owner *other,
+                               const char *host)
+{
+    if (!home->store[0] || !other->store[0])
+        return false;
+    return strcmp(other->epoch.id, home->epoch.id) != 0 && !address_has_host(other->master, host);
+}
+
+static bool is_in_doubt(const struct job *job, const struct index_plan *plan,
+                        const struct member_volume *volume, const char *owner_line)
 {
     const struct membership *members = job->survey.members;
     const struct listed_volume *entry = volume_list_by_name(&job->store.volumes, volume->name);
-    struct owner owner;
     if (entry && entry->stale)
         return true;
-    if (!members->roster || !members->roster->remembers_options || !plan->owner.store[0] ||
-        !owner_parse(&owner, owner_line))
-        return false;
 
-    return strcmp(owner.epoch.id, plan->owner.epoch.id) != 0 &&
-           !address_has_host(owner.master, members->host);
+    struct owner owner;
+    bool has_had_failover = members->roster && members->roster->remembers_options;
+    return has_had_failover && owner_parse(&owner, owner_line) &&
+           new_index_may_be_separate(&plan->owner, &owner, members->host);
 }
 
 /* Checks that a volume of another machine can be read, and sets `*is_doubtful` if its files may
@@ -233,7 +238,7 @@ static bool check_volume(const struct job *job, const struct index_plan *plan,
     if (!responds || !health.disk_count || !*health.id)
         return refuse_absent(plan, volume->address, "Start that machine, and mount its disks");
 
-    if (may_be_separate(job, plan, volume, health.disks[0].owner)) {
+    if (is_in_doubt(job, plan, volume, health.disks[0].owner)) {
         output_error("%s was last used by another master than this machine's disks",
                      volume->address);
         *is_doubtful = true;

@@ -28,6 +28,10 @@ bool new_index_plan(struct job *job, struct index_plan *plan) MUST_CHECK;
 bool new_index_forgets_disk(const struct index_plan *plan, const struct disk *disk) MUST_CHECK;
 bool new_index_forgets_volume(const struct index_plan *plan, const struct membership *members,
                               const struct member_volume *volume) MUST_CHECK;
+/* Returns whether a volume with the owner `other` may have files from a separate store. `home` owns
+ * the index's disk on the machine `host`. An owner that is unknown is all zeros. */
+bool new_index_may_be_separate(const struct owner *home, const struct owner *other,
+                               const char *host) MUST_CHECK;
 /* Returns whether this machine's master follows or leads the cluster's log. */
 bool new_index_is_fetched(const struct job *job) MUST_CHECK;
 

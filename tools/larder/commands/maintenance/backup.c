@@ -577,17 +577,17 @@ static enum status load(struct backup *backup)
     return st ? st : ST_CORRUPT;
 }
 
-static void report_contents(const struct backup *backup, const char *where, const char *name)
+static void report_contents(const struct backup *backup, const char *name)
 {
     SCOPED_BUF text = BUF_INIT;
     progress_counts(&text, "# keys, as of ", &backup->keys);
     add_time(&text, backup);
-    say("%s %s has %s.\n", where, name, buf_text(&text));
+    say("The index in %s has %s.\n", name, buf_text(&text));
 }
 
 static void report_restore(const struct backup *backup, const char *db)
 {
-    report_contents(backup, "The index in", db);
+    report_contents(backup, db);
     if (backup->shard)
         say("Start the master of shard %u on it. Add --join URL if other shards have new "
             "addresses.\n"
@@ -637,7 +637,7 @@ bool backup_restore(int fd, const char *file, const char *store, const char *db)
     struct backup backup = {.file = name_input(file), .fd = fd};
     enum status st = restore(&backup, store, db);
     if (!st)
-        report_contents(&backup, "The backup in", backup.file);
+        report_contents(&backup, backup.file);
 
     backup.fd = -1; /* The caller closes it. */
     backup_release(&backup);
