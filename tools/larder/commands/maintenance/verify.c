@@ -866,6 +866,12 @@ struct verify_result verify_unreadable(const struct verify_plan *plan, verify_vi
     return run_plan(&verify, plan);
 }
 
+struct verify_result verify_listed(const struct verify_plan *plan)
+{
+    struct verify verify = {VERIFY_DEFAULTS};
+    return run_plan(&verify, plan);
+}
+
 struct verify_result verify_old_disks(const struct verify_plan *plan, char *const *dirs, int count,
                                       const struct old_disk_hooks *hooks)
 {
