@@ -109,7 +109,12 @@ class ConfigSet(JobsTest):
             {SIGN_IN.format(user="owner", port=9100)}
 
             says 'name is a.example,b.example' larder config set name 'a.example, b.example' relay yes
-            says 'name is none.*relay is off' larder config set name '' relay off"""))
+            says 'name is none.*relay is off' larder config set name '' relay off
+
+            systemctl stop larder-server
+            says 'applies when you run .systemctl start' larder config set s3 9200
+            says inactive systemctl show --value -p ActiveState larder-server
+            systemctl start larder-server; {SIGN_IN.format(user="owner", port=9200)}"""))
 
     def test_three_machines(self):
         join = f"ssh store1 larder token | larder join {DIRS}"

@@ -137,8 +137,7 @@ class ProductionTest(MachinesTest):
             + switch_failover("store1", "--no-failover")
             + await_status("store1", "Failover is turned off")
             + restore_index("store1", "store2") + on("store1", COMPARE_FILES)
-            + runbook("store1", "Move the index away")
-            + runbook("store1", "Rebuild the index from the objects") + on("store1", "larder verify")
+            + on("store1", "larder rebuild --yes; larder verify")
             + on("store2", "run_night --no-deletion")  # A rebuild makes the copy withhold deletions.
             + switch_failover("store1", "--failover") + await_failover("store1")
             + by_hand.replace_disk(self, "store2", "/mnt/disk2")

@@ -132,10 +132,12 @@ static bool plan(struct job *job, const struct settings_report *report)
     for (size_t i = 0; i < settings->count; i++)
         if (!check_for_store(job, &settings->items[i]))
             return false;
-    if (!job_check_temporary(job) || !job_check_other_disks(job, false))
-        return false;
-
     if (!announce(job, report) && !confirm(job))
+        return false;
+    if (job->service.is_stopped)
+        return true;
+
+    if (!job_check_temporary(job) || !job_check_other_disks(job, false))
         return false;
     job_examine_others(job);
     return job_announce_restart(job);
@@ -211,16 +213,17 @@ static bool judge(const struct job *job)
 
 /* --- The job --- */
 
-/* Only writes the lines, because a start would create a store. */
-static bool set_before_store(struct job *job)
+/* Only writes the lines. A start could create a store, or undo what the operator has stopped the
+ * service for. `next` says what applies them. */
+static bool save_only(struct job *job, const char *next)
 {
     if (job_end_if_dry_run(job))
         return true;
     if (!job_save(job))
         return false;
 
-    say("Saved in %s, for the store that 'larder init' or 'larder join' sets up.\n",
-        buf_text(&job->service.conf_path));
+    say("Saved in %s. The change applies when you run %s.\n", buf_text(&job->service.conf_path),
+        next);
     return true;
 }
 
@@ -250,6 +253,8 @@ static bool set_in_store(struct job *job)
 
     if (!may_continue)
         return false;
+    if (job->service.is_stopped)
+        return save_only(job, "'systemctl start " SERVICE_UNIT "'");
     if (job_end_if_dry_run(job))
         return true;
     if (needs_restart && !restart(job))
@@ -275,7 +280,7 @@ static bool set(struct job *job)
     }
 
     if (!job->survey.members && access(SERVICE_STATE_FILE, F_OK))
-        return set_before_store(job);
+        return save_only(job, "'larder init' or 'larder join'");
     if (!job_require_store(job))
         return false;
     return set_in_store(job);
