@@ -55,8 +55,7 @@ def runbook(host, heading, steps=None, page=None, **fill):
 def restore_index(host, source):
     """Returns a script that restores the backup of the index that the machine `source` has made."""
     return (on(host, f"scp {source}:/var/backups/larder/index index.backup")
-            + runbook(host, "Move the index away")
-            + runbook(host, "Restore the index from a backup", BACKUP="index.backup")
+            + runbook(host, "Restore the index from a backup", BACKUP="--yes index.backup")
             + on(host, "larder verify"))
 
 

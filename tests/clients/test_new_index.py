@@ -1,9 +1,10 @@
 """`larder rebuild` and `larder restore` replace the index of the package's service."""
 import by_hand
 from jobs import CONF, VERIFY, JobsTest
-from machines import HOSTS, START, STOP, on
+from machines import HOSTS, START, STOP, on, runbook
 
 HOME = "/mnt/disk1/larder"
+REBUILD, RESTORE = "Rebuild the index from the objects", "Restore the index from a backup"
 CORRUPT = f"{STOP}; echo corrupt >{HOME}/index/CURRENT; {START} || true"
 # Sets $advice to the last command `larder rebuild` that the service's log quotes.
 READ_ADVICE = """advice=$(journalctl -u larder-server | grep -o "larder rebuild[^']*" | tail -n 1)"""
@@ -35,6 +36,12 @@ class OneMachine(JobsTest):
             says 'keys written after the backup.*'{SERVING} larder restore --yes backup
             test -z "$(find {HOME} ! -user larder)"
             {VERIFY}; run_night --no-deletion"""))
+
+    def test_the_commands_of_the_manual_replace_a_deleted_index(self):
+        lose = on("store1", f"{STOP}; rm -r {HOME}/index")
+        self.check(self.alone("store1", 1), on("store1", "larder backup backup; fill"),
+                   lose, runbook("store1", RESTORE, BACKUP="backup"), on("store1", VERIFY),
+                   lose, runbook("store1", REBUILD), on("store1", VERIFY))
 
     def test_a_killed_command_is_finished_by_the_next(self):
         self.check(self.alone("store1", 2), on("store1", f"""
@@ -91,3 +98,16 @@ class ThreeMachines(JobsTest):
             lose_all(*HOSTS), on("store1", f"""
             says {SERVING} larder restore --yes --take-over backup
             {AWAIT_FAILOVER}; {VERIFY}"""))
+
+    def test_a_separate_store_stays_out_of_the_index(self):
+        self.check(self.store(), on("store2", STOP), on("store3", STOP), on("store1", f"""
+            {STOP}; {by_hand.set_up("--sole-master")}; {START}
+            larder verify --repair --without store2,store3
+            {CORRUPT}"""), on("store2", START), on("store3", f"""
+            {START}; await 'echo separate | larder put separate'"""), on("store1", """
+            refuses 'separate store.*add --allow-loss' larder rebuild --yes
+            refuses 'separate store.*add --allow-loss' larder restore --yes backup
+            refuses 'still responds' larder rebuild --yes --allow-loss --forget store2,store3"""),
+            on("store2", STOP), on("store3", STOP), on("store1", """
+            larder rebuild --yes --allow-loss --forget store2,store3 || true
+            intact; expect 1 '' larder get separate"""))

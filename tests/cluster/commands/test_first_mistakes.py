@@ -181,8 +181,8 @@ class OpenStore(ServerTest):
         for prefix in ("dosc", "docs/"):
             self.assertEqual(self.larder("ls", prefix), ("", ""))
 
-    def test_rebuild_refers_to_the_procedure_for_this_store(self):
-        self.assertIn("'larder server' rebuilds", self.larder("rebuild", status=2)[1])
+    def test_rebuild_refuses_a_running_store(self):
+        self.assertIn("Stop it, and run this command again", self.larder("rebuild", status=1)[1])
 
     def test_a_url_without_a_key(self):
         self.assertIn(b"GET /?list", self.expect(self.store.request("GET", "/"), 400).body)

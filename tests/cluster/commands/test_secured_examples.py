@@ -21,11 +21,12 @@ DEPARTURES = "add-volume drain retire remove-volume".split()
 # An example must work unless it is listed here, so a new command is tested without further ado.
 LEFT_OUT = {
     "creates a store": r"larder server",
-    "controls the service, which the release tier does under systemd": r"larder (disk|token|join)",
+    "controls the service, which the release tier does under systemd":
+        r"larder (disk|token|join|init|config set)",
     "needs a volume server that was started by hand": r"add-volume --zone",
     "needs a store with shards": r"shard|--join",
     "needs MinIO": r"minio:",
-    "needs a lost disk, index or object": r"larder (recover|rebuild)|--replace|--acknowledge",
+    "needs a lost disk, index or object": r"larder (recover|rebuild|restore /)|--replace|--acknowledge",
     "needs an encrypted file, and contacts no store": r"larder decrypt",
 }
 

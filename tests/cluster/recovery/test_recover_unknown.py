@@ -236,7 +236,7 @@ class Objects(UnknownTest):
         c.catch_up()
         os.renames(old + path, c.volumes[0].dir + path)
 
-        self.erase(procedures.run(c, PAGE, "Files in doubt", {
+        self.erase(procedures.run(c, PAGE, "Extra files", {
             "DIR": c.volumes[0].dir, "FILE": path[1:], "ASIDE": c.path("aside"), "KEY": key}))
         self.values = {key + ".served": self.values[key]}
         self.survives_a_rebuild()
@@ -293,6 +293,21 @@ class Versions(UnknownTest):
         self.erase(self.recovers(0, "--all-unknown", old))
         self.expect(self.s3.get(self.object_key), 404)
         self.assertEqual(self.view(self.object_key, versionId=version)[0], b"value")
+
+    def test_the_advice_makes_a_newer_version_current(self):
+        c = self.one_replica()
+        self.ok(self.s3.put(self.object_key, b"older"))
+        version = self.put()
+        old = self.copy_of(c.volumes[0])
+        os.unlink(f"{c.volumes[0].dir}{file_path(self.object_key)}.{version}")
+        self.rebuild(c)
+
+        advice = self.recovers(1, "--all-unknown", old)
+        delete, undo = re.findall(r"'larder (\w+) KEY'", advice)
+        self.run_tool(c, 0, delete, self.object_key)
+        self.erase(self.recovers(0, "--all-unknown", old))
+        self.run_tool(c, 0, undo, self.object_key)
+        self.assertEqual(self.view(self.object_key)[0], b"value")
 
     def test_a_lock_returns_to_its_version(self):
         c = self.one_replica()

@@ -14,18 +14,15 @@ SERVICES = "tools/manual/larder-services.7.md"
 CHECK, INDEX = "Check that all is well", "Restore or rebuild the index"
 # The commands that a reader skips to take each way through that procedure.
 RESTORE, REBUILD = ["larder rebuild"], ["larder restore", "--repair"]
-# clients/test_production.py runs these three.
-SERVER_INDEX = ["Move the index away", "Restore the index from a backup",
-                "Rebuild the index from the objects"]
+# clients/test_new_index.py runs these two.
+SERVER_INDEX = ["Restore the index from a backup", "Rebuild the index from the objects"]
 ERASE = "Before you erase an old disk"  # clients/test_recover_command.py runs this one.
 UNKNOWN = "Bring back unknown objects"  # test_recover_unknown.py runs this command.
-RETURNS = "A machine returns"  # test_failover_returns.py and test_failover_cut_off.py take these steps.
-READ = "Read objects without larder"  # test_server_disks.py runs this one.
 CLOCK = "The master does not trust its clock"  # test_wrong_clock.py runs this one.
-TOO_LATE = "A disk returns too late"  # test_given_up_disks.py runs this one.
+TOO_LATE = "A disk returns too late"  # clients/test_disk_commands.py runs these commands.
 OLDER_COPY = "An older copy of a disk was put back"  # test_failover_snapshots.py takes these steps.
 TAR_COPY = "Restore a copy of a running store"  # test_tar_copy.py takes these steps.
-DOUBT = "Files in doubt"  # test_recover_unknown.py runs this one.
+EXTRA = "Extra files"  # test_recover_unknown.py runs this one.
 LOSS = "Acknowledge a loss"  # test_acknowledged_losses.py runs this one.
 ETCD = ["etcd has reached its quota", "etcd was lost or rolled back"]  # No test follows their text.
 
@@ -92,8 +89,8 @@ class RecoveryPageTest(ShardsTest):
 
     def test_every_procedure_is_tested(self):
         self.assertEqual(procedures.headings(PAGE, blocks=True),
-                         [CHECK, *SERVER_INDEX, DOUBT, ERASE, UNKNOWN, TOO_LATE, RETURNS, OLDER_COPY,
-                          TAR_COPY, READ, LOSS, CLOCK])
+                         [CHECK, *SERVER_INDEX, EXTRA, ERASE, UNKNOWN, TOO_LATE, OLDER_COPY, TAR_COPY,
+                          LOSS, CLOCK])
         separate = procedures.headings(SERVICES, blocks=True)
         self.assertEqual(separate[separate.index(INDEX):], [INDEX, *ETCD])
 

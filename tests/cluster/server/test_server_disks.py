@@ -48,7 +48,7 @@ class DisksTest(ServerTest):
             store.larder("put", "--raw", key, str(store / "input"))
             stored[key] = data
         store.stop()
-        page = pathlib.Path(ROOT, "tools/manual/larder-recovery.7.md").read_text()
+        page = pathlib.Path(ROOT, "tools/manual/internals/larder-by-hand.7.md").read_text()
         script = page.split("## Read objects without larder")[1].split("```sh")[1].split("```")[0]
         output = subprocess.check_output(["sh", "-c", script.replace("DIR", "a")], cwd=store / ".", text=True)
         files = sorted(line.split() for line in output.splitlines())
