@@ -31,6 +31,7 @@
 #include "tools/larder/api/wait.h"
 #include "tools/larder/commands/maintenance/departure.h"
 #include "tools/larder/commands/maintenance/evacuation.h"
+#include "tools/larder/commands/maintenance/verify.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -65,6 +66,7 @@ struct change {
     uint64_t fewest_keys;   /* The lowest count so far. */
     uint64_t idle_since_ms; /* The time of the last progress or request for a sweep. */
     uint64_t count_ms;      /* The duration of the last count. */
+    bool has_moved_all;     /* See has_moved_all(). */
     bool cannot_finish;     /* Too few volumes remain, so the progress predicts no end. */
 };
 
@@ -552,6 +554,14 @@ static bool may_lose_objects(const struct change *change)
 static int give_up(struct change *change)
 {
     const struct departure *store = &change->store;
+    if (problems_find(&store->status.problems, PROBLEM_CODE_NO_QUORUM)) {
+        output_error("nothing was changed, because a store without a quorum cannot give up a "
+                     "volume. Start its other machines%s",
+                     store->status.survives.supervised
+                         ? ". If two are lost for good, run 'larder take-over' instead"
+                         : ", and etcd");
+        return EXIT_FAILED;
+    }
     change->last = departure_count_last(&change->choice, change->client);
 
     /* Each of these checks prints its own warning. */
@@ -638,6 +648,36 @@ static bool remove_drained(struct change *change, const char *name)
     return false;
 }
 
+/* Returns whether the drain has left nothing that the store may need. A drain moves neither what is
+ * left of a lost object, nor a file that the index does not list, which may be an only copy. */
+static bool has_moved_all(struct change *change)
+{
+    struct leftovers left = {0};
+    for (size_t i = 0; i < change->choice.count; i++)
+        add_leftovers(change, change->choice.items[i].name, &left);
+    if (left.remnants)
+        return false;
+
+    output_note("Checking that the index lists every file.");
+    struct verify_result result = verify_listed(&(struct verify_plan){.master = change->master});
+    return result.is_complete && !result.problems;
+}
+
+static void say_whether_to_erase(const struct change *change)
+{
+    if (change->has_moved_all)
+        say("The store needs no file from the volumes of %s. Directories named volume.old-TIME "
+            "were\n"
+            "not checked, so give any of those to 'larder recover' before you erase the disks.\n",
+            change->argument);
+    else
+        say("Do not erase the disks of %s yet, because they may have files that the store lacks. "
+            "Stop\n"
+            "its service, and run 'larder recover DIR...' there, which says whether you may erase "
+            "them.\n",
+            change->argument);
+}
+
 /* Drains and removes the chosen volumes. `machine` is NULL if no roster lists them. */
 static bool remove_machine(struct change *change, const struct roster_machine *machine)
 {
@@ -652,6 +692,12 @@ static bool remove_machine(struct change *change, const struct roster_machine *m
         return false;
     if (!wait_until_empty(change, "retire"))
         return false;
+
+    change->has_moved_all = has_moved_all(change);
+    if (interrupt_seen()) {
+        output_error("%s is not retired yet; run the command again", change->argument);
+        return false;
+    }
 
     for (size_t i = 0; i < change->choice.count; i++)
         if (!remove_drained(change, change->choice.items[i].name))
@@ -692,6 +738,8 @@ static int retire(struct change *change)
     interrupt_watch();
     if (machine && !departure_wait(&change->store, machine, change->client, change->patience_ms))
         return EXIT_FAILED;
+
+    say_whether_to_erase(change);
 
     /* Only the roster says where masters run, and it does not cover other shards. */
     bool may_run_master = !machine || change->store.status.has_shards;
@@ -916,8 +964,8 @@ int drain_run(int argc, char **argv)
 
 static const char retire_summary[] =
     "Takes a working machine out of the store. It drains all the machine's volumes, waits until\n"
-    "they are empty, removes them, and says when you may switch the machine off. You can\n"
-    "interrupt the command and run it again.\n\n"
+    "they are empty, removes them, and says when you may switch the machine off, and whether\n"
+    "its disks have files that the store lacks. You can interrupt the command and run it again.\n\n"
     "MACHINE is a name in 'larder status', or the host in its volumes' addresses. For a dead\n"
     "machine, use 'larder remove-volume --lost MACHINE' instead. If the retirement would end\n"
     "failover, the command warns first, and on a terminal it asks.\n"
