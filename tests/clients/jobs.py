@@ -23,7 +23,8 @@ class JobsTest(MachinesTest):
     def installed(self, host, disks, number=None):
         """Returns a script that boots an empty machine with the package, and mounts /mnt/disk1 and so on.
 
-        The machine's master tolerates slow volumes, so a test that unplugs a machine needs @real_timeouts.
+        Its master tolerates slow volumes, which would fail a script's own `larder repair` or `larder verify`.
+        A test that unplugs a machine, or pauses a volume, therefore needs @real_timeouts.
         """
         self.boots += 1
         plugs = "".join(f"; plug boot{self.boots}-{i} /mnt/disk{i}" for i in range(1, disks + 1))

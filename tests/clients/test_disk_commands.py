@@ -1,6 +1,7 @@
 """`larder disk` on the service of one machine: the usual cases and mistakes, and kills at each step."""
 from jobs import CONF, KEEP, VERIFY, JobsTest
 from machines import on
+from timing import real_timeouts
 
 
 class Basics(JobsTest):
@@ -160,6 +161,18 @@ class Interruptions(JobsTest):
             signalled 'after stop' larder disk replace /mnt/disk2
             is_running larder-server; intact
             says 'continued.*Done' larder disk replace /mnt/disk2; {VERIFY}"""))
+
+    @real_timeouts
+    def test_a_volume_pauses_during_the_wait(self):
+        """The volume stays stopped until the repair has failed because of it."""
+        self.check(self.alone("store1", 3), on("store1", f"""
+            fill; plug new /mnt/disk2; touch said
+            larder disk replace /mnt/disk2 2>said &
+            job=$!; await 'grep "Waiting until every" said'
+            volume=$(pgrep -P $(cat /run/larder-server.pid) -f /mnt/disk3/larder/volume)
+            kill -STOP $volume; await "grep under-replicated said || ! kill -0 $job"; kill -CONT $volume
+
+            wait $job; cat said; {VERIFY}"""))
 
     def test_a_removal_is_called_off(self):
         """The test takes the service's lock, so that the job cannot get past its drain."""

@@ -1,9 +1,13 @@
 """`larder token`, `larder join` and `larder disk` on the services of several machines."""
+import by_hand
 from jobs import CONF, FAILOVER, KEEP, VERIFY, JobsTest
-from machines import HOSTS, PRODUCTION, on, runbook, section
+from machines import HOSTS, START, STOP, on
 from timing import real_timeouts
 
 ONE, TWO = "/mnt/disk1/larder", "/mnt/disk1/larder /mnt/disk2/larder"
+TAKE_OVER = on("store1", f"""
+    {STOP}; {by_hand.set_up("--sole-master")}; {START}
+    await larder verify --repair --without store2,store3""")
 
 
 class Grown(JobsTest):
@@ -80,9 +84,45 @@ class Grown(JobsTest):
             refuses 'is still in {ONE}' larder join /mnt/disk1/new <token
             says 'already belong.*Done' larder join /mnt/disk1 <token
             grep -x 'advertise = store2' {CONF}; intact
-            larder retire store2; systemctl stop larder-server
-            expect 1 'is retired.*larder add-volume store2:3001' larder join {ONE} <token
+            says 'needs no file from the volumes of store2' larder retire store2; {STOP}
+            expect 1 'refuses the volume.*larder add-volume store2:3001.*--yes' larder join {ONE} <token
             larder add-volume store2:3001; says Done larder join {ONE} <token; {VERIFY}"""))
+
+    @real_timeouts
+    def test_machines_join_a_survivor_one_by_one(self):
+        """store2 returns with its disk, and store5 is new. store3 stays away."""
+        self.check(self.first(), self.joined("store2"), self.joined("store3"),
+                   on("store3", f"larder repair --wait; ssh store2 {STOP}; {STOP}"), TAKE_OVER,
+                   on("store2", "ssh store1 larder token | says 'Done.*store2:3001' larder join; intact"),
+                   self.joined("store5"), on("store5", "intact"))
+
+    def test_a_member_needs_no_directories(self):
+        self.check(self.first(), self.installed("store2", 2), on("store2", f"""
+            ssh store1 larder token >token
+            refuses 'one directory for each disk' larder join <token
+            says Done larder join {TWO} <token
+            harmless 0 'already belong.*Done: {ONE}.*Done: /mnt/disk2/larder' larder join <token
+
+            {STOP}; umount /mnt/disk2; cp {CONF} before
+            says 'Done: {ONE}' larder join <token; cmp before {CONF}"""))
+
+    def test_a_missing_etcd_is_announced(self):
+        self.check(self.first(), self.installed("store2", 1), on("store2", f"""
+            ssh store1 larder token >token
+            larder join --dry-run {ONE} <token 2>&1 | expect 1 '' grep etcd-server
+
+            for program in $(type -Pa etcd); do mount --bind /dev/null $program; done
+            harmless 0 'not help with failover.*apt install etcd-server' larder join --dry-run {ONE} <token"""))
+
+    def test_a_retired_machine_with_a_file_that_the_index_lacks_must_be_kept(self):
+        self.check(self.first("replicas=1"), self.joined("store2"), on("store2", f"""
+            larder rebalance; cd {ONE}
+            file=$(find volume -name .larder -prune -o -type f -print | sed -n 1p); cp -a $file ~/file
+            key=$(basename $file | cut -d. -f1 | base64 -d); larder rm $key; await "test ! -e $file"
+            larder repair --wait; install -d -o larder $(dirname $file); cp -a ~/file $file; cd
+
+            says 'Do not erase the disks of store2.*larder recover.*is retired' larder retire store2
+            {STOP}; says 'You may erase {ONE}/volume' larder recover {ONE}"""))
 
     def test_a_moved_index_founds_the_cluster(self):
         self.check(self.alone("store1", 2, "replicas=2"), on("store1", f"""
@@ -143,9 +183,8 @@ class Founded(JobsTest):
     """The store is founded with the line `machines`, and has an erasure code."""
 
     def founded(self, line):
-        return ("".join(self.installed(host, 2) + self.blocks(section(PRODUCTION, "Step 2"), [host])
-                        + on(host, f"echo {line} >>{CONF}") for host in HOSTS)
-                + self.blocks(section(PRODUCTION, "Step 3"), HOSTS)
+        return ("".join(self.installed(host, 2) for host in HOSTS) + by_hand.prepare(HOSTS)
+                + "".join(on(host, f"echo {line} >>{CONF}") for host in HOSTS) + by_hand.found()
                 + on("store1", "await 'larder status | grep \"any one machine fails\"'; fill"))
 
     @real_timeouts
@@ -173,10 +212,12 @@ class Founded(JobsTest):
     def test_two_wiped_machines_are_refilled(self):
         join = f"larder join --yes {TWO} < <(ssh store1 larder token)"
         self.check(self.founded(""), *(self.unplug(host) + self.installed(host, 2) for host in HOSTS[1:]),
-                   runbook("store1", "Take over"),
-                   runbook("store1", "Refill two wiped machines", [2], MACHINES="store2,store3"),
-                   on("store2", f"expect 1 'still lack replicas' {join}"),
-                   on("store3", f"says {FAILOVER} {join}"), on("store2", f"says Done {join}; {VERIFY}"))
+                   TAKE_OVER, on("store2", f"""
+                       says 'Done.*still lack replicas, because store3:300. is down' {join}
+                       expect 1 '' grep Unfinished {CONF}
+                       find /mnt/disk?/larder/volume -name .larder -prune -o -type f -print | wc -l >count
+                       [ $(cat count) -ge 30 ]"""),
+                   on("store3", f"says {FAILOVER} {join}; {VERIFY}"))
 
     @real_timeouts
     def test_two_machines_need_not_name_a_third(self):

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/access/account_merge.h"
 #include "master/buckets/any_versioned.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -12,12 +13,6 @@
 #include "master/index/trust.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/disks.h"
-
-#define ADVICE                                                                                     \
-    "It is not used, and nothing on it is erased. It may have last replicas or needed fragments, " \
-    "which 'larder verify --missing-files' lists. To reuse the disk, move the volume's directory " \
-    "away and start with an empty one, with --replace; see larder-recovery(7), "                   \
-    "'A disk returns too late' and 'Before you erase an old disk'"
 
 /* Returns the owner of the volume's own directory if that is this store, and otherwise NULL. */
 static const struct owner *our_owner(struct master *master, const struct volume_report *report)
@@ -53,16 +48,43 @@ static bool has_missed_nothing(struct master *master, const struct owner *owner)
            changes_last_removal(master->changes) <= owner->epoch.number;
 }
 
+/* Says how to reuse the disk. `larder server` keeps a volume in the subdirectory "volume" of the
+ * directory that its commands take. */
+static void add_advice(struct buf *text, const struct master *master,
+                       const struct volume_report *report)
+{
+    const char *last = strrchr(report->dir, '/');
+    bool is_supervised = master->config->credentials_role != SOURCE_SEPARATE;
+    if (!is_supervised || !last || strcmp(last, "/volume") != 0) {
+        buf_adds(
+            text,
+            "Move the volume's directory away, start with an empty one, and run 'larder "
+            "add-volume --replace HOST:PORT'. Then check the old files with 'larder recover DIR'");
+        return;
+    }
+
+    const char *quote = strchr(report->dir, ' ') ? "\"" : "";
+    buf_addf(text,
+             "To refill the disk, and to recover what only it has, run 'larder disk replace "
+             "%s%.*s%s' on %s",
+             quote, (int)(last - report->dir), report->dir, quote,
+             *report->host ? report->host : "its machine");
+}
+
 static void explain(struct master *master, const struct volume_report *report, const char *event,
                     char why[VOLUMES_WHY])
 {
+    SCOPED_BUF advice = BUF_INIT;
+    add_advice(&advice, master, report);
     (void)snprintf(why, VOLUMES_WHY,
                    "this disk has files from before the store %s, which could bring back deleted "
-                   "or replaced objects.%s " ADVICE,
+                   "or replaced objects.%s It is not used, and nothing on it is erased. %s; see "
+                   "larder-recovery(7), 'A disk returns too late'",
                    event,
                    stale_has_unknown_changes(master, report)
                        ? " It may also have writes that the store never received."
-                       : "");
+                       : "",
+                   buf_text(&advice));
 }
 
 bool stale_was_given_up(struct master *master, const struct volume_report *report,

@@ -4,7 +4,6 @@ import os
 import pathlib
 import shutil
 
-import procedures
 from harness import SLOW, poll
 from healing import HealingTest
 from masters import MastersTest
@@ -110,14 +109,13 @@ class GivenUpTest(HealingTest, BackupTest):
         self.repair(c)
         self.assert_stays_out(c, lost)
 
-        def start_empty():
-            lost.start()
-            self.run_tool(c, 0, "add-volume", "--replace", lost.address)
-        # The page is for `larder server`, which clients/test_disks_page.py runs.
-        page, heading = "tools/manual/larder-recovery.7.md", "A disk returns too late"
-        stop, _, replace, start = procedures.steps(page, heading)[1]
-        procedures.run(c, page, heading, {"DIR": lost.dir},
-                       {stop: lost.stop, replace: lambda: None, start: start_empty}, findings=True)
+        # Follow the refusal's advice.
+        lost.stop()
+        os.rename(lost.dir, lost.dir + ".old")
+        lost.start()
+        self.run_tool(c, 0, "add-volume", "--replace", lost.address)
+        self.assertRegex(c.larder("recover", lost.dir + ".old").stdout.decode(), r"unknown +/heal/0")
+
         # The master may have counted during the repair, and counts again only after a pause.
         poll("the status succeeds", 30 * SLOW, lambda: c.larder("status").returncode == 0, every=0.2)
         self.wait_healed(c, self.values, 3)

@@ -66,6 +66,56 @@ START_TEST(any_missing_replica_is_a_refill)
 }
 END_TEST
 
+START_TEST(absent_machines_limit_a_refill)
+{
+    /* Each letter is a volume of that machine, and a capital is down. The refill is on "a". */
+    static const struct {
+        const char *name, *volumes;
+        unsigned replicas, expected;
+    } rows[] = {
+        {"all are up", "abc", 3, 0},
+        {"one is absent", "abC", 3, 2},
+        {"a machine counts once", "aabbCC", 3, 2},
+        {"two are absent", "aaBC", 3, 1},
+        {"the absent one may have two replicas", "aaBB", 3, 1},
+        {"another machine lacks one disk", "aabBcc", 3, 2},
+        {"there is only one replica", "abC", 1, 1},
+        {"the third was given up", "ab", 3, 2},
+        {"the machine itself lacks a disk", "aAbC", 3, 0},
+    };
+    FOR_EACH (row, rows) {
+        struct listed_volume items[8];
+        char addresses[8][8];
+        struct volume_list volumes = {.items = items};
+        for (const char *at = row->volumes; *at; at++) {
+            char *address = addresses[volumes.count];
+            (void)snprintf(address, sizeof *addresses, "%c:3001", *at);
+            items[volumes.count++] = (struct listed_volume){
+                .address = address, .now.state = *at < 'a' ? VOLUME_DOWN : VOLUME_UP};
+        }
+
+        ck_assert_msg(disk_rules_reachable_replicas(&volumes, row->replicas, "a") == row->expected,
+                      "%s", row->name);
+    }
+}
+END_TEST
+
+START_TEST(a_refill_needs_space_beside_the_old_files)
+{
+    static const struct {
+        const char *name;
+        uint64_t total, used, objects, expected;
+    } rows[] = {
+        {"the disk has a share of the objects", 1000, 300, 900, 350},
+        {"the disk has other files too", 1000, 700, 100, 150},
+        {"the reserve has a limit", UINT64_C(1) << 40, 0, 0, UINT64_C(1) << 30},
+    };
+    FOR_EACH (row, rows)
+        ck_assert_msg(disk_rules_refill_space(row->total, row->used, row->objects) == row->expected,
+                      "%s", row->name);
+}
+END_TEST
+
 START_TEST(the_layout_decides_without_an_index)
 {
     static const struct {
@@ -128,6 +178,8 @@ int main(void)
     const TTest *const tests[] = {the_unit_limits_the_paths,
                                   the_root_file_system_suggests_a_missing_mount,
                                   any_missing_replica_is_a_refill,
+                                  absent_machines_limit_a_refill,
+                                  a_refill_needs_space_beside_the_old_files,
                                   the_layout_decides_without_an_index,
                                   a_restart_interrupts_those_who_need_the_machine,
                                   NULL};

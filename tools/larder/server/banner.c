@@ -54,9 +54,11 @@ static void say_state(const struct machine *machine, const struct store_status *
     }
 
     if (!disks_up) {
-        say("larder is running, but the master does not use all disks of this machine. 'larder "
-            "status' says why. If they are down, check that the master can reach their ports at "
-            "%s, or choose another address with --advertise.\n",
+        say("larder is running, but the master does not use all disks of this machine. If it "
+            "refuses "
+            "a disk, this log says why, and what to do. If 'larder status' lists the disks as "
+            "down, check that "
+            "the master can reach their ports at %s, or choose another address with --advertise.\n",
             members->host);
         return;
     }
@@ -204,12 +206,14 @@ static void say_security(const struct machine *machine)
         say("  CA          %s (give this certificate to clients)\n", paths->ca);
     if (machine->is_exposed) {
         say("  Token       %s/security/token (grants full access)\n", home);
-        if (machine->options->state_file) /* The package's service gives that option. */
+
+        /* The package's service gives --state-file. A setup may be for either kind of store. */
+        if (machine->options->state_file || machine->options->setup_only)
             say("To add a machine, run this there: ssh %s larder token | larder join DIR...\n",
                 machine->members->host);
-        else
-            say("To add a machine, copy the token to it and run: larder server --token FILE "
-                "DIR...\n");
+        if (!machine->options->state_file)
+            say("%s, copy the token to it and run: larder server --token FILE DIR...\n",
+                machine->options->setup_only ? "If it has no service" : "To add a machine");
     }
 
     say("\n");

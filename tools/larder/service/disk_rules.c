@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/format/network/address.h"
 #include "common/format/roster.h"
 #include "common/protocol/store_status.h"
 #include "common/protocol/volume_list.h"
@@ -48,6 +49,49 @@ enum refill disk_rules_refill(const struct store_status *status, const struct vo
         return REFILL_NEEDED;
 
     return status->census.whole && !status->partial ? REFILL_NONE : REFILL_UNKNOWN;
+}
+
+/* Returns whether no earlier volume of the same machine is as readable or unreadable as this one.
+ */
+static bool is_first_of_its_kind(const struct volume_list *volumes,
+                                 const struct listed_volume *volume)
+{
+    for (const struct listed_volume *other = volumes->items; other < volume; other++)
+        if (address_same_host(other->address, volume->address) &&
+            volume_readable(other->now.state) == volume_readable(volume->now.state))
+            return false;
+    return true;
+}
+
+/* Each absent machine may have a replica of an object. If there are fewer machines than replicas,
+ * it may have several, so each present machine is certain to hold only one. */
+unsigned disk_rules_reachable_replicas(const struct volume_list *volumes, unsigned replicas,
+                                       const char *host)
+{
+    unsigned present = 0, absent = 0;
+    for (size_t i = 0; i < volumes->count; i++) {
+        const struct listed_volume *volume = &volumes->items[i];
+        if (volume_readable(volume->now.state))
+            present += is_first_of_its_kind(volumes, volume);
+        else if (address_has_host(volume->address, host))
+            return 0;
+        else
+            absent += is_first_of_its_kind(volumes, volume);
+    }
+
+    if (!absent)
+        return volumes->count < replicas ? (unsigned)volumes->count : 0;
+    unsigned remaining = replicas > absent ? replicas - absent : 1;
+    return remaining < present ? remaining : present;
+}
+
+/* The new volume gets about as much as the old one has, but at most one replica of each object. A
+ * volume server keeps 5% of its disk free by default, but at most 1 GiB. */
+uint64_t disk_rules_refill_space(uint64_t total, uint64_t used, uint64_t objects)
+{
+    const uint64_t gibibyte = UINT64_C(1) << 30;
+    uint64_t reserve = total / 20 < gibibyte ? total / 20 : gibibyte;
+    return (used < objects ? used : objects) + reserve;
 }
 
 /* The layout survives if fewer disks are lost than there are replicas, and no more than the erasure

@@ -4,6 +4,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #include "common/base/attr.h"
 
@@ -25,6 +26,15 @@ enum refill { REFILL_NONE, REFILL_NEEDED, REFILL_UNKNOWN };
  * replicas can rule that out. */
 enum refill disk_rules_refill(const struct store_status *status,
                               const struct volume_list *volumes) MUST_CHECK;
+/* Returns how many replicas of each object a refill of the machine at `host` can be expected to
+ * reach while other machines are absent, or while the store has too few volumes. Returns 0 if
+ * nothing of that kind keeps an object from having all its `replicas`, or if `host` itself lacks a
+ * volume. */
+unsigned disk_rules_reachable_replicas(const struct volume_list *volumes, unsigned replicas,
+                                       const char *host) MUST_CHECK;
+/* Returns the free bytes that a disk needs to be filled again beside its old files. `objects` is
+ * the size of one replica of every object. */
+uint64_t disk_rules_refill_space(uint64_t total, uint64_t used, uint64_t objects) MUST_CHECK;
 /* Returns whether the store's layout survives the loss of this many more disks. This stands in for
  * a count of the objects if the only index is lost too. */
 bool disk_rules_survives(const struct membership *members, size_t lost) MUST_CHECK;

@@ -26,6 +26,8 @@ static const char summary[] =
     "  add      Use the disk that you have mounted. DIR is created if necessary.\n"
     "  replace  Refill the empty disk that you have mounted in place of the old disk.\n"
     "           Before the exchange, it says whether the store can do without the old disk.\n"
+    "           If the store refuses a disk that has returned, it renames the old volume,\n"
+    "           fills an empty one beside it, and runs 'larder recover'.\n"
     "  remove   Move the objects off the disk if it still works, and give it up.\n\n"
     "Without failover, the first disk has the only index. The store is unavailable while it\n"
     "moves the index off that disk, or rebuilds the index if that disk is lost.\n"
@@ -66,7 +68,7 @@ int disk_run(int argc, char **argv)
     const struct option_spec options[] = {
         JOB_OPTIONS(o),
         {"yes", 'y', OPTION_FLAG, &o.yes, 0, 0, NULL, NULL,
-         "do not ask on a terminal before the whole store is interrupted"},
+         "continue without asking, unless objects would be lost"},
         {"replicas", 0, OPTION_UNSIGNED, &o.replicas, 1, PLACEMENT_BEST_MAX, NULL, "N",
          "with 'remove', keep only N replicas of each object from now on (default: unchanged)"},
     };

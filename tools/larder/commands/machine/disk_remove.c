@@ -277,24 +277,27 @@ static bool has_moved_all(const struct job *job, const struct removal *removal)
 }
 
 /* Applies --replicas, and moves the objects off the disks. All drains begin first, so that no
- * object moves to another of the disks. They may take days, so the service's lock is released
- * meanwhile, and the checks are repeated afterwards. */
-static bool drain(struct job *job, struct removal *removal)
+ * object moves to another of the disks. They may take days, so the service's lock is released. */
+static bool move_objects(struct job *job, const struct removal *removal)
 {
-    bool ok = true;
     if (job->options.replicas && job->options.replicas != job->store.status.replicas) {
         set_replicas(job);
-        ok = job_restart_or_undo(job);
-        if (ok)
-            ok = job_await(job, has_new_replicas, "the store keeps the new number of replicas");
+        if (!job_restart_or_undo(job) ||
+            !job_await(job, has_new_replicas, "the store keeps the new number of replicas"))
+            return false;
     }
 
     service_unlock(&job->service);
-    if (ok) {
-        output_note("Moving the objects. The store continues if you press Ctrl-C.");
-        ok = run_drains(job, removal, "--no-wait") && run_drains(job, removal, "--wait");
-    }
-    if (!ok) {
+    output_note("Moving the objects. The store continues if you press Ctrl-C.");
+    if (!run_drains(job, removal, "--no-wait"))
+        return false;
+    return run_drains(job, removal, "--wait");
+}
+
+/* Drains the disks, takes the service's lock again, and repeats the checks. */
+static bool drain(struct job *job, struct removal *removal)
+{
+    if (!move_objects(job, removal)) {
         output_error("the disk was not removed, and must stay. Correct the cause above, and run "
                      "the same command again");
         return false;
@@ -413,6 +416,7 @@ static void say_verdict(const struct job *job, const struct removal *removal)
         if (removal->has_log[i])
             say("If you need the access log, copy %s/access-log.\n", job->paths[i]);
         bool is_needed = say_needed_files(job, job->paths[i]);
+        is_needed |= removal->drained[i][0] && job_say_set_aside(job->paths[i]);
         may_erase = may_erase && removal->drained[i][0] && !is_needed;
     }
 
@@ -422,7 +426,7 @@ static void say_verdict(const struct job *job, const struct removal *removal)
             job->count == 1 ? "that directory" : "those directories", job->service.host_name,
             job->survey.members->secrets_at[0] ? "data" : "secrets");
     else
-        job_say_keep();
+        job_say_keep(job, false);
 }
 
 /*
@@ -469,15 +473,11 @@ bool disk_remove(struct job *job)
 
     /* The service has forgotten the disks, so the option `forget` is no longer needed. */
     job_unlist(job, "forget");
-    bool ok = job_save(job);
-    if (ok)
-        ok = job_await_disks(job) && job_await_repair(job);
-    if (ok)
-        ok = job_finish(job);
+    if (!job_save(job) || !job_await_disks(job) || !job_await_repair(job) || !job_finish(job)) {
+        job_say_keep(job, false);
+        return false;
+    }
 
-    if (ok)
-        say_verdict(job, &removal);
-    else
-        job_say_keep();
-    return ok;
+    say_verdict(job, &removal);
+    return true;
 }

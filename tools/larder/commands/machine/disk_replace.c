@@ -1,14 +1,14 @@
 /*
- * Implements `larder disk replace`, with `larder server --setup-only --replace`. A machine that has
+ * Implements `larder disk replace`, with the steps of volume_swap.h. A machine that has
  * lost all its disks has forgotten the store, so it joins again instead (join.h).
  */
 #include <unistd.h>
 
 #include "tools/larder/commands/machine/disk.h"
+#include "tools/larder/commands/machine/disk_refusal.h"
 #include "tools/larder/commands/machine/join.h"
 #include "tools/larder/commands/machine/store_steps.h"
-#include "tools/larder/server/disks/inspection.h"
-#include "tools/larder/server/processes/child.h"
+#include "tools/larder/commands/machine/volume_swap.h"
 #include "tools/larder/service/new_directory.h"
 #include "tools/larder/terminal/output.h"
 
@@ -43,15 +43,9 @@ static bool refuse_working(struct job *job, const struct disk *disk)
     struct chosen_volume items[DISKS_MAX];
     struct volume_choice choice = {.items = items};
     struct last_keys last = {0};
-    if (job_has_only_index(job, disk) && disk_survey_lacks_index(&job->survey, disk)) {
-        output_error("%s still has its objects, and has lost only the index. See "
-                     "larder-recovery(7), 'The index is corrupt or lost'",
-                     disk->path);
-        return false;
-    }
 
-    (void)job_examine_store(job, NULL);
     output_error("nothing was changed, because %s holds a working disk of the store", disk->path);
+    (void)job_say_set_aside(disk->path);
     if (!job_check_not_refilling(job, disk->path))
         return false;
     output_note("If that is already the new disk, its replacement is finished. Leave it mounted.");
@@ -73,7 +67,35 @@ static bool refuse_working(struct job *job, const struct disk *disk)
     return false;
 }
 
-static bool check_directories(struct job *job)
+/* Checks that the store refuses the volume of a working disk. It may reload the job. */
+static bool check_refused(struct job *job, const char *path)
+{
+    const struct disk *disk = disk_survey_find_disk(&job->survey, path);
+    if (job_has_only_index(job, disk) && disk_survey_lacks_index(&job->survey, disk)) {
+        output_error("%s still has its objects, and has lost only the index. Run 'larder rebuild', "
+                     "or see larder-recovery(7), 'The index is corrupt or lost'",
+                     path);
+        return false;
+    }
+
+    /* The store says why it lacks a volume only while that volume's server runs. */
+    bool is_unlisted =
+        job_examine_store(job, NULL) && !volume_list_by_name(&job->store.volumes, disk->name);
+    if (is_unlisted && !job->service.is_active) {
+        if (!job_start_if_stopped(job))
+            return false;
+        (void)job_examine_store(job, NULL);
+    }
+
+    disk = disk_survey_find_disk(&job->survey, path);
+    if (!disk)
+        return job_refuse_unknown(job, path);
+    if (disk_refusal_of(job, disk, NULL) == NOT_REFUSED)
+        return refuse_working(job, disk);
+    return true;
+}
+
+static bool check_directories(struct job *job, bool *has_refused)
 {
     for (size_t i = 0; i < job->count; i++) {
         const char *path = job->paths[i];
@@ -84,21 +106,16 @@ static bool check_directories(struct job *job)
             return false;
 
         enum disk_condition condition = disk_survey_condition(&job->survey, disk);
-        if (condition == DISK_WORKS && !job_is_unfinished(job, "replace", path))
-            return refuse_working(job, disk);
+        if (condition == DISK_WORKS && !job_is_unfinished(job, "replace", path)) {
+            if (!check_refused(job, path))
+                return false;
+            *has_refused = true;
+        }
         if (condition != DISK_WORKS && condition != DISK_WIPED &&
             !new_directory_check(&job->service, &job->survey, path, job->options.allow_shared))
             return false;
     }
     return true;
-}
-
-/* Returns whether this run must still replace the disk. A disk that was never initialized is left
- * over from an interrupted run, so it is replaced even if it works. */
-static bool is_replaced(const struct job *job, const struct disk *disk)
-{
-    return job_names(job, disk->path) &&
-           (!disk->initialized || disk_survey_condition(&job->survey, disk) != DISK_WORKS);
 }
 
 static bool plan(struct job *job, bool rebuilds)
@@ -120,81 +137,69 @@ static bool plan(struct job *job, bool rebuilds)
     return true;
 }
 
-/* Stops the service, and replaces the disks with --setup-only. That needs every disk, so the other
- * missing disks are excused with --without. */
-static bool replace_disks(struct job *job)
+/* Adds the disks that an interrupted run has added to its job, because the store refused them too.
+ */
+static void add_unfinished_disks(struct job *job)
+{
+    for (size_t i = 0; i < job->survey.count; i++)
+        if (!job->survey.dirs[i].error && volume_swap_has_set_aside(job, job->survey.dirs[i].path))
+            job_add_path(job, job->survey.dirs[i].path);
+}
+
+/* Replaces the disks that do not work. Returns true without a change if it is a dry run. */
+static bool replace_lost_disks(struct job *job)
 {
     const struct membership *members = job->survey.members;
-    struct child setup = {0};
-    SCOPED_BUF before = BUF_INIT, banner = BUF_INIT;
-    bool ok = true;
-    buf_adds(&before, buf_text(&job->conf.saved));
-
-    service_begin_setup(&job->service, &setup);
-    job_unlist(job, "without");
-    for (size_t i = 0; i < members->disk_count && ok; i++) {
+    bool needs_plan = false, rebuilds = members->needs_rebuild;
+    for (size_t i = 0; i < members->disk_count; i++) {
         const struct disk *disk = &members->disks[i];
-        enum disk_condition condition = disk_survey_condition(&job->survey, disk);
-        if (is_replaced(job, disk)) {
-            child_add(&setup, "--replace=%s", disk->path);
-            job_set_unfinished(job, "replace", disk->path, true);
-            if (condition == DISK_GONE)
-                ok = new_directory_create(&job->service, disk->path);
-        } else if (condition != DISK_WORKS &&
-                   !inspection_is_listed(&job->conf.options.without, disk->path)) {
-            child_add(&setup, "--without=%s", disk->path);
-        }
+        if (!volume_swap_is_due(job, disk))
+            continue;
+
+        /* If the volume was only renamed, nothing is lost, and the operator has agreed already. */
+        needs_plan |= !volume_swap_has_set_aside(job, disk->path);
+        rebuilds |= job_has_only_index(job, disk) && disk_survey_lacks_index(&job->survey, disk);
     }
 
-    if (ok)
-        ok = job_save(job);
-    if (ok)
-        ok = service_stop(&job->service);
-    if (!ok) {
-        child_free(&setup);
+    if (needs_plan && !plan(job, rebuilds))
         return false;
-    }
-    if (service_run(&job->service, &setup, NULL, &banner))
+    if (job->options.dry_run)
         return true;
+    return volume_swap_apply(job);
+}
 
-    /* The setup has failed. Undo the edit of server.conf, unless the record has changed too. */
-    uint64_t revision = members->revision;
-    if (!job_reload(job) || !job_require_store(job))
-        return false;
-    if (job->survey.members->revision == revision)
-        job_undo(job, &before);
-    (void)!job_start_if_stopped(job);
-    output_error("the disk was not replaced. Correct the cause above, and run the command again");
+static bool has_lost_disks(const struct job *job)
+{
+    for (size_t i = 0; i < job->survey.members->disk_count; i++)
+        if (volume_swap_is_due(job, &job->survey.members->disks[i]))
+            return true;
     return false;
 }
 
 bool disk_replace(struct job *job)
 {
-    const struct membership *members = job->survey.members;
-    if (!members)
+    if (!job->survey.members)
         return replace_all(job);
-    if (!check_directories(job))
+
+    bool has_refused = false;
+    add_unfinished_disks(job);
+    if (!check_directories(job, &has_refused))
         return false;
 
-    bool replaces = false, rebuilds = members->needs_rebuild;
-    for (size_t i = 0; i < members->disk_count; i++) {
-        const struct disk *disk = &members->disks[i];
-        replaces |= is_replaced(job, disk);
-        rebuilds |= is_replaced(job, disk) && job_has_only_index(job, disk) &&
-                    disk_survey_lacks_index(&job->survey, disk);
-    }
-
-    if (!replaces)
+    bool ok = true;
+    if (has_lost_disks(job))
+        ok = replace_lost_disks(job);
+    else if (has_refused)
+        ok = volume_swap_set_aside(job);
+    else
         say("An earlier replacement is unfinished, and will be continued. The disk that is mounted "
             "now stays in the store.\n");
-    else if (!plan(job, rebuilds))
+    if (!ok)
         return false;
-
     if (job_end_if_dry_run(job))
         return true;
 
-    /* An interrupted run may have replaced the disks already. */
-    if (replaces && !replace_disks(job))
+    if (!volume_swap_start(job))
         return false;
-    return join_refill(job);
+    return volume_swap_finish(job);
 }

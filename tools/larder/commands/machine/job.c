@@ -42,9 +42,9 @@ bool job_reload(struct job *job)
 
 bool job_lock(struct job *job)
 {
-    if (!service_lock(&job->service) || !server_conf_check(&job->service))
+    if (!job->service.lock_fd && !service_lock(&job->service))
         return false;
-    if (!job_reload(job))
+    if (!server_conf_check(&job->service) || !job_reload(job))
         return false;
     return job_check_temporary(job);
 }
@@ -261,6 +261,12 @@ bool job_names(const struct job *job, const char *path)
     return false;
 }
 
+void job_add_path(struct job *job, const char *path)
+{
+    if (!job_names(job, path) && job->count < DISKS_MAX)
+        (void)snprintf(job->paths[job->count++], DISK_PATH_SIZE, "%s", path);
+}
+
 bool job_refuse_unknown(const struct job *job, const char *path)
 {
     SCOPED_BUF list = BUF_INIT;
@@ -348,7 +354,7 @@ enum restart_effect job_restart_effect(const struct job *job)
     return disk_rules_restart_effect(&job->store.status, self ? self->address : "");
 }
 
-bool job_announce_restart(struct job *job)
+void job_say_restart(struct job *job)
 {
     static const char *const victims[] = {
         [INTERRUPTS_MACHINE] = "this machine",
@@ -356,13 +362,16 @@ bool job_announce_restart(struct job *job)
         [INTERRUPTS_UNKNOWN] = "this machine, and perhaps the whole store,",
         [INTERRUPTS_STORE] = "the whole store"};
     job->announced = job_restart_effect(job);
-    if (job->announced == INTERRUPTS_NOBODY) {
+    if (job->announced == INTERRUPTS_NOBODY)
         say("The service will be started.\n");
-        return true;
-    }
+    else
+        say("The service will restart, and %s will be unavailable meanwhile.\n",
+            victims[job->announced]);
+}
 
-    say("The service will restart, and %s will be unavailable meanwhile.\n",
-        victims[job->announced]);
+bool job_announce_restart(struct job *job)
+{
+    job_say_restart(job);
 
     /*
      * Ask only before an outage of the whole store that the operator may not expect. Whoever
@@ -403,6 +412,14 @@ bool job_confirm_outage(const struct job *job)
     if (!agrees)
         output_error("the service was not restarted. To continue without a question, add --yes");
     return agrees;
+}
+
+bool job_confirm(const struct job *job)
+{
+    if (job->options.yes || job->options.dry_run || question_ask_tty("Continue?"))
+        return true;
+    output_error("nothing was changed. To continue without a question, add --yes");
+    return false;
 }
 
 bool job_accept_loss(struct job *job)

@@ -76,8 +76,8 @@ struct job {
  * directories, `work` begins with the service's lock. */
 int job_run(bool (*work)(struct job *job), const struct job_options *options, const char *by_hand,
             char *const *dirs, size_t count);
-/* Takes the service's lock, checks server.conf and the temporary directories, and reloads the job.
- * A job without directories calls this before it checks what it will change. */
+/* Takes the service's lock if necessary, checks server.conf and the temporary directories, and
+ * reloads the job. A job without directories calls this before it checks what it will change. */
 bool job_lock(struct job *job) MUST_CHECK;
 /* Loads server.conf, and surveys the machine again. Pointers to disks become invalid. */
 bool job_reload(struct job *job) MUST_CHECK;
@@ -90,6 +90,8 @@ bool job_require_store(const struct job *job) MUST_CHECK;
 bool job_check_temporary(struct job *job) MUST_CHECK;
 /* Returns whether the command line has this directory. It prints nothing. */
 bool job_names(const struct job *job, const char *path) MUST_CHECK;
+/* Adds a directory to the job, unless the job has it already. */
+void job_add_path(struct job *job, const char *path);
 /* Returns whether server.conf or the record has this directory. It prints nothing. */
 bool job_knows(const struct job *job, const char *path) MUST_CHECK;
 /* Reports that `path` is not a disk of this machine, and returns false. */
@@ -107,12 +109,16 @@ bool job_check_other_machines(const struct member_volumes *volumes, const char *
 
 /* Unless this machine has the only master, the store must have been examined. */
 enum restart_effect job_restart_effect(const struct job *job);
-/* Says whom the restart will interrupt. If that may be a store that would normally continue
+/* Says whom the restart will interrupt. */
+void job_say_restart(struct job *job);
+/* Does that too. If it may be a store that would normally continue
  * without this machine, it calls job_confirm_outage(). */
 bool job_announce_restart(struct job *job) MUST_CHECK;
 void job_say_rebuild(void);
 /* Asks whether to continue, if there is a terminal. Without a terminal, it returns true. */
 bool job_confirm_outage(const struct job *job) MUST_CHECK;
+/* Asks whether to continue, unless the options decide. Without a terminal, it refuses. */
+bool job_confirm(const struct job *job) MUST_CHECK;
 /* Asks whether to accept the loss that has just been described, unless the options decide. */
 bool job_accept_loss(struct job *job) MUST_CHECK;
 /* Returns true, after saying so, if the job ends here because of --dry-run. */

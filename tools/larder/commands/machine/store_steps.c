@@ -7,10 +7,8 @@
 
 #include "common/base/loop.h"
 #include "common/format/network/address.h"
-#include "common/protocol/headers.h"
-#include "common/protocol/routes.h"
 #include "tools/larder/api/client.h"
-#include "tools/larder/server/disks/directories.h"
+#include "tools/larder/commands/machine/disk_refusal.h"
 #include "tools/larder/server/disks/inspection.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/processes/child.h"
@@ -28,6 +26,8 @@
     "accept the loss, and run 'larder recover' on it afterwards"
 
 enum { POLL_MS = 250, READY_MS = 15 * 1000, HINT_MS = 30 * 1000, WAIT_MS = 120 * 1000 };
+/* A volume that is down for less than PAUSE_MS has paused. A wait survives PAUSES_MAX pauses. */
+enum { PAUSE_MS = 15 * 1000, PAUSES_MAX = 5 };
 
 /* --- Asking --- */
 
@@ -139,6 +139,11 @@ bool job_examine_store(struct job *job, const char *masters)
     departure_free(&job->store);
     job->store = (struct departure){0};
     return false;
+}
+
+void job_refresh_store(struct job *job)
+{
+    (void)fetch_when_ready(job, NULL);
 }
 
 void job_examine_others(struct job *job)
@@ -395,61 +400,26 @@ static bool refuses_disks(const struct job *job)
     return false;
 }
 
-/* Repeats the registration that the disk's volume server sends, to learn the master's response.
- * Returns false, and appends the reason, if the master refuses the volume. Any other failure proves
- * nothing, so the result is then true. */
-static bool try_registration(const struct job *job, const struct disk *disk, struct buf *why)
-{
-    SCOPED_BUF path = BUF_INIT, id = BUF_INIT, header = BUF_INIT;
-    char address[VOLUME_NAME_MAX + 1];
-    buf_addf(&path, "%s/" VOLUME_EVIDENCE, disk->path);
-    if (durable_read(AT_FDCWD, buf_text(&path), &id))
-        return true;
-
-    buf_addf(&header, HEADER_IDENTITY ": %.*s", IDENTITY_SIZE, buf_text(&id));
-    (void)address_format(address, sizeof address, job->survey.members->host,
-                         job->conf.options.volume_port + disk->slot);
-
-    client_set_post_header(job->client, buf_text(&header));
-    enum status st = client_post(job->client, ROUTE_ADD_VOLUME, address);
-    client_set_post_header(job->client, NULL);
-    if (st || client_status(job->client) != 409)
-        return true;
-
-    buf_addf(why, "\n  %s: ", disk->path);
-    (void)client_reason(job->client, why);
-    return false;
-}
-
-/* Does that for each of the job's disks that the store once had, but no longer lists. */
-static bool try_former_disks(const struct job *job, struct buf *why)
-{
-    bool ok = true;
-    for (size_t i = 0; i < job->count; i++) {
-        const struct disk *disk = disk_survey_find_disk(&job->survey, job->paths[i]);
-        if (disk && disk->name[0] && !volume_list_by_name(&job->store.volumes, disk->name))
-            ok &= try_registration(job, disk, why);
-    }
-    return ok;
-}
-
 /*
  * Returns whether the store has decided, either by accepting the disks or by refusing one. It may
  * send registrations to find that out.
  */
 static bool poll_decision(const struct job *job)
 {
-    SCOPED_BUF why = BUF_INIT;
-    if (has_disks(job) || refuses_disks(job))
-        return true;
-    return !try_former_disks(job, &why);
+    return has_disks(job) || refuses_disks(job) || disk_refusal_needs_operator(job, NULL);
+}
+
+bool job_await_decision(struct job *job)
+{
+    service_unlock(&job->service);
+    if (!job_reload(job) || !job_require_store(job))
+        return false;
+    return job_await(job, poll_decision, "the store has accepted the change");
 }
 
 bool job_await_disks(struct job *job)
 {
-    service_unlock(&job->service);
-    if (!job_reload(job) || !job_require_store(job) ||
-        !job_await(job, poll_decision, "the store has accepted the change"))
+    if (!job_await_decision(job))
         return false;
     if (has_disks(job))
         return true;
@@ -457,18 +427,17 @@ bool job_await_disks(struct job *job)
         return job_check_encryption(job);
 
     SCOPED_BUF why = BUF_INIT;
-    (void)try_former_disks(job, &why);
-    output_error(
-        "the store refuses disks that have left it, as they do when a machine is retired.%s\n"
-        "Correct that, and run this command again",
-        buf_text(&why));
+    (void)disk_refusal_needs_operator(job, &why);
+    output_error("the store refuses disks of this machine.%s\n"
+                 "To fill them again, run 'larder disk replace DIR'",
+                 buf_text(&why));
     return false;
 }
 
-static bool has_offline_volume(const struct job *job)
+static bool has_absent_volume(const struct job *job)
 {
     for (size_t i = 0; i < job->store.volumes.count; i++)
-        if (volume_offline(job->store.volumes.items[i].now.state))
+        if (!volume_readable(job->store.volumes.items[i].now.state))
             return true;
     return false;
 }
@@ -479,7 +448,7 @@ static bool has_failover(const struct job *job)
     const struct roster *roster = job->store.roster;
     size_t candidates = 0;
 
-    if (has_offline_volume(job))
+    if (has_absent_volume(job))
         return true;
 
     /* Without a roster from the store, wait only if this machine has joined and has seen one. */
@@ -509,13 +478,54 @@ bool job_await_failover(struct job *job)
     return job_await(job, has_failover, "the machines have formed their cluster");
 }
 
+/* Sums the errors of the volumes that the store can read. A missed health check is an error. */
+static uint64_t count_errors(const struct volume_list *volumes)
+{
+    uint64_t errors = 0;
+    for (size_t i = 0; i < volumes->count; i++)
+        if (volume_readable(volumes->items[i].now.state))
+            errors += volumes->items[i].now.errors;
+    return errors;
+}
+
+static bool has_pausing_volume(const struct job *job)
+{
+    for (size_t i = 0; i < job->store.volumes.count; i++) {
+        const struct volume_condition *now = &job->store.volumes.items[i].now;
+        if (now->state == VOLUME_DOWN && now->down_seconds * 1000 < PAUSE_MS)
+            return true;
+    }
+    return false;
+}
+
+/* Fetches the store's state, after any volume that has just gone down has had time to return. */
+static void fetch_after_pauses(struct job *job)
+{
+    uint64_t until_ms = loop_now_ms() + PAUSE_MS;
+    while (fetch(job, NULL) && has_pausing_volume(job) && loop_now_ms() < until_ms)
+        interrupt_sleep(POLL_MS);
+}
+
+/* `larder repair --wait` fails as soon as a volume is down, so it is repeated if a volume has only
+ * paused. */
 static bool run_repair(struct job *job)
 {
     SCOPED_BUF summary = BUF_INIT; /* The verdict replaces it. */
     output_note(
         "Waiting until every object has its replicas. The store continues if you press Ctrl-C.");
     (void)fetch_when_ready(job, NULL);
-    return job_run_command(job, (const char *[]){"repair", "--wait", NULL}, &summary);
+
+    for (unsigned pauses = 0;; pauses++) {
+        uint64_t errors = count_errors(&job->store.volumes);
+        if (job_run_command(job, (const char *[]){"repair", "--wait", NULL}, &summary))
+            return true;
+
+        fetch_after_pauses(job);
+        bool has_paused = !has_absent_volume(job) && count_errors(&job->store.volumes) != errors;
+        if (!has_paused || pauses == PAUSES_MAX)
+            return false;
+        output_note("A volume has paused, but responds again, so the wait continues.");
+    }
 }
 
 bool job_await_repair(struct job *job)
@@ -530,7 +540,7 @@ bool job_await_repair(struct job *job)
 void job_await_availability(struct job *job)
 {
     const struct status_availability *availability = &job->store.status.availability;
-    if (availability->is_cluster && !availability->ready && !has_offline_volume(job)) {
+    if (availability->is_cluster && !availability->ready && !has_absent_volume(job)) {
         (void)run_repair(job);
         (void)fetch_when_ready(job, NULL);
     }
@@ -579,9 +589,26 @@ void job_say_state(const struct job *job)
         say("  %s\n", availability->notes.list[i]);
 }
 
-void job_say_keep(void)
+bool job_say_set_aside(const char *path)
+{
+    if (!disk_refusal_count_set_aside(path))
+        return false;
+    say("%s has old files in volume.old-TIME, which the store may lack. Before you erase them, run "
+        "'larder recover %s'.\n",
+        path, path);
+    return true;
+}
+
+void job_say_keep(const struct job *job, bool is_machine)
 {
     say("Do not erase an old disk yet. If it can still be read, mount it elsewhere, and run\n"
         "'larder recover MOUNT', which copies or lists lost objects, and says whether you may "
         "erase it.\n");
+
+    const struct membership *members = job->survey.members;
+    if (members && members->secured && (is_machine || !members->secrets_at[0]))
+        say("The old %s has the store's secrets, which grant full access. If it leaves your "
+            "control "
+            "before\nyou have erased it, run 'larder secrets replace FILE'.\n",
+            is_machine ? "machine" : "disk");
 }

@@ -18,6 +18,8 @@ bool job_start_if_stopped(struct job *job) MUST_CHECK;
  * disks name the masters. Returns false if the store has not responded, for which it prints no
  * error, or if a disk could not be tested. */
 bool job_examine_store(struct job *job, const char *masters);
+/* Fetches the store's state without a new check. It prints nothing. */
+void job_refresh_store(struct job *job);
 /* Examines the store if job_restart_effect() needs to know about the other machines. */
 void job_examine_others(struct job *job);
 /* Adds the named volume to `choice`, which has space for DISKS_MAX, if the store lists it. */
@@ -41,8 +43,10 @@ bool job_run_command(const struct job *job, const char *const *words,
 /* Waits for up to two minutes until `has_happened` returns true. `what` follows "until". */
 bool job_await(struct job *job, bool (*has_happened)(const struct job *job),
                const char *what) MUST_CHECK;
-/* Releases the service's lock, reloads the job, and waits until the store uses this machine's
- * working disks, and none that the machine has given up. */
+/* Releases the service's lock, reloads the job, and waits until the store has either refused one of
+ * the job's disks, or uses this machine's working disks and none that the machine has given up. */
+bool job_await_decision(struct job *job) MUST_CHECK;
+/* Does that, and fails after a refusal. */
 bool job_await_disks(struct job *job) MUST_CHECK;
 /* Waits until the store has failover, if it has the machines for that. */
 bool job_await_failover(struct job *job) MUST_CHECK;
@@ -55,7 +59,11 @@ bool job_finish(struct job *job) MUST_CHECK;
 
 /* Says which volume each of the job's directories is, and whether the store has failover. */
 void job_say_state(const struct job *job);
-/* Says that the disks that were given up must be kept, and how to check them. */
-void job_say_keep(void);
+/* Returns true, after saying how to check them, if the directory has volumes that were set aside.
+ */
+bool job_say_set_aside(const char *path);
+/* Says that the disks that were given up must be kept, how to check them, and whether they have the
+ * secrets. `is_machine` says that a whole machine was given up. */
+void job_say_keep(const struct job *job, bool is_machine);
 
 #endif

@@ -31,7 +31,6 @@
 #include "tools/larder/terminal/output.h"
 
 #define ANNOUNCED_FILE "volume/.larder/" ROSTER_FILE
-#define RETURNING_FILE "rejoining"
 
 /* How long the leader's judgment of a volume must last before it counts. Until a new leader has
  * checked the volumes, it reports the states that it saw as a follower. */
@@ -63,7 +62,7 @@ static void replace_volume(struct returning *returning, struct disk *disk, bool 
     char name[64];
 
     returning->is_replaced[position - PROCESS_VOLUMES] = true;
-    (void)snprintf(name, sizeof name, "volume.old-%" PRIu64, loop_wall_ms() / 1000);
+    (void)snprintf(name, sizeof name, SET_ASIDE_PREFIX "%" PRIu64, loop_wall_ms() / 1000);
 
     bool is_renamed = processes_stop_one(services->processes, position);
     if (is_renamed)
@@ -76,12 +75,12 @@ static void replace_volume(struct returning *returning, struct disk *disk, bool 
         output_error("%s/volume %s, so it was renamed to %s, and an empty volume is being filled "
                      "from the others. %s %s; see larder-recovery(7), 'A disk returns too late'. "
                      "That directory may also have an object's last replica, or fragments that it "
-                     "needs. Before you delete it, check it with 'larder recover DIR'",
+                     "needs. Before you delete it, check it with 'larder recover %s/%s'",
                      disk->path, cause, name,
                      is_superseded ? "Its outdated files take up space until you delete"
                                    : "Writes that were acknowledged apart from the store are not "
                                      "part of it, but their files are still in",
-                     name);
+                     name, disk->path, name);
     } else {
         output_error("%s/volume %s, but cannot be renamed: %s. Stop 'larder server', move its "
                      "contents elsewhere, and start with '--replace %s'",
@@ -364,12 +363,13 @@ static void settle_superseded(struct returning *returning, struct disk *disk)
         returning->has_advised = true;
         output_error(
             "%s/volume is not used, because the store has replaced it.%s Put back the disk "
-            "or the bare mount point that replaced it, or see larder-recovery(7), 'A disk "
-            "returns too late'",
+            "or the bare mount point that replaced it, or run 'larder disk replace %s'; see "
+            "larder-recovery(7), 'A disk returns too late'",
             disk->path,
             unreadable ? " It is left as it is, because some objects have no other "
                          "available replica, or too few fragments."
-                       : "");
+                       : "",
+            disk->path);
     }
 }
 

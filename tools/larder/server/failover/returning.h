@@ -20,6 +20,9 @@
 #include "common/base/attr.h"
 #include "tools/larder/server/processes/services.h"
 
+#define RETURNING_FILE   "rejoining"
+#define SET_ASIDE_PREFIX "volume.old-" /* The Unix time follows. */
+
 /* What the master that owns the disks thinks of a volume. A later value takes precedence. */
 enum judgment { VOLUME_ACCEPTED, VOLUME_UNJUDGED, VOLUME_REFUSED };
 

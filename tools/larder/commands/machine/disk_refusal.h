@@ -1,0 +1,30 @@
+/*
+ * Finds the volumes of this machine that the store refuses although their disks work, and sets them
+ * aside. To *set a volume aside* is to rename DIR/volume to DIR/volume.old-TIME, as the service
+ * does by itself if it has been outranked (server/failover/returning.h).
+ */
+#ifndef LARDER_TOOLS_DISK_REFUSAL_H
+#define LARDER_TOOLS_DISK_REFUSAL_H
+
+#include "tools/larder/commands/machine/job.h"
+
+enum disk_refusal {
+    NOT_REFUSED,
+    REFUSED_AS_REMOVED,   /* The volume was given up or retired. */
+    REFUSED_AS_STALE,     /* It has changes from another history of the store. */
+    REFUSED_AS_SUPERSEDED /* The store has put another volume in its place. */
+};
+
+/* Judges a disk by `job->store`, and may send a registration to find out. Unless the result is
+ * NOT_REFUSED or `why` is NULL, it appends a new line with the directory and the reason. */
+enum disk_refusal disk_refusal_of(const struct job *job, const struct disk *disk, struct buf *why);
+/* Returns whether the store refuses one of the job's disks, and the service will not deal with that
+ * by itself. It appends the reasons likewise. */
+bool disk_refusal_needs_operator(const struct job *job, struct buf *why);
+
+/* Counts the volumes that have been set aside in a disk's directory. */
+size_t disk_refusal_count_set_aside(const char *path);
+/* Sets the directory's volume aside. The service must be stopped. It prints any error. */
+bool disk_refusal_set_aside(const char *path) MUST_CHECK;
+
+#endif

@@ -1,0 +1,13 @@
+/* Waits while the store fills this machine's new disks, even if another machine is absent. */
+#ifndef LARDER_TOOLS_REFILL_H
+#define LARDER_TOOLS_REFILL_H
+
+#include "tools/larder/commands/machine/job.h"
+
+/* Waits until every object has its replicas, except those that need an absent machine. Prints an
+ * error and returns false if that does not happen. The job must have fetched the store's state. */
+bool refill_await(struct job *job) MUST_CHECK;
+/* Says which replicas the store still lacks after refill_await(), if any. */
+void refill_say_rest(const struct job *job);
+
+#endif

@@ -1,0 +1,337 @@
+/* Replaces volumes with `larder server --setup-only --replace`; see volume_swap.h. */
+#include "tools/larder/commands/machine/volume_swap.h"
+
+#include <errno.h>
+#include <string.h>
+#include <sys/statvfs.h>
+
+#include "tools/larder/commands/machine/disk_refusal.h"
+#include "tools/larder/commands/machine/refill.h"
+#include "tools/larder/commands/machine/store_steps.h"
+#include "tools/larder/server/disks/inspection.h"
+#include "tools/larder/server/network/addresses.h"
+#include "tools/larder/server/processes/child.h"
+#include "tools/larder/service/conf_edit.h"
+#include "tools/larder/service/new_directory.h"
+#include "tools/larder/terminal/output.h"
+
+/* A disk that was never initialized is left over from an interrupted run, so it is due even if it
+ * works. */
+bool volume_swap_is_due(const struct job *job, const struct disk *disk)
+{
+    return job_names(job, disk->path) &&
+           (!disk->initialized || disk_survey_condition(&job->survey, disk) != DISK_WORKS);
+}
+
+bool volume_swap_has_set_aside(const struct job *job, const char *path)
+{
+    return job_is_unfinished(job, "replace", path) && disk_refusal_count_set_aside(path);
+}
+
+/* --- Refused volumes --- */
+
+struct refused {
+    const struct disk *disks[DISKS_MAX];
+    size_t set_aside[DISKS_MAX]; /* How many volumes each disk had set aside when it was judged. */
+    size_t count;
+};
+
+static bool check_space(const struct job *job, const char *path)
+{
+    struct statvfs disk;
+    if (statvfs(path, &disk)) {
+        output_file_error("cannot find the free space of", path, strerror(errno));
+        return false;
+    }
+
+    uint64_t available = (uint64_t)disk.f_bavail * disk.f_frsize;
+    uint64_t used = (uint64_t)(disk.f_blocks - disk.f_bfree) * disk.f_frsize;
+    uint64_t needed = disk_rules_refill_space((uint64_t)disk.f_blocks * disk.f_frsize, used,
+                                              job->store.status.room.values_estimate);
+    if (needed <= available)
+        return true;
+
+    SCOPED_BUF sizes = BUF_INIT;
+    progress_bytes(&sizes, needed);
+    buf_adds(&sizes, " beside the old one, but only ");
+    progress_bytes(&sizes, available);
+    output_error(
+        "nothing was changed, because a new volume in %s needs up to %s are free. Mount an "
+        "empty disk in that disk's place, and run 'larder disk replace %s'. Then mount the "
+        "old disk elsewhere, and run 'larder recover MOUNT'",
+        path, buf_text(&sizes), path);
+    return false;
+}
+
+/* Says whom the restart will interrupt. The store cannot miss a machine that has left its roster.
+ */
+static void announce_restart(struct job *job)
+{
+    if (!job->store.roster || roster_find(job->store.roster, job->survey.members->machine))
+        job_say_restart(job);
+}
+
+/* Checks that the refused volumes can be replaced, and gets the operator's consent. */
+static bool plan_setting_aside(struct job *job, const struct refused *refused)
+{
+    if (job->store.status.restored) {
+        output_error("nothing was changed, because the store's index is not up to date, and may be "
+                     "wrong about those disks. Follow the advice of 'larder status' first");
+        return false;
+    }
+    if (!job_check_other_disks(job, false) || !job_check_encryption(job))
+        return false;
+
+    /* The objects on a refused volume stay within reach, but those of its successor do not. */
+    struct chosen_volume items[DISKS_MAX];
+    struct volume_choice successors = {.items = items};
+    for (size_t i = 0; i < refused->count; i++) {
+        if (!check_space(job, refused->disks[i]->path))
+            return false;
+        if (disk_refusal_of(job, refused->disks[i], NULL) == REFUSED_AS_SUPERSEDED)
+            job_choose_volume(job, refused->disks[i]->name, &successors);
+    }
+    if (successors.count) {
+        say("The disk that has replaced it will be given up. To keep that disk, mount it again.\n");
+        if (!job_check_loss(job, &successors))
+            return false;
+    }
+
+    say("Each refused volume will be renamed to volume.old-TIME, and an empty one will be filled.\n"
+        "'larder recover' will then look for objects that only the old files have. Nothing will be "
+        "deleted.\n");
+    announce_restart(job);
+    return job_confirm(job);
+}
+
+/* Marks the job as unfinished before it renames anything, so that a repeated run continues. */
+static bool rename_volumes(struct job *job, const struct refused *refused)
+{
+    for (size_t i = 0; i < refused->count; i++)
+        job_set_unfinished(job, "replace", refused->disks[i]->path, true);
+    if (!job_save(job) || !service_stop(&job->service))
+        return false;
+
+    /* Skip a volume that the service has set aside by itself in the meantime. */
+    for (size_t i = 0; i < refused->count; i++) {
+        const char *path = refused->disks[i]->path;
+        if (disk_refusal_count_set_aside(path) == refused->set_aside[i] &&
+            !disk_refusal_set_aside(path))
+            return false;
+    }
+    return true;
+}
+
+bool volume_swap_set_aside(struct job *job)
+{
+    if (!job_lock(job) || !job_require_store(job))
+        return false;
+    (void)job_examine_store(job, NULL);
+
+    const struct membership *members = job->survey.members;
+    struct refused refused = {0};
+    SCOPED_BUF why = BUF_INIT;
+    for (size_t i = 0; i < members->disk_count; i++) {
+        const struct disk *disk = &members->disks[i];
+        refused.set_aside[refused.count] = disk_refusal_count_set_aside(disk->path);
+        if (disk_refusal_of(job, disk, &why) == NOT_REFUSED)
+            continue;
+        refused.disks[refused.count++] = disk;
+        job_add_path(job, disk->path);
+    }
+    if (!refused.count)
+        return true;
+
+    say("The store refuses the volume%s in:%s\n", refused.count == 1 ? "" : "s", buf_text(&why));
+    if (!plan_setting_aside(job, &refused))
+        return false;
+    if (job->options.dry_run)
+        return true;
+
+    if (!rename_volumes(job, &refused))
+        return false;
+    return volume_swap_apply(job);
+}
+
+/* --- The setup --- */
+
+/* Saves the marks in server.conf, and creates the directories of the disks that are due. */
+static bool prepare_disks(struct job *job)
+{
+    const struct membership *members = job->survey.members;
+    job_unlist(job, "without");
+    for (size_t i = 0; i < members->disk_count; i++) {
+        const struct disk *disk = &members->disks[i];
+        if (!volume_swap_is_due(job, disk))
+            continue;
+
+        job_set_unfinished(job, "replace", disk->path, true);
+        bool is_gone = disk_survey_condition(&job->survey, disk) == DISK_GONE;
+        if (is_gone && !new_directory_create(&job->service, disk->path))
+            return false;
+    }
+    return job_save(job);
+}
+
+/* The setup needs every disk, so the other missing disks are excused with --without. */
+static bool run_setup(const struct job *job)
+{
+    const struct membership *members = job->survey.members;
+    struct child setup = {0};
+    SCOPED_BUF banner = BUF_INIT;
+
+    service_begin_setup(&job->service, &setup);
+    for (size_t i = 0; i < members->disk_count; i++) {
+        const struct disk *disk = &members->disks[i];
+        if (volume_swap_is_due(job, disk))
+            child_add(&setup, "--replace=%s", disk->path);
+        else if (disk_survey_condition(&job->survey, disk) != DISK_WORKS &&
+                 !inspection_is_listed(&job->conf.options.without, disk->path))
+            child_add(&setup, "--without=%s", disk->path);
+    }
+    return service_run(&job->service, &setup, NULL, &banner);
+}
+
+bool volume_swap_apply(struct job *job)
+{
+    SCOPED_BUF before = BUF_INIT;
+    uint64_t revision = job->survey.members->revision;
+    buf_adds(&before, buf_text(&job->conf.saved));
+
+    if (!prepare_disks(job) || !service_stop(&job->service))
+        return false;
+    if (run_setup(job))
+        return true;
+
+    /* The setup has failed. Undo the edit of server.conf, unless the record has changed too. */
+    if (!job_reload(job) || !job_require_store(job))
+        return false;
+    if (job->survey.members->revision == revision)
+        job_undo(job, &before);
+    (void)!job_start_if_stopped(job);
+    output_error("the disk was not replaced. Correct the cause above, and run the command again");
+    return false;
+}
+
+bool volume_swap_start(struct job *job)
+{
+    if (!service_start(&job->service) || !job_await_decision(job))
+        return false;
+
+    if (disk_refusal_needs_operator(job, NULL)) {
+        if (!volume_swap_set_aside(job) || !service_start(&job->service))
+            return false;
+    }
+    return job_await_disks(job);
+}
+
+/* --- The old machine --- */
+
+/* Returns whether a comment in server.conf names the volume's host as the one that is replaced. */
+static bool is_on_old_machine(const struct job *job, const struct listed_volume *volume)
+{
+    SCOPED_BUF comment = BUF_INIT;
+    char host[NETWORK_HOST_SIZE];
+    (void)addresses_split(volume->address, host);
+    buf_addf(&comment, JOB_REPLACES "%s", host);
+    return *host && conf_edit_count_comments(&job->conf.saved, buf_text(&comment));
+}
+
+/*
+ * Returns whether the store's roster has this machine with its first volume. If the store has no
+ * cluster, a roster that lacks the machine is not waited for.
+ */
+static bool is_in_roster(const struct job *job)
+{
+    const struct membership *members = job->survey.members;
+    const struct roster_machine *self =
+        job->store.roster ? roster_find(job->store.roster, members->machine) : NULL;
+    return self ? roster_has_volume(self, members->disks[0].name)
+                : !roster_is_clustered(members->roster);
+}
+
+/* Gives up the offline volumes of the machine that this one replaces. The roster must have this
+ * machine first, or the old machine's departure could end failover. */
+static bool give_up_old_volumes(struct job *job)
+{
+    SCOPED_BUF responses = BUF_INIT;
+    if (!conf_edit_count_comments(&job->conf.saved, JOB_REPLACES))
+        return true;
+
+    if (!job_await(job, is_in_roster, "the other machines know this machine"))
+        return false;
+
+    const struct membership *members = job->survey.members;
+    for (size_t i = 0; i < job->store.volumes.count; i++) {
+        const struct listed_volume *volume = &job->store.volumes.items[i];
+        const struct member_volume *known = member_volumes_find(&members->volumes, volume->name);
+        bool is_left_over = known && !addresses_is_local(members, known) &&
+                            volume_offline(volume->now.state) && is_on_old_machine(job, volume);
+        if (!is_left_over)
+            continue;
+
+        const char *words[] = {"remove-volume", "--lost", volume->name,
+                               job->options.allow_loss ? "--yes" : NULL, NULL};
+        say("Giving up the old volume %s.\n", volume->name);
+        if (!job_run_command(job, words, &responses))
+            return false;
+    }
+    return true;
+}
+
+/* --- The verdict --- */
+
+/* The command `larder recover DIR...`, for the job's disks that have volumes set aside. */
+struct recovery {
+    const char *words[DISKS_MAX + 2];
+    size_t disk_count;
+    bool may_erase; /* The command has run, and has said so. */
+};
+
+/* The recovery comes before the wait, because the refill may need files from the old volumes. */
+static bool fill_disks(struct job *job, struct recovery *recovery)
+{
+    if (!give_up_old_volumes(job))
+        return false;
+
+    if (recovery->disk_count)
+        recovery->may_erase = job_run_command(job, recovery->words, NULL);
+    if (!refill_await(job))
+        return false;
+    return job_finish(job);
+}
+
+static void say_keep_set_aside(const struct recovery *recovery)
+{
+    SCOPED_BUF command = BUF_INIT;
+    for (const char *const *word = recovery->words; *word; word++)
+        buf_addf(&command, strchr(*word, ' ') ? " \"%s\"" : " %s", *word);
+    say("Keep the directories volume.old-TIME. To follow the advice of the check above, or to "
+        "repeat\nthat check, use 'larder%s'.\n",
+        buf_text(&command));
+}
+
+bool volume_swap_finish(struct job *job)
+{
+    struct recovery recovery = {.words = {"recover"}};
+    bool has_old_disks = false;
+    for (size_t i = 0; i < job->count; i++)
+        if (volume_swap_has_set_aside(job, job->paths[i]))
+            recovery.words[++recovery.disk_count] = job->paths[i];
+        else
+            has_old_disks |= job_is_unfinished(job, "replace", job->paths[i]);
+
+    bool replaces_machine = conf_edit_count_comments(&job->conf.saved, JOB_REPLACES) > 0;
+    bool is_filled = fill_disks(job, &recovery);
+    if (is_filled) {
+        job_await_availability(job);
+        job_say_state(job);
+        refill_say_rest(job);
+    }
+
+    if (recovery.disk_count && !recovery.may_erase)
+        say_keep_set_aside(&recovery);
+    if (has_old_disks)
+        job_say_keep(job, replaces_machine);
+    return is_filled;
+}

@@ -1,0 +1,30 @@
+/*
+ * The steps in which `larder disk replace` and `larder join` put empty volumes in the place of lost
+ * or refused ones (disk_refusal.h). A job calls them in this order, but may skip the first two.
+ *
+ * Functions that return false have printed an error, unless their comment says otherwise.
+ */
+#ifndef LARDER_TOOLS_VOLUME_SWAP_H
+#define LARDER_TOOLS_VOLUME_SWAP_H
+
+#include "tools/larder/commands/machine/job.h"
+
+/* Returns whether the job must still replace this disk. It prints nothing. */
+bool volume_swap_is_due(const struct job *job, const struct disk *disk) MUST_CHECK;
+/* Returns whether a job has set the directory's volume aside, and has not finished. It prints
+ * nothing. */
+bool volume_swap_has_set_aside(const struct job *job, const char *path) MUST_CHECK;
+
+/* Offers to set aside every volume of this machine that the store refuses. If the operator agrees,
+ * it adds their disks to the job, renames the volumes, and calls volume_swap_apply(). */
+bool volume_swap_set_aside(struct job *job) MUST_CHECK;
+/* Stops the service, and replaces the disks that are due. */
+bool volume_swap_apply(struct job *job) MUST_CHECK;
+/* Starts the service, and waits until the store uses the job's disks. If the store refuses one, it
+ * calls volume_swap_set_aside(). */
+bool volume_swap_start(struct job *job) MUST_CHECK;
+/* Waits until the disks are filled, checks the volumes that were set aside, and prints the verdict.
+ * If this machine replaces another, it gives up the old volumes that no disk has replaced. */
+bool volume_swap_finish(struct job *job) MUST_CHECK;
+
+#endif
