@@ -9,6 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "tools/larder/commands/machine/new_settings.h"
 #include "tools/larder/commands/machine/store_steps.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/network/addresses.h"
@@ -16,7 +17,6 @@
 #include "tools/larder/server/options/shared_options.h"
 #include "tools/larder/server/settings/report.h"
 #include "tools/larder/service/conf_edit.h"
-#include "tools/larder/service/new_settings.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/question.h"

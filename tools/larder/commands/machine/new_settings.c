@@ -1,5 +1,5 @@
 /* Parses and judges the arguments of `larder config set`; see new_settings.h. */
-#include "tools/larder/service/new_settings.h"
+#include "tools/larder/commands/machine/new_settings.h"
 
 #include <ctype.h>
 #include <errno.h>
