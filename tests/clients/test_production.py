@@ -5,7 +5,7 @@ import by_hand
 import procedures
 from machines import (AWS, COMPARE_FILES, HOSTS, PRODUCTION, SECRET_KEY, START, STORE_FILES, MachinesTest,
                       access_runbooks, on, restore_index, runbook, section)
-from transcript import assert_shown
+from transcript import as_typed, assert_shown
 
 ONE_MACHINE = "tools/manual/larder-one-machine.7.md"
 METRICS = "tools/manual/larder-metrics.7.md"
@@ -124,7 +124,8 @@ class ProductionTest(MachinesTest):
     def test_larder_server(self):
         one_address = section(PRODUCTION, "Give the store one address") + section(PRODUCTION, "HAProxy")
         said = self.apart(
-            "boot 4 lb\n" + self.boot(HOSTS) + self.follow([2, 3], HOSTS) + on("store1", "larder status")
+            "boot 4 lb\n" + self.boot(HOSTS) + self.follow([2, 3], HOSTS)
+            + on("store1", as_typed("larder status"))
             + on("store1", STORE_HELLO) + on("store2", "larder get photos/hello.txt; larder verify --deep")
             + runbook("store2", "Back up the index", page=OFFSITE) + self.monitor("store3")
             + on("store2", "set_up_copy") + self.blocks(one_address, [*HOSTS, "lb"])
