@@ -16,7 +16,8 @@
  *   get_stream   Sends one of several chunks. A long response has two buffers, and reads the next
  *                chunk meanwhile. Any other response reads it afterwards.
  *   get_stalled  Frees the buffers of a client that has stopped reading. If the client continues,
- *                the unsent bytes are read and verified again.
+ *                the unsent bytes are read and verified again. Reading ahead resumes once the
+ *                client has kept up for a while.
  *
  * If the first chunk is corrupt or unreadable, the client is redirected to another replica or gets
  * an error. If a later chunk fails, the connection is closed. In both cases the scrub examines the
@@ -78,6 +79,7 @@ enum {
     HUGE_RESPONSE = 4 * HUGE_CHUNK,
     /* A response of at least this size is long; see plan_reading_ahead(). */
     LONG_RESPONSE = 4 * 1024 * 1024,
+    PROBATION_MAX = 16 * LONG_RESPONSE,
     /* The limits on unsent data in the kernel. A stalled download may hold 1 MiB in all, and a
      * master that relays it needs most of that for its own buffers. */
     UNSENT_TO_CLIENT = 640 * 1024,
@@ -108,6 +110,8 @@ struct get {
     size_t capacity;             /* The size of each buffer. */
     size_t held;                 /* Bytes taken from the memory budget. */
     uint64_t streamed;           /* Bytes of the body that have been moved to `sending`. */
+    uint64_t probation;          /* The bytes that a client must take after its next stall. */
+    uint64_t reads_ahead_at;     /* A response with one buffer tries to get two at this offset. */
     unsigned steps;              /* The steps in progress: sending, and reading ahead or a hold. */
     bool reads_ahead;            /* True if there are two buffers. */
     bool direct;                 /* True if the chunks after the first bypass the page cache. */
@@ -146,6 +150,7 @@ void get_start(struct service *service, struct http_request *req, struct path *p
         return;
 
     get->object.fd = -1;
+    get->probation = get->reads_ahead_at = LONG_RESPONSE;
     atomic_fetch_add(&service->counters.gets, 1);
 
     /* A gatherer leaves a fragment unread until its client has received all earlier ones. */
@@ -311,9 +316,18 @@ static uint64_t blocks_left(const struct get *get)
            block_start(get->plan.offset + get->streamed);
 }
 
+/* Returns true if the rest of the response seems to be missing from the page cache. Once the
+ * response has started, its next blocks say nothing, because the kernel has read ahead of them. */
+static bool is_cold(const struct get *get)
+{
+    uint64_t sample = get->started ? (get->streamed + get->plan.length) / 2 : 0;
+    uint64_t start = get->object.base + block_start(get->plan.offset + sample);
+    return get_disk(get)->cached(get->object.fd, start, CHECKSUM_BLOCK) == 0;
+}
+
 /*
- * Prepares a long response to read one chunk while it sends another. Returns false if the response
- * is short or memory is scarce.
+ * Prepares a long response to read one chunk while it sends another. Returns false if the rest of
+ * the response is short or memory is scarce.
  *
  * Filling the page cache can cost more CPU time than all the rest of a GET, and is wasted on an
  * object that is read only once. If the response's first block is not cached, only the first chunk
@@ -322,13 +336,13 @@ static uint64_t blocks_left(const struct get *get)
 static bool plan_reading_ahead(struct get *get)
 {
     struct memory_budget *budget = get->flow.service->budget;
-    if (get->plan.length < LONG_RESPONSE || !memory_budget_is_plentiful(budget))
+    uint64_t left = get->plan.length - get->streamed;
+    if (left < LONG_RESPONSE || !memory_budget_is_plentiful(budget))
         return false;
 
-    uint64_t start = get->object.base + block_start(get->plan.offset);
-    bool cold = get_disk(get)->cached(get->object.fd, start, CHECKSUM_BLOCK) == 0;
+    bool cold = is_cold(get);
     size_t capacity = cold ? DIRECT_CHUNK : CHUNK;
-    if (cold && get->plan.length >= HUGE_RESPONSE && memory_budget_is_nearly_unused(budget))
+    if (cold && left >= HUGE_RESPONSE && memory_budget_is_nearly_unused(budget))
         capacity = HUGE_CHUNK;
     if (!memory_budget_take(budget, 2 * capacity))
         return false;
@@ -349,6 +363,13 @@ static char *new_buffer(const struct get *get)
     return malloc(get->capacity + 1); /* The extra byte avoids malloc(0). */
 }
 
+static bool allocate_buffers(struct get *get)
+{
+    get->reading.data = new_buffer(get);
+    get->sending.data = get->reads_ahead ? new_buffer(get) : get->reading.data;
+    return get->reading.data && get->sending.data;
+}
+
 /*
  * Chooses the size of the buffers, reserves it in the budget if possible, and allocates them. If
  * the budget is used up, `held` stays 0. Returns false if there is no memory.
@@ -367,10 +388,7 @@ static bool allocate_chunks(struct get *get)
         else if (is_large(get))
             get->capacity = CHECKSUM_BLOCK;
     }
-
-    get->reading.data = new_buffer(get);
-    get->sending.data = get->reads_ahead ? new_buffer(get) : get->reading.data;
-    return get->reading.data && get->sending.data;
+    return allocate_buffers(get);
 }
 
 static void free_chunks(struct get *get)
@@ -834,10 +852,11 @@ static void drop_pages(char *buffer, size_t size)
 
 /*
  * Discards everything that has been read but not sent, including a failure of reading ahead, which
- * a later read finds again. The response continues with one buffer and through the page cache, so
- * that a client that stalls often does not cause the same disk reads each time.
+ * a later read finds again. The response continues with one buffer and through the page cache,
+ * until the client has taken `probation` bytes without a stall. That amount doubles whenever data
+ * that was read ahead is discarded, so that a client that stalls often wastes few disk reads.
  *
- * That buffer stays reserved in the budget. TLS must repeat an interrupted record in full, and a
+ * The buffer stays reserved in the budget. TLS must repeat an interrupted record in full, and a
  * chunk of only one block might end before that record does.
  */
 static void get_stalled(void *arg)
@@ -855,12 +874,35 @@ static void get_stalled(void *arg)
         drop_pages(get->reading.data, get->capacity);
     free_chunks(get);
 
+    get->reads_ahead_at = get->streamed + get->probation;
     if (get->reads_ahead) {
+        if (get->probation < PROBATION_MAX)
+            get->probation *= 2;
         memory_budget_release(get->flow.service->budget, get->held - CHUNK);
         get->held = get->capacity = CHUNK;
         get->reads_ahead = get->direct = false;
         block_reader_bypass_cache(get->blocks, false);
     }
+}
+
+/* Replaces the only buffer with two if that is due. A response has one buffer after a stall or a
+ * hold, or if memory was scarce. Each later fragment of a large object stalls or is held while its
+ * gatherer delivers the earlier ones. */
+static void try_reading_ahead(struct get *get)
+{
+    if (get->streamed < get->reads_ahead_at)
+        return;
+
+    size_t held = get->held;
+    get->reads_ahead_at = get->streamed + LONG_RESPONSE;
+    if (!plan_reading_ahead(get))
+        return;
+
+    free(get->reading.data);
+    memory_budget_release(get->flow.service->budget, held);
+    block_reader_bypass_cache(get->blocks, get->direct);
+    if (!allocate_buffers(get))
+        get->flow.result = ST_NO_MEMORY;
 }
 
 /* Continues once the chunk has been sent and no read is in progress. A failure of reading ahead
@@ -880,7 +922,11 @@ static void get_step_done(void *arg)
     } else if (get->reads_ahead) {
         get_next(get);
     } else {
-        read_again(get);
+        try_reading_ahead(get);
+        if (get->flow.result)
+            get_fail(get);
+        else
+            read_again(get);
     }
 }
 

@@ -74,6 +74,14 @@ static unsigned metric(const char *name)
     return (unsigned)strtoul(at + strlen(line), NULL, 10);
 }
 
+static unsigned bypasses(void)
+{
+    (void)pthread_mutex_lock(&faults.lock);
+    unsigned count = faults.bypasses;
+    (void)pthread_mutex_unlock(&faults.lock);
+    return count;
+}
+
 static unsigned verified(void)
 {
     return metric("reads_verified_total");
@@ -448,7 +456,7 @@ static int connect_slowly(const char *at)
 /* Reads the response to its end, and checks that its body is the object. */
 static void finish_reading(int fd, size_t len)
 {
-    static char text[LONG + 2000];
+    static char text[HUGE + 2000];
     int large = MIB;
     size_t got = 0;
     ssize_t n;
@@ -499,6 +507,23 @@ START_TEST(test_stalled_readers)
 }
 END_TEST
 
+/* Only a response that reads ahead bypasses the page cache. */
+START_TEST(test_reading_ahead_resumes_after_a_stall)
+{
+    begin(path, HUGE);
+    faults_reset();
+    faults.uncached = true;
+    int fd = connect_slowly(path);
+    (void)usleep(1500 * 1000);
+    unsigned before = bypasses();
+
+    finish_reading(fd, HUGE);
+
+    ck_assert_uint_gt(bypasses(), before);
+    end();
+}
+END_TEST
+
 /* The client disconnects in the middle of a response. The sanitizer checks that nothing leaks. */
 START_TEST(test_readers_that_go)
 {
@@ -535,6 +560,7 @@ int main(void)
     tcase_add_loop_test(tcase, test_every_call_fails_once, 0, 6);
     tcase_add_loop_test(tcase, test_slow_readers, 3, 5);
     tcase_add_loop_test(tcase, test_stalled_readers, 0, 3);
+    tcase_add_test(tcase, test_reading_ahead_resumes_after_a_stall);
     tcase_add_loop_test(tcase, test_readers_that_go, 0, 2);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);
