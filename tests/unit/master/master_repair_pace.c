@@ -173,6 +173,22 @@ START_TEST(many_clients_do_not_crowd_out_repair)
 }
 END_TEST
 
+/* The repairs are so slow beside these clients that a short pause never sees the last one end. */
+START_TEST(clients_that_arrive_during_a_repair_are_measured)
+{
+    create_world(10, 10, 0, 0);
+    run(MINUTE_MS / 4 + (uint64_t)_i * 1000);
+    world.free_rate = 400;
+    world.clients = 32;
+    run(MINUTE_MS / 2);
+
+    run(2ULL * MINUTE_MS);
+
+    ck_assert_double_ge(world.requests / 400, 0.8);
+    ck_assert_double_ge(world.repaired, 0.05 * 10);
+}
+END_TEST
+
 START_TEST(clients_that_left_before_the_repair_cause_no_pause)
 {
     create_world(20, 200, 0, 0);
@@ -212,5 +228,6 @@ int main(void)
     tcase_add_loop_test(pace, clients_that_lose_nothing_hardly_slow_repair, 0, 3);
     tcase_add_loop_test(pace, busy_clients_lose_the_share, 0, 4);
     tcase_add_loop_test(pace, many_clients_do_not_crowd_out_repair, 0, 3);
+    tcase_add_loop_test(pace, clients_that_arrive_during_a_repair_are_measured, 0, 12);
     return suite_run(suite);
 }
