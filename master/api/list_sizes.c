@@ -3,7 +3,8 @@
  * their sizes (catalog.h):
  *
  * - GET /PREFIX?list&sizes returns the page as JSON. It accepts start=, limit= and delimiter=.
- *   With ?nowait, it leaves pending MD5s empty.
+ *   With ?nowait, it leaves pending MD5s empty. With ?hint=TEXT, it may leave out the objects
+ *   whose names after PREFIX do not match (name_filter.h), and counts them in `left_out`.
  * - GET /PREFIX?list&versions does the same for all versions and delete markers. With ?acls, it
  *   also marks those that have the default ACL.
  * - GET /admin/catalog and /admin/versions return the local shard's part of such a page, encoded as
@@ -14,6 +15,7 @@
 #include "common/base/json_writer.h"
 #include "common/format/json_key.h"
 #include "common/format/objects/key.h"
+#include "common/format/objects/name_filter.h"
 #include "common/format/objects/properties.h"
 #include "common/format/objects/stored_headers.h"
 #include "common/http/server/http_request.h"
@@ -55,21 +57,38 @@ static void add_object(struct buf *out, const struct catalog_entry *entry, bool 
     json_close_object(out);
 }
 
-/* Adds an array of the page's entries of one kind. */
-static void add_entries(struct buf *out, const char *name, const struct list *list,
-                        enum catalog_kind kind)
+static void add_objects(struct buf *out, const struct list *list)
 {
+    SCOPED_BUF text = BUF_INIT;
+    struct name_hint hint;
+    enum status st = input_text(list->req, "hint", &text);
+    name_hint_init(&hint, st ? "" : buf_text(&text));
+
     const struct catalog *page = &list->page;
-    json_open_array(out, name);
+    uint64_t left_out = 0;
+    json_open_array(out, page->versions ? "versions" : "values");
     for (size_t i = 0; i < page->count; i++) {
         const struct catalog_entry *entry = &page->entries[i];
-        if (entry->kind != kind)
+        if (entry->kind != CATALOG_OBJECT)
             continue;
-        if (kind == CATALOG_OBJECT)
+
+        if (name_hint_admit(&hint, entry->key + page->prefix.len))
             add_object(out, entry, list->has_default_acl[i]);
         else
-            json_put_key(out, NULL, entry->key, entry->len);
+            left_out++;
     }
+    json_close_array(out);
+
+    if (left_out)
+        json_put_uint(out, "left_out", left_out);
+}
+
+static void add_folders(struct buf *out, const struct catalog *page)
+{
+    json_open_array(out, "folders");
+    for (size_t i = 0; i < page->count; i++)
+        if (page->entries[i].kind == CATALOG_FOLDER)
+            json_put_key(out, NULL, page->entries[i].key, page->entries[i].len);
     json_close_array(out);
 }
 
@@ -85,8 +104,8 @@ static void send_page(void *arg, enum status st)
     } else {
         json_begin(&text);
         json_put_key(&text, "next", list->page.next.data, list->page.next.len);
-        add_entries(&text, list->page.versions ? "versions" : "values", list, CATALOG_OBJECT);
-        add_entries(&text, "folders", list, CATALOG_FOLDER);
+        add_objects(&text, list);
+        add_folders(&text, &list->page);
         json_close_object(&text);
         http_text_reply(list->req, 200, HTTP_TEXT_JSON, &text);
     }

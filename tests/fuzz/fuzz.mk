@@ -20,7 +20,6 @@ build/fuzz/settings build/fuzz/policy build/fuzz/acl build/fuzz/claim_text: buil
 build/fuzz/receipt: build/fuzz/obj/master/s3/objects/receipt.o
 build/fuzz/oidc_token build/fuzz/oidc_keys build/fuzz/oidc_discovery: \
 	$(patsubst %,build/fuzz/obj/master/oidc/%.o,token jws discovery)
-build/fuzz/name_filter: build/fuzz/obj/tools/larder/api/search/name_filter.o
 build/fuzz/callback: build/fuzz/obj/tools/larder/console/callback.o
 build/fuzz/offsite_list: build/fuzz/obj/tools/larder/offsite/list/list.o
 build/fuzz/offsite_token: build/fuzz/obj/tools/larder/offsite/token.o

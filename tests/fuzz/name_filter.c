@@ -1,5 +1,5 @@
 /* The text of a search on the first line, and a name after it. */
-#include "tools/larder/api/search/name_filter.h"
+#include "common/format/objects/name_filter.h"
 
 #include <string.h>
 
@@ -18,6 +18,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     bool is_found = name_filter_matches(&filter, name);
     bool is_globbed = name_filter_matches_glob(&filter, name);
     check(name_filter_matches(&filter, text), "a name contains itself");
+
+    struct name_hint hint;
+    name_hint_init(&hint, text);
+    bool is_admitted = name_hint_admit(&hint, name);
+    check(is_admitted || !(is_found || is_globbed), "a hint keeps every match");
 
     for (char *at = name; *at; at++)
         if (*at == 'a')

@@ -10,7 +10,7 @@ from pathlib import Path
 from access import Secret, file_with
 from console import Console
 from console_user import User, text_of
-from harness import BIN, ClusterTest, seed
+from harness import BIN, ClusterTest, fetch, seed
 from listing_master import ListingMaster
 from s3 import endpoint_of, with_endpoint
 from shards import ShardsTest
@@ -195,6 +195,25 @@ class FindTest(ClusterTest):
             done = self.cluster.larder("ls", prefix)
             self.assertEqual((done.returncode, done.stdout), (0, b""))
             self.assertRegex(done.stderr, note)
+
+    def test_the_master_leaves_out_other_names_if_it_gets_a_hint(self):
+        for name in "a.jpg", "b.txt", "c.txt", "d/e.JPG":
+            self.assertEqual(fetch("PUT", f"{self.cluster.url}/hinted/{name}", b"x").status, 201)
+
+        def page(query):
+            found = json.loads(fetch("GET", f"{self.cluster.url}/hinted/?list&sizes&{query}").body)
+            return [row["key"] for row in found["values"]], found.get("left_out"), found["next"]
+
+        self.assertEqual(page("hint=*.jpg"), (["/hinted/a.jpg", "/hinted/d/e.JPG"], 2, ""))
+        self.assertEqual(page("hint=hinted&limit=2"), ([], 2, "/hinted/c.txt"))
+        self.assertEqual(page("hint=%zz"), page(""))
+
+    def test_the_name_is_sent_as_a_hint_that_a_master_may_ignore(self):
+        for option in "--name", "--glob":
+            master = ListingMaster(self, 1500)
+
+            self.assertEqual(self.find("-m", master.url, option, "*44[4&]"), ["/b/0444", "/b/1444"])
+            self.assertEqual(master.hints, {"*44[4&]"})
 
     def test_a_failed_page(self):
         master = ListingMaster(self, 1500)

@@ -11,6 +11,7 @@ class Handler(BaseHTTPRequestHandler):
         query = dict(parse_qsl(text, keep_blank_values=True))
         status, body = 200 if path == "/admin/health" else 404, b""
         if "list" in query:
+            self.server.hints.add(query.get("hint"))
             start = query.get("start", "")
             status = self.server.before_page(start) or 200
             body = self.server.page(start, int(query["limit"]))
@@ -30,6 +31,7 @@ class ListingMaster(ThreadingHTTPServer):
         super().__init__(("127.0.0.1", 0), Handler)
         self.url, self.count = f"http://127.0.0.1:{self.server_port}", count
         self.before_page = lambda start: None
+        self.hints = set()
         threading.Thread(target=self.serve_forever, args=(0.05,)).start()
         test.addCleanup(self.server_close)
         test.addCleanup(self.shutdown)

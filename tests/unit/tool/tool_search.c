@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/format/objects/name_filter.h"
 #include "tests/unit/rows.h"
 #include "tests/unit/suite.h"
-#include "tools/larder/api/search/name_filter.h"
 #include "tools/larder/api/search/ranking.h"
 
 static bool finds(const char *text, const char *name)
@@ -51,6 +51,60 @@ START_TEST(names_match_in_any_spelling)
     };
     FOR_EACH (row, rows)
         ck_row(finds(row->text, row->key) == row->is_found);
+}
+END_TEST
+
+START_TEST(a_hint_keeps_the_matches_of_a_name_and_of_a_glob)
+{
+    static const struct row {
+        const char *name, *text, *key;
+        bool is_kept;
+    } rows[] = {
+        {"no text", "", "a", true},
+        {"a part", "PORT", "2030/Report.pdf", true},
+        {"another name", "port", "2030/Summary.pdf", false},
+        {"only as a name", "a*c", "a/b/c", true},
+        {"only as a glob", "c*", "a/c.jpg", true},
+        {"a glob with an escape", "a\\b", "x/ab", true},
+        {"neither", "c*", "a/c/d.jpg", false},
+    };
+    FOR_EACH (row, rows) {
+        struct name_hint hint;
+        name_hint_init(&hint, row->text);
+        ck_row(name_hint_admit(&hint, row->key) == row->is_kept);
+    }
+}
+END_TEST
+
+START_TEST(a_costly_hint_filters_only_a_part_of_a_page)
+{
+    static const struct row {
+        const char *name;
+        char filler;
+        size_t text_len, key_len;
+        unsigned least, most; /* These limit how many of 1,000 names are left out. */
+    } rows[] = {
+        {"an ordinary search", 'a', 20, 100, 1000, 1000},
+        {"a long pattern and long keys", 'a', NAME_HINT_MAX, 1000, 1, 20},
+        {"open brackets", '[', 100, 1000, 0, 0},
+        {"a text above the limit", 'a', NAME_HINT_MAX + 1, 1, 0, 0},
+        {"a text longer than any key", 'a', 4000, 1, 0, 0},
+        {"a key above the limit", 'a', 3, KEY_CAPACITY + 1, 0, 0},
+    };
+    FOR_EACH (row, rows) {
+        char text[4001] = "*", key[KEY_CAPACITY + 2] = "";
+        memset(text + 1, row->filler, row->text_len - 2);
+        text[row->text_len - 1] = 'z';
+        memset(key, row->filler, row->key_len);
+
+        struct name_hint hint;
+        unsigned left_out = 0;
+        name_hint_init(&hint, text);
+        for (unsigned i = 0; i < 1000; i++)
+            left_out += !name_hint_admit(&hint, key);
+
+        ck_row(row->least <= left_out && left_out <= row->most);
+    }
 }
 END_TEST
 
@@ -152,10 +206,14 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        names_match_in_any_spelling,     a_glob_matches_the_last_components,
-        the_longest_names_fit,           ascii_patterns_agree_with_fnmatch,
-        a_ranking_keeps_the_first_items, NULL};
+    const TTest *const tests[] = {names_match_in_any_spelling,
+                                  a_glob_matches_the_last_components,
+                                  the_longest_names_fit,
+                                  ascii_patterns_agree_with_fnmatch,
+                                  a_ranking_keeps_the_first_items,
+                                  a_hint_keeps_the_matches_of_a_name_and_of_a_glob,
+                                  a_costly_hint_filters_only_a_part_of_a_page,
+                                  NULL};
     Suite *suite = suite_create("search");
     suite_case(suite, "search", tests);
     return suite_run(suite);

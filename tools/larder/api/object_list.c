@@ -52,6 +52,8 @@ static void add_query(const struct object_list *list, const char *start, struct 
         url_put_flag(path, "acls");
     if (list->nowait)
         url_put_flag(path, "nowait");
+    if (list->hint)
+        url_put_text(path, "hint", list->hint);
 
     url_put_uint(path, "limit", 1000);
     url_put_flag(path, "start=");
@@ -79,6 +81,7 @@ static enum status fetch_page(struct object_list *list, const char *start)
     bool ok = !st && client_status(list->client) == 200;
     if (ok)
         list->page = list->unlinked ? parse_bare_keys(list->client) : client_json(list->client);
+    list->left_out += (uint64_t)json_int(json_member(list->page, "left_out"), 0);
     if (json_is_list(items_of(list)))
         return ST_OK;
 

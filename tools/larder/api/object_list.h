@@ -24,8 +24,10 @@ struct object_list {
     bool nowait;              /* Do not wait for pending MD5s. */
     bool unlinked;            /* List the unlinked keys instead, without sizes, times or MD5s. */
     const char *start;        /* The first key to list, percent-encoded, or NULL. */
+    const char *hint; /* The master may leave out names that do not match this (name_filter.h). */
     struct json *page;
     size_t index;
+    uint64_t left_out; /* The number of objects that the master has left out so far. */
 };
 
 struct listed_object {

@@ -1,7 +1,8 @@
 /*
  * Implements `larder find`, which searches a folder and its subfolders by name, size and time.
  *
- * It filters the ordinary listing, so the master checks the permissions and merges the shards.
+ * It filters the ordinary listing, so the master checks the permissions and merges the shards. A
+ * hint lets the master leave out most objects with other names.
  */
 #include <inttypes.h>
 #include <limits.h>
@@ -11,11 +12,11 @@
 #include "common/base/loop.h"
 #include "common/base/quantity.h"
 #include "common/base/text.h"
+#include "common/format/objects/name_filter.h"
 #include "common/format/past_time.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/object_list.h"
 #include "tools/larder/api/s3_url.h"
-#include "tools/larder/api/search/name_filter.h"
 #include "tools/larder/api/search/ranking.h"
 #include "tools/larder/commands/objects/key_printer.h"
 #include "tools/larder/commands/objects/shown_key.h"
@@ -138,13 +139,24 @@ static enum status scan(struct find *find, struct object_list *list, struct rank
     }
 }
 
+/* Returns the text of --name or --glob, or NULL if the master could not use it as a hint. */
+static const char *choose_hint(const struct find *find)
+{
+    const struct option_list *texts = find->glob.count ? &find->glob : &find->name;
+    return texts->count && strlen(texts->items[0]) <= NAME_HINT_MAX ? texts->items[0] : NULL;
+}
+
 static enum status print_matches(struct find *find, struct client *client, const struct buf *folder)
 {
-    struct object_list list = {
-        .client = client, .prefix = folder, .versions = find->printer.versions, .nowait = true};
+    struct object_list list = {.client = client,
+                               .prefix = folder,
+                               .versions = find->printer.versions,
+                               .nowait = true,
+                               .hint = choose_hint(find)};
     struct ranking ranking = {
         .limit = find->largest + find->newest, .precedes = precedes, .arg = find};
     enum status st = scan(find, &list, &ranking);
+    find->scanned += list.left_out;
     object_list_free(&list);
 
     /* A ranking of only some objects would mislead, so it is not printed after a failure. */

@@ -5,7 +5,7 @@
 
 #include "common/base/buf.h"
 #include "common/format/objects/key.h"
-#include "tools/larder/api/search/name_filter.h"
+#include "common/format/objects/name_filter.h"
 
 void shown_key_add(struct buf *out, const char *bytes, size_t len)
 {

@@ -7,7 +7,7 @@
 #include "common/base/json.h"
 #include "common/base/loop.h"
 #include "common/format/network/url.h"
-#include "tools/larder/api/search/name_filter.h"
+#include "common/format/objects/name_filter.h"
 #include "tools/larder/console/pages.h"
 
 enum { PAGE_ROWS = 200, BATCH_ENTRIES = 1000, SCAN_MS = 5000 };

@@ -3,8 +3,8 @@
  * an accent is part of its letter or follows it, as in file names from macOS. A byte that is not
  * valid UTF-8 counts as one character.
  */
-#ifndef LARDER_TOOLS_NAME_FILTER_H
-#define LARDER_TOOLS_NAME_FILTER_H
+#ifndef LARDER_COMMON_NAME_FILTER_H
+#define LARDER_COMMON_NAME_FILTER_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -34,6 +34,24 @@ bool name_filter_contains(const struct name_filter *filter, const char *name) MU
  * pattern that begins with '/' matches the entire path. The component "**" stands for any
  * number of folders. A folder's final slash is optional. */
 bool name_filter_matches_glob(const struct name_filter *filter, const char *path) MUST_CHECK;
+
+/*
+ * A *hint* lets a master leave objects out of a page of a listing. It keeps every name that its
+ * text matches in any of the ways above, so the client must still apply its own filter.
+ *
+ * The master runs this on an event loop, so the work for a page is limited. Once that is used up,
+ * the hint keeps all further names.
+ */
+struct name_hint {
+    struct name_filter filter;
+    uint64_t work_per_byte, work_left;
+};
+
+enum { NAME_HINT_MAX = 256 }; /* A longer text keeps all names, and so does an empty one. */
+
+void name_hint_init(struct name_hint *hint, const char *text);
+/* Charges the name's comparison to the hint, and returns false if the name may be left out. */
+bool name_hint_admit(struct name_hint *hint, const char *name) MUST_CHECK;
 
 /* Returns the number of bytes in the first character of `name`, or 0 if a reader could not see it,
  * as with a space, a control character or invalid UTF-8. */

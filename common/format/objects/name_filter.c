@@ -4,7 +4,7 @@
  * fnmatch() is no alternative. It needs a UTF-8 locale, and glibc tries again byte by byte if the
  * characters do not match, so that "*[é]*" would find "à".
  */
-#include "tools/larder/api/search/name_filter.h"
+#include "common/format/objects/name_filter.h"
 
 #include <assert.h>
 #include <string.h>
@@ -225,6 +225,24 @@ void name_filter_init(struct name_filter *filter, const char *text)
     filter->has_slash = u32_strlen(filter->components) + 1 < filter->components_len;
 }
 
+static bool matches_folded(const struct name_filter *filter, const uint32_t *name)
+{
+    return u32_strstr(name, filter->text) ||
+           (filter->is_pattern && matches_pattern(filter->text, name));
+}
+
+/* Splits `path` into its components in place, and matches them. */
+static bool split_and_match(const struct name_filter *filter, uint32_t *path)
+{
+    bool ignores_last_slash = u32_endswith(path, U"/") && !u32_endswith(filter->text, U"/");
+
+    uint32_t *end = path;
+    for (; *end; end++)
+        if (*end == '/')
+            *end = 0;
+    return matches_components(filter, path, ignores_last_slash ? end : end + 1);
+}
+
 bool name_filter_matches(const struct name_filter *filter, const char *name)
 {
     uint32_t folded[FOLDED_CAPACITY + 1];
@@ -232,8 +250,7 @@ bool name_filter_matches(const struct name_filter *filter, const char *name)
         return true;
 
     fold(name, folded);
-    return u32_strstr(folded, filter->text) ||
-           (filter->is_pattern && matches_pattern(filter->text, folded));
+    return matches_folded(filter, folded);
 }
 
 bool name_filter_contains(const struct name_filter *filter, const char *name)
@@ -250,14 +267,54 @@ bool name_filter_matches_glob(const struct name_filter *filter, const char *path
 {
     uint32_t folded[FOLDED_CAPACITY + 1];
     fold(path, folded);
-    bool ignores_last_slash = u32_endswith(folded, U"/") && !u32_endswith(filter->text, U"/");
-
-    uint32_t *end = folded;
-    for (; *end; end++)
-        if (*end == '/')
-            *end = 0;
-    return matches_components(filter, folded, ignores_last_slash ? end : end + 1);
+    return split_and_match(filter, folded);
 }
+
+/* --- Hints --- */
+
+/* A unit of work is the comparison of two characters. A page of 1,000 names of 100 bytes may be
+ * compared with a pattern of 24 characters. */
+enum { PAGE_WORK = 4000000, FOLD_WORK = 16, OPEN_BRACKET_WORK = 16 };
+
+/* Returns the most work that one byte of a name can cause. The pattern may be tried at each byte,
+ * and each bracket that is never closed then searches the rest of the pattern. */
+static uint64_t estimate_work(const uint32_t *pattern)
+{
+    uint64_t len = u32_strlen(pattern), open_brackets = 0;
+    while (*pattern) {
+        const uint32_t *element = pattern;
+        (void)take_element(&pattern, 0);
+        open_brackets += *element == '[' && pattern == element + 1;
+    }
+    return FOLD_WORK + len * (1 + OPEN_BRACKET_WORK * open_brackets);
+}
+
+void name_hint_init(struct name_hint *hint, const char *text)
+{
+    name_filter_init(&hint->filter, strlen(text) <= NAME_HINT_MAX ? text : "");
+    hint->work_per_byte = estimate_work(hint->filter.text);
+    hint->work_left = PAGE_WORK;
+}
+
+bool name_hint_admit(struct name_hint *hint, const char *name)
+{
+    if (!*hint->filter.text)
+        return true;
+
+    size_t len = strlen(name);
+    uint64_t work = len * hint->work_per_byte;
+    if (len > KEY_CAPACITY || work > hint->work_left)
+        return true;
+
+    uint32_t folded[FOLDED_CAPACITY + 1];
+    hint->work_left -= work;
+    fold(name, folded);
+    if (matches_folded(&hint->filter, folded))
+        return true;
+    return split_and_match(&hint->filter, folded);
+}
+
+/* --- Display --- */
 
 size_t name_visible_character(const char *name)
 {
