@@ -74,7 +74,7 @@ def minio_row(b, store):
     def minio_rate():
         return OBJECTS / seconds_of(lambda: minio.mc("find", "store/bench", "--name", PATTERN), OBJECTS)
 
-    row = Row("find-minio", f"larder find among {OBJECTS:,} objects", "mc find on MinIO", 10.0, "/s")
+    row = Row("find-minio", f"larder find among {OBJECTS:,} objects", "mc find on MinIO", 20.0, "/s")
     owner = unittest.TestCase()
     try:
         minio = Minio(owner)

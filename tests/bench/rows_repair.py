@@ -132,14 +132,15 @@ class DamagedStore:
 
 
 def all_rows(b):
-    rows = scaling, trickle, busy, moving, shifted = (
+    rows = scaling, trickle, busy, moving, shifted, modest = (
         Row("repair-disks", "repair after losing one of 12 hard disks", "one of 4", 2.5, "/s"),
         Row("repair-beside-reads", "repair on 12 hard disks, beside 100 small reads a second", "no clients",
             0.7, "/s"),
         Row("repair-busy-clients", "32 readers that saturate 4 hard disks, beside a repair", "no repair",
             0.7, "/s"),
         Row("repair-busy-moves", "repair beside those readers", "no clients", 0.1, "/s"),
-        Row("repair-busy-share", "the same with --repair-share 60", "the default", 1.5, "/s"))
+        Row("repair-busy-share", "the same with --repair-share 60", "the default", 1.5, "/s"),
+        Row("repair-busy-modest", "those readers, with --repair-share 10", "no repair", 0.8, "/s"))
     if not b.wants(*(row.name for row in rows)):
         return
     need = hard_disks.missing() or b.space(5)
@@ -181,3 +182,4 @@ def all_rows(b):
         run(busy, lambda: saturated(SHARE)[1], lambda: saturated(0)[1])
         run(moving, lambda: saturated(SHARE)[0], lambda: idle(4))
         run(shifted, with_larger_share, lambda: saturated(SHARE)[0])
+        run(modest, lambda: saturated(10)[1], lambda: saturated(0)[1])

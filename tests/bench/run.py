@@ -37,6 +37,7 @@ import rows_repair
 import rows_restore
 import rows_s3
 import rows_shards
+import rows_slow_disks
 import rows_small_puts
 import rows_status
 import rows_tool
@@ -107,6 +108,7 @@ def main(wanted):
             rows_reads.all_rows(bench)
             rows_small_puts.all_rows(bench)
             rows_background.rebuild_row(bench)
+            rows_slow_disks.all_rows(bench)
         else:
             if means.nginx_path():
                 bench.nginx = means.Nginx(os.path.join(root, "nginx")).start()
@@ -123,7 +125,7 @@ def main(wanted):
             # These take long to set up, so each gets the whole time limit.
             for module in (rows_small_puts, rows_downloads, rows_status, rows_index, rows_background,
                            rows_repair, rows_erasure, rows_find, rows_churn, rows_client_keys, rows_restore,
-                           rows_nights):
+                           rows_nights, rows_slow_disks):
                 bench.start_clock()
                 module.all_rows(bench)
             rows_machines.link_rows(bench)
