@@ -188,6 +188,7 @@ START_TEST(a_refusal_names_the_last_release_that_is_too_old)
         {"after 1.4.0 ", ABILITY_GROUPS},
         {"after 1.4.0 ", ABILITY_POLICIES_1_4 | ABILITY_POLICIES_1_5},
     };
+
     static struct cluster cluster;
     static struct master master = {.cluster = &cluster};
     FOR_EACH (row, rows)

@@ -76,6 +76,8 @@ START_TEST(a_change_ends_the_wait)
     static const unsigned expected[] = {0, 1, KEYS, KEYS, KEYS - 10};
     const struct key key = key_numbered(7);
     settle();
+
+    /* Change nothing, retry one key, change the circumstances, clear all, or remove keys. */
     if (_i == 1)
         attempts_retry(attempts, &key);
     else if (_i == 2)
@@ -84,6 +86,7 @@ START_TEST(a_change_ends_the_wait)
         attempts_clear(attempts);
     else if (_i == 4)
         run_rounds(1, 10); /* The other keys have left the queue. */
+
     ck_assert_uint_eq(run_rounds(1, KEYS), expected[_i]);
     attempts_free(attempts);
 }

@@ -22,16 +22,21 @@ START_TEST(the_position_survives_a_restart)
     uint64_t sequence, later, keys;
     if (_i)
         saved.after = key_of("/a b%\xff");
+
+    /* Saving the position changes neither the sequence number nor the digest. */
     ck_assert_int_eq(index_digest(tested, &sequence, &keys, before), ST_OK);
     ck_assert_int_eq(audit_position_save(&saved, tested), ST_OK);
     ck_assert_int_eq(index_digest(tested, &later, &keys, after), ST_OK);
     ck_assert(sequence == later && strcmp(before, after) == 0);
+
     close_index();
     open_index();
     audit_position_load(&loaded, tested);
     ck_assert(loaded.in_pass);
     ck_assert_mem_eq(&loaded, &saved, offsetof(struct audit_position, after));
     ck_assert_str_eq(loaded.after.bytes, saved.after.bytes);
+
+    /* The end of a pass is saved too. */
     saved.in_pass = false;
     ck_assert_int_eq(audit_position_save(&saved, tested), ST_OK);
     audit_position_load(&loaded, tested);

@@ -76,6 +76,7 @@ START_TEST(a_value_stays_text)
         {"case outside of ASCII", IF("StringEqualsIgnoreCase", "jwt:sub", "\\u00c4"), "sub=%C3%A4",
          "/b/x", "??"},
     };
+
     FOR_EACH (row, rows)
         for (int is_minio = 0; is_minio < 2; is_minio++)
             ck_row(verdict(is_minio, row->members, row->claims, row->key) ==
@@ -99,6 +100,7 @@ START_TEST(groups_are_compared_as_a_set)
         {"ForAllValues:StringNotLike", "nnyn???", "nyy?yn?"},
         {"Null", "nnn????", "nnn????"},
     };
+
     FOR_EACH (row, rows) {
         SCOPED_BUF members = BUF_INIT;
         buf_addf(&members, IF("%s", "jwt:groups", "true"), row->name);
@@ -120,6 +122,7 @@ START_TEST(a_value_that_does_not_fit_is_left_out)
                 {"groups=b,*", 15},
                 {"groups=a%26%2A,*", 16},
                 {"groups=a%26%2A,b", 18}};
+
     SCOPED_BUF values = BUF_INIT, longest = BUF_INIT;
     buf_add(&values, "a&*\0b", sizeof "a&*\0b");
     FOR_EACH (row, rows) {
@@ -127,6 +130,8 @@ START_TEST(a_value_that_does_not_fit_is_left_out)
         claim_text_add(&text, CLAIM_GROUPS, &values, row->max);
         ck_assert_str_eq(buf_text(&text), row->name);
     }
+
+    /* The longest value is compared, and one more byte leaves the result unknown. */
     buf_addf(&longest, "sub=%0*d", CLAIM_VALUE_SIZE - 1, 0);
     ck_assert(verdict(false, IF("StringLike", "jwt:sub", "*0"), longest.data, "/b/x") == 'y');
     buf_addc(&longest, '1');

@@ -74,6 +74,7 @@ START_TEST(numbers_and_dates_are_compared_exactly)
                 {"LessThan", "ynnn?"},        {"LessThanEquals", "yynn?"},
                 {"GreaterThan", "nnyn?"},     {"GreaterThanEquals", "nyyn?"},
                 {"LessThanIfExists", "ynny?"}};
+
     FOR_EACH (row, rows) {
         char name[40];
         (void)snprintf(name, sizeof name, "Numeric%s", row->name);
@@ -82,6 +83,8 @@ START_TEST(numbers_and_dates_are_compared_exactly)
                               row->results[sent - requests],
                           "%s: %s", name, *sent);
         }
+
+        /* Dates follow the same table. */
         (void)snprintf(name, sizeof name, "Date%s", row->name);
         FOR_EACH (date, dates) {
             ck_assert_msg(test(AWS, name, "aws:CurrentTime", *date, GET, listing) ==
@@ -116,6 +119,7 @@ START_TEST(texts_are_compared_completely)
         {"Null", "TRUE", "nnnnny"},
         {"Null", "false", "yyyyyn"},
     };
+
     const struct policy_request request = {
         .action = ACTION_ListBucket, .account = "a*", .own_name = "ab"};
     FOR_EACH (row, rows) {
@@ -125,7 +129,11 @@ START_TEST(texts_are_compared_completely)
                           "%s %s: %s", row->name, row->value, *sent);
         }
     }
+
+    /* A variable without a value leaves the result unknown. */
     ck_assert(test(AWS, "StringNotEquals", "s3:prefix", "${aws:username}", GET, listing) == '?');
+
+    /* A Boolean is compared in any letter case. */
     ck_assert(test(AWS, "Bool", "aws:SecureTransport", "False", GET, listing) == 'y');
     ck_assert(test(AWS, "Bool", "s3:ObjectCreationOperation", "true", GET, listing) == 'n');
 }
@@ -135,13 +143,19 @@ START_TEST(a_text_that_is_too_long_decides_nothing)
 {
     char space[EXPANDED_MAX];
     SCOPED_BUF sent = BUF_INIT, pattern = BUF_INIT;
+
+    /* A header of 4,095 bytes is compared, and a longer one leaves the result unknown. */
     buf_addf(&sent, GET "\nReferer: %04095d", 0);
     ck_assert(test(AWS, "StringLike", "aws:Referer", "0*", sent.data, listing) == 'y');
     buf_addc(&sent, '0');
     ck_assert(test(AWS, "StringLike", "aws:Referer", "0*", sent.data, listing) == '?');
+
+    /* Special characters in a variable's value are escaped. */
     variables_mark(&pattern, "a/${aws:username}/${aws:userid}");
     ck_assert_str_eq(variables_expand(pattern.data, "$?", NULL, EXPAND_PATTERN, space),
                      "a/${$}${?}/${$}${?}");
+
+    /* The expansion fails if the escaped text does not fit. */
     buf_clear(&pattern);
     buf_addf(&pattern, "%0*d", EXPANDED_MAX - 8, 0);
     variables_mark(&pattern, "${aws:username}");
@@ -160,6 +174,7 @@ START_TEST(only_a_small_network_is_not_public)
                 {"'2001:db8::/31'", false},
                 {"'10.0.0.1','0.0.0.0/0'", false}};
     static const char *const peers[] = {"[fe80::1]:80", "[fe80::1%eth0]:80"};
+
     FOR_EACH (row, rows) {
         struct condition condition = {0};
         ck_assert_msg(parse(&condition, "IpAddress", "aws:SourceIp", row->networks) &&
@@ -167,6 +182,8 @@ START_TEST(only_a_small_network_is_not_public)
                       "%s", row->networks);
         condition_free(&condition);
     }
+
+    /* A link-local peer matches with or without its interface. */
     FOR_EACH (peer, peers) {
         const struct policy_request request = {.peer = *peer};
         ck_assert(test(AWS, "IpAddress", "aws:SourceIp", "fe80::1", GET, request) == 'y');
@@ -280,6 +297,7 @@ START_TEST(each_key_has_the_value_that_the_manual_gives)
          "POST /b/k",
          {.action = ACTION_PutObject, .native = true}},
     };
+
     FOR_EACH (row, rows) {
         char result = strcmp(row->value, ABSENT)
                           ? test(AWS, "StringEquals", row->key, row->value, row->sent, row->request)
@@ -314,6 +332,7 @@ START_TEST(an_absent_key_grants_no_more_than_on_minio)
         {"ForAllValues:StringEquals", SENT_TAG, "a", 'y'},
         {"ForAnyValue:StringEquals", "s3:prefix", "a", 'n'},
     };
+
     FOR_EACH (row, rows) {
         ck_assert_msg(test(MINIO, row->comparison, row->key, row->value, "GET /b/?delimiter=/",
                            listing) == row->result,
@@ -360,6 +379,7 @@ START_TEST(minio_has_one_set_of_tags_for_both_keys)
         {"a copy that claims the tag", "??", COPY RED, {.tags = ""}},
         {"a native copy", "??", PUT "?from=/b/old" RED, {.native = true, .tags = "team=red"}},
     };
+
     FOR_EACH (row, rows) {
         char results[] = {test(MINIO, "StringEquals", STORED_TAG, "red", row->sent, row->request),
                           test(MINIO, "StringEquals", SENT_TAG, "red", row->sent, row->request), 0};
@@ -380,6 +400,7 @@ START_TEST(a_key_needs_the_release_that_introduced_it)
          "s3:x-amz-storage-class", "s3:x-amz-content-sha256"},
         {"s3:if-match", "s3:if-none-match", "s3:ObjectCreationOperation",
          "s3:x-amz-server-side-encryption-customer-algorithm"}};
+
     for (size_t i = 0; i < sizeof needs / sizeof *needs; i++)
         for (const char *const *key = keys[i]; *key; key++) {
             struct condition condition = {0};
@@ -409,6 +430,7 @@ START_TEST(an_unsuitable_value_is_refused)
         {"StringEqualsAlways", "s3:prefix", "'a'", false},
         {"ForAllValues:StringEquals", "s3:prefix", "'a'", false},
     };
+
     FOR_EACH (row, rows) {
         struct condition condition = {0};
         ck_assert_msg(parse(&condition, row->comparison, row->key, row->values) == row->is_valid,

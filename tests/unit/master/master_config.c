@@ -42,14 +42,18 @@ START_TEST(defaults)
     ck_assert_str_eq(config.listen, "127.0.0.1");
     ck_assert_str_eq(config.db, "/x");
     ck_assert_uint_eq(config.volumes.count, 0);
+
+    /* Three replicas are written, and two are required. */
     ck_assert_uint_eq(config.replicas, 3);
     ck_assert_uint_eq(config.min_replicas, 2);
     ck_assert_uint_eq(config.subvolumes, 10);
+
     ck_assert_ptr_null(config.fallback);
     ck_assert(!config.protect && !config.overwrite && config.md5sum);
     ck_assert_uint_eq(config.voltimeout_ms, 1000);
     ck_assert_uint_eq(config.upload_pause_ms, 600000);
     ck_assert_uint_eq(config.download_pause_ms, 600000);
+
     ck_assert_uint_eq(config.sync, 0);
     ck_assert_uint_ge(config.threads, 1);
     ck_assert_uint_eq(config.grace_ms, 3000);
@@ -65,6 +69,7 @@ START_TEST(minikeyvalues_options)
     ck_assert_int_eq(read_line("-port 4000 -volumes a:1,b:2/x -db /x -replicas 2 -subvolumes 3 "
                                "-fallback other -protect -voltimeout 2s server"),
                      OPTIONS_OK);
+
     ck_assert_uint_eq(config.port, 4000);
     ck_assert_uint_eq(config.volumes.count, 2);
     ck_assert_str_eq(config.volumes.items[1], "b:2/x");
@@ -73,6 +78,7 @@ START_TEST(minikeyvalues_options)
     ck_assert_str_eq(config.fallback, "other");
     ck_assert(config.protect);
     ck_assert_uint_eq(config.voltimeout_ms, 2000);
+
     ck_assert_int_eq(rest, 16); /* This is the first word after the options. */
 }
 END_TEST
@@ -95,16 +101,22 @@ END_TEST
 START_TEST(erasure_is_unset_off_or_a_code)
 {
     char settings[256];
+
+    /* A master without the option adopts the store's code. */
     ck_assert_int_eq(read_line("--db /x"), OPTIONS_OK);
     ck_assert(!config.converts);
     ck_assert(config_adopt(&config, "--replicas=3 --erasure=4+2"));
     ck_assert(config.converts && code_equal(config.erasure, (struct code){4, 2}));
     config_free(&config);
+
+    /* "off" is accepted in any letter case, and is part of the settings. */
     ck_assert_int_eq(read_line("--db /x --erasure Off"), OPTIONS_OK);
     ck_assert(config.converts && code_equal(config.erasure, NO_CODE));
     config_settings(&config, settings, sizeof settings);
     ck_assert_str_eq(settings, "--replicas=3 --subvolumes=10 --erasure=off");
     config_free(&config);
+
+    /* A malformed code and an invalid threshold are refused. */
     ck_assert_int_eq(read_line("--db /x --erasure 4:2"), OPTIONS_BAD);
     config_free(&config);
     ck_assert_int_eq(read_line("--db /x --erasure 8+2 --erasure-above 10"), OPTIONS_BAD);
@@ -153,12 +165,15 @@ START_TEST(the_fallback_stays_as_typed_in_the_settings)
         {"", ""},
     };
     char line[128], settings[256];
+
     (void)snprintf(line, sizeof line, "--db /x --fallback=%s", rows[_i][0]);
     ck_assert_int_eq(read_line(line), OPTIONS_OK);
     ck_assert_str_eq(config.fallback_url, rows[_i][1]);
     config_settings(&config, settings, sizeof settings);
     ck_assert_str_eq(strstr(settings, "--fallback"), strstr(line, "--fallback"));
     config_free(&config);
+
+    /* Another master that adopts these settings gets the same URL. */
     ck_assert_int_eq(read_line("--db /x"), OPTIONS_OK);
     ck_assert(config_adopt(&config, settings));
     ck_assert_str_eq(config.fallback_url, rows[_i][1]);
@@ -189,6 +204,7 @@ START_TEST(bad_command_lines)
         "--db /x --fallback a:x",
         "--db /x --s3 a",
     };
+
     ck_assert_ptr_nonnull(freopen("/dev/null", "w", stderr)); /* This hides the error messages. */
     ck_assert_int_eq(read_line(lines[_i]), OPTIONS_BAD);
 }
@@ -200,13 +216,17 @@ START_TEST(the_command_line_wins_over_the_file)
     static const char text[] = "# the store\ndb = /from-file\nreplicas = 5\nvolumes = a:1, b:1\n"
                                "overwrite = true\n";
     char line[128];
+
     int fd = mkstemp(path);
     ck_assert_int_ge(fd, 0);
     ck_assert_int_eq(write(fd, text, sizeof text - 1), sizeof text - 1);
     ck_assert_int_eq(close(fd), 0);
+
     (void)snprintf(line, sizeof line, "--replicas 2 --config %s", path);
     enum options_result result = read_line(line);
     ck_assert_int_eq(unlink(path), 0);
+
+    /* Only the option on the command line overrides the file. */
     ck_assert_int_eq(result, OPTIONS_OK);
     ck_assert_str_eq(config.db, "/from-file");
     ck_assert_uint_eq(config.replicas, 2);

@@ -29,6 +29,7 @@ START_TEST(random_rules_match_like_globs)
         bool any_origin;
         random_word(origin, false, &seed);
         random_word(header, false, &seed);
+
         buf_adds(&text, "<CORSConfiguration>");
         for (int i = 0; i < 8; i++) {
             bool reads = rand_r(&seed) % 4;
@@ -43,9 +44,11 @@ START_TEST(random_rules_match_like_globs)
                 expected = i;
         }
         buf_adds(&text, "</CORSConfiguration>");
+
         ck_assert(cors_rules_kind.parse("b", text.data, text.len, &rules, &error));
         const struct xml *rule = cors_rules_match(rules, origin, "GET", header, &any_origin);
         ck_assert_int_eq(rule ? *xml_text(rule, "ID") - '0' : -1, expected);
+
         cors_rules_kind.free(rules);
         buf_free(&text);
     }

@@ -18,6 +18,7 @@ START_TEST(stored_marks)
         {"{\"number\":1,\"deleting\":\"0\"}", DELETION_MARK_NONE, true},
         {"{\"number\":1,\"deleting\":\"yes\"}", DELETION_MARK_NONE, true},
     };
+
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct setting_error error;
         struct bucket_settings *settings =
@@ -47,6 +48,7 @@ START_TEST(stale_marks)
         {NOW - 10, NOW - 9, true},
         {NOW - 10, NOW + 5000, false}, /* The clock has been set back. */
     };
+
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
         ck_assert_msg(deletion_mark_is_stale(cases[i].mark, cases[i].leading_ms, NOW) ==
                           cases[i].stale,

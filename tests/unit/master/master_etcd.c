@@ -86,21 +86,27 @@ START_TEST(a_change_is_repeated_only_if_it_had_no_effect)
         {"compacted", "a", ST_PEER, ST_PEER, .reply.body = FAILURE(11, "compacted")},
         {"another cluster", "ab", .reply.body = SUCCESS("2")},
     };
+
     FOR_EACH (row, rows) {
         first = row->reply;
         waiting_ms[0] = row->waiting_ms[0];
         waiting_ms[1] = row->waiting_ms[1];
         etcd_select(client, 0);
+
+        /* A read and a lease's renewal are safe to repeat. */
         ck_row(etcd_range(client, &(struct etcd_range){.key = "k"}, 100) == row->read);
         etcd_select(client, 0);
         ck_row(etcd_command(client, ETCD_KEEP_ALIVE, 1, 100) ==
                (row->read ? row->read : ST_NOT_FOUND));
+
+        /* A lease's grant and a transaction are changes. */
         etcd_select(client, 0);
         ck_row(etcd_command(client, ETCD_GRANT, 1, 100) == row->change);
         etcd_select(client, 0);
         buf_clear(&asked);
         ck_row(etcd_txn(client, &(struct etcd_txn){0}, 100) == row->change);
         ck_row(!strcmp(buf_text(&asked), row->asked));
+
         first = (struct reply){0}; /* A full etcd still accepts deletions. */
         ck_row(!etcd_delete(client, "k", NULL, 100) &&
                etcd_is_full() == (row->change == ST_NO_SPACE));
@@ -115,13 +121,16 @@ START_TEST(a_request_carries_all_its_conditions)
                                               {"k", ETCD_LEASE, .number = 3}},
                                  .puts = {{"k", "v", .lease = 4}},
                                  .otherwise = "v"};
+
     ck_assert_str_eq(buf_text(&sent), "a/v3/kv/range {\"key\":\"aw==\"}");
     ck_assert(!etcd_range(client, &(struct etcd_range){"k", "v", 2, true, 3}, 100));
     ck_assert_str_eq(buf_text(&sent), "a/v3/kv/range {\"key\":\"aw==\",\"range_end\":\"dg==\","
                                       "\"limit\":\"2\",\"serializable\":true,\"revision\":\"3\"}");
+
     ck_assert(!etcd_delete(client, "k", "v", 100));
     ck_assert_str_eq(buf_text(&sent),
                      "a/v3/kv/deleterange {\"key\":\"aw==\",\"range_end\":\"dg==\"}");
+
     ck_assert(!etcd_txn(client, &txn, 100));
     ck_assert_str_eq(
         buf_text(&sent),

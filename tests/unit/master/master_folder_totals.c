@@ -85,12 +85,16 @@ START_TEST(objects_versions_and_uploads_are_kept_apart)
     add_upload("/abc/new", 100);
     add("/loose", 1000);
     folder_totals_finish(totals);
+
+    /* The root lists the bucket, and its total includes the object outside any bucket. */
     const uint64_t expected[TOTAL_FIGURES] = {3, 3, 1, 1, 10, 0, 1, 100, 0, 1};
     struct totals_page page = read_page("/", "", TOTAL_FIGURES);
     ck_assert(page.complete && page.listed);
     ck_assert_uint_eq(page.total[TOTAL_BYTES], 1003);
     ck_assert_uint_eq(page.count, 1);
     ck_assert_mem_eq(rows[0].figures, expected, sizeof expected);
+
+    /* A bucket lists its folders, including one that has only old versions. */
     page = read_page("/abc/", "", TOTAL_FIGURES);
     ck_assert_mem_eq(page.total, expected, sizeof expected);
     ck_assert_uint_eq(page.count, 2);
@@ -98,6 +102,8 @@ START_TEST(objects_versions_and_uploads_are_kept_apart)
     ck_assert_uint_eq(rows[0].figures[TOTAL_OBJECTS], 2);
     ck_assert_str_eq(rows[1].prefix, "/abc/old/");
     ck_assert_uint_eq(read_page("/abc/", "", TOTAL_VERSIONS).count, 1);
+
+    /* A prefix of the bucket's name matches nothing. */
     page = read_page("/ab/", "", TOTAL_FIGURES);
     ck_assert(page.complete && !page.count && !page.total[TOTAL_OBJECTS]);
 }
@@ -111,11 +117,14 @@ START_TEST(pages_are_in_key_order)
     add("/c/x", 1);
     add("/z/x", 1);
     folder_totals_finish(totals);
+
+    /* The second page continues where the first has ended. */
     struct totals_page page = read_page("/", "", TOTAL_FIGURES);
     ck_assert_str_eq(rows[0].prefix, "/b-c/");
     ck_assert_str_eq(page.next, "/empty/");
     page = read_page("/", "/empty/", TOTAL_FIGURES);
     ck_assert(page.count == 2 && !page.next[0]);
+
     page = read_page("/", "", TOTAL_VERSIONS);
     ck_assert_str_eq(page.next, "/z/");
 }
@@ -124,6 +133,8 @@ END_TEST
 START_TEST(totals_stay_right_beyond_the_limits)
 {
     char key[2 * TOTALS_PREFIX_MAX];
+
+    /* Exceed the limits on folders per bucket, on a prefix's length, and on buckets. */
     for (int i = 0; i < 2 * TOTALS_PER_BUCKET; i++) {
         (void)snprintf(key, sizeof key, "/a/%d/x", i);
         add(key, 1);
@@ -136,6 +147,8 @@ START_TEST(totals_stay_right_beyond_the_limits)
     }
     add_version("/c00000/f/x", VERSION_OBJECT, 5);
     folder_totals_finish(totals);
+
+    /* The totals are right, although the rows cannot be listed. */
     struct totals_page page = read_page("/", "", TOTAL_FIGURES);
     ck_assert(page.complete && !page.listed);
     ck_assert_uint_eq(page.total[TOTAL_OBJECTS], 2 * TOTALS_PER_BUCKET + 1 + INTERN_MAX);
@@ -143,6 +156,8 @@ START_TEST(totals_stay_right_beyond_the_limits)
     ck_assert(page.complete && !page.listed && !page.count);
     ck_assert_uint_eq(page.total[TOTAL_OBJECTS], (uint64_t)2 * TOTALS_PER_BUCKET);
     ck_assert(!read_page("/b/", "", TOTAL_FIGURES).listed);
+
+    /* A bucket within the limits is still listed, and one beyond them is incomplete. */
     page = read_page("/c00000/", "", TOTAL_FIGURES);
     ck_assert(page.listed && page.count == 1 && page.total[TOTAL_VERSION_BYTES] == 5);
     ck_assert(!read_page("/c65534/", "", TOTAL_FIGURES).complete);

@@ -18,6 +18,7 @@ START_TEST(the_era_of_a_ticket)
         {"an earlier release, with a query", "a&" TICKET, 0},
         {"no query", "", 0},
     };
+
     FOR_EACH (row, rows)
         ck_row(key_era_of_ticket(row->query, strlen(row->query)) == row->era);
 }

@@ -38,6 +38,7 @@ START_TEST(a_key_needs_three_valid_headers)
         {"a short MD5", "AES256", KEY, "KYvw", S3_InvalidArgument, "malformed"},
         {"another key's MD5", "AES256", START "MDA=", DIGEST, S3_InvalidArgument, "not match"},
     };
+
     FOR_EACH (row, rows)
         for (int source = 0; source < 2; source++) {
             struct http_head head = {0};
@@ -46,12 +47,17 @@ START_TEST(a_key_needs_three_valid_headers)
                 row->algorithm);
             add(&head, source ? S3_SOURCE_KEY "key" : S3_CLIENT_KEY "Key", row->key);
             add(&head, source ? S3_SOURCE_KEY "key-MD5" : S3_CLIENT_KEY "key-md5", row->md5);
+
+            /* The headers of a copy's source and of its target are independent. */
             ck_row(!s3_parse_key(&head, !source, &key).error && !key.is_set);
+
             const struct key_refusal refusal = s3_parse_key(&head, source, &key);
             ck_row(refusal.error == row->error && key.is_set == (row == rows));
             ck_row(!row->why || strstr(refusal.why, row->why));
             if (!key.is_set)
                 continue;
+
+            /* Only the target's key conflicts with the header for server-side encryption. */
             ck_row(!memcmp(key.bytes, BYTES, CLIENT_KEY_SIZE));
             add(&head, "x-amz-server-side-encryption", "AES256");
             ck_row(s3_parse_key(&head, source, &key).error ==
@@ -71,6 +77,7 @@ START_TEST(only_a_trusted_proxy_reports_the_scheme)
         {"appended to the client's value", "10.0.0.1:1", "https, http", NULL, "http"},
         {"added after the client's header", "10.0.0.1:1", "https", "http", "http"},
     };
+
     ck_assert(!http_proxies_trust("10.0.0.1"));
     FOR_EACH (row, rows) {
         struct http_head head = {0};

@@ -62,6 +62,7 @@ START_TEST(the_earliest_matching_rule_decides)
         void *rules = NULL;
         uint64_t expected = LIFECYCLE_NEVER;
         size_t len;
+
         random_word(name, &seed);
         subject.len = strlen(name);
         subject.role = (enum lifecycle_role)pick(&seed, LIFECYCLE_ROLES);
@@ -69,22 +70,28 @@ START_TEST(the_earliest_matching_rule_decides)
         subject.since_ms = pick(&seed, 3 * DAY);
         subject.newer = pick(&seed, 4);
         subject.headers = pick(&seed, 2) ? "" : NULL;
+
         buf_adds(&text, "<" LIFECYCLE_ROOT ">");
         for (unsigned count = 1 + pick(&seed, 6); count; count--) {
             uint64_t due = add_rule(&text, &subject, &seed);
             expected = due < expected ? due : expected;
         }
         buf_adds(&text, "</" LIFECYCLE_ROOT ">");
+
         ck_assert(lifecycle_kind.parse("b", text.data, text.len, &rules, &error));
         ck_assert_uint_eq(lifecycle_due(rules, &subject, DAY, &rule), expected);
+
         /* The job lists only the keys with the common prefix, so that must not hide a match. */
         const char *common = lifecycle_common_prefix(rules, false, &len);
         ck_assert(!rule || (common && !strncmp(name, common, len)));
         ck_assert_ptr_null(lifecycle_common_prefix(rules, true, &len));
+
         matched += rule != NULL;
         lifecycle_kind.free(rules);
         buf_free(&text);
     }
+
+    /* Enough rounds had a matching rule. */
     ck_assert_uint_gt(matched, 200);
 }
 END_TEST
@@ -173,6 +180,7 @@ START_TEST(invalid_rules_are_refused)
          "InvalidArgument"},
         {"a valid rule follows", RULE("", DAYS(0)) RULE("", DAYS(1)), "InvalidArgument"},
     };
+
     for (const struct row *row = rows; row < rows + sizeof rows / sizeof *rows; row++)
         lifecycle_kind.free(parse(row->name, row->rules, row->code));
 }
@@ -191,6 +199,8 @@ START_TEST(the_limits_are_those_of_s3)
         {"prefix", RULE(PREFIX("*"), DAYS(1)), "a", 1024, "InvalidRequest"},
         {"tags", RULE(XML(And, "*"), DAYS(1)), TAG("#", "1"), 10, "InvalidRequest"},
     };
+
+    /* Each limit is accepted, and one more is refused. */
     for (const struct row *row = rows; row < rows + sizeof rows / sizeof *rows; row++)
         for (unsigned count = row->limit; count <= row->limit + 1; count++) {
             SCOPED_BUF rules = BUF_INIT;
@@ -221,6 +231,7 @@ START_TEST(each_action_concerns_its_roles)
         {"uploads", RULE("", ABORT(1)), {NEVER, NEVER, NEVER, 3000}},
         {"all", RULE("", DAYS(2) OLD(AFTER(3) KEEP(1)) ABORT(4)), {4000, 5000, 4000, 6000}},
     };
+
     for (const struct row *row = rows; row < rows + sizeof rows / sizeof *rows; row++) {
         struct lifecycle *rules = parse(row->name, row->rules, "");
         for (enum lifecycle_role role = 0; role < LIFECYCLE_ROLES; role++) {
@@ -267,6 +278,7 @@ START_TEST(an_object_must_match_every_term)
         {"only the last tag", RULE(XML(And, TAG("c", "") TAG("b", "2")), DAYS(1)),
          .matches = false},
     };
+
     for (const struct row *row = rows; row < rows + sizeof rows / sizeof *rows; row++) {
         struct lifecycle *rules = parse(row->name, row->rules, "");
         const struct lifecycle_subject subject = {
@@ -290,9 +302,14 @@ START_TEST(the_deciding_rule_and_the_common_prefix_are_found)
     const struct lifecycle_subject subject = {.name = "abc", .len = 3};
     const struct lifecycle_rule *rule;
     size_t len;
+
+    /* Of the two matching rules, the one with fewer days decides. */
     ck_assert(lifecycle_due(rules, &subject, DAY, &rule) == 3000 && rule == &rules->rules[1]);
+
+    /* Objects and uploads each have a common prefix, which ignores the disabled rule. */
     ck_assert(!strncmp(lifecycle_common_prefix(rules, false, &len), "ab", 2) && len == 2);
     ck_assert(!strncmp(lifecycle_common_prefix(rules, true, &len), "up/", 3) && len == 3);
+
     lifecycle_kind.free(rules);
 }
 END_TEST

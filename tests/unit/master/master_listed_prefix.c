@@ -40,6 +40,7 @@ START_TEST(the_parameter_narrows_the_path)
         {"/?prefix=%", NULL},
         {"/%?prefix=a", NULL},
     };
+
     FOR_EACH (row, rows) {
         char text[8];
         const struct http_head head = head_of(HTTP_GET, row->name);
@@ -64,6 +65,7 @@ START_TEST(only_a_listing_has_a_prefix)
         {"/b?from=a&unlinked", HTTP_PUT, false},
         {"/admin/accounts?list", HTTP_GET, false},
     };
+
     FOR_EACH (row, rows) {
         const struct http_head head = head_of(row->method, row->name);
         ck_row(input_is_listing(&head) == row->lists);

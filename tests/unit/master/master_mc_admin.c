@@ -45,6 +45,8 @@ START_TEST(a_damaged_body_never_loses_its_restrictions)
         struct mc_body body = {0};
         buf_adds(&text, "{\"policy\":{\"Statement\":[{}]},\"expiration\":\"2030-01-01T00:00:00Z\","
                         "\"status\":\"off\",\"name\":null}");
+
+        /* The first round parses the intact body, and the others change one byte. */
         if (round)
             text.data[below(text.len)] = (char)below(128);
         if (mc_body_parse(&body, MC_BODY_NEW_SERVICE, &text, &why)) {
@@ -53,6 +55,7 @@ START_TEST(a_damaged_body_never_loses_its_restrictions)
         } else {
             ck_assert(round && why.len);
         }
+
         mc_body_free(&body);
         buf_free(&text);
         buf_free(&why);

@@ -17,16 +17,21 @@ static struct key key_numbered(unsigned number)
 START_TEST(a_failure_delays_only_its_key)
 {
     struct md5_retries retries = {0};
+
     for (unsigned i = 0; i < KEYS; i++) {
         const struct key key = key_numbered(i);
         ck_assert(md5_retries_may_start(&retries, &key, START_MS + i));
         md5_retries_add(&retries, &key, START_MS + i);
     }
+
+    /* Forget every other key. A second call does no harm. */
     for (unsigned i = 0; i < KEYS; i += 2) {
         const struct key key = key_numbered(i);
         md5_retries_forget(&retries, &key);
         md5_retries_forget(&retries, &key);
     }
+
+    /* Only the remaining keys wait, and only for the retry interval. */
     for (unsigned i = 0; i < KEYS; i++) {
         const struct key key = key_numbered(i);
         ck_assert_uint_eq(md5_retries_failed_ms(&retries, &key), i % 2 ? START_MS + i : 0);
@@ -34,6 +39,7 @@ START_TEST(a_failure_delays_only_its_key)
                   (i % 2 == 0));
         ck_assert(md5_retries_may_start(&retries, &key, START_MS + i + MD5_RETRY_MS));
     }
+
     md5_retries_free(&retries);
 }
 END_TEST
@@ -57,10 +63,12 @@ START_TEST(every_key_is_retried)
     struct md5_retries retries = {0};
     unsigned tries[KEYS] = {0};
     uint64_t now = START_MS;
+
     for (unsigned i = 0; i < KEYS; i++) {
         const struct key key = key_numbered(i);
         md5_retries_add(&retries, &key, now);
     }
+
     for (unsigned step = 0; step < 5 * KEYS && tries[KEYS - 1] < 2; step++) {
         unsigned chosen = offer_all(&retries, now);
         now += chosen < KEYS ? job_ms[_i] : 500;
@@ -70,6 +78,8 @@ START_TEST(every_key_is_retried)
             tries[chosen]++;
         }
     }
+
+    /* No key gets a third try before every key has had its second. */
     for (unsigned i = 0; i < KEYS; i++)
         ck_assert_uint_eq(tries[i], 2);
     md5_retries_free(&retries);

@@ -47,6 +47,7 @@ START_TEST(invalid_documents_are_refused)
         {RULE("GOVERNANCE", "<Years>-1</Years>"), "InvalidRetentionPeriod"},
         {RULE("GOVERNANCE", "<Years>101</Years>"), "InvalidRetentionPeriod"},
     };
+
     FOR_EACH (row, rows) {
         struct bucket_settings settings = {0};
         const char *code = configure(&settings, row->content);
@@ -71,12 +72,15 @@ START_TEST(a_default_retention_lasts_its_period)
         {RULE("GOVERNANCE", "<Years>100</Years>"), RETENTION_GOVERNANCE,
          "2127-01-01T01:02:03.456Z"},
     };
+
     FOR_EACH (row, rows) {
         struct bucket_settings settings = {0};
         struct object_lock lock;
         char until[ISO_TIME_TEXT];
         SCOPED_BUF lines = BUF_INIT;
         buf_adds(&lines, PROPERTY_LEGAL_HOLD ": ON\n");
+
+        /* The default is added, and the legal hold stays. */
         ck_assert_str_eq(configure(&settings, row->content), "");
         ck_assert_int_eq(object_lock_add_default(&settings, &lines, NOW_MS), ST_OK);
         ck_assert(object_lock_read(&lock, lines.data) && lock.hold == LEGAL_HOLD_ON);
@@ -106,6 +110,7 @@ START_TEST(some_versions_get_no_default_retention)
         {"no clock", day, "", 0, ST_CLOCK_UNSET},
         {"no space", day, full.data, NOW_MS, ST_METADATA_TOO_LARGE},
     };
+
     FOR_EACH (row, rows) {
         struct bucket_settings settings = {0};
         SCOPED_BUF lines = BUF_INIT;
@@ -128,6 +133,7 @@ START_TEST(object_lock_and_versioning_are_permanent)
     locked.parsed[SETTING_OBJECT_LOCK] = &lock;
     locked_plain.parsed[SETTING_OBJECT_LOCK] = &lock;
     locked_suspended.parsed[SETTING_OBJECT_LOCK] = &lock;
+
     const struct row {
         const char *name;
         const struct bucket_settings *before, *after;
@@ -147,6 +153,7 @@ START_TEST(object_lock_and_versioning_are_permanent)
         {"suspend with a lock", &locked, &locked_suspended, false},
         {"remove the lock", &locked, &enabled, false},
     };
+
     FOR_EACH (row, rows) {
         struct setting_error error;
         bool allowed = setting_kind(SETTING_VERSIONING)->check(row->before, row->after, &error) &&

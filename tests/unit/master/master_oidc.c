@@ -124,6 +124,7 @@ START_TEST(malformed_tokens)
         {"unfinished claims", "e30.ew.a"},
         {"text after the claims", "e30.e314.a"},
     };
+
     FOR_EACH (row, rows) {
         struct token token = {0};
         SCOPED_BUF why = BUF_INIT;
@@ -157,6 +158,7 @@ START_TEST(which_keys_verify_a_token)
         {"the fourth key", "[", "['text',{}," WRONG WRONG WRONG, NULL, JWS_VALID},
         {"the fifth key", "[", "[" WRONG WRONG WRONG WRONG, NULL, JWS_INVALID},
     };
+
     ck_assert(check_key_set(KEY_SET));
     FOR_EACH (row, rows) {
         SCOPED_BUF text = BUF_INIT;
@@ -167,6 +169,8 @@ START_TEST(which_keys_verify_a_token)
         jws.key_id = row->key_id;
         ck_assert_msg(jws_verify(&jws, keys) == row->result, "%s", row->name);
     }
+
+    /* An RSA key needs 2,048 bits, and each base64 digit has six. */
     for (int digits = 341; digits <= 342; digits++) {
         SCOPED_BUF text = BUF_INIT;
         buf_addf(&text, "{'keys':[{},{'kty':'RSA','n':'%0*d'}]}", digits, 0);
@@ -192,6 +196,7 @@ START_TEST(which_discovery_documents_are_accepted)
         {"tokens without TLS", ISSUER, "'jwks_uri':'https://a','token_endpoint':'http://ab'",
          false},
     };
+
     FOR_EACH (row, rows) {
         SCOPED_BUF quoted = BUF_INIT, text = BUF_INIT;
         buf_addf(&quoted, "{'issuer':'%s',%s}", row->issuer, row->members);
@@ -222,6 +227,7 @@ START_TEST(which_options_are_accepted)
         {"a policy with a space", .subjects = LIST("a=b c"), .cause = "'b c' cannot be a policy"},
         {"an empty policy", .subjects = LIST("a="), .cause = "SUBJECT=POLICY"},
     };
+
     FOR_EACH (row, rows) {
         SCOPED_BUF why = BUF_INIT;
         struct oidc_options options = {.issuer = strdup(or_else(row->issuer, ISSUER)),
@@ -229,9 +235,11 @@ START_TEST(which_options_are_accepted)
                                        .audiences = {oidc.audiences.items, !row->has_no_audience},
                                        .policies = row->policies,
                                        .subjects = row->subjects};
+
         ck_assert_msg(oidc_options_check(&options, &why) == !row->cause, "%s", row->name);
         assert_cause(row->name, why.data, row->cause);
         ck_assert(row->cause || !strcmp(options.issuer, ISSUER));
+
         free(options.issuer);
         free(options.admin);
     }
@@ -265,6 +273,7 @@ START_TEST(which_extra_issuers_are_accepted)
          "i",
          "at most 8"},
     };
+
     FOR_EACH (row, rows) {
         struct oidc_options options = oidc;
         SCOPED_BUF why = BUF_INIT;
@@ -274,6 +283,7 @@ START_TEST(which_extra_issuers_are_accepted)
         oidc_extra_free(&options);
         options_list_clear(&options.extra_issuers);
     }
+
     vary(check_extra_issuers, CI GRANT ",http://id/r client-id=\"c\" role-policies=p insecure-http",
          ROUNDS);
 }
@@ -294,6 +304,7 @@ START_TEST(when_plain_http_is_allowed)
         {"https://localhost", "http://localhost/keys", false},
         {"http://id", "http://localhost/keys", false},
     };
+
     FOR_EACH (row, rows) {
         struct oidc_options options = {.issuer = row->issuer};
         ck_assert_msg(oidc_options_allow_url(&options, row->url) == row->is_allowed, "%s",
@@ -317,6 +328,7 @@ START_TEST(which_other_addresses_name_the_issuer)
         {"https://id", "https://other", false},
         {"https://id/", "https://other/", false},
     };
+
     FOR_EACH (row, rows) {
         ck_assert(!oidc_options_name_issuer(&oidc, row->announced, row->iss));
         ck_assert_msg(oidc_options_name_issuer(&(struct oidc_options){.other_address = true},

@@ -57,6 +57,8 @@ START_TEST(wildcards_match_like_fnmatch)
         if (wildcard_matches(pattern, text, strlen(text), false) != !fnmatch(pattern, text, 0))
             ck_abort_msg("%s against %s", pattern, text);
     }
+
+    /* A question mark matches one character, also if that has several bytes. */
     ck_assert(wildcard_matches("a?b",
                                "a\xc3\xa4"
                                "b",
@@ -69,6 +71,7 @@ START_TEST(escapes_match_like_backslashes_in_fnmatch)
     static const char *const pieces[][2] = {{"a", "a"},      {"*", "*"},      {"?", "?"},
                                             {"$", "$"},      {"}", "}"},      {"${$}", "$"},
                                             {"${*}", "\\*"}, {"${?}", "\\?"}, {"${$}{", "${"}};
+
     unsigned seed = 25;
     for (int round = 0; round < 100000; round++) {
         char pattern[32] = "", glob[32] = "", text[8] = "";
@@ -84,6 +87,8 @@ START_TEST(escapes_match_like_backslashes_in_fnmatch)
             wildcard_matches(pattern, text, strlen(text), false) != !fnmatch(glob, text, 0))
             ck_abort_msg("%s against %s", pattern, text);
     }
+
+    /* Any other "${" begins a variable. */
     ck_assert(has_policy_variable("${") && has_policy_variable("${$") &&
               has_policy_variable("${$}${a}"));
 }
@@ -95,6 +100,7 @@ START_TEST(a_deny_wins_and_every_element_must_match)
     unsigned seed = 25;
     struct policy_request request = request_for(ACTION_GetObject, "/b/dir/k", "");
     request.account = "ann";
+
     for (int round = 0; round < 1000; round++) {
         struct buf text = BUF_INIT;
         enum policy_effect expected = POLICY_SILENT;
@@ -114,6 +120,7 @@ START_TEST(a_deny_wins_and_every_element_must_match)
             if (all && expected != POLICY_DENIES)
                 expected = deny ? POLICY_DENIES : POLICY_ALLOWS;
         }
+
         struct policy *policy = parse_as(OF_BUCKET, text.data);
         ck_assert_msg(policy && policy_evaluate(policy, &request) == expected, "%s", text.data);
         policy_free(policy);
@@ -150,6 +157,7 @@ START_TEST(conditions)
         {"'DateLessThan':{'aws:CurrentTime':'2001-01-01T00:00:00+01:00'}", false, true},
         {"'DateGreaterThanEquals':{'aws:CurrentTime':'2001-01-01T00:00:00Z'}", true, true},
     };
+
     struct policy_request request =
         request_for(ACTION_ListBucket, "/b/dir/", "prefix=dir%2F&delimiter=%2F&max-keys=10");
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
@@ -190,6 +198,7 @@ START_TEST(a_read_cannot_pass_for_a_write)
         {"'Null':{'s3:x-amz-copy-source':false}", "from=/b/k", {0}},
         {"'Null':{'s3:x-amz-grant-read':false}", "", {"x-amz-grant-read", "id=ann"}},
     };
+
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct policy_request request = request_for(ACTION_GetObject, "/b/k", cases[i].query);
         request.native = *cases[i].query;
@@ -210,6 +219,7 @@ START_TEST(a_version_counts_only_where_it_is_used)
                  {"/b/k", ACTION_ListMultipartUploadParts, false},
                  {"/b/", ACTION_ListBucket, false},
                  {"/b/", ACTION_GetBucketPolicy, false}};
+
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct policy_request request =
             request_for(cases[i].action, cases[i].key, "versionId=null");
@@ -250,6 +260,7 @@ START_TEST(a_policy_can_demand_conditional_writes)
         {CREATES, ACTION_PutObject, HTTP_POST, "uploads", {0}, false},
         {CREATES, ACTION_PutObject, HTTP_PUT, "partNumber=1&uploadId=1", {0}, false},
     };
+
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct policy_request request = request_for(cases[i].action, "/b/k", cases[i].query);
         ck_assert_msg(holds_for(cases[i].condition, request, cases[i].method, cases[i].header) ==
@@ -272,6 +283,7 @@ START_TEST(a_policy_needs_the_abilities_of_all_its_keys)
         {CREATE_ONLY, ABILITY_POLICIES_1_5},
         {CREATES, ABILITY_POLICIES_1_5},
     };
+
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct policy *policy = with_condition(cases[i].condition);
         ck_assert_msg(policy && policy_needs(policy) == cases[i].needs, "%s", cases[i].condition);
@@ -311,6 +323,7 @@ START_TEST(a_signature_does_not_get_around_a_deny_for_anonymous_clients)
         {"{" ALLOW_ALL "},{'Effect':'Deny','NotPrincipal':{'AWS':'ann'}," ON_PRIVATE "}",
          "/b/private", POLICY_ALLOWS},
     };
+
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct policy *policy = parse_as(OF_BUCKET, cases[i].statements);
         struct policy_request request = request_for(ACTION_GetObject, cases[i].key, "");
@@ -370,6 +383,7 @@ START_TEST(what_would_be_ignored_is_refused)
                                           "'StringLike':{'aws:SourceIp':'10.*'}",
                                           "'IpAddress':{'aws:SourceIp':'10.0.0.0/33'}",
                                           "'IpAddress':{'aws:SourceIp':'10'}"};
+
     for (size_t i = 0; i < sizeof statements / sizeof statements[0]; i++)
         ck_assert_msg(!parse_as(OF_BUCKET, statements[i]), "%s", statements[i]);
     for (size_t i = 0; i < sizeof refused / sizeof refused[0]; i++)
@@ -457,6 +471,7 @@ START_TEST(each_kind_of_policy_accepts_only_what_it_enforces)
           {"----", "{'Version':'2012-10-17'}"},
           {"----", "{"},
       };
+
     FOR_EACH (row, statements) {
         SCOPED_BUF text = BUF_INIT;
         expect_levels(add_policy(&text, row->text), row->levels);
@@ -465,6 +480,8 @@ START_TEST(each_kind_of_policy_accepts_only_what_it_enforces)
         SCOPED_BUF text = BUF_INIT;
         expect_levels(add_json(&text, row->text), row->levels);
     }
+
+    /* A policy may have 20 KiB, and not a byte more. */
     SCOPED_BUF longest = BUF_INIT;
     add_policy(&longest, DENY(EVERYTHING));
     buf_addf(&longest, "%*s", 20 * 1024 - (int)longest.len, "");
@@ -498,6 +515,7 @@ START_TEST(a_policy_is_summarized_from_all_statements)
                    EVERYTHING WHEN("'Null':{'s3:x-amz-server-side-encryption':true}," CREATES)),
          .reads_encryption = true},
     };
+
     FOR_EACH (row, rows) {
         struct policy *policy = parse_as(OF_BUCKET, row->statements);
         ck_assert_msg(policy && policy_is_public(policy) == row->is_public &&
@@ -560,6 +578,7 @@ START_TEST(an_acl_document_grants_what_it_says)
         {GRANT("<ID>bob</ID><ID>eve</ID>", "READ"), "MalformedACLError"},
         {"<Grant/>", "MalformedACLError"},
     };
+
     FOR_EACH (row, rows) {
         SCOPED_BUF text = BUF_INIT, acl = BUF_INIT;
         SCOPED_XML *root = NULL;
@@ -582,10 +601,13 @@ START_TEST(a_malformed_acl_is_invalid_and_grants_nothing)
                                         "ann REA:bob",
                                         "ann READ:*any",
                                         "ann READ:bob%00"};
+
     FOR_EACH (text, texts) {
         const struct acl acl = {*text, strlen(*text)};
         ck_assert_msg(!acl_is_valid(acl) && !acl_granted(acl, "bob", true), "%s", *text);
     }
+
+    /* An ACL may have 100 grants. */
     SCOPED_BUF many = BUF_INIT;
     acl_begin(&many, "ann");
     for (int count = 1; count <= 101; count++) {
@@ -600,6 +622,7 @@ START_TEST(grants_in_headers_reach_their_grantees)
     static const char *const grantees[] = {"id=owner", " ID = \"*all\" ", "id=\"a b,c:%\"",
                                            "uri=" ACL_URI_AUTHENTICATED,
                                            "uri=\"" ACL_URI_EVERYONE "\""};
+
     unsigned seed = 25;
     struct setting_error error;
     for (int round = 0; round < 500; round++) {
@@ -615,6 +638,7 @@ START_TEST(grants_in_headers_reach_their_grantees)
             given[a] |= permission;
             given[b] |= permission;
         }
+
         const struct acl acl = {text.data, text.len};
         ck_assert(acl_is_valid(acl) && acl_is_public(acl) == (given[3] || given[4]));
         ck_assert_uint_eq(acl_granted(acl, NULL, true), given[4]);

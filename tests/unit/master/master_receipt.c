@@ -33,6 +33,7 @@ START_TEST(round_trip)
         struct buf text = BUF_INIT;
         fill_at_random(&sent, &seed);
         receipt_encode(&text, &sent);
+
         struct receipt *parsed = receipt_parse(buf_text(&text));
         ck_assert_msg(parsed, "%s", buf_text(&text));
         ck_assert_str_eq(parsed->id, sent.id);
@@ -44,8 +45,11 @@ START_TEST(round_trip)
         for (size_t i = 0; i < sent.at.location_count; i++)
             ck_assert_str_eq(parsed->at.locations[i], sent.at.locations[i]);
         receipt_free(parsed);
+
+        /* A truncated receipt is refused. */
         buf_truncate(&text, (size_t)rand_r(&seed) % text.len);
         ck_assert_ptr_null(receipt_parse(buf_text(&text)));
+
         record_free(&sent.at);
         buf_free(&text);
     }
@@ -67,6 +71,7 @@ START_TEST(malformed)
         "{" ID ",\"length\":1,\"locations\":[1]}",
         "{" ID ",\"length\":1,\"algorithm\":\"CRC32\"}",
         "{" ID ",\"length\":1,\"algorithm\":\"CRC7\",\"checksum\":\"AAAAAA==\"}"};
+
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         ck_assert_msg(!receipt_parse(texts[i]), "%s", texts[i]);
 }

@@ -151,13 +151,17 @@ START_TEST(volumes_fail_and_return)
     report_down(4);
     report_up(2, 1);
     count_keys(_i ? MEDIUM : LARGE);
+
     report_up(4, 0);
     assert_updates();
+
+    /* Once every volume is down, no key has a replica. */
     for (size_t i = 0; i < VOLUMES; i++) {
         report_down(i);
         assert_updates();
     }
     ck_assert_uint_eq(counts[0].replicas[0] + counts[1].replicas[0], KEYS);
+
     report_up(1, 0);
     assert_updates();
 }

@@ -8,14 +8,20 @@ START_TEST(stores_on_all_volumes)
 {
     spec.type = "image/png";
     start();
+
+    /* The upload begins on the first three volumes. */
     ck_trace("PUT:v1:1 PUT:v2:1 PUT:v3:1 ");
     struct http_call *call = call_to("v2:1");
     ck_assert_str_eq(call->url, "http://v2:1/aa/bb/NAME");
     ck_assert(strstr(call->fields, "Content-Type: image/png\n") != NULL);
+
+    /* A call pauses until there is data, and is then resumed. */
     ck_assert_uint_eq(call_reads(call, 100), HTTP_READ_PAUSE);
     ck_assert_uint_eq(replicate_data(rep, "value", 5), 5);
     ck_assert_uint_gt(call->resumed, 0); /* No wake-up is lost. */
     replicate_end(rep);
+
+    /* The upload does not end before the last volume has responded. */
     for (int i = 0; i < 3; i++) {
         ck_assert_uint_eq(takes_all(locations[i]), 5);
         ck_assert_mem_eq(call_to(locations[i])->got, "value", 5);
@@ -23,6 +29,7 @@ START_TEST(stores_on_all_volumes)
         ck_assert_uint_eq(ends, 0);
         stores(locations[i], i ? VALUE_MD5 : NULL); /* A plain server reports no MD5. */
     }
+
     ck_ended(ST_OK);
     check_results("SSSUU");
     ck_assert_str_eq(replicate_md5(rep), VALUE_MD5);
@@ -38,11 +45,14 @@ START_TEST(a_chunked_value_ends_with_its_last_byte)
     spec.digest = false;
     start();
     struct http_call *call = call_to("v1:1");
+
     ck_assert_uint_eq(replicate_data(rep, "value", 5), 5);
     ck_assert_uint_eq(call_reads(call, 100), 5);
     ck_assert_uint_eq(call_reads(call, 100), HTTP_READ_PAUSE); /* More bytes may follow. */
+
     replicate_end(rep);
     ck_assert_uint_eq(call_reads(call, 100), 0);
+
     for (int i = 0; i < 3; i++)
         takes_and_stores(locations[i]);
     ck_ended(ST_OK);
@@ -71,6 +81,8 @@ END_TEST
 START_TEST(a_long_value_arrives_whole)
 {
     start_big();
+
+    /* The volumes read at different speeds. */
     size_t given = 0;
     for (unsigned turn = 0; given < BIG; turn++) {
         given += replicate_data(rep, big + given, BIG - given < 70001 ? BIG - given : 70001);
@@ -79,6 +91,8 @@ START_TEST(a_long_value_arrives_whole)
                 (void)call_reads(call_to(locations[i]), 50001);
     }
     replicate_end(rep);
+
+    /* Each volume has received every byte. */
     for (int i = 0; i < 3; i++) {
         (void)takes_all(locations[i]);
         ck_assert_uint_eq(call_to(locations[i])->got_len, BIG);
@@ -97,11 +111,15 @@ START_TEST(another_takes_over_while_the_beginning_is_here)
     start_big();
     ck_assert_uint_eq(replicate_data(rep, big, WINDOW), WINDOW);
     ck_assert_uint_eq(call_reads(call_to("v2:1"), 1000), 1000);
+
+    /* The next candidate gets the object from its start. */
     call_ends(call_to("v2:1"), why[_i], 0);
     ck_trace("PUT:v4:1 ");
     ck_assert_uint_eq(fake_volumes[1].failures, _i < 2);
     ck_assert_uint_eq(takes_all("v4:1"), WINDOW);
     ck_assert_int_eq(memcmp(call_to("v4:1")->got, big, WINDOW), 0);
+
+    /* Candidates that fail are replaced in turn. */
     call_ends(call_to("v4:1"), why[_i], 0);
     ck_trace("PUT:v5:1 ");
     call_ends(call_to("v5:1"), why[_i], 0);
@@ -138,13 +156,16 @@ START_TEST(what_the_volume_says_counts)
         {201, OTHER_MD5, false}, {201, "nonsense", false}, {202, NULL, false},
         {302, NULL, false},      {403, NULL, false},       {422, NULL, false},
         {500, NULL, false},      {507, NULL, false}};
+
     start();
     give_value();
     (void)takes_all("v1:1");
     call_to("v1:1")->md5 = answers[_i].md5;
     call_ends(call_to("v1:1"), ST_OK, answers[_i].status);
+
     ck_assert_int_eq(replicate_result(rep, 0), answers[_i].good ? REPLICA_STORED : REPLICA_FAILED);
     ck_assert_int_eq(call_to("v4:1") == NULL, answers[_i].good);
+
     /* The volume has responded, so it is not down. */
     ck_assert_uint_eq(fake_volumes[0].failures, 0);
 }
@@ -170,10 +191,13 @@ START_TEST(too_few_copies)
     spec.candidate_count = 3;
     start();
     give_value();
+
     call_ends(call_to("v1:1"), ST_OK, 500);
     takes_and_stores("v2:1");
     loop_turns();
     ck_assert_uint_eq(ends, 0);
+
+    /* The third volume decides the result. */
     if (_i == 0) {
         takes_and_stores("v3:1");
         ck_ended(ST_OK); /* Two of three replicas are enough. */
@@ -219,11 +243,14 @@ START_TEST(a_replica_that_stands_still_is_dropped)
     (void)replicate_data(rep, big, WINDOW + 1); /* The last byte does not fit. */
     (void)takes_all("v1:1");
     (void)takes_all("v3:1");
+
+    /* A stalled replica is replaced after five seconds. */
     time_passes(4900);
     ck_trace("");
     time_passes(600);
     ck_trace("cancel:v2:1 PUT:v4:1 "); /* The window still has the object's first bytes. */
     ck_assert_uint_eq(fake_volumes[1].failures, 1);
+
     (void)takes_all("v4:1");
     loop_turns();
     ck_assert_uint_eq(rooms, 1); /* The client may continue. */
@@ -254,6 +281,8 @@ START_TEST(replicas_that_are_needed_are_waited_for)
     start_big();
     (void)replicate_data(rep, big, WINDOW + 1);
     (void)takes_all("v1:1");
+
+    /* The upload needs these replicas, so it waits for up to two minutes. */
     time_passes(60000);
     ck_trace("");
     if (_i) {
@@ -261,6 +290,7 @@ START_TEST(replicas_that_are_needed_are_waited_for)
         ck_ended(ST_UNAVAILABLE);
         return;
     }
+
     (void)takes_all("v2:1");
     time_passes(4000); /* Only from now on does the last replica hold the others up. */
     (void)takes_all("v3:1");
@@ -327,8 +357,12 @@ START_TEST(a_volume_has_time_to_make_it_durable)
     takes_and_stores("v1:1");
     takes_and_stores("v2:1");
     (void)takes_all("v3:1");
+
+    /* A volume that has all bytes gets two minutes to respond. */
     time_passes(119000);
     ck_assert_uint_eq(ends, 0);
+
+    /* Then the next candidate replaces it. */
     trace[0] = 0;
     time_passes(2000);
     ck_trace("cancel:v3:1 PUT:v4:1 ");

@@ -60,6 +60,7 @@ END_TEST
 
 START_TEST(after_that_it_is_computed_here)
 {
+    /* The upload fails if the volumes report different MD5s. */
     start_big();
     give_big_from(0);
     for (int i = 0; i < 3; i++)
@@ -67,6 +68,8 @@ START_TEST(after_that_it_is_computed_here)
     ck_ended(ST_PEER);
     replicate_free(rep);
     ends = 0;
+
+    /* For the next minute, the master computes the MD5 itself. */
     time_passes(_i ? 61000 : 59000);
     start_big();
     give_big_from(0);
@@ -131,8 +134,11 @@ START_TEST(it_is_computed_here_where_they_cannot_tell)
         fake_volumes[2].kind = VOLUME_PLAIN; /* nginx */
     else
         spec.expected_md5 = big_md5;
+
     start_big();
     give_big_from(0);
+
+    /* The replica with the wrong MD5 fails, and one without an MD5 counts. */
     stores("v1:1", OTHER_MD5);
     stores("v2:1", big_md5);
     stores("v3:1", NULL);
@@ -149,12 +155,14 @@ START_TEST(a_plain_volume_takes_over)
     fake_volumes[3].kind = VOLUME_PLAIN;
     start_big();
     ck_assert_uint_eq(replicate_data(rep, big, WINDOW), WINDOW);
+
     call_ends(call_to("v2:1"), ST_PEER, 0);
     ck_trace("PUT:v4:1 ");
     for (int i = 0; i < 4; i++)
         if (i != 1)
             (void)takes_all(locations[i]);
     give_big_from(WINDOW);
+
     stores("v1:1", big_md5);
     stores("v3:1", OTHER_MD5);
     stores("v4:1", NULL);
@@ -169,10 +177,12 @@ START_TEST(no_memory_to_compute_it)
 {
     fake_volumes[3].kind = VOLUME_PLAIN;
     start_big();
+
     memory_arm(2); /* The first allocation records why v2 has failed. */
     call_ends(call_to("v2:1"), ST_PEER, 0);
     memory.left = 0;
     ck_trace("PUT:v5:1 ");
+
     give_big_from(0);
     stores("v1:1", big_md5);
     stores("v3:1", big_md5);

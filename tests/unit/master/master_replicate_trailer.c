@@ -66,6 +66,8 @@ START_TEST(the_trailer_follows_the_hashed_object)
     ck_assert_uint_eq(call_to("v1:1")->got_len, LENGTH);
     replicate_end(rep);
     hash();
+
+    /* Each volume gets the object, followed by a trailer with its MD5 and digest. */
     for (int i = 0; i < 3; i++) {
         struct http_call *call = call_to(locations[i]);
         struct trailer trailer;
@@ -79,6 +81,7 @@ START_TEST(the_trailer_follows_the_hashed_object)
         ck_assert_str_eq(trailer.digest, expected.digest);
         stores(locations[i], expected.md5);
     }
+
     ck_ended(ST_OK);
     check_results("SSSUU");
     ck_assert_str_eq(replicate_md5(rep), expected.md5);
@@ -135,10 +138,13 @@ START_TEST(a_volume_must_confirm_the_md5)
     replicate_end(rep);
     hash();
     all_read();
+
+    /* A replica fails if its volume reports no MD5, another MD5, or a mismatch. */
     if (_i == 2)
         call_ends(call_to("v1:1"), ST_OK, 422);
     else
         stores("v1:1", _i ? OTHER_MD5 : NULL);
+
     stores("v2:1", expected.md5);
     stores("v3:1", expected.md5);
     ck_ended(ST_OK);

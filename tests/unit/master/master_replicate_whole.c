@@ -22,6 +22,8 @@ START_TEST(a_short_value_leaves_when_it_is_complete)
     spec.expected_md5 = _i ? md5 : NULL;
     start_short();
     replicate_end(rep);
+
+    /* Each request has the complete body in memory. */
     ck_trace("PUT:v1:1 PUT:v2:1 PUT:v3:1 ");
     for (int i = 0; i < 3; i++) {
         const struct http_call_spec *call = &call_to(locations[i])->spec;
@@ -30,6 +32,7 @@ START_TEST(a_short_value_leaves_when_it_is_complete)
         ck_assert_mem_eq(call->body, "value", 5);
         stores(locations[i], VALUE_MD5);
     }
+
     ck_ended(ST_OK);
     check_results("SSSUU");
     ck_assert_uint_eq(replicate_length(rep), 5);
@@ -41,13 +44,18 @@ START_TEST(another_volume_takes_a_short_value)
     start_short();
     replicate_end(rep);
     trace[0] = 0;
+
+    /* The next candidate replaces an unavailable volume. */
     call_ends(call_to("v2:1"), ST_UNAVAILABLE, 0);
     ck_trace("PUT:v4:1 ");
     ck_assert_uint_eq(fake_volumes[1].failures, 1);
     ck_assert_mem_eq(call_to("v4:1")->spec.body, "value", 5);
+
+    /* It is replaced in turn when its volume is lost. */
     fake_volumes[3].lost = true;
     time_passes(300);
     ck_trace("cancel:v4:1 PUT:v5:1 ");
+
     stores("v1:1", NULL);
     stores("v3:1", OTHER_MD5);
     stores("v5:1", VALUE_MD5);
@@ -85,9 +93,12 @@ START_TEST(a_failure_waits_for_who_has_it_all)
     spec.candidate_count = 2;
     start();
     give_value();
+
     call_ends(call_to("v2:1"), ST_OK, 507);
     loop_turns();
     ck_assert_uint_eq(ends, 0);
+
+    /* The failure is reported only after that response. */
     if (_i)
         (void)takes_all("v1:1");
     stores("v1:1", NULL);
@@ -117,10 +128,13 @@ START_TEST(the_last_byte_waits_for_the_digest)
     spec.expected_md5 = VALUE_MD5;
     spec.digest = _i == 0; /* The MD5 is computed in either case. */
     start();
+
+    /* The last byte is withheld until the MD5 has been checked. */
     ck_assert_uint_eq(replicate_data(rep, "value", 5), 5);
     for (int i = 0; i < 3; i++)
         ck_assert_uint_eq(takes_all(locations[i]), 4);
     time_passes(60000); /* This wait does not count against the volumes. */
+
     replicate_end(rep);
     for (int i = 0; i < 3; i++) {
         ck_assert_uint_eq(takes_all(locations[i]), 1);
@@ -152,15 +166,18 @@ START_TEST(the_volumes_compare_the_digest)
     spec.digest = false;
     spec.volumes_verify = true;
     start();
+
     for (int i = 0; i < 3; i++) {
         const struct http_call *call = call_to(locations[i]);
         ck_assert_ptr_nonnull(call);
         ck_assert_ptr_nonnull(strstr(call->fields, "Content-MD5: " VALUE_MD5 "\n"));
     }
+
     ck_assert_uint_eq(replicate_data(rep, "value", 5), 5);
     for (int i = 0; i < 3; i++)
         ck_assert_uint_eq(takes_all(locations[i]), 5);
     replicate_end(rep);
+
     if (_i == 0) {
         for (int i = 0; i < 3; i++)
             stores(locations[i], VALUE_MD5);

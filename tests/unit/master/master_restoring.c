@@ -22,6 +22,7 @@ START_TEST(it_configures_only_closed_buckets_and_deletes_nothing)
         ROW(PutObjectTagging, NEVER, NEVER),     ROW(PutObjectLegalHold, NEVER, NEVER),
         ROW(GetObjectVersion, AS_USUAL, ALWAYS),
     };
+
     FOR_EACH (row, rows) {
         ck_row(restoring_right(row->action, false) == row->open);
         ck_row(restoring_right(row->action, true) == row->closed);

@@ -31,13 +31,16 @@ START_TEST(versioning_documents)
         {"<Status>Enabled</Status><Status>Enabled</Status>", "MalformedXML", 0},
         {"", "IllegalVersioningConfigurationException", 0},
     };
+
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct buf xml = BUF_INIT, json = BUF_INIT;
         buf_addf(&xml, "<VersioningConfiguration>%s</VersioningConfiguration>", cases[i].content);
         settings_encode(&json, 1, (const char *[SETTING_COUNT]){[SETTING_VERSIONING] = xml.data});
+
         struct bucket_settings *settings = decode(json.data, json.len);
         ck_assert_str_eq(error.code, cases[i].code);
         ck_assert_int_eq(settings->versioning, cases[i].state);
+
         bucket_settings_release(settings);
         buf_free(&xml);
         buf_free(&json);

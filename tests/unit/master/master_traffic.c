@@ -70,11 +70,14 @@ static size_t allocated(void)
 START_TEST(a_million_names_cost_no_more_than_a_thousand)
 {
     count("gallery", "photos", true);
+
     flood(0, 1000, _i);
     size_t before = allocated();
     flood(1000, 1000000, _i);
     size_t after = allocated();
     ck_assert_uint_le(after, before);
+
+    /* A known name is still counted, and a new name only if the table has a free row. */
     count("gallery", "photos", false);
     count("backup", "later", true);
     read_report(5);
@@ -90,12 +93,17 @@ END_TEST
 START_TEST(unused_names_give_up_their_rows)
 {
     flood(0, TRAFFIC_NAMES, true);
+
+    /* After an hour, a new name still counts among the others. */
     now += 60 * MINUTE;
     flood(500, 510, true);
     count("early", "early", true);
+
+    /* Five minutes later, the unused rows are free. */
     now += 5 * MINUTE;
     count("late", "late", true);
     flood(500, 510, true);
+
     read_report(60);
     ck_assert_uint_eq(report.groups[TRAFFIC_BY_BUCKET].count, 12);
     ck_assert_uint_eq(requests(TRAFFIC_BY_BUCKET, TRAFFIC_OTHERS), 1);
@@ -111,12 +119,14 @@ START_TEST(a_report_covers_its_minutes)
         unsigned minutes, requests;
     } cases[] = {{0, 0, 1}, {0, 5, 6},   {0, 60, 61},   {5, 5, 1},
                  {6, 5, 0}, {64, 60, 0}, {-1000, 60, 0}};
+
     char name[129] = "";
     memset(name, 'k', sizeof name - 1);
     for (int i = 0; i < 200; i++) {
         now += MINUTE;
         count(name, "a \"b\"", true);
     }
+
     uint64_t last = now;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         now = last + (uint64_t)cases[i].later * MINUTE;
@@ -124,6 +134,8 @@ START_TEST(a_report_covers_its_minutes)
         ck_assert_uint_eq(requests(TRAFFIC_BY_ACCESS_KEY, name), cases[i].requests);
         ck_assert_uint_eq(report.minutes[TRAFFIC_MINUTES - 1][TRAFFIC_REQUESTS], !cases[i].later);
     }
+
+    /* The metrics escape the bucket's name, and never show an access key. */
     SCOPED_BUF text = BUF_INIT;
     traffic_metrics(&text);
     ck_assert(strstr(text.data, "\nlarder_bucket_sent_bytes_total{bucket=\"a%20%22b%22\"} 4000\n"));
@@ -164,13 +176,17 @@ END_TEST
 START_TEST(adding_and_ranking_lose_no_request)
 {
     struct traffic_report part;
+
     flood(0, 3, true);
     traffic_read(&part, 5, now++);
     flood(2, 4, true);
     flood(10, 19, false);
     read_report(5);
+
     traffic_report_add(&report, &part);
     struct traffic_rows *rows = &report.groups[TRAFFIC_BY_BUCKET];
+
+    /* The rows after the first two are added up as the others. */
     traffic_rows_rank(rows, TRAFFIC_SENT, 2);
     ck_assert_uint_eq(rows->count, 3);
     ck_assert_str_eq(rows->list[0].name, "0000002");

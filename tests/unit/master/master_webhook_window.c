@@ -67,6 +67,8 @@ START_TEST(a_refused_key_is_dropped_after_an_hour_and_delays_no_other)
     unsigned dropped = 0;
     for (int i = 0; i < 5; i++)
         add(REFUSED_KEY);
+
+    /* The other key's events are delivered while the refused key waits. */
     for (; !dropped; now += 1000) {
         ck_assert_uint_eq(window.count, 5);
         ck_assert_uint_le(now, WINDOW_REFUSED_MS + 2 * MINUTE);
@@ -75,10 +77,12 @@ START_TEST(a_refused_key_is_dropped_after_an_hour_and_delays_no_other)
     }
     ck_assert_uint_ge(now, WINDOW_REFUSED_MS);
     ck_assert_uint_eq(dropped, 1);
+
     /* The key's later events need only one refusal each, but an outage counts for none. */
     for (int i = 0; i < 10; i++, now += MINUTE)
         dropped += send_due(true);
     ck_assert_uint_eq(dropped, 1);
+
     for (int i = 0; i < 10; i++, now += MINUTE) {
         add(1);
         dropped += send_due(false);
@@ -122,6 +126,7 @@ START_TEST(each_key_is_sent_in_order_and_one_event_at_a_time)
     uint64_t last[KEYS] = {0}, dropped = 0;
     size_t most = 0;
     unsigned seed = 1;
+
     for (int step = 0; step < 100000 || window.count; step++, now += 10) {
         size_t key = (size_t)rand_r(&seed) % KEYS;
         struct window_event *event = sending[key];
@@ -132,8 +137,10 @@ START_TEST(each_key_is_sent_in_order_and_one_event_at_a_time)
             last[key] = event->number;
             window_accepted(&window, event, now);
         }
+
         if (step < 100000 && window.count < 200)
             add((uint64_t)rand_r(&seed) % KEYS);
+
         event = TAILQ_FIRST(&window.events);
         for (int skip = step % 50 ? 200 : rand_r(&seed) % 200; event && skip; skip--)
             event = TAILQ_NEXT(event, entry);
@@ -141,13 +148,17 @@ START_TEST(each_key_is_sent_in_order_and_one_event_at_a_time)
             window_remove(&window, event);
             dropped++;
         }
+
         while ((event = window_take(&window, now))) {
             ck_assert_ptr_null(sending[event->key_hash]);
             ck_assert_uint_gt(event->number, last[event->key_hash]);
             sending[event->key_hash] = event;
         }
+
         most = window.sending > most ? window.sending : most;
     }
+
+    /* The run has reached the full pace, and every event was delivered or dropped. */
     ck_assert_uint_eq(most, PACE_MAX);
     ck_assert_uint_gt(dropped, 0);
     ck_assert_uint_eq(window.accepted + dropped, added);
@@ -156,6 +167,7 @@ END_TEST
 
 START_TEST(refused_events_delay_others_only_in_the_largest_window)
 {
+    /* The window grows to its limit while the receiver is down. */
     for (size_t room; (room = window_room(&window));) {
         while (room--)
             add(added % 2 ? added : REFUSED_KEY);
@@ -163,9 +175,12 @@ START_TEST(refused_events_delay_others_only_in_the_largest_window)
         send_due(true);
     }
     ck_assert_uint_eq(window.count, WINDOW_EVENTS_MAX);
+
     now += MINUTE;
     ck_assert(window_failed(&window, window_take(&window, now), false, now));
     ck_assert_ptr_null(window_take(&window, now));
+
+    /* When the receiver returns, it accepts the events of all other keys. */
     now += 1000;
     send_due(false);
     ck_assert_uint_eq(window.accepted, WINDOW_EVENTS_MAX / 2);
@@ -222,16 +237,22 @@ END_TEST
 START_TEST(only_overload_lowers_the_pace)
 {
     struct pace *pace = &window.pace;
+
+    /* Failures that are no sign of overload leave the limit alone. */
     pace_failed(pace, (struct pace_post){0, 1}, false, 10);
     pace_accepted(pace, (struct pace_post){20, 2}, 30);
     pace_failed(pace, (struct pace_post){10, 1}, false, 10 + PACE_TIMEOUT_MS);
     ck_assert_uint_eq(pace->limit, PACE_FIRST + 1);
+
+    /* An event that meets overload again and again lowers the limit only once. */
     add(1);
     for (int i = 0; i < 5; i++) {
         now += MINUTE;
         ck_assert(window_failed(&window, window_take(&window, now), true, now));
         ck_assert_uint_eq(pace->limit, 3);
     }
+
+    /* Repeated overload of other requests lowers it to 1. */
     for (int i = 0; i < 5; i++)
         pace_failed(pace, (struct pace_post){MINUTE, 1}, true, MINUTE);
     ck_assert_uint_eq(pace->limit, 1);

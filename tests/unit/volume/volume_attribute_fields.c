@@ -44,11 +44,14 @@ START_TEST(test_written_attribute_fits_the_inode_and_is_read_back)
         uint64_t size = round < 4 ? COMPACT_OBJECT_MAX + round / 2 : random_number(&seed);
         uint64_t before_ms = loop_wall_ms();
         bool has_epoch = round % 2;
+
+        /* An attribute needs an MD5, and a size within the limit. */
         ck_assert(!compact_attribute_format(text, "", size, has_epoch));
         bool written = compact_attribute_format(text, md5, size, has_epoch);
         ck_assert(written == (size <= COMPACT_OBJECT_MAX));
         if (!written)
             continue;
+
         ck_assert_uint_le(strlen(text), INODE_VALUE_MAX);
         struct store_attributes got = parse(text);
         ck_assert_str_eq(got.md5, md5);
@@ -67,6 +70,7 @@ START_TEST(test_numbers_above_int64_are_rejected_and_more_fields_ignored)
         uint64_t size = random_number(&seed), created = random_number(&seed);
         (void)snprintf(text, sizeof text, "%s %" PRIu64 " %" PRIu64 "%s", md5, size, created,
                        round % 2 ? " 7 more" : "");
+
         struct store_attributes got = parse(text);
         ck_assert_msg(got.malformed == (size > INT64_MAX), "%s", text);
         ck_assert_msg(got.malformed || got.size == size, "%s", text);
@@ -85,12 +89,15 @@ START_TEST(test_corrupt_and_truncated_attributes)
         random_md5(&seed, md5);
         ck_assert(compact_attribute_format(text, md5, random_number(&seed) % COMPACT_OBJECT_MAX,
                                            round % 2));
+
         size_t size_end = (size_t)(strrchr(text, ' ') - text);
         size_t at = (size_t)rand_r(&seed) % strlen(text);
         text[at] = invalid[(size_t)rand_r(&seed) % strlen(invalid)];
         struct store_attributes got = parse(text);
         ck_assert_msg(got.malformed == (at <= size_end), "%s", text);
         ck_assert_msg(got.malformed || !got.created, "%s", text);
+
+        /* A truncated attribute is malformed unless its size has begun. */
         text[at] = '\0';
         ck_assert_msg(parse(text).malformed == (at <= MD5_HEX + 1), "%s", text);
     }
@@ -122,6 +129,7 @@ START_TEST(test_every_checksum_is_packed_with_any_type_that_fits)
                  {"Larder-Checksum: CRC64NVME rosUhgp5mIg=\n", 25},
                  {"Larder-Checksum: SHA1 qvTGHdzF6KLavt4PO0gs2a6pQ00=\n", 13},
                  {"Larder-Checksum: SHA256 LPJNul+wow4m6DsqxbninhsWHlwfp0JecwQzYpOLmCQ=\n", 1}};
+
     unsigned seed = 4;
     for (unsigned round = 0; round < ROUNDS; round++) {
         char md5[MD5_HEX + 1], text[COMPACT_ATTRIBUTE_SIZE], value[COMPACT_INODE_MAX],
@@ -132,16 +140,20 @@ START_TEST(test_every_checksum_is_packed_with_any_type_that_fits)
         random_md5(&seed, md5);
         ck_assert(compact_attribute_format(
             text, md5, random_number(&seed) % (COMPACT_OBJECT_MAX + 1), round % 2));
+
         size_t len = compact_attribute_pack(value, text, type, cases[round % 5].headers);
         ck_assert((len > 0) == (type_len <= cases[round % 5].type_max));
         if (!len)
             continue;
+
         ck_assert(len <= INODE_VALUE_MAX && value[0] == '\0' && (value[1] & 127) == 1 + round % 5);
         compact_attribute_decode(&got, value, len);
         ck_assert(got.packed);
         ck_assert_str_eq(got.text, text);
         ck_assert_str_eq(got.type, type);
         ck_assert_str_eq(got.headers, cases[round % 5].headers);
+
+        /* A truncated attribute is malformed, and yields no headers. */
         compact_attribute_decode(&got, value, 1 + (size_t)rand_r(&seed) % (len - type_len - 1));
         ck_assert(got.packed && parse(got.text).malformed && !got.headers[0]);
     }
@@ -160,9 +172,12 @@ START_TEST(test_other_headers_and_large_numbers_are_not_packed)
                                           "Larder-Checksum: CRC32 y/Q5Jh==\n",
                                           "Larder-Checksum: CRC32 y/Q5JgAA\n",
                                           "Larder-Checksum: CRC16 y/Q5Jg==\n"};
+
     char value[COMPACT_INODE_MAX];
     for (size_t i = 0; i < sizeof headers / sizeof *headers; i++)
         ck_assert_msg(!compact_attribute_pack(value, TEXT, "", headers[i]), "%s", headers[i]);
+
+    /* This creation time needs more than 48 bits. */
     ck_assert(!compact_attribute_pack(value, MD5_OF_EMPTY " 0 281474976710656", "", CRC32));
 }
 END_TEST

@@ -67,12 +67,17 @@ START_TEST(no_more_are_kept_than_asked)
         pieces[i] = take();
     for (int i = 0; i < MOST + 2; i++)
         buffer_pool_return(buffer_pool, pieces[i], BYTES);
+
+    /* The most recently returned buffers are reused, newest first. */
     unsigned before = allocated;
     for (int i = MOST; i-- > 0;)
         ck_assert_ptr_eq(take(), pieces[i + 2]);
     ck_assert_uint_eq(allocated, before);
+
+    /* The next buffer must be allocated. */
     pieces[1] = take();
     ck_assert_uint_eq(allocated, before + 1);
+
     for (int i = 1; i < MOST + 2; i++)
         buffer_pool_return(buffer_pool, pieces[i], BYTES);
 }
@@ -114,13 +119,16 @@ START_TEST(what_nobody_needs_is_freed)
         pieces[i] = take();
     for (int i = 0; i < MOST; i++)
         buffer_pool_return(buffer_pool, pieces[i], BYTES);
+
     buffer_pool_shrink(buffer_pool); /* All buffers were needed since the start. */
     buffer_pool_return(buffer_pool, take(), BYTES);
     buffer_pool_shrink(buffer_pool); /* Only one was needed, so the others are freed. */
+
     ck_assert_ptr_eq(take(), pieces[MOST - 1]);
     unsigned before = allocated;
     char *new = take();
     ck_assert_uint_eq(allocated, before + 1);
+
     buffer_pool_return(buffer_pool, new, BYTES);
     buffer_pool_return(buffer_pool, pieces[MOST - 1], BYTES);
     ck_assert_uint_eq(count_kept(), 2);
@@ -146,17 +154,23 @@ START_TEST(there_is_an_end_to_it)
         small[i] = buffer_pool_take(buffer_pool, BYTES - 1);
         ck_assert_ptr_nonnull(small[i]);
     }
+
+    /* Nine bytes are left. */
     ck_assert_ptr_null(buffer_pool_take(buffer_pool, BYTES));
     ck_assert_ptr_null(buffer_pool_take(buffer_pool, 10));
     void *last = buffer_pool_take(buffer_pool, 9);
     ck_assert_ptr_nonnull(last);
     buffer_pool_return(buffer_pool, last, 9);
+
+    /* Returned bytes are available again. */
     buffer_pool_return(buffer_pool, small[0], BYTES - 1);
     small[0] = take();
     buffer_pool_return(buffer_pool, small[0], BYTES);
+
     for (int i = 1; i < 9; i++)
         buffer_pool_return(buffer_pool, small[i], BYTES - 1);
     buffer_pool_return(buffer_pool, all, BYTES);
+
     for (int i = 0; i < 9; i++)
         small[i] = take();
     for (int i = 0; i < 9; i++)

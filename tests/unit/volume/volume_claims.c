@@ -160,14 +160,20 @@ START_TEST(one_that_is_heard_keeps_it)
 {
     struct epoch seen = first;
     ck_assert_int_eq(claim(&first, &nobody), ST_OK);
+
+    /* A claim fails if it is based on an outdated owner. */
     ck_assert_int_eq(claim(&second, &nobody), ST_CONFLICT);
     ck_assert_ptr_nonnull(strstr(why, "changed meanwhile"));
+
+    /* It also fails while the owner keeps sending requests. */
     for (int i = 0; i < 3; i++) {
         seen.number++;
         ck_assert(owners_note_request(all, 1, &seen));
         ck_assert_int_eq(claim(&second, &seen), ST_CONFLICT);
         ck_assert_ptr_nonnull(strstr(why, "m1:1"));
     }
+
+    /* Once the owner is inactive, the claim succeeds and the old owner is refused. */
     claim_soon(&second, &seen);
     ck_assert_int_eq(put_by("a", &first), ST_NOT_LEADER);
     ck_assert_int_eq(put_by("a", &second), ST_OK);
@@ -266,16 +272,20 @@ START_TEST(a_claim_waits_for_changes)
     void *failed;
     char path[80];
     const struct store_op where = at_by("a", &first);
+
     ck_assert_int_eq(claim(&first, &nobody), ST_OK);
     (void)snprintf(path, sizeof path, "%s/sv00", dir);
     int root = open(path, O_RDONLY | O_DIRECTORY);
     ck_assert_int_eq(store_begin_change(&where, root), ST_OK);
+
     (void)usleep(1100000); /* The owner is now inactive, so only the change blocks the claim. */
     atomic_store(&claimed, false);
     ck_assert_int_eq(pthread_create(&thread, NULL, claims, NULL), 0);
     (void)usleep(200000);
     ck_assert(!atomic_load(&claimed));
     ck_assert_str_eq(owner_on_disk("sv00").epoch.id, first.id);
+
+    /* The claim succeeds when the change ends, and the old owner can begin no other. */
     owners_end_change(subvolumes_find(all, 1));
     ck_assert_int_eq(pthread_join(thread, &failed), 0);
     ck_assert_msg(!failed, "%s", why);
@@ -292,15 +302,18 @@ START_TEST(a_restart_keeps_owner_and_number)
     later.number = 77;
     ck_assert_int_eq(claim(&first, &nobody), ST_OK);
     ck_assert_int_eq(put_by("a", &later), ST_OK);
+
     uint64_t began;
     do { /* An owner counts as active for a second, so repeat a start that takes most of that. */
         volume_stops();
         began = loop_now_ms();
         volume_starts();
     } while (loop_now_ms() - began > 700);
+
     ck_assert_str_eq(owner_of(1).epoch.id, first.id);
     ck_assert_uint_eq(owner_of(1).epoch.number, 77);
     ck_assert_str_eq(owner_of(1).location, "v1:1/sv00");
+
     ck_assert_int_eq(claim(&second, &later), ST_CONFLICT); /* The owner may still be running. */
     ck_assert_int_eq(put_by("b", &later), ST_OK);
     claim_soon(&second, &later);
@@ -338,6 +351,7 @@ START_TEST(another_disk_has_its_own_owner)
     char id[IDENTITY_SIZE + 2] = "", path[96];
     ck_assert_int_eq(claim(&first, &nobody), ST_OK);
     ck_assert_int_eq(put_by("a", &first), ST_OK);
+
     (void)snprintf(path, sizeof path, "%s/sv00/.larder/id", dir);
     FILE *file = fopen(path, "r");
     ck_assert_ptr_nonnull(file);
@@ -345,11 +359,15 @@ START_TEST(another_disk_has_its_own_owner)
     (void)fclose(file);
     write_file("copy/.larder/id", id);
     write_file("copy/.larder/owner", OTHER " 22222222222222222222222222222222 9 v7:1/sv00 m7:1\n");
+
+    /* The copy's own owner applies while the copy is mounted. */
     move("sv00", "away");
     move("copy", "sv00");
     ck_assert_int_eq(put_by("b", &first), ST_NOT_LEADER);
     ck_assert_str_eq(owner_of(1).store, OTHER);
     ck_assert(!exists("sv00/b"));
+
+    /* The first disk has its owner again when it returns. */
     move("sv00", "copy");
     move("away", "sv00");
     subvolumes_check(all);

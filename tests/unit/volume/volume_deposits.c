@@ -77,13 +77,18 @@ START_TEST(limit)
     ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &files), 0);
     files.rlim_cur = files.rlim_max;
     ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &files), 0);
+
+    /* A deposit beyond the limit is refused, and leaves no file. */
     struct deposits *deposits = deposits_new();
     for (unsigned i = 0; i < DEPOSITS_MAX; i++)
         ck_assert_int_eq(add(deposits, i), ST_OK);
     ck_assert_int_eq(add(deposits, DEPOSITS_MAX), ST_BUSY);
     ck_assert_uint_eq(temp_files(), DEPOSITS_MAX);
+
+    /* A discarded deposit frees its place. */
     deposits_discard(deposits, id_of(0), 1);
     ck_assert_int_eq(add(deposits, DEPOSITS_MAX), ST_OK);
+
     deposits_free(deposits);
     ck_assert_uint_eq(temp_files(), 0);
 }

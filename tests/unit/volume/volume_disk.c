@@ -34,20 +34,25 @@ START_TEST(sync_of_a_directory_after_a_shutdown)
         bool prepared = run("mkdir disk/d && touch disk/d/old && sync -f disk");
         int root = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         int fd = openat(root, "disk/d", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
         int before = disk_real.sync(fd);
         int renamed = renameat(fd, "old", fd, "new");
         bool down = run("xfs_io -x -c shutdown disk");
         errno = 0;
         int after = disk_real.sync(fd);
         int why = errno;
+
         (void)close(fd);
         (void)close(root);
         bool unmounted = run("umount disk");
+
+        /* Only the sync after the shutdown fails. */
         ck_assert(prepared && renamed == 0 && down && unmounted);
         ck_assert_int_eq(before, 0);
         ck_assert_int_eq(after, -1);
         ck_assert_int_eq(why, EIO);
     }
+
     ck_assert(run("rm -f image && { test ! -d disk || rmdir disk; }"));
     ck_assert_int_eq(rmdir(dir), 0);
 }

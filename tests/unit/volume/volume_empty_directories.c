@@ -34,6 +34,7 @@ START_TEST(test_shortage)
                  {16384, 32768, false},
                  {2000000, 250000000, true},
                  {3000000, 250000000, false}};
+
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
         ck_assert_int_eq(subvolume_is_short_of_inodes(cases[i].available, cases[i].total),
                          cases[i].is_short);
@@ -57,6 +58,7 @@ START_TEST(test_only_the_two_trees)
                  {"sv01", false},
                  {"abc", false},
                  {"data/0a", false}};
+
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         int root = open_with(cases[i].path);
         ck_assert_int_eq(parents_remove(sub, root, cases[i].path), cases[i].is_removed);
@@ -72,12 +74,15 @@ START_TEST(test_an_open_directory_stays)
         const char *open_file;
         bool is_removed;
     } cases[] = {{"0a/ff/file", false}, {"0a/fe/file", true}, {"0a/fff/file", true}};
+
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct parents p;
         int root = open_with("0a/ff");
         ck_assert_int_eq(parents_open(&p, sub, root, cases[i].open_file, true, "test"), ST_OK);
         ck_assert_int_eq(parents_remove(sub, root, "0a/ff"), cases[i].is_removed);
         ck_assert_int_eq(exists("sv00/0a/ff"), !cases[i].is_removed);
+
+        /* Once the directory is closed, it can be removed. */
         ck_assert_int_eq(parents_close(&p, true), ST_OK);
         ck_assert(parents_remove(sub, root, "0a/ff"));
         (void)close(root);

@@ -34,6 +34,7 @@ START_TEST(a_part_must_fit_its_place)
         {"up to 2 TiB", 1024 * MIB, 1024 * MIB, 2 * MIB * MIB, 2048, true},
         {"beyond 2 TiB", 1024 * MIB, 1024 * MIB, 2 * MIB * MIB, 2049, false},
     };
+
     FOR_EACH (row, rows)
         ck_row(in_place_fits(row->number, row->size, row->part_size, row->used) == row->fits);
 }

@@ -60,6 +60,8 @@ START_TEST(test_as_nginx)
     set_time("d/f");
     set_time("d/a \"b\"\\");
     set_time("d/z");
+
+    /* Directories come first, quotes are escaped, and hidden files are left out. */
     check_list("d", "[\r\n"
                     "{ \"name\":\"z\", \"type\":\"directory\", "
                     "\"mtime\":\"Wed, 21 Oct 2015 07:28:00 GMT\" },\r\n"
@@ -97,6 +99,8 @@ START_TEST(test_links)
     ck_assert_int_eq(symlink("/tmp", full), 0);
     (void)snprintf(full, sizeof full, "%s/sv00/l/value", dir);
     ck_assert_int_eq(symlink("x", full), 0);
+
+    /* A link to a directory is listed as a directory, and a link to a file as "other". */
     struct buf text = BUF_INIT;
     unsigned pieces;
     ck_assert_int_eq(list("l", LISTING_PLAIN, &text, &pieces), ST_OK);
@@ -115,18 +119,24 @@ START_TEST(test_meta)
     ck_assert_int_eq(put("m/two", ""), ST_OK);
     ck_assert_int_eq(store_unlink(&where), ST_OK);
     write_file("sv00/m/zzz", "plain");
+
     ck_assert_int_eq(list("m", LISTING_META, &text, &pieces), ST_OK);
     struct json *json = json_parse(buf_text(&text), text.len, NULL);
     ck_assert_uint_eq(json_count(json), 3);
     const struct json *one = json_item(json, 0), *two = json_item(json, 1),
                       *three = json_item(json, 2);
+
+    /* An object has its attributes, and an unlinked object is marked. */
     ck_assert_str_eq(json_text(json_member(one, "md5")), "5d41402abc4b2a76b9719d911017c592");
     ck_assert_int_eq(json_int(json_member(one, "expected"), -1), 5);
     ck_assert_int_gt(json_int(json_member(one, "created"), -1), 1000000000000);
     ck_assert_ptr_null(json_member(one, "unlinked"));
     ck_assert(json_bool(json_member(two, "unlinked"), false));
+
+    /* A file that larder has not written has only its size. */
     ck_assert_ptr_null(json_member(three, "md5"));
     ck_assert_int_eq(json_int(json_member(three, "size"), -1), 5);
+
     json_free(json);
     buf_free(&text);
 }
@@ -139,16 +149,19 @@ START_TEST(test_numbers_too_large)
     struct buf text = BUF_INIT;
     unsigned pieces;
     char full[128];
+
     ck_assert_int_eq(put("n/one", "hello"), ST_OK);
     (void)snprintf(full, sizeof full, "%s/sv00/n/one", dir);
     ck_assert_int_eq(removexattr(full, "user.larder.info"), 0);
     ck_assert_int_eq(setxattr(full, "user.larder.created", much, sizeof much - 1, 0), 0);
     ck_assert_int_eq(setxattr(full, "user.larder.size", much, sizeof much - 1, 0), 0);
+
     ck_assert_int_eq(list("n", LISTING_META, &text, &pieces), ST_OK);
     struct json *json = json_parse(buf_text(&text), text.len, NULL);
     ck_assert_uint_eq(json_count(json), 1);
     ck_assert_ptr_null(json_member(json_item(json, 0), "created"));
     ck_assert_ptr_null(json_member(json_item(json, 0), "expected"));
+
     json_free(json);
     buf_free(&text);
 }
@@ -165,6 +178,8 @@ START_TEST(test_many)
         (void)snprintf(name, sizeof name, "sv00/many/%u", i);
         write_file(name, "");
     }
+
+    /* Every name is listed once, and the response comes in pieces. */
     struct buf text = BUF_INIT;
     ck_assert_int_eq(list("many", LISTING_PLAIN, &text, &pieces), ST_OK);
     struct json *json = json_parse(buf_text(&text), text.len, NULL);
@@ -177,6 +192,7 @@ START_TEST(test_many)
         seen[number] = true;
     }
     ck_assert_uint_gt(pieces, 5);
+
     json_free(json);
     buf_free(&text);
 }
@@ -213,8 +229,11 @@ START_TEST(test_below)
     write_file("sv00/54/empty/.hidden", "x");
     (void)snprintf(full, sizeof full, "%s/sv00/54/link", dir);
     ck_assert_int_eq(symlink("/tmp", full), 0);
+
     struct json *json = list_json("54", LISTING_BELOW);
     ck_assert_uint_eq(json_count(json), 4);
+
+    /* A subdirectory's entries are included, but not those of the next level. */
     const struct json *a9 = json_member(entry_of(json, "a9"), "below");
     ck_assert_uint_eq(json_count(a9), 2);
     ck_assert_str_eq(json_text(json_member(entry_of(a9, "one"), "md5")),
@@ -222,10 +241,13 @@ START_TEST(test_below)
     ck_assert_str_eq(json_text(json_member(entry_of(a9, "cut-"), "type")), "directory");
     ck_assert_ptr_null(json_member(entry_of(a9, "cut-"), "below"));
     ck_assert_uint_eq(json_count(json_member(entry_of(json, "b0"), "below")), 1);
+
+    /* An empty subdirectory has an empty list, and a link is not followed. */
     ck_assert(json_is_list(json_member(entry_of(json, "empty"), "below")));
     ck_assert_uint_eq(json_count(json_member(entry_of(json, "empty"), "below")), 0);
     ck_assert_ptr_nonnull(entry_of(json, "link"));
     ck_assert_ptr_null(json_member(entry_of(json, "link"), "below"));
+
     json_free(json);
 }
 END_TEST
@@ -255,6 +277,7 @@ START_TEST(test_below_has_a_bound)
         (void)snprintf(name, sizeof name, "sv00/54/%02u/%u", i / FILES, i);
         write_file(name, "");
     }
+
     struct json *json = list_json("54", LISTING_BELOW);
     size_t shown = 0;
     ck_assert_uint_eq(json_count(json), DIRECTORIES);
@@ -264,6 +287,7 @@ START_TEST(test_below_has_a_bound)
         ck_assert(json_is_list(below) || i > 0);
         shown += json_count(below);
     }
+
     ck_assert_uint_lt(shown, 4096 + FILES);
     json_free(json);
 }
@@ -290,11 +314,13 @@ START_TEST(test_inode_order)
         (void)snprintf(name, sizeof name, "sv00/inodes/%02u", i * 7 % FILES);
         write_file(name, "");
     }
+
     ck_assert_int_eq(listing_begin(&listing, &where, LISTING_META), ST_OK);
     listing_use_inode_order(listing);
     for (bool more = true; more;)
         next_piece(listing, &text, &more);
     listing_free(listing);
+
     struct json *json = json_parse(buf_text(&text), text.len, NULL);
     ck_assert_uint_eq(json_count(json), FILES);
     for (size_t i = 0; i < FILES; i++, previous = info) {
@@ -303,6 +329,7 @@ START_TEST(test_inode_order)
         ck_assert_int_eq(stat(name, &info), 0);
         ck_assert_uint_gt(info.st_ino, previous.st_ino);
     }
+
     json_free(json);
     buf_free(&text);
 }
@@ -320,9 +347,12 @@ START_TEST(test_changes_meanwhile)
         (void)snprintf(name, sizeof name, "sv00/busy/%04u", i);
         write_file(name, "");
     }
+
     ck_assert_int_eq(listing_begin(&listing, &where, LISTING_META), ST_OK);
     next_piece(listing, &text, &more);
     ck_assert(more);
+
+    /* Remove four files, and replace two of them with a directory and a link. */
     for (unsigned i = 1996; i < 2000; i++) {
         (void)snprintf(full, sizeof full, "%s/sv00/busy/%u", dir, i);
         ck_assert_int_eq(unlink(full), 0);
@@ -331,15 +361,19 @@ START_TEST(test_changes_meanwhile)
         if (i == 1998)
             ck_assert_int_eq(symlink("0000", full), 0);
     }
+
     while (more)
         next_piece(listing, &text, &more);
     listing_free(listing);
+
+    /* The listing shows what exists when each entry is written. */
     struct json *json = json_parse(buf_text(&text), text.len, NULL);
     ck_assert_uint_eq(json_count(json), 1998);
     ck_assert_ptr_null(entry_of(json, "1996"));
     ck_assert_str_eq(json_text(json_member(entry_of(json, "1997"), "type")), "directory");
     ck_assert_str_eq(json_text(json_member(entry_of(json, "1998"), "type")), "other");
     ck_assert_ptr_null(entry_of(json, "1999"));
+
     json_free(json);
     buf_free(&text);
 }

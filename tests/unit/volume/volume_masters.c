@@ -132,9 +132,13 @@ START_TEST(test_only_those_of_the_list)
     const struct option_list list = {.items = items, .count = 3};
     access_list_trust_first(masters, "10.0.0.1:4000"); /* With a list, this no longer counts. */
     restart(&list);
+
+    /* A listed host is accepted from any port, also at an IPv4-mapped address. */
     ck_assert(access_list_contains(masters, "127.0.0.7:1"));
     ck_assert(access_list_contains(masters, "[::1]:1"));
     ck_assert(access_list_contains(masters, "[::ffff:127.0.0.8]:1"));
+
+    /* No other host is accepted, even if it introduces itself. */
     ck_assert(!access_list_contains(masters, "10.0.0.1:4000"));
     access_list_trust_first(masters, "10.0.0.1:4000");
     ck_assert(!access_list_contains(masters, "10.0.0.1:4000"));
@@ -236,11 +240,14 @@ START_TEST(test_one_that_lives)
     char *items[] = {first, second, third};
     const struct option_list list = {.items = items, .count = 3};
     restart(&list);
+
     ck_assert_str_eq(living(), first); /* No master has been heard from. */
     access_list_note_check(masters, "[::1]:4000", ":3000");
     ck_assert_str_eq(living(), third);
     access_list_note_check(masters, "127.0.0.7:4000", ":3001");
     ck_assert_str_eq(living(), second);
+
+    /* When the other masters fall inactive, readers go to the third. */
     uint64_t until = loop_now_ms() + PATIENCE_MS;
     while (strcmp(living(), second) == 0 || strcmp(living(), first) == 0) {
         ck_assert_uint_lt(loop_now_ms(), until); /* Only the third master stays active. */

@@ -76,9 +76,11 @@ START_TEST(the_matrix_is_fixed)
                                        "0108403acd262d75"};
     unsigned char out[WIDTH];
     char hex[17];
+
     memset(fragments, 0, sizeof fragments);
     for (unsigned d = 0; d < 8; d++)
         fragments[d][d] = 1;
+
     for (unsigned p = 0; p < 4; p++) {
         ck_assert(compute((struct code){8, 4}, 0xff, 9 + p, 0, out));
         hex_encode(hex, out, 8);

@@ -41,6 +41,7 @@ START_TEST(test_good_paths)
         {"/.larderx/larder", "/.larderx/larder", ".larderx/larder", 0, false},
         {"/a/sv01/x", "/a/sv01/x", "a/sv01/x", 0, false},
     };
+
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct path path;
         ck_assert_msg(parse(&path, cases[i].raw) == ST_OK, "%s", cases[i].raw);
@@ -73,10 +74,13 @@ START_TEST(test_refused_paths)
         "/%4",
         "/sv00/a/./b",
     };
+
     char raw[400] = "/";
     struct path path;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
         ck_assert_msg(parse(&path, cases[i]) == ST_BAD_REQUEST, "%s", cases[i]);
+
+    /* A name may have 255 bytes. */
     memset(raw + 1, 'n', 255);
     ck_assert_int_eq(parse(&path, raw), ST_OK);
     raw[256] = 'n';

@@ -214,13 +214,17 @@ START_TEST(those_that_wait_are_run_together)
     use(2, JOBS);
     let_pass(&disks[0].files, 0);
     let_pass(&disks[0].disk, 0);
+
     submit_all(0, 1, 0);
     check_run(0, 0, 1);
+
+    /* The nine waiting jobs form one run on a second thread. */
     submit_all(1, 9, 0);
     let_pass(&disks[0].files, 1);
     check_run(1, 1, 9);
     ck_assert_uint_eq(disks[0].inside, 2);
     ck_assert(!pthread_equal(runs[0].thread, runs[1].thread));
+
     let_pass(&disks[0].files, FREELY);
     let_pass(&disks[0].disk, FREELY);
     await(&ended, 10);
@@ -240,6 +244,8 @@ START_TEST(kinds_of_jobs_are_not_mixed)
     use(1, JOBS);
     struct disk_queue *queue = disk_queue_of(queues, 0);
     static const unsigned arrival[] = {0, 3, 1, 4, 2};
+
+    /* Jobs of two kinds arrive alternately. */
     for (unsigned i = 0; i < 5; i++) {
         struct job *job = &jobs[arrival[i]];
         job->job = (struct pool_job){.run = i % 2 ? other_kind : NULL,
@@ -248,6 +254,8 @@ START_TEST(kinds_of_jobs_are_not_mixed)
                                      .loop = loops[arrival[i] % LOOPS]};
         job->taken = disk_queue_add_to_batch(queue, &job->job, true);
     }
+
+    /* Each kind gets a run of its own. */
     let_pass(&disks[0].files, 0);
     disk_queues_start_deferred(queues);
     check_run(0, 0, 3);
@@ -280,13 +288,17 @@ START_TEST(threads_are_bounded)
 {
     use(2, JOBS);
     let_pass(&disks[0].disk, 0);
+
+    /* Both threads wait for the disk. */
     submit_all(0, 1, 0);
     await(&disks[0].disk.come, 1);
     submit_all(1, 1, 0);
     await(&disks[0].disk.come, 2);
+
     submit_all(2, 7, 0);
     let_pass(&disks[0].disk, 1);
     check_run(2, 2, 7);
+
     let_pass(&disks[0].disk, FREELY);
     await(&ended, 9);
     ck_assert_uint_eq(disks[0].most_inside, 2);
@@ -297,14 +309,18 @@ END_TEST
 START_TEST(others_go_on_while_a_disk_hangs)
 {
     use(2, JOBS);
+
     let_pass(&disks[0].disk, 0);
     let_pass(&disks[1].files, 0);
     for (unsigned device = 0; device < 2; device++)
         submit_all(100 * device, 100, device);
+
+    /* Jobs for the other disks complete while two disks hang. */
     for (unsigned i = 200; i < 300; i++) {
         submit_all(i, 1, 2 + i % 2);
         await(&ended, i - 199);
     }
+
     let_pass(&disks[0].disk, FREELY);
     let_pass(&disks[1].files, FREELY);
     await(&ended, 300);
@@ -320,6 +336,8 @@ START_TEST(waiting_has_a_bound)
     let_pass(&disks[0].files, 0);
     submit_all(0, 1, 0);
     check_run(0, 0, 1); /* This job has left the queue. */
+
+    /* A job beyond the bound is refused, and never completes. */
     submit_all(1, WAITING, 0);
     ck_assert(!submit(1 + WAITING, 0));
     submit_all(2 + WAITING, 1, 1); /* Each disk has its own bound. */
@@ -327,8 +345,11 @@ START_TEST(waiting_has_a_bound)
     let_pass(&disks[0].files, FREELY);
     await(&ended, 2 + WAITING);
     ck_assert_uint_eq(jobs[1 + WAITING].ended, 0);
+
     submit_all(1 + WAITING, 1, 0); /* The queue has its full capacity again. */
     await(&ended, 3 + WAITING);
+
+    /* The bound still applies afterwards. */
     let_pass(&disks[0].files, 0);
     submit_all(10 + WAITING, 1, 0);
     await(&disks[0].files.come, 4);
@@ -372,6 +393,7 @@ START_TEST(every_job_once)
     use(3, JOBS);
     pthread_t threads[2];
     unsigned halves[2] = {0, 1};
+
     for (unsigned i = 0; i < 2; i++)
         ck_assert_int_eq(pthread_create(&threads[i], NULL, submit_half, &halves[i]), 0);
     for (unsigned i = 0; i < 2; i++) {
@@ -379,6 +401,8 @@ START_TEST(every_job_once)
         ck_assert_uint_eq(halves[i], 0);
     }
     await(&ended, JOBS);
+
+    /* Every job was part of one run, and no disk had more than three threads. */
     unsigned noted = 0;
     for (unsigned n = 0; n < begun; n++) {
         ck_assert_uint_lt(runs[n].device, DEVICES);

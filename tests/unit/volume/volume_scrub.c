@@ -62,6 +62,7 @@ START_TEST(test_pace_keeps_the_rate)
     struct scrub_pace pace = {.free_at_us = 0};
     uint64_t now = 100000000, waited = 0;
     const uint64_t rate = 1000000, step = 100000;
+
     for (int i = 0; i < 100; i++) {
         uint64_t wait = scrub_pace_spend(&pace, now, step, rate);
         waited += wait;
@@ -70,6 +71,7 @@ START_TEST(test_pace_keeps_the_rate)
     /* 10 MB at 1 MB/s, of which a second was saved up. */
     ck_assert_uint_ge(waited, 8900000);
     ck_assert_uint_le(waited, 9100000);
+
     /* A day of idleness earns no extra allowance. */
     now += 86400ULL * 1000 * 1000;
     waited = 0;
@@ -79,6 +81,7 @@ START_TEST(test_pace_keeps_the_rate)
         now += wait;
     }
     ck_assert_uint_ge(waited, 8900000);
+
     ck_assert(scrub_pace_spend(&pace, now, UINT64_MAX / 4, UINT64_MAX) == 0);
     ck_assert(scrub_pace_spend(&pace, now, 1ULL << 40, 1) > 1ULL << 40); /* Nothing overflows. */
 }
@@ -129,6 +132,8 @@ START_TEST(test_damaged_position_is_none)
     struct scrub_position back;
     struct buf text = BUF_INIT;
     scrub_position_format(&some, &text);
+
+    /* A truncated text never yields an invented position. */
     for (size_t len = 0; len < text.len; len++) {
         struct buf part = BUF_INIT;
         buf_add(&part, text.data, len);
@@ -139,12 +144,15 @@ START_TEST(test_damaged_position_is_none)
             ck_assert(!back.running && !back.after[0]);
         buf_free(&part);
     }
+
+    /* A text with a changed bit leaves no partial position if it is refused. */
     for (size_t i = 0; i < text.len; i++) {
         text.data[i] ^= 0x40;
         if (!scrub_position_parse(&back, text.data))
             ck_assert(!back.running && !back.after[0]);
         text.data[i] ^= 0x40;
     }
+
     buf_free(&text);
 }
 END_TEST
@@ -195,15 +203,21 @@ START_TEST(test_quarantine)
     char id[QUARANTINE_ID];
     ck_assert_int_eq(put("aa/bb/name", "value"), ST_OK);
     ck_assert_uint_eq(scan().count, 0);
+
+    /* A quarantined file is no longer served, and waits to be reported. */
     ck_assert_int_eq(quarantine_add(&where, &examine, id), ST_OK);
     ck_assert_int_eq(store_open(&where, &value), ST_NOT_FOUND);
     struct found found = scan();
     ck_assert_uint_eq(found.count, 1);
     ck_assert_str_eq(found.path, "aa/bb/name");
     ck_assert_str_eq(found.id, id);
+
+    /* It cannot be quarantined twice, but can be salvaged. */
     char second_id[QUARANTINE_ID];
     ck_assert_int_eq(quarantine_add(&where, &examine, second_id), ST_NOT_FOUND);
     ck_assert(quarantine_can_salvage(&where));
+
+    /* Once it is reported, it is no longer listed, but still counts. */
     ck_assert_int_eq(quarantine_mark_reported(&where, id), ST_OK);
     ck_assert_uint_eq(scan().count, 0);
     ck_assert_int_eq(quarantine_mark_reported(&where, id), ST_NOT_FOUND);
@@ -222,9 +236,11 @@ START_TEST(test_quarantine_leaves_a_new_value_alone)
     ck_assert_int_eq(put("aa/bb/name", "old"), ST_OK);
     ck_assert_int_eq(store_open(&where, &value), ST_OK);
     struct examine examine = {.device = value.device, .inode = value.inode, .reason = "old"};
+
     ck_assert_int_eq(put("aa/bb/name", "new"), ST_OK);
     ck_assert_int_eq(quarantine_add(&where, &examine, id), ST_NOT_FOUND);
     (void)close(value.fd);
+
     ck_assert_int_eq(store_open(&where, &value), ST_OK);
     (void)close(value.fd);
     ck_assert_uint_eq(scan().count, 0);
@@ -288,15 +304,23 @@ static void quarantine_new(const struct store_op *where, const char *content)
 START_TEST(test_a_quarantined_file_is_needed_until_it_is_deleted_or_replaced)
 {
     struct store_op where = at("aa/bb/name"), other = at("aa/bb/other");
+
+    /* The deletion of another object changes nothing. */
     quarantine_new(&where, "1");
     ck_assert_int_eq(quarantine_note_delete(&other), ST_OK);
     expect_in_quarantine("\"needed\":true,\"size\":1");
+
+    /* A newer quarantined file makes the older one obsolete. */
     quarantine_new(&where, "22");
     expect_in_quarantine("\"obsolete\":true,\"size\":1");
     expect_in_quarantine("\"needed\":true,\"size\":2");
+
+    /* The object's deletion makes both obsolete. */
     ck_assert_int_eq(quarantine_note_delete(&where), ST_OK);
     expect_in_quarantine("\"obsolete\":true,\"size\":1");
     expect_in_quarantine("\"obsolete\":true,\"size\":2");
+
+    /* A file that is quarantined after the deletion is needed. */
     quarantine_new(&where, "333");
     expect_in_quarantine("\"needed\":true,\"size\":3");
 }

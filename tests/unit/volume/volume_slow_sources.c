@@ -35,12 +35,16 @@ START_TEST(test_two_long_waits_make_a_source_slow_for_a_while)
 {
     begin((struct code){4, 2});
     wait_for(0x3f, 100);
+
+    /* A source is slow after its second long wait. */
     wait_for(0x02, 600);
     ck_assert_uint_eq(found(), 0);
     wait_for(0x12, 600);
     ck_assert_uint_eq(found(), 0x02);
     wait_for(0x10, 600);
     ck_assert_uint_eq(found(), 0x12);
+
+    /* After 30 seconds, its waits are forgotten. */
     now_ms += 30000;
     ck_assert_uint_eq(found(), 0);
     wait_for(0x02, 600);

@@ -37,6 +37,8 @@ START_TEST(test_put_and_open)
     struct store_op where = at("aa/bb/x");
     char text[16];
     ck_assert_int_eq(put_at(&where, "hello", "text/plain"), ST_OK);
+
+    /* The object is read back with its attributes. */
     ck_assert_int_eq(open_value("aa/bb/x", &value), ST_OK);
     ck_assert_uint_eq(value.size, 5);
     ck_assert_str_eq(value.attributes.md5, "5d41402abc4b2a76b9719d911017c592");
@@ -48,6 +50,8 @@ START_TEST(test_put_and_open)
     ck_assert_int_eq(read(value.fd, text, sizeof text), 5);
     ck_assert_mem_eq(text, "hello", 5);
     (void)close(value.fd);
+
+    /* Every user may read the file. */
     struct stat st;
     ck_assert_int_eq(stat(disk_path("aa/bb/x"), &st), 0);
     ck_assert_int_eq(st.st_mode & 0777, 0644);
@@ -153,9 +157,12 @@ START_TEST(test_a_term_that_is_over)
     struct store_op late = at("x");
     struct store_object value;
     ck_assert_int_eq(put("x", "old"), ST_OK);
+
     late.fence = &fence;
     late.term = 5;
     ck_assert(fence_note_term(&fence, 6, loop_now_ms()));
+
+    /* No change of the old term takes effect. */
     ck_assert_int_eq(put_at(&late, "new", NULL), ST_NOT_LEADER);
     ck_assert_int_eq(store_unlink(&late), ST_NOT_LEADER);
     ck_assert_int_eq(store_delete(&late), ST_NOT_LEADER);
@@ -165,6 +172,8 @@ START_TEST(test_a_term_that_is_over)
     ck_assert_str_eq(value.attributes.md5, "149603e6c03516362a8da23f624db945");
     ck_assert(!value.attributes.unlinked);
     (void)close(value.fd);
+
+    /* The current term's changes succeed. */
     late.term = 6;
     ck_assert_int_eq(store_unlink(&late), ST_OK);
     ck_assert_int_eq(store_delete(&late), ST_OK);
@@ -192,6 +201,8 @@ START_TEST(test_attributes_that_are_none)
     ck_assert_str_eq(value.attributes.md5, "");
     ck_assert(!value.attributes.has_size);
     (void)close(value.fd);
+
+    /* Invalid attributes are ignored. */
     const char *file = disk_path("plain");
     ck_assert_int_eq(setxattr(file, "user.larder.md5", "nonsense", 8, 0), 0);
     ck_assert_int_eq(setxattr(file, "user.larder.size", "-7", 2, 0), 0);
@@ -237,12 +248,14 @@ START_TEST(test_corrupt_compact_attribute)
 {
     unsigned seed = 1;
     write_file("sv00/plain", "hello");
+
     for (int round = 0; round < 500; round++) {
         char text[] = "5d41402abc4b2a76b9719d911017c592 5 18";
         struct store_object value;
         text[rand_r(&seed) % (MD5_HEX + 3)] = (char)(1 + rand_r(&seed) % 255);
         ck_assert_int_eq(setxattr(disk_path("plain"), "user.larder.info", text, strlen(text), 0),
                          0);
+
         if (open_value("plain", &value)) {
             ck_assert(value.corrupt);
             continue;
@@ -290,11 +303,14 @@ START_TEST(test_corrupt_packed_attribute)
     put_with_checksum("image/jpeg", true);
     ssize_t len = getxattr(disk_path("x"), "user.larder.info", intact, sizeof intact);
     ck_assert_int_gt(len, 0);
+
+    /* Try every value of every byte. */
     for (ssize_t i = 0; i < len * 256; i++) {
         struct store_object value;
         memcpy(changed, intact, (size_t)len);
         changed[i / 256] = (char)(i % 256);
         ck_assert_int_eq(setxattr(disk_path("x"), "user.larder.info", changed, (size_t)len, 0), 0);
+
         if (open_value("x", &value)) {
             ck_assert(value.corrupt);
             continue;
@@ -313,8 +329,10 @@ START_TEST(test_only_files_are_served)
     write_file("sv00/x", "x");
     ck_assert_int_eq(symlink("../secret", disk_path("link")), 0);
     ck_assert_int_eq(mkfifo(disk_path("pipe"), 0644), 0);
+
     ck_assert_int_eq(look("link"), ST_NOT_FOUND);
     ck_assert_int_eq(look("pipe"), ST_NOT_FOUND); /* It does not wait for a writer either. */
+
     /* A PUT replaces the link, and not its target. */
     ck_assert_int_eq(put("link", "new"), ST_OK);
     ck_assert_int_eq(look("link"), ST_OK);

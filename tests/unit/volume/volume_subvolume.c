@@ -53,10 +53,12 @@ START_TEST(test_new_directory)
 {
     char id[IDENTITY_SIZE + 1];
     int fd = open(dir, O_RDONLY | O_DIRECTORY);
+
     ck_assert_int_eq(identity_read(fd, ".larder/id", id), ST_OK);
     ck_assert_str_eq(id, subvolumes_id(all));
     ck_assert_int_eq(state(0), SUBVOLUME_UP);
     ck_assert_ptr_null(subvolumes_find(all, 1));
+
     /* The first PUT gives the disk an ID, which both the disk and the volume record. */
     char recorded[IDENTITY_SIZE + 1];
     ck_assert_int_eq(put("aa/bb/x", "x"), ST_OK);
@@ -130,10 +132,13 @@ START_TEST(test_no_descriptors)
     struct rlimit all_of_them, few;
     ck_assert_int_eq(put("x", "x"), ST_OK);
     ck_assert_int_eq(state(1), SUBVOLUME_UP);
+
     ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &all_of_them), 0);
     int next = dup(0);
     ck_assert_int_ge(next, 0);
     (void)close(next);
+
+    /* The disks stay up with no, one or two free descriptors. */
     for (unsigned more = 0; more < 3; more++) {
         few = all_of_them;
         few.rlim_cur = (rlim_t)next + more;
@@ -141,6 +146,7 @@ START_TEST(test_no_descriptors)
         ck_assert_int_eq(state(0), SUBVOLUME_UP);
         ck_assert_int_eq(state(1), SUBVOLUME_UP);
     }
+
     ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &all_of_them), 0);
     ck_assert_int_eq(look("x"), ST_OK);
 }
@@ -153,11 +159,13 @@ START_TEST(test_identity_that_may_not_be_read)
     uid_t own = geteuid();
     ck_assert_int_eq(put("aa/bb/x", "x"), ST_OK);
     ck_assert_int_eq(state(1), SUBVOLUME_UP);
+
     ck_assert_int_eq(chmod(dir, 0755), 0);
     ck_assert_int_eq(chmod(full("sv00/.larder/id"), own ? 0 : 0600), 0);
     if (own == 0) /* Root may read anything. */
         ck_assert_int_eq(seteuid(65534), 0);
     ck_assert_int_eq(state(1), SUBVOLUME_MISSING);
+
     ck_assert_int_eq(seteuid(own), 0);
     ck_assert_int_eq(chmod(full("sv00/.larder/id"), 0644), 0);
     ck_assert_int_eq(state(1), SUBVOLUME_UP);
@@ -287,10 +295,12 @@ START_TEST(test_a_disk_that_is_gone_at_the_start_is_logged)
     ck_assert_int_eq(put("x", "x"), ST_OK);
     dir_close();
     move("sv00", "away");
+
     ck_assert_int_ge(dup2(fileno(captured), STDERR_FILENO), 0);
     log_set_level(LOG_ERROR);
     dir_open();
     ck_assert_int_eq(state(1), SUBVOLUME_MISSING);
+
     ck_assert_int_ge(dup2(kept_stderr, STDERR_FILENO), 0);
     (void)close(kept_stderr);
     ck_assert_uint_eq(lines_with(captured, "its directory is gone"), 1);

@@ -324,19 +324,23 @@ static void await_syncfs(void)
 START_TEST(late_ones_wait_for_the_next)
 {
     pthread_t threads[WRITERS];
+
     disk_state.held = true;
     for (unsigned i = 1; i < WRITERS; i++)
         ck_assert_int_eq(pthread_create(&threads[i], NULL, sync_other, queue), 0);
     await_syncfs(); /* The syncfs has taken note of the writes so far. */
+
     ck_assert_int_eq(pthread_create(&threads[0], NULL, sync_first, queue), 0);
     lock();
     disk_state.held = false;
     unlock();
+
     for (unsigned i = 0; i < WRITERS; i++) {
         void *failed;
         ck_assert_int_eq(pthread_join(threads[i], &failed), 0);
         ck_assert_ptr_null(failed);
     }
+
     ck_assert_uint_eq(disk_state.durable[0], 1);
 }
 END_TEST

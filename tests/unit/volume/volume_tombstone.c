@@ -75,10 +75,13 @@ START_TEST(test_put_and_drop)
     struct store_op where = at("x");
     ck_assert_int_eq(listed(&key), -1); /* Nothing has been written yet. */
     ck_assert_int_eq(tombstone_drop(&where, &key), ST_NOT_FOUND);
+
     ck_assert_int_eq(tombstone_put(&where, &key, 7), ST_OK);
     ck_assert_int_eq(tombstone_put(&where, &other, 0), ST_OK);
     ck_assert_int_eq(listed(&key), 7);
     ck_assert_int_eq(listed(&other), 0);
+
+    /* Dropping a tombstone leaves the other key's tombstone alone. */
     ck_assert_int_eq(tombstone_drop(&where, &key), ST_OK);
     ck_assert_int_eq(tombstone_drop(&where, &key), ST_NOT_FOUND);
     ck_assert_int_eq(listed(&key), -1);
@@ -151,12 +154,15 @@ START_TEST(test_many)
     enum { MANY = 2000 };
     struct store_op where = at("x");
     unsigned pieces;
+
     for (unsigned i = 0; i < MANY; i++) {
         char text[32];
         (void)snprintf(text, sizeof text, "/key number %u", i);
         struct key key = make_key(text);
         ck_assert_int_eq(tombstone_put(&where, &key, i), ST_OK);
     }
+
+    /* All tombstones are listed, in more than one piece. */
     struct json *json = walk(&pieces);
     ck_assert_uint_eq(json_count(json_member(json, "tombstones")), MANY);
     ck_assert_uint_gt(pieces, 1);

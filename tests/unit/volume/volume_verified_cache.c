@@ -59,6 +59,7 @@ START_TEST(test_every_field_counts)
         identify(7, 5, (struct timespec){1700000001, 123456789}, 1000),
         identify(7, 5, changed, 1001),
     };
+
     verified_cache_add(table, &file, NULL, loop_now_ms());
     for (size_t i = 0; i < sizeof others / sizeof others[0]; i++)
         ck_assert_msg(!verified_cache_has(table, &others[i], loop_now_ms()), "%zu", i);
@@ -98,10 +99,14 @@ START_TEST(test_attributes)
                               .headers = "Larder-Checksum: CRC64NVME AAAAAAAAAAA=\n"};
     struct store_object got = {
         .attributes = {.type = "before", .unlinked = true, .malformed = true}};
+
+    /* Attributes alone do not make a file verified, and a verified file may lack them. */
     verified_cache_describe(table, &file, &is);
     ck_assert(!verified_cache_has(table, &file, loop_now_ms()));
     verified_cache_add(table, &file, NULL, loop_now_ms());
     ck_assert(!verified_cache_attributes(table, &file, &got));
+
+    /* They can be added later. */
     verified_cache_describe(table, &file, &is);
     ck_assert(verified_cache_attributes(table, &file, &got));
     ck_assert_str_eq(got.attributes.md5, is.attributes.md5);
@@ -109,6 +114,8 @@ START_TEST(test_attributes)
     ck_assert_str_eq(got.headers, is.headers);
     ck_assert(got.attributes.has_size && got.attributes.size == 1000 && got.attributes.has_headers);
     ck_assert(!got.attributes.unlinked && !got.attributes.malformed);
+
+    /* They do not apply to the file once it has changed. */
     changed.changed_ns++;
     ck_assert(!verified_cache_attributes(table, &changed, &got));
     verified_cache_add(table, &changed, &is, loop_now_ms());
@@ -151,6 +158,7 @@ enum {
 START_TEST(test_full)
 {
     unsigned kept = 0;
+
     for (ino_t inode = 1; inode <= FITS; inode++) {
         struct verified_file file = file_of(inode);
         verified_cache_add(table, &file, NULL, inode);
@@ -160,6 +168,7 @@ START_TEST(test_full)
         kept += verified_cache_has(table, &file, inode);
     }
     ck_assert_uint_gt(kept, FITS - FITS / 10);
+
     ino_t good = 0; /* One assertion per file would be slow. */
     for (ino_t inode = 1; inode <= MORE; inode++) {
         struct verified_file file = file_of(inode);
@@ -167,6 +176,8 @@ START_TEST(test_full)
         good += verified_cache_has(table, &file, inode);
     }
     ck_assert_uint_eq(good, MORE);
+
+    /* No file that was never added is found. */
     for (ino_t inode = NEVER; inode < NEVER + FITS; inode++) {
         struct verified_file file = file_of(inode);
         good -= verified_cache_has(table, &file, 1);

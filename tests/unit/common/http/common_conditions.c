@@ -32,14 +32,19 @@ START_TEST(test_dates)
                                       "Wed, 21 Oct 2015 07:28:00 GMT x", "1445412480"};
     char text[DATE_SIZE];
     time_t when;
+
     date_format(modified, text);
     ck_assert_str_eq(text, at_that_time);
+
+    /* All three of HTTP's date formats are accepted. */
     for (size_t i = 0; i < sizeof same / sizeof same[0]; i++) {
         ck_assert(date_parse(same[i], &when));
         ck_assert_int_eq(when, modified);
     }
+
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
         ck_assert_msg(!date_parse(bad[i], &when), "%s", bad[i]);
+
     date_format((time_t)INT64_MAX, text); /* This year is out of range. */
     ck_assert(date_parse(text, &when));
 }
@@ -141,6 +146,7 @@ START_TEST(test_parts)
         {"bytes=1-2,", 1, 2},
         {"bytes=,1-2 , ", 1, 2},
     };
+
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         ck_assert_msg(range_of(cases[i].header, 100) == 206, "%s", cases[i].header);
         ck_assert_uint_eq(offset, cases[i].offset);

@@ -205,6 +205,8 @@ START_TEST(each_call_ends_when_its_response_arrives)
     start_many(2, get);
     start_many(1, (struct http_call_spec){.body = "data", .body_length = 4, .headers = headers});
     start_many(1, delete);
+
+    /* A cancelled call is left out, and the others are framed as complete requests. */
     http_call_cancel(results[0].call);
     run_until(&batches_complete, 1);
     ck_assert_uint_eq(batches[0].count, 3);
@@ -214,6 +216,8 @@ START_TEST(each_call_ends_when_its_response_arrives)
                        port);
     ck_assert_uint_eq(batches[0].frames[1].len, (size_t)len);
     ck_assert_mem_eq(batches[0].frames[1].data, expected, (size_t)len);
+
+    /* The responses arrive in reverse order, and each ends its call at once. */
     static const int statuses[] = {200, 422, 404};
     for (unsigned i = 3; i-- > 0;) {
         respond(batches, i, statuses[i]);
@@ -264,11 +268,14 @@ START_TEST(a_bad_response_affects_only_its_own_call)
 {
     start_many(5, get);
     run_until(&batches_complete, 1);
+
+    /* Call 0 is declined, 1 gets junk, 2 is refused, 3 gets two responses, and 4 gets none. */
     send_text(batches, "0 0\n1 4\njunk63 4\njunk");
     send_text(batches, "2 47\nHTTP/1.1 403 No\r\nLarder-Refused: old secret\r\n\r\n");
     respond(batches, 3, 200);
     respond(batches, 3, 500);
     http_reply_end(batches[0].req, true);
+
     run_until(&calls_done, 5);
     ck_assert_str_eq(results[0].body, "alone");
     ck_assert_int_eq(results[1].st, ST_PEER);
@@ -332,12 +339,15 @@ START_TEST(a_write_that_was_given_up_is_not_delivered_later)
               !bind(listener, (struct sockaddr *)&at, len) && !listen(listener, 1) &&
               !getsockname(listener, (struct sockaddr *)&at, &len));
     port = ntohs(at.sin_port);
+
     struct http_call_spec put = {.body = object, .body_length = sizeof object, .timeout_ms = 1000};
     start_many(1, put);
     put.timeout_ms = _i ? 1000 : 0;
     start_many(2, put);
     run_until(&calls_done, 3);
     ck_assert_int_eq(results[2].st, _i ? ST_PEER_TIMEOUT : ST_PEER);
+
+    /* The connection was reset before all the writes had arrived. */
     int fd = accept(listener, NULL, NULL);
     ssize_t got;
     size_t total = 0;
@@ -345,6 +355,7 @@ START_TEST(a_write_that_was_given_up_is_not_delivered_later)
         total += (size_t)got;
     bool was_reset = got < 0 && errno == ECONNRESET;
     ck_assert(was_reset && total < 3 * sizeof object);
+
     (void)close(fd);
     (void)close(listener);
 }
@@ -356,13 +367,16 @@ START_TEST(a_batch_is_repeated_only_if_all_its_writes_are_wanted)
 {
     start_many(1, get);
     run_until(&calls_done, 1);
+
     start_many(1, (struct http_call_spec){.method = "DELETE", .repeatable = _i != 2});
     start_many(2, (struct http_call_spec){.method = "DELETE", .repeatable = true});
     run_until(&batches_complete, 1);
+
     if (_i == 1)
         http_call_cancel(results[1].call);
     http_reply_start(batches[0].req, 200);
     http_reply_end(batches[0].req, false);
+
     run_until(_i ? &calls_done : &batches_complete, 2 + (unsigned)_i);
     ck_assert_uint_eq(batches_begun, _i ? 1 : 2);
     ck_assert_int_eq(results[2].st, _i ? ST_PEER : ST_OK);

@@ -16,6 +16,7 @@ START_TEST(frames_survive_a_round_trip)
     size_t lengths[HTTP_BATCH_REQUESTS_MAX] = {0}, offset = 0, arrived = 0;
     struct http_batch_frame frame, frames[HTTP_BATCH_REQUESTS_MAX];
     struct buf body = BUF_INIT;
+
     for (size_t i = 0; i < sizeof content; i++)
         content[i] = "01 \n\0"[rand_r(&seed) % 5]; /* It looks like frame lines. */
     for (unsigned i = 0; i < count; i++) {
@@ -23,7 +24,10 @@ START_TEST(frames_survive_a_round_trip)
         http_batch_begin_frame(&body, i, lengths[i]);
         buf_add(&body, content, lengths[i]);
     }
+
     ck_assert_uint_eq(http_batch_split(body.data, body.len, frames), count);
+
+    /* The incremental reader finds the same frames. */
     for (unsigned i = 0; i < count; i++) {
         enum http_batch_result result;
         while ((result = http_batch_read_frame(body.data, arrived, &offset, &frame)) ==
@@ -47,8 +51,11 @@ START_TEST(malformed_requests_are_rejected)
         "0 -1\na", "0 01\na", "00 1\na",   "0  1\na", "0 1\r\na",
         " 1\na",   "0 \n",    "0 32769\n", "64 1\na", "0 18446744073709551617\na"};
     struct http_batch_frame frames[HTTP_BATCH_REQUESTS_MAX];
+
     for (size_t i = 0; i < sizeof bodies / sizeof *bodies; i++)
         ck_assert_msg(!http_batch_split(bodies[i], strlen(bodies[i]), frames), "%s", bodies[i]);
+
+    /* A batch with one request too many is refused. */
     struct buf many = BUF_INIT;
     for (unsigned i = 0; i <= HTTP_BATCH_REQUESTS_MAX; i++)
         http_batch_begin_frame(&many, i, 0);
@@ -64,6 +71,8 @@ START_TEST(a_response_is_read)
         "HTTP/1.1 206 Partial\r\nEmpty:\r\nETag:  \"a:b\" \r\nContent-Length: 4\r\n\r\n\r\n\r\n";
     struct http_batch_frame frame = {0, text, sizeof text - 1};
     struct http_response response = {0};
+
+    /* The interim response and its headers are skipped. */
     ck_assert(http_batch_read_response(&frame, &response));
     ck_assert_int_eq(response.status, 206);
     ck_assert_str_eq(http_response_header(&response, "etag"), "\"a:b\"");
@@ -85,6 +94,7 @@ START_TEST(malformed_responses_are_rejected)
                                         "HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nab",
                                         "HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\nab",
                                         "HTTP/1.1 200 OK\r\n\r\nab"};
+
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
         struct http_batch_frame frame = {0, texts[i], strlen(texts[i])};
         struct http_response response = {0};

@@ -108,6 +108,7 @@ START_TEST(bad)
         "0\r\nX: a\nY",
         "0\r\nX: \x7f",
     };
+
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         for (size_t piece = 1; piece < 5; piece++) {
             size_t rest;

@@ -105,14 +105,17 @@ START_TEST(answers_of_all_kinds)
     run(&pieces, (struct http_call_spec){.method = "GET", .url = url("/pieces")});
     ck_assert_str_eq(pieces.body, "hello");
     ck_assert_str_eq(pieces.word, "two");
+
     struct outcome end = {0};
     run(&end, (struct http_call_spec){.method = "GET", .url = url("/until-end")});
     ck_assert_int_eq(end.st, ST_OK);
     ck_assert_str_eq(end.body, "hello");
+
     /* Stray bytes after a response are discarded, and do not reach another call. */
     struct outcome more = {0};
     run(&more, (struct http_call_spec){.method = "GET", .url = url("/more")});
     ck_assert_str_eq(more.body, "more");
+
     struct outcome junk = {0};
     run(&junk, (struct http_call_spec){.method = "GET", .url = url("/junk")});
     ck_assert_int_eq(junk.st, ST_PEER);
@@ -154,6 +157,7 @@ START_TEST(request_is_sent_as_it_was_asked_for)
     struct outcome of = {0};
     const char *const fields[] = {"X-One: 1", "Larder-Tombstone: 7", NULL};
     char expected[300];
+
     run(&of, (struct http_call_spec){.method = "UNLINK",
                                      .url = url("/a/../%2e%2e//b%2Fc?x=1"),
                                      .headers = fields,
@@ -161,6 +165,7 @@ START_TEST(request_is_sent_as_it_was_asked_for)
                                      .body = "value",
                                      .body_length = 5});
     ck_assert_int_eq(of.st, ST_OK);
+
     (void)snprintf(expected, sizeof expected,
                    "UNLINK /a/../%%2e%%2e//b%%2Fc?x=1 HTTP/1.1\r\nHost: 127.0.0.1:%d\r\n"
                    "X-One: 1\r\nLarder-Tombstone: 7\r\nContent-Length: 5\r\n\r\nvalue",
@@ -178,6 +183,7 @@ START_TEST(urls_that_are_none)
         "http://[::1]x/",         "http://127.0.0.1/a b", "http://127.0.0.1/a\r\nEvil: b",
         "http://127.0.0.1:1:1/a", "http://[]:1/",
     };
+
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         struct outcome of = {0};
         run(&of, (struct http_call_spec){.method = "GET", .url = bad[i]});
@@ -195,10 +201,13 @@ START_TEST(large_body_in_memory)
     memset(body, 'u', LARGE);
     struct http_call_spec spec = {
         .method = "PUT", .url = url("/put"), .has_body = true, .body = body, .body_length = LARGE};
+
     struct outcome of = {0};
     run(&of, spec);
     ck_assert_int_eq(of.status, 404);
     ck_assert_uint_eq(strspn(strstr(last_request, "\r\n\r\n") + 4, "u"), LARGE);
+
+    /* The server responds before it has read the body. */
     spec.url = url("/early");
     struct outcome early = {0};
     run(&early, spec);
@@ -243,8 +252,11 @@ START_TEST(body_of_known_length)
                                      .has_body = true,
                                      .body_length = BIG,
                                      .read = give});
+
     ck_assert_int_eq(of.st, ST_OK);
     ck_assert_int_eq(of.status, 404);
+
+    /* The request states its length, and does not wait for a 100. */
     ck_assert_ptr_nonnull(strstr(last_request, "\r\nContent-Length: 1048576\r\n"));
     ck_assert_ptr_null(strcasestr(last_request, "expect:"));
     const char *body = strstr(last_request, "\r\n\r\n") + 4;
@@ -451,12 +463,15 @@ static void one_of_many(void *arg UNUSED, struct http_call *call, enum status st
 
 START_TEST(connections_are_kept)
 {
+    /* Calls in sequence share one connection. */
     for (int i = 0; i < 5; i++) {
         struct outcome of = {0};
         run(&of, (struct http_call_spec){.method = "GET", .url = url("/hello")});
         ck_assert_int_eq(of.status, 200);
     }
     ck_assert_int_eq(atomic_load(&connections), 1);
+
+    /* Two rounds of five parallel calls reuse the connections that the pool has kept. */
     const struct http_call_spec spec = {.method = "GET", .url = url("/five"), .done = one_of_many};
     for (int round = 0; round < 2; round++) {
         left = 5;
@@ -499,6 +514,8 @@ START_TEST(a_slow_connection_after_one_that_timed_out)
                                         .sin_port = htons((uint16_t)full_port),
                                         .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     struct pollfd backlog = {.fd = full, .events = POLLIN};
+
+    /* A full backlog makes the first connection time out. */
     ck_assert_int_eq(listen(full, 0), 0);
     ck_assert_int_eq(connect(filler, (const struct sockaddr *)&address, sizeof address), 0);
     ck_assert_int_eq(poll(&backlog, 1, 10000), 1);
@@ -507,12 +524,14 @@ START_TEST(a_slow_connection_after_one_that_timed_out)
     struct outcome first = {0}, second = {0};
     run(&first, (struct http_call_spec){.method = "GET", .url = hello, .connect_timeout_ms = 100});
     ck_assert_int_eq(first.st, ST_UNAVAILABLE);
+
     pthread_t server;
     ck_assert_int_eq(pthread_create(&server, NULL, serve_after_a_while, &full), 0);
     (void)pthread_detach(server);
     run(&second,
         (struct http_call_spec){.method = "GET", .url = hello, .connect_timeout_ms = 15000});
     ck_assert_int_eq(second.status, 200);
+
     (void)close(filler);
     (void)close(full);
 }
@@ -556,6 +575,8 @@ START_TEST(kept_connections_give_way)
     ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &usual), 0);
     struct outcome first = {0};
     run(&first, (struct http_call_spec){.method = "GET", .url = url("/hello")});
+
+    /* Use up the descriptors, and call another server. */
     int used = port;
     int other = listen_somewhere(&port);
     int next = dup(other); /* The next descriptor will get this number. */
@@ -568,6 +589,8 @@ START_TEST(kept_connections_give_way)
         (struct http_call_spec){.method = "GET", .url = url("/hello"), .stall_ms = 200});
     ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &usual), 0);
     ck_assert_int_eq(unanswered.st, ST_PEER_TIMEOUT); /* So the request got a connection. */
+
+    /* The first server's idle connection was closed, so this call needs a new one. */
     close(other);
     port = used;
     struct outcome again = {0};
@@ -623,6 +646,8 @@ START_TEST(cancelled_calls_are_silent)
     struct outcome of = {0};
     struct http_call_spec spec = {
         .method = "GET", .url = url("/slow"), .done = call_over, .arg = &of};
+
+    /* Cancel one call before it has begun, and one while it runs. */
     struct http_call *early = http_call_start(client, &spec);
     ck_assert_ptr_nonnull(early);
     http_call_cancel(early);
@@ -633,6 +658,7 @@ START_TEST(cancelled_calls_are_silent)
     loop_run(loop);
     http_call_cancel(running);
     ck_assert_int_eq(of.done, 0);
+
     /* One more is left for http_client_free(). */
     ck_assert_ptr_nonnull(http_call_start(client, &spec));
     loop_timer_free(timer);
@@ -647,10 +673,12 @@ START_TEST(what_is_given_up_is_not_sent_later)
     socklen_t len = sizeof at;
     struct outcome of = {0};
     char to[64];
+
     int listening = socket(AF_INET, SOCK_STREAM, 0);
     ck_assert(!bind(listening, (struct sockaddr *)&at, len) && !listen(listening, 1) &&
               !getsockname(listening, (struct sockaddr *)&at, &len));
     (void)snprintf(to, sizeof to, "http://127.0.0.1:%d/", ntohs(at.sin_port));
+
     const struct http_call_spec spec = {.method = "PUT",
                                         .url = to,
                                         .has_body = true,
@@ -661,12 +689,15 @@ START_TEST(what_is_given_up_is_not_sent_later)
                                         .stall_ms = 100};
     ck_assert_ptr_nonnull(http_call_start(client, &spec));
     loop_run(loop);
+
+    /* The connection is reset, so the kernel does not deliver the rest. */
     int fd = accept(listening, NULL, NULL);
     ssize_t got;
     while ((got = read(fd, body, sizeof body)) > 0)
         continue;
     bool reset = got < 0 && errno == ECONNRESET;
     ck_assert(reset);
+
     (void)close(fd);
     (void)close(listening);
 }

@@ -27,6 +27,8 @@ START_TEST(blocking_fetches)
     struct http_call_spec spec = {.method = "GET", .url = url("/hello")};
     size_t len;
     ck_assert_ptr_null(http_fetch_header(fetcher, "X-Word")); /* There is no response yet. */
+
+    /* Three calls share one connection. */
     for (int i = 0; i < 3; i++) {
         ck_assert_int_eq(http_fetch(fetcher, &spec), ST_OK);
         ck_assert_int_eq(http_fetch_status(fetcher), 200);
@@ -35,13 +37,17 @@ START_TEST(blocking_fetches)
         ck_assert_str_eq(http_fetch_header(fetcher, "X-Word"), "one");
     }
     ck_assert_int_eq(atomic_load(&connections), 1);
+
     spec.url = url("/big"); /* The entire body is kept. */
     ck_assert_int_eq(http_fetch(fetcher, &spec), ST_OK);
     (void)http_fetch_body(fetcher, &len);
     ck_assert_uint_eq(len, BIG);
     ck_assert_ptr_null(http_fetch_header(fetcher, "X-Word"));
+
+    /* A truncated response is an error. */
     spec.url = url("/cut");
     ck_assert_int_eq(http_fetch(fetcher, &spec), ST_PEER);
+
     http_fetcher_free(fetcher);
     http_fetcher_free(NULL);
 }
@@ -61,6 +67,7 @@ START_TEST(blocking_fetches_are_interrupted)
     const struct http_call_spec slow = {.method = "GET", .url = url("/slow")};
     const struct http_call_spec hello = {.method = "GET", .url = url("/hello")};
     pthread_t thread;
+
     for (int i = 0; i < 3; i++) {
         uint64_t began = loop_now_ms();
         ck_assert_int_eq(pthread_create(&thread, NULL, interrupt_soon, fetcher), 0);
@@ -68,10 +75,13 @@ START_TEST(blocking_fetches_are_interrupted)
         ck_assert_int_eq(pthread_join(thread, NULL), 0);
         ck_assert_int_eq(http_fetch(fetcher, &slow), ST_CLOSED); /* No further call begins. */
         ck_assert_uint_lt(loop_now_ms() - began, 10000);
+
+        /* After a resume, calls work again. */
         http_fetcher_resume(fetcher);
         ck_assert_int_eq(http_fetch(fetcher, &hello), ST_OK);
         ck_assert_int_eq(http_fetch(fetcher, &hello), ST_OK);
     }
+
     http_fetcher_free(fetcher);
 }
 END_TEST
@@ -86,9 +96,11 @@ START_TEST(blocking_upload)
                                   .body_length = 300000,
                                   .read = give,
                                   .arg = &left};
+
     ck_assert_int_eq(http_fetch(fetcher, &spec), ST_OK);
     ck_assert_int_eq(http_fetch_status(fetcher), 404);
     ck_assert_uint_eq(strspn(strstr(last_request, "\r\n\r\n") + 4, "u"), 300000);
+
     http_fetcher_free(fetcher);
 }
 END_TEST

@@ -84,15 +84,19 @@ START_TEST(events_come_in_order)
     stage(CHANGES_OVERWRITE, "/b/1");
     stage(CHANGES_DELETE, "/a");
     stage(CHANGES_UNLINK, "/b/2");
+
     /* Three of nine changes have events, which get the last numbers. */
     changes_publish(changes, 110);
     ck_seen(&all, "101:put:/a:5:md5 108:overwrite:/b/1:5:md5 109:delete:/a 110:unlink:/b/2 ");
     ck_assert_uint_eq(all.seen, 110);
     ck_seen(&some, "108:overwrite:/b/1:5:md5 110:unlink:/b/2 ");
     ck_seen(&all, "");
+
     changes_publish(changes, 115); /* Changes without events still advance every watcher. */
     ck_seen(&all, "");
     ck_assert_uint_eq(all.seen, 115);
+
+    /* A new watcher can start in the middle of the ring. */
     struct changes_watcher late = watcher_of("/", 108);
     ck_seen(&late, "109:delete:/a 110:unlink:/b/2 ");
 }
@@ -113,6 +117,8 @@ START_TEST(a_reader_may_stop_anywhere)
     size_t told = 0;
     for (unsigned i = 1; i <= 9; i++)
         put("/k", 100 + i);
+
+    /* A watcher that reads one event at a time gets each event once. */
     while (more) {
         ck_assert_int_eq(look(&all, 1, &more), ST_OK);
         told += seen.len > 0;
@@ -149,20 +155,27 @@ START_TEST(the_oldest_are_dropped)
     memset(key, 'x', sizeof key);
     key[0] = '/';
     key[sizeof key - 1] = 0;
+
     struct changes_watcher first = watcher_of("/", 100);
     for (unsigned i = 1; i <= 1000; i++)
         put(key, 100 + i);
+
     changes_range(changes, &oldest, &newest);
     ck_assert_uint_eq(newest, 1100);
     /* The ring keeps at most 256 KiB, and each event takes a kilobyte. */
     ck_assert_uint_gt(oldest, 700);
     ck_assert_uint_lt(oldest, 950);
+
+    /* A watcher that needs a dropped event must start again. */
     ck_assert_int_eq(look(&first, SIZE_MAX, &more), ST_GONE);
     struct changes_watcher gone = watcher_of("/", oldest - 1);
     ck_assert_int_eq(look(&gone, SIZE_MAX, &more), ST_GONE);
+
     struct changes_watcher good = watcher_of("/", oldest);
     ck_assert_int_eq(look(&good, 1, &more), ST_OK);
     ck_assert_uint_eq(good.seen, oldest + 1); /* No event is missing in between. */
+
+    /* A watcher that is ahead of the ring must start again too. */
     struct changes_watcher future = watcher_of("/", newest + 1);
     ck_assert_int_eq(look(&future, 1, &more), ST_GONE);
 }
@@ -172,13 +185,18 @@ START_TEST(what_is_not_known_is_not_told)
 {
     bool more;
     struct changes_watcher one = watcher_of("/", 100);
+
     put("/a", 101);
     stage(CHANGES_PUT, "/b");
     changes_reset(changes, 102); /* The change may or may not have happened. */
     ck_assert_int_eq(look(&one, SIZE_MAX, &more), ST_GONE);
+
+    /* A watcher that starts after the reset gets the later events. */
     struct changes_watcher again = watcher_of("/", 102);
     put("/c", 103);
     ck_seen(&again, "103:put:/c:5:md5 ");
+
+    /* A staged reset has the same effect once it is published. */
     stage(CHANGES_RESET, "");
     changes_publish(changes, 104);
     ck_assert_int_eq(look(&one, SIZE_MAX, &more), ST_GONE);
@@ -228,9 +246,13 @@ START_TEST(who_waits_is_woken_once)
     woken = 0;
     ck_assert(changes_wait(changes, &one));
     ck_assert(changes_wait(changes, &two));
+
+    /* A change outside their prefixes wakes neither watcher. */
     put("/a", 101);
     ck_assert(one.waiting && two.waiting);
     ck_assert_uint_eq(one.seen, 101); /* Otherwise, a watcher without events would fall behind. */
+
+    /* Two changes wake the matching watcher once. */
     put("/b", 102);
     put("/b", 103);
     ck_assert(!one.waiting && two.waiting);
@@ -238,6 +260,8 @@ START_TEST(who_waits_is_woken_once)
     ck_assert_uint_eq(woken, 1);
     ck_assert(!changes_wait(changes, &one)); /* It has events to read. */
     ck_seen(&one, "102:put:/b:5:md5 103:put:/b:5:md5 ");
+
+    /* Only a watcher that is waiting can be cancelled. */
     ck_assert(changes_cancel(changes, &two));
     ck_assert(!changes_cancel(changes, &two));
 }
@@ -250,6 +274,8 @@ START_TEST(all_are_woken_at_the_end)
     woken = 0;
     ck_assert(changes_wait(changes, &one));
     ck_assert(changes_wait(changes, &two));
+
+    /* Both a reset and a stop wake every watcher. */
     if (_i)
         changes_reset(changes, 105);
     else

@@ -43,20 +43,26 @@ START_TEST(what_was_committed_is_read)
 {
     struct key key = key_of("/a");
     struct record rec;
+
     ck_assert_int_eq(index_get(tested, &key, &rec), ST_NOT_FOUND);
     ck_assert_int_eq(index_get_all(tested, &key, &rec), ST_OK);
     ck_assert_int_eq(rec.state, KEY_ABSENT);
+
+    /* A key that has only work is pending. */
     ck_assert_int_eq(save("/a", "", "W1\ngarbage 5 larder v:1\n"), ST_OK);
     ck_assert_int_eq(index_get(tested, &key, &rec), ST_NOT_FOUND); /* The key is not visible. */
     ck_assert_int_eq(index_get_all(tested, &key, &rec), ST_OK);
     ck_assert_int_eq(rec.state, KEY_PENDING);
     ck_assert_uint_eq(rec.garbage.count, 1);
     record_free(&rec);
+
     ck_assert_int_eq(save("/a", "L1 live 5 larder - v:1", ""), ST_OK);
     ck_assert_int_eq(index_get_all(tested, &key, &rec), ST_OK);
     ck_assert_int_eq(rec.state, KEY_LIVE);
     ck_assert_uint_eq(rec.garbage.count, 0); /* Both entries were replaced. */
     record_free(&rec);
+
+    /* Empty entries remove the key. */
     ck_assert_int_eq(save("/a", "", ""), ST_OK);
     ck_assert_int_eq(index_get(tested, &key, &rec), ST_NOT_FOUND);
 }
@@ -71,12 +77,15 @@ START_TEST(it_is_there_after_a_restart)
     ck_assert_int_eq(save("/a", "v:1", ""), ST_OK);
     ck_assert_int_eq(save("/b", "", "W1\ntombstone 3\n"), ST_OK);
     uint64_t sequence = index_sequence(tested);
+
+    /* The index keeps its records, its ID and its sequence number. */
     close_index();
     open_index();
     ck_assert(is_at("/a", "v:1"));
     index_id(tested, again);
     ck_assert_str_eq(again, id);
     ck_assert_uint_eq(index_sequence(tested), sequence);
+
     ck_assert_int_eq(save("/c", "v:2", ""), ST_OK);
     ck_assert_uint_eq(index_sequence(tested), sequence + 1);
 }
@@ -90,6 +99,7 @@ START_TEST(commits_share_their_syncs)
     uint64_t changes;
     uint64_t writes;
     ck_assert_ptr_nonnull(commits);
+
     outstanding = MANY;
     for (int i = 0; i < MANY; i++) {
         (void)snprintf(name, sizeof name, "/key/%04d", i);
@@ -98,6 +108,8 @@ START_TEST(commits_share_their_syncs)
         ck_assert_uint_eq(commits[i].answers, 0);
     }
     wait_for_commits();
+
+    /* Every change gets one successful response, and is readable. */
     for (int i = 0; i < MANY; i++) {
         ck_assert_uint_eq(commits[i].answers, 1);
         ck_assert_int_eq(commits[i].st, ST_OK);
@@ -105,6 +117,8 @@ START_TEST(commits_share_their_syncs)
         ck_assert(is_at(name, "v:1"));
         index_change_free(&commits[i].change);
     }
+
+    /* The changes needed fewer writes than one each. */
     index_counters(tested, &changes, &writes);
     ck_assert_uint_eq(changes, MANY);
     ck_assert_uint_lt(writes, MANY);
@@ -121,6 +135,7 @@ START_TEST(a_change_that_may_wait_is_committed)
     fill(&commit, "/a", "v:1");
     outstanding = 1;
     index_commit_later(tested, &commit.change);
+
     if (_i == 1) {
         struct commit next;
         fill(&next, "/a", "v:2");
@@ -135,6 +150,7 @@ START_TEST(a_change_that_may_wait_is_committed)
         close_index();
         open_index();
     }
+
     if (outstanding)
         wait_for_commits();
     ck_assert_int_eq(commit.st, ST_OK);
@@ -167,10 +183,12 @@ START_TEST(a_change_without_memory_fails_alone)
     fill(&bad, "/a", "v:1");
     bad.change.ops.failed = true;
     fill(&good, "/b", "v:1");
+
     outstanding = 2;
     index_commit(tested, &bad.change);
     index_commit(tested, &good.change);
     wait_for_commits();
+
     ck_assert_int_eq(bad.st, ST_NO_MEMORY);
     ck_assert_int_eq(good.st, ST_OK);
     ck_assert(!is_at("/a", "v:1"));
@@ -186,9 +204,12 @@ START_TEST(below_the_reserve_nothing_is_written)
     struct index_options as = options();
     as.reserve_bytes = UINT64_MAX;
     index_is_opened(&as);
+
+    /* A write fails if the disk has less free space than the reserve. */
     ck_assert_int_eq(save("/a", "v:2", ""), ST_NO_SPACE);
     ck_assert_int_eq(index_health(tested), ST_NO_SPACE);
     ck_assert(is_at("/a", "v:1")); /* Reads still work. */
+
     close_index();
     open_index(); /* There is free space again. */
     ck_assert(is_at("/a", "v:1"));
@@ -215,6 +236,7 @@ START_TEST(damage_is_no_absence)
     struct ldb_options as = {0};
     struct ldb_batch *batch = ldb_batch_new();
     close_index();
+
     ck_assert_int_eq(ldb_open(&db, path, &as, NULL), ST_OK);
     ldb_batch_put(batch, "/a", 2, "L1 garbled", 10);
     ldb_batch_put(batch, "/b", 2, "v:1", 3);
@@ -223,9 +245,13 @@ START_TEST(damage_is_no_absence)
     ldb_batch_free(batch);
     ldb_close(db);
     open_index();
+
+    /* A corrupt record is an error, and not a missing key. */
     struct key key = key_of("/a");
     struct record rec;
     ck_assert_int_eq(index_get(tested, &key, &rec), ST_CORRUPT);
+
+    /* A corrupt work entry fails only a read that asks for the work. */
     key = key_of("/b");
     ck_assert_int_eq(index_get(tested, &key, &rec), ST_OK);
     record_free(&rec);
@@ -307,18 +333,26 @@ START_TEST(scans_begin_and_end_where_they_should)
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
         ck_assert_int_eq(save(names[i], "v:1", ""), ST_OK);
     ck_assert_int_eq(save("/b/0", "", "W1\ngarbage 1 larder v:1\n"), ST_OK);
+
+    /* A scan lists the visible keys that have its prefix. */
     ck_assert_str_eq(scan("", "", 0), "/a /b/1 /b/2 /b/21 /b/3 /b0 /c ");
     ck_assert_str_eq(scan("/", "", 0), "/a /b/1 /b/2 /b/21 /b/3 /b0 /c ");
     ck_assert_str_eq(scan("/b/", "", 0), "/b/1 /b/2 /b/21 /b/3 ");
     ck_assert_str_eq(scan("/b/2", "", 0), "/b/2 /b/21 ");
+
+    /* It begins at the first key that is not before its start. */
     ck_assert_str_eq(scan("/b/", "/b/2", 0), "/b/2 /b/21 /b/3 ");
     ck_assert_str_eq(scan("/b/", "/b/20", 0), "/b/21 /b/3 ");
     ck_assert_str_eq(scan("/b/", "/b/3x", 0), "");
     ck_assert_str_eq(scan("/b/", "/c", 0), "");
+
+    /* A start before the prefix skips nothing. */
     ck_assert_str_eq(scan("/b/", "/a", 0), "/b/1 /b/2 /b/21 /b/3 ");
     /* It is longer, but sorts earlier. */
     ck_assert_str_eq(scan("/b/", "/azzz", 0), "/b/1 /b/2 /b/21 /b/3 ");
     ck_assert_str_eq(scan("/b/", "/b", 0), "/b/1 /b/2 /b/21 /b/3 ");
+
+    /* It stops at its limit, and may find nothing. */
     ck_assert_str_eq(scan("", "/b/2", 2), "/b/2 /b/21 ");
     ck_assert_str_eq(scan("/none", "", 0), "");
 }
@@ -370,17 +404,24 @@ START_TEST(after_a_failed_write_the_database_is_opened_anew)
     static char big[256 * 1024];
     memset(big, 'x', sizeof big - 1);
     ck_assert_int_eq(save("/a", "v:1", ""), ST_OK);
+
+    /* A write beyond the file size limit fails. */
     limit_files(128UL * 1024);
     ck_assert_int_ne(save_volume("big:1", big), ST_OK);
     ck_assert_int_ne(index_health(tested), ST_OK);
     ck_assert(is_at("/a", "v:1")); /* Reads still work. */
+
+    /* The next write reopens the database, and succeeds. */
     ck_assert_int_eq(save("/a", "v:2", ""), ST_OK);
     ck_assert_int_eq(index_health(tested), ST_OK);
+
     limit_files(0);
     ck_assert_int_eq(save("/b", "v:1", ""), ST_OK);
     close_index();
     open_index(); /* Writes after a torn entry in the same log would be lost now. */
     ck_assert(is_at("/a", "v:2") && is_at("/b", "v:1"));
+
+    /* The failed write has left nothing. */
     seen[0] = 0;
     ck_assert_int_eq(index_scan_volumes(tested, see_volume, NULL), ST_OK);
     ck_assert_str_eq(seen, "");

@@ -55,18 +55,24 @@ START_TEST(what_was_read_is_known_until_it_changes)
     uint64_t hits;
     uint64_t misses;
     uint64_t keys;
+
     ck_read("/a", "");
     ck_assert_int_eq(save("/a", "v:1", ""), ST_OK);
     ck_read("/a", "v:1");
     ck_known("/a", "v:1");
+
+    /* A change of another key leaves the record in the cache. */
     ck_assert_int_eq(save("/b", "v:1", ""), ST_OK);
     ck_known("/a", "v:1");
+
+    /* A change or a deletion of the key itself removes it. */
     ck_assert_int_eq(save("/a", "v:2", ""), ST_OK);
     ck_read("/a", "v:2");
     ck_known("/a", "v:2");
     ck_assert_int_eq(save("/a", "", ""), ST_OK);
     ck_read("/a", "");
     ck_read("/a", "");
+
     index_cache_counters(tested, &hits, &misses, &keys);
     ck_assert_uint_eq(hits, 3);
     ck_assert_uint_eq(misses, 5);
@@ -124,12 +130,16 @@ START_TEST(metadata_is_cached_until_it_or_its_record_changes)
     expect_object(ST_NOT_FOUND, "", NULL);
     ck_assert_int_eq(save("/a", "v:1", ""), ST_OK);
     expect_object(ST_NO_METADATA, "v:1", NULL);
+
+    /* Metadata is cached with its record, and follows each change. */
     save_headers("a: 1\n");
     ck_assert(expect_object(ST_OK, "v:1", "a: 1\n"));
     ck_known("/a", "v:1");
     ck_assert(expect_object(ST_OK, "v:1", "a: 1\n"));
     save_headers("");
     ck_assert(expect_object(ST_OK, "v:1", ""));
+
+    /* A change of the record never leaves outdated metadata in the cache. */
     ck_assert_int_eq(save("/a", "v:2", ""), ST_OK);
     ck_read("/a", "v:2"); /* This caches the record without its metadata. */
     ck_assert(expect_object(ST_OK, "v:2", ""));
@@ -137,6 +147,8 @@ START_TEST(metadata_is_cached_until_it_or_its_record_changes)
     expect_object(ST_NO_METADATA, "v:2", NULL); /* It describes the previous version. */
     ck_assert_int_eq(save("/a", "v:2", ""), ST_OK);
     ck_assert(expect_object(ST_OK, "v:2", ""));
+
+    /* Removed metadata and a removed record leave the cache. */
     save_headers(NULL);
     expect_object(ST_NO_METADATA, "v:2", NULL);
     ck_assert_int_eq(save("/a", "", ""), ST_OK);
@@ -149,6 +161,8 @@ START_TEST(long_metadata_is_read_from_the_index)
     static char headers[6000];
     static const size_t cache_bytes[] = {0, 2 << 20, 64 << 20}, cached_up_to[] = {0, 400, 4000};
     ck_assert_int_eq(save("/a", "v:1", ""), ST_OK);
+
+    /* The size of the cache determines how long cached metadata may be. */
     for (size_t i = 0; i < 3; i++) {
         close_index();
         open_index(cache_bytes[i]);
@@ -173,6 +187,8 @@ START_TEST(nothing_is_known_after_the_database_was_opened_anew)
     ck_assert_int_eq(save("/a", "v:1", ""), ST_OK);
     ck_assert_int_eq(save("/b", "v:1", ""), ST_OK);
     ck_read("/b", "v:1");
+
+    /* After a failed write, the cache serves the old records. */
     limit_files(128UL * 1024);
     begin_change(&commit);
     add_record(&commit, "/a", "v:2", "");
@@ -181,6 +197,7 @@ START_TEST(nothing_is_known_after_the_database_was_opened_anew)
     ck_read("/a", "v:1"); /* This record may be cached only until then. */
     ck_known("/a", "v:1");
     ck_known("/b", "v:1");
+
     limit_files(0);
     ck_assert_int_eq(save("/c", "v:1", ""), ST_OK); /* This write reopens the database. */
     ck_read("/b", "v:1");
@@ -230,6 +247,8 @@ START_TEST(one_that_fits_is_read_at_the_start)
     save_many();
     close_index();
     open_index(4 << 20);
+
+    /* After the warm-up, every key is in the cache with its stamp. */
     index_warm(tested, stamp, dir);
     wait_for_keys(MANY);
     for (int i = 0; i < MANY; i++) {
@@ -237,6 +256,8 @@ START_TEST(one_that_fits_is_read_at_the_start)
         ck_known(name, "v:1");
         ck_assert_uint_eq(ticket.stamp, 9);
     }
+
+    /* A change still replaces the cached record. */
     ck_assert_int_eq(save("/key/0001", "v:2", ""), ST_OK);
     ck_read("/key/0001", "v:2");
 }
@@ -250,12 +271,14 @@ START_TEST(it_is_read_beside_changes)
     save_many();
     close_index();
     open_index(4 << 20);
+
     index_warm(tested, stamp, dir);
     for (int i = 0; i < 200; i++) {
         (void)snprintf(name, sizeof name, "/key/%04d", i * 7919 % MANY);
         ck_assert_int_eq(save(name, "v:2", ""), ST_OK);
         ck_assert_str_eq(look(name), "v:2");
     }
+
     for (int i = 0; i < 200; i++) {
         (void)snprintf(name, sizeof name, "/key/%04d", i * 7919 % MANY);
         ck_assert_str_eq(look(name), "v:2");

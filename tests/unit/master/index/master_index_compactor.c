@@ -32,11 +32,15 @@ START_TEST(a_range_shrinks_after_mass_deletion)
     change_keys("kept", 1, true);
     ck_assert_int_eq(ldb_flush(tested->db), ST_OK);
     uint64_t full = ldb_size(tested->db, "/gone/", "/gone0");
+
+    /* The range shrinks to a tenth once most of its keys are deleted. */
     change_keys("gone", -KEPT_EVERY, false);
     for (int waited = 0; ldb_size(tested->db, "/gone/", "/gone0") > full / 10; waited += 10) {
         ck_assert_int_lt(waited, WAIT_MS);
         (void)nanosleep(&(struct timespec){.tv_nsec = 10000000}, NULL);
     }
+
+    /* The compaction has lost no key. */
     struct index_cursor cursor;
     unsigned keys = 0;
     index_cursor_begin(&cursor, tested, "/", 1, NULL);

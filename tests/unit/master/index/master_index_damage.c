@@ -49,6 +49,8 @@ START_TEST(damaged_work_is_passed_over)
     struct ldb *db;
     const struct ldb_options as = {.create = true};
     struct ldb_batch *batch = ldb_batch_new();
+
+    /* The entries of "/b b" and "/d" are corrupt. */
     ck_assert_int_eq(ldb_open(&db, path, &as, NULL), ST_OK);
     ldb_batch_put(batch, "!w/a", 4, "W1\nfew\n", 7);
     ldb_batch_put(batch, "!w/c", 4, "W1\nfew\n", 7);
@@ -57,22 +59,30 @@ START_TEST(damaged_work_is_passed_over)
     ck_assert_int_eq(ldb_write(db, batch, true, NULL), ST_OK);
     ldb_batch_free(batch);
     ldb_close(db);
+
     struct index_options options = {.path = path, .sync = true};
     ck_assert_int_eq(index_open(&index_of_test, &options), ST_OK);
     ck_assert_uint_eq(index_corrupt_count(index_of_test), 0);
+
     ck_assert_int_ge(dup2(fileno(captured), STDERR_FILENO), 0);
     log_set_level(LOG_ERROR);
+
+    /* A scan reports the corruption, and still lists the intact entries. */
     for (int i = 0; i < 3; i++) {
         seen[0] = 0;
         ck_assert_int_eq(index_scan_work(index_of_test, &all, see_work, NULL), ST_CORRUPT);
         ck_assert_str_eq(seen, "/a /c ");
     }
+
     struct key key;
     ck_assert_int_eq(key_from_bytes(&key, "/d", 2), ST_OK);
     struct record rec;
     ck_assert_int_eq(index_get_all(index_of_test, &key, &rec), ST_CORRUPT);
+
     ck_assert_int_ge(dup2(kept_stderr, STDERR_FILENO), 0);
     (void)close(kept_stderr);
+
+    /* Each corrupt entry is counted and logged once, however often it was read. */
     ck_assert_uint_eq(index_corrupt_count(index_of_test), 2);
     char line[1024];
     unsigned told[2] = {0};
@@ -82,6 +92,7 @@ START_TEST(damaged_work_is_passed_over)
         told[1] += strstr(line, "key=\"/d\"") != NULL;
     }
     ck_assert(told[0] == 1 && told[1] == 1);
+
     (void)fclose(captured);
     index_close(index_of_test);
 }

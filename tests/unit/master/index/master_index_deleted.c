@@ -132,6 +132,8 @@ START_TEST(snapshots_skip_only_what_was_deleted_before_them)
     ck_assert_int_eq(save("/gone/0100000", "v:1", ""), ST_OK);
     struct index_snapshot *old = take_snapshot();
     ck_assert_int_eq(save("/gone/0100000", "", ""), ST_OK);
+
+    /* After a few scans, a new snapshot no longer reads the deleted entries. */
     uint64_t bytes = UINT64_MAX;
     for (int scans = 0; bytes >= DELETED / 4; scans++) {
         ck_assert_int_lt(scans, 8);
@@ -141,6 +143,8 @@ START_TEST(snapshots_skip_only_what_was_deleted_before_them)
         bytes = bytes_read() - before;
         index_snapshot_free(snapshot);
     }
+
+    /* The old snapshot still has the key that was deleted after it. */
     ck_assert_uint_eq(count_at(old), 3);
     index_snapshot_free(old);
 }

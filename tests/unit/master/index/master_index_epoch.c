@@ -67,6 +67,8 @@ START_TEST(each_run_is_a_turn_and_all_are_known)
     char store[IDENTITY_SIZE + 1], again[IDENTITY_SIZE + 1];
     index_store(tested, store);
     uint64_t owning = index_owning_ms(tested);
+
+    /* Each start begins a new epoch, and the index knows where the earlier ones ended. */
     for (int i = 0; i < 4; i++) {
         ck_assert_int_eq(save("/k", "v1:1", ""), ST_OK);
         turns[i] = turn_now();
@@ -78,6 +80,8 @@ START_TEST(each_run_is_a_turn_and_all_are_known)
         close_index();
         open_at(path);
     }
+
+    /* The store's ID and the time of ownership do not change. */
     index_store(tested, again);
     ck_assert_str_eq(again, store);
     ck_assert_uint_eq(index_owning_ms(tested), owning);
@@ -91,14 +95,19 @@ START_TEST(a_copy_and_its_original)
     struct epoch common = turn_now();
     close_index();
     copy_index(path, copy);
+
     open_at(path);
     ck_assert_int_eq(save("/k", "v2:1", ""), ST_OK);
     struct epoch original = turn_now();
     close_index();
+
+    /* The copy does not know the original's new epoch. */
     open_at(copy);
     struct epoch other = turn_now();
     ck_assert(knows(&common));
     ck_assert(!knows(&original));
+
+    /* The original does not know the copy's new epoch. */
     close_index();
     open_at(path);
     ck_assert(knows(&common) && knows(&original));
@@ -170,12 +179,16 @@ START_TEST(turns_of_another_copy_are_learnt)
     ck_assert(!knows(&other));
     learn(&other);
     ck_last(&other, 70);
+
+    /* An epoch's last number can only rise. */
     less.number = 7;
     learn(&less);
     ck_last(&other, 70);
     other.number = 71;
     learn(&other);
     ck_last(&other, 71);
+
+    /* It survives a restart. */
     close_index();
     open_at(path);
     ck_last(&other, 71);
@@ -219,15 +232,21 @@ START_TEST(each_term_of_a_writer_is_a_turn)
     close_index();
     index_is_opened(&options);
     ck_assert(!index_epoch(tested, &turn));
+
+    /* A leader's changes count in the epoch of its term. */
     begin_turn(ids[0], 5);
     ck_assert_int_eq(save("/k", "v1:1", ""), ST_OK);
     struct epoch first = turn_now();
     ck_assert_str_eq(first.id, ids[0]);
     ck_assert_uint_eq(first.number, index_sequence(tested));
+
+    /* The epoch ends with the term. */
     index_end_term(tested, 5);
     ck_assert(!index_epoch(tested, &turn));
     index_begin_term(tested, 6);
     ck_assert(!index_epoch(tested, &turn)); /* The new term has no epoch yet. */
+
+    /* The next term has a new epoch, and the index still knows the previous one. */
     begin_turn(ids[1], 6);
     ck_assert_str_eq(turn_now().id, ids[1]);
     ck_assert(knows(&first));

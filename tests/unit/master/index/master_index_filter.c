@@ -90,13 +90,19 @@ START_TEST(keys_that_are_not_there_are_told)
 {
     save_many();
     reopen();
+
+    /* The filter rules out nothing before the index has been read. */
     ck_assert(!is_told_by_the_filter("/no/1"));
     ck_assert_int_eq(look("/no/1"), ST_NOT_FOUND);
+
+    /* Afterwards, every existing key is still found. */
     index_warm(tested, no_stamp, NULL);
     wait_until_it_is_whole();
     for (int i = 0; i < MANY; i++)
         ck_assert_int_eq(look(name_of(i)), ST_OK);
     ck_assert_int_eq(look("/no/1"), ST_NOT_FOUND);
+
+    /* A new key is found at once, and stays in the filter after its deletion. */
     save_one("/no/1", "v:1");
     ck_assert_int_eq(look("/no/1"), ST_OK);
     save_one("/no/1", "");
@@ -120,12 +126,15 @@ START_TEST(large_records_do_not_turn_it_off)
         add_record(&commit, name, "v:1", "");
     }
     ck_assert_int_eq(commit_alone(&commit), ST_OK);
+
     close_index();
     index_is_opened(&(struct index_options){.path = path, .key_filter_bytes = FILTER_BYTES});
     index_warm(tested, no_stamp, NULL);
     ck_assert(tested->warmer_started);
     (void)pthread_join(tested->warmer, NULL);
     tested->warmer_started = false;
+
+    /* The filter still rules out nine in ten missing keys. */
     unsigned told = 0;
     for (int i = 0; i < MANY; i++)
         told += is_told_by_the_filter(name_of(i));
@@ -150,12 +159,15 @@ START_TEST(none_is_lost_that_is_put_meanwhile)
     char name[32];
     save_many();
     reopen();
+
     index_warm(tested, no_stamp, NULL);
     for (int i = 0; i < 300; i++) {
         (void)snprintf(name, sizeof name, "/key/%04d/%d", i * 7919 % MANY, i);
         save_one(name, "v:1");
         ck_assert_int_eq(look(name), ST_OK);
     }
+
+    /* The keys are still found once the filter is in use. */
     wait_until_it_is_whole();
     for (int i = 0; i < 300; i++) {
         (void)snprintf(name, sizeof name, "/key/%04d/%d", i * 7919 % MANY, i);
@@ -213,9 +225,12 @@ START_TEST(a_block_that_cannot_be_read_hides_no_keys)
     close_index();
     ck_assert_uint_gt(damage_tables(), 0);
     open_index();
+
     index_warm(tested, no_stamp, NULL);
     (void)pthread_join(tested->warmer, NULL);
     tested->warmer_started = false;
+
+    /* Only some reads fail, and none reports a missing key. */
     for (int i = 0; i < MANY; i++) {
         enum status st = look(name_of(i));
         ck_assert_msg(st != ST_NOT_FOUND, "%s is hidden", name_of(i));
@@ -223,6 +238,8 @@ START_TEST(a_block_that_cannot_be_read_hides_no_keys)
     }
     ck_assert_uint_gt(failed, 0);
     ck_assert_uint_lt(failed, MANY);
+
+    /* The incomplete filter is not used. */
     ck_assert(!is_told_by_the_filter("/no/1"));
 }
 END_TEST

@@ -45,13 +45,18 @@ START_TEST(only_versions_of_the_same_key_are_found)
     index_warm(tested, no_stamp, NULL);
     while (index_warming(tested))
         (void)usleep(1000);
+
+    /* After a restart, the index knows which keys have no history. */
     ck_assert(!index_may_have_history(tested, &other));
     ck_assert_uint_eq(before("/b/k", UINT64_MAX), 5);
+
     add("/b/k", VERSION_NULL, 0);
     add("/b/k", VERSION_MARKER, 9);
     add("/b/k", VERSION_SIDECAR, 7);
     add("/b/k\001fffffffffffffff7", VERSION_OBJECT, 6);
     add("/b/other", VERSION_OBJECT, 3);
+
+    /* Only this key's numbered versions and delete markers count. */
     ck_assert_uint_eq(before("/b/k", 10), 9);
     ck_assert_uint_eq(before("/b/k", 9), 5);
     ck_assert_uint_eq(before("/b/k", 5), 0);
@@ -63,6 +68,8 @@ START_TEST(the_cache_keeps_every_naming)
 {
     struct key key = key_of("/b/k");
     struct buf text = BUF_INIT;
+
+    /* The second read comes from the cache, and has the same naming. */
     for (enum naming naming = NAMING_LARDER; naming <= NAMING_NULL_MARKER; naming++) {
         struct record_cache_ticket ticket;
         struct record_view view;
@@ -74,6 +81,7 @@ START_TEST(the_cache_keeps_every_naming)
         ck_assert_int_eq(index_get_view(tested, &key, &text, &view, &ticket), ST_OK);
         ck_assert(ticket.found && view.naming == naming && view.state == KEY_LIVE);
     }
+
     buf_free(&text);
 }
 END_TEST
@@ -82,9 +90,13 @@ START_TEST(the_first_version_marks_the_index_for_good)
 {
     char id[IDENTITY_SIZE + 1], again[IDENTITY_SIZE + 1];
     index_id(tested, id);
+
+    /* A sidecar and an ordinary object do not mark the index. */
     add("/b/k", VERSION_SIDECAR, 7);
     ck_assert_int_eq(save("/b/k", "L1 live 7 larder - v1:1", ""), ST_OK);
     ck_assert(!index_has_versions(tested));
+
+    /* A version does, and the mark outlasts its deletion and a restart. */
     ck_assert_int_eq(save("/b/k", "L1 live 8 version - v1:1", ""), ST_OK);
     ck_assert_int_eq(save("/b/k", "", ""), ST_OK);
     close_index();

@@ -165,21 +165,27 @@ START_TEST(accepted_records_are_read_back_intact)
             ck_assert_int_eq(
                 record_add_garbage(&rec, generation, NAMING_LARDER, replica_at(location)), ST_OK);
         }
+
         enum status st = commit_record(&rec);
         ck_assert_int_eq(st, record_violations(&rec, &key) ? ST_INTERNAL : ST_OK);
+
         read_record(&stored);
         ck_assert_uint_eq(stored.inherited, 0);
         if (!st) {
             accepted++;
             ck_assert_uint_eq(stored.location_count, rec.location_count);
         }
+
         if (stored.location_count) {
             ck_assert_int_eq(record_mark_deleted(&stored), ST_OK);
             ck_assert_int_eq(commit_record(&stored), ST_OK);
         }
+
         record_free(&stored);
         record_free(&rec);
     }
+
+    /* Both accepted and refused records were common. */
     ck_assert(accepted > rounds / 10 && accepted < rounds - rounds / 10);
 }
 END_TEST

@@ -152,8 +152,10 @@ START_TEST(a_record_of_another_term_is_refused)
         read_record("/a", &rec);
         index_end_term(tested, 5);
         index_begin_term(tested, 6);
+
         ck_assert_int_eq(commit_record("/a", &rec, "v1:1"), ST_NOT_LEADER);
         ck_assert_uint_eq(fake.appends, 0);
+
         index_end_term(tested, 6);
         record_free(&rec);
     }
@@ -179,6 +181,8 @@ END_TEST
 START_TEST(the_next_term_is_not_ended_with_the_last)
 {
     static const enum status ends[] = {ST_OUTCOME_UNKNOWN, ST_NOT_LEADER};
+
+    /* The old term's failure leaves the new term running. */
     for (size_t i = 0; i < 2; i++) {
         index_begin_term(tested, 5 + i);
         fake.answer = ends[i];
@@ -186,6 +190,8 @@ START_TEST(the_next_term_is_not_ended_with_the_last)
         ck_assert_int_eq(put("/a", "v1:1"), ends[i]);
         ck_assert_uint_eq(index_term(tested), 6 + i);
     }
+
+    /* Only the current term can be ended. */
     fake.answer = ST_OK;
     fake.next = 0;
     index_end_term(tested, 6);
@@ -232,10 +238,14 @@ START_TEST(it_goes_back_to_what_was_synced)
     ck_assert_int_eq(index_flush(tested, &synced), ST_OK);
     ck_assert_uint_eq(synced, 2);
     ck_assert_int_eq(apply(3, 2, "/a", "v2:1"), ST_OK);
+
+    /* The restart forgets the change that was not synced. */
     reopen(&fake_log);
     ck_assert(index_follows_log(tested));
     ck_assert_uint_eq(index_recorded(tested), 4);
     ck_assert_uint_eq(index_sequence(tested), 2);
+
+    /* The log can apply that change again. */
     ck_assert_int_eq(apply(3, 2, "/a", "v2:1"), ST_OK);
     ck_assert_uint_eq(index_sequence(tested), 4);
     ck_assert_str_eq(location_of("/a"), "v2:1");
@@ -288,15 +298,20 @@ START_TEST(numbers_of_the_log_are_not_given_again_by_one_alone)
     reopen(NULL);
     ck_assert_int_eq(put("/a", "v1:1"), ST_OK);
     uint64_t closed = index_sequence(tested);
+
     reopen(&fake_log); /* The index was closed cleanly. */
     ck_assert_int_eq(index_note_log(tested), ST_OK);
     copy_index(copy);
     for (uint64_t i = 1; i <= 9; i++)
         ck_assert_int_eq(apply(closed + i, 1, "/b", "v1:1"), ST_OK);
+
+    /* Return to the copy, as if the log's changes had been lost. */
     close_index();
     ck_assert_int_eq(ldb_destroy(path), ST_OK);
     (void)rmdir(path);
     ck_assert_int_eq(rename(copy, path), 0);
+
+    /* Without the log, the index skips the numbers that the log has used. */
     open_index(NULL);
     ck_assert_uint_gt(index_sequence(tested), closed + 9);
 }
@@ -306,14 +321,19 @@ START_TEST(a_blank_one_becomes_that_of_a_store)
 {
     static const char id[] = "0123456789abcdef0123456789abcdef";
     char its[IDENTITY_SIZE + 1];
+
     ck_assert(index_is_blank(tested));
     ck_assert_int_eq(index_adopt(tested, "too short", 1), ST_CORRUPT);
     ck_assert_int_eq(index_adopt(tested, id, 77), ST_OK);
+
+    /* The adopted ID and creation time survive a restart. */
     reopen(&fake_log);
     index_id(tested, its);
     ck_assert_str_eq(its, id);
     ck_assert_uint_eq(index_created_ms(tested), 77);
     ck_assert(index_follows_log(tested));
+
+    /* After its first change, the index is no longer blank. */
     ck_assert_int_eq(apply(1, 1, "/a", "v1:1"), ST_OK);
     ck_assert_int_eq(index_flush(tested, &(uint64_t){0}), ST_OK);
     reopen(&fake_log);
@@ -363,11 +383,15 @@ START_TEST(another_one_in_its_place_is_read)
     for (unsigned i = 0; i < 3; i++)
         ck_assert_int_eq(look("/a"), ST_OK);
     ck_assert_uint_eq(known(), 1);
+
+    /* A replacement discards the key filter, the cache and the sequence number. */
     ck_assert_int_eq(index_replace(tested, put_an_empty_one, NULL), ST_OK);
     ck_assert(!is_told_by_the_filter());
     ck_assert_uint_eq(known(), 0);
     ck_assert_int_eq(look("/a"), ST_NOT_FOUND);
     ck_assert_uint_eq(index_sequence(tested), 0);
+
+    /* The new index accepts changes. */
     ck_assert_int_eq(apply(1, 1, "/a", "v1:1"), ST_OK);
     ck_assert_int_eq(look("/a"), ST_OK);
     ck_assert_int_eq(apply(2, 1, "/a", NULL), ST_OK); /* A log entry also invalidates the cache. */
@@ -396,16 +420,20 @@ START_TEST(digests_are_of_what_is_in_it)
     char two[MD5_HEX + 1];
     uint64_t sequence;
     uint64_t keys;
+
     ck_assert_int_eq(apply(1, 1, "/a", "v1:1"), ST_OK);
     ck_assert_int_eq(apply(2, 1, "/b", "v1:1"), ST_OK);
     ck_assert_int_eq(index_digest(tested, &sequence, &keys, one), ST_OK);
     ck_assert_uint_eq(sequence, 2);
     ck_assert_uint_eq(keys, 2);
+
     ck_assert_int_eq(apply(3, 1, "/b", "v1:1"),
                      ST_OK); /* A repeat changes only the sequence number. */
     ck_assert_int_eq(index_digest(tested, &sequence, &keys, two), ST_OK);
     ck_assert_uint_eq(sequence, 3);
     ck_assert_str_eq(one, two);
+
+    /* Another location changes the digest. */
     ck_assert_int_eq(apply(4, 1, "/b", "v2:1"), ST_OK);
     ck_assert_int_eq(index_digest(tested, &sequence, &keys, two), ST_OK);
     ck_assert_str_ne(one, two);

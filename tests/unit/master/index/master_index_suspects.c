@@ -25,12 +25,16 @@ START_TEST(only_suspect_keys_are_flagged)
     ck_assert(!may_be_suspect("/bad"));
     ck_assert_int_eq(save("/good", "v:1", ""), ST_OK);
     ck_assert_int_eq(save("/bad", "v:1", works[_i]), ST_OK);
+
+    /* Only the key with such work is flagged, also after a restart. */
     for (int round = 0; round < 2; round++) {
         ck_assert(may_be_suspect("/bad"));
         ck_assert(!may_be_suspect("/good"));
         close_index();
         open_index();
     }
+
+    /* A recheck clears only the key whose work is done. */
     ck_assert_int_eq(save("/other", "v:1", works[_i]), ST_OK);
     ck_assert_int_eq(save("/bad", "v:1", ""), ST_OK);
     index_recheck_suspects(tested);

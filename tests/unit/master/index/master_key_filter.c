@@ -77,16 +77,20 @@ START_TEST(it_is_seldom_wrong)
     pthread_t thread;
     char key[32];
     unsigned wrong = 0;
+
+    /* Two threads add the keys at the same time. */
     ck_assert_int_eq(pthread_create(&thread, NULL, add_many, (void *)&begins[0]), 0);
     (void)add_many((void *)&begins[1]);
     (void)pthread_join(thread, NULL);
     key_filter_complete(key_filter);
+
     for (int i = 0; i < KEYS; i++) {
         (void)snprintf(key, sizeof key, "/key/%06d", i);
         ck_assert_msg(!lacks(key), "%s is lost", key);
         (void)snprintf(key, sizeof key, "/other/%06d", i);
         wrong += !lacks(key);
     }
+
     ck_assert_uint_gt(wrong, 0); /* A real filter has some false positives. */
     ck_assert_uint_lt(wrong, KEYS / 50);
 }
@@ -102,6 +106,7 @@ START_TEST(it_works_beyond_its_nominal_size)
         (void)snprintf(key, sizeof key, "/key/%06d", i);
         add(key);
     }
+
     for (int i = 0; i < 2 * KEYS; i++) {
         (void)snprintf(key, sizeof key, "/key/%06d", i);
         if (lacks(key))
@@ -109,6 +114,7 @@ START_TEST(it_works_beyond_its_nominal_size)
         (void)snprintf(key, sizeof key, "/other/%06d", i);
         wrong += !lacks(key);
     }
+
     ck_assert(!key_filter_is_disabled(key_filter));
     ck_assert_uint_lt(wrong, 2 * KEYS / 3);
 }

@@ -33,15 +33,20 @@ START_TEST(one_holder_a_key)
     struct key a = key_of("/a");
     struct key b = key_of("/b");
     struct key longer = key_of("/aa");
+
+    /* A held lock refuses a second holder, but blocks no other key. */
     ck_assert(keylock_try(locks, &a));
     ck_assert(!keylock_try(locks, &a));
     ck_assert(keylock_try(locks, &b));
     ck_assert(keylock_try(locks, &longer));
     ck_assert_uint_eq(keylock_count(locks), 3);
+
+    /* A release frees only its own key. */
     keylock_release(locks, &a);
     ck_assert(keylock_try(locks, &a));
     ck_assert(!keylock_try(locks, &b));
     ck_assert_uint_eq(keylock_count(locks), 3);
+
     keylock_release(locks, &a);
     keylock_release(locks, &b);
     keylock_release(locks, &longer);
@@ -53,12 +58,15 @@ START_TEST(many_keys_at_once)
 {
     enum { MANY = 50000 };
     char name[32];
+
     for (int i = 0; i < MANY; i++) {
         (void)snprintf(name, sizeof name, "/key-%d", i);
         struct key key = key_of(name);
         ck_assert(keylock_try(locks, &key));
     }
     ck_assert_uint_eq(keylock_count(locks), MANY);
+
+    /* Each lock is still held after the table has grown. */
     for (int i = 0; i < MANY; i += 2) {
         (void)snprintf(name, sizeof name, "/key-%d", i);
         struct key key = key_of(name);
@@ -66,6 +74,7 @@ START_TEST(many_keys_at_once)
         keylock_release(locks, &key);
     }
     ck_assert_uint_eq(keylock_count(locks), MANY / 2);
+
     /* What is still held is freed with the table. */
 }
 END_TEST
@@ -104,12 +113,15 @@ START_TEST(threads_exclude_each_other)
     unsigned won[THREADS] = {0};
     unsigned sum = 0;
     unsigned entered = 0;
+
     for (int i = 0; i < THREADS; i++)
         ck_assert_int_eq(pthread_create(&threads[i], NULL, contend, &won[i]), 0);
     for (int i = 0; i < THREADS; i++) {
         ck_assert_int_eq(pthread_join(threads[i], NULL), 0);
         sum += won[i];
     }
+
+    /* No increment that a lock protected was lost. */
     for (int i = 0; i < KEYS; i++) {
         ck_assert_int_eq(atomic_load(&guarded[i].holders), 0);
         entered += guarded[i].entered;

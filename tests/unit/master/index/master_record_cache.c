@@ -95,12 +95,15 @@ START_TEST(all_of_a_record_is_kept)
          .location_count = 2},
     };
     static const char *const names[] = {"/a", "/a/longer/key", "/12345678", "/1234567"};
+
     for (size_t i = 0; i < 4; i++) {
         struct key key = key_of(names[i]);
         struct record_cache_ticket ticket = ticket_for(names[i]);
         ticket.stamp = 1000 + i;
         record_cache_put(record_cache, &key, &views[i], &ticket);
     }
+
+    /* Every field is read back as it was stored. */
     for (size_t i = 0; i < 4; i++) {
         struct key key = key_of(names[i]);
         struct record_view view;
@@ -118,6 +121,7 @@ START_TEST(all_of_a_record_is_kept)
         for (size_t j = 0; j < view.location_count; j++)
             ck_assert_str_eq(view.locations[j], views[i].locations[j]);
     }
+
     ck_assert_str_eq(known("/b"), "");
 }
 END_TEST
@@ -129,6 +133,7 @@ START_TEST(the_largest_record_is_kept)
         .state = KEY_LIVE, .generation = 1, .location_count = RECORD_REPLICAS_MAX};
     struct record_cache_ticket ticket;
     static char locations[RECORD_REPLICAS_MAX][16];
+
     memset(key.bytes, 'k', KEY_MAX);
     key.bytes[0] = '/';
     memset(view.md5, 'a', MD5_HEX);
@@ -136,6 +141,7 @@ START_TEST(the_largest_record_is_kept)
         (void)snprintf(locations[i], sizeof locations[i], "v:%d", i);
         view.locations[i] = locations[i];
     }
+
     for (unsigned i = 0; i < 3000; i++) { /* This is more than the cache holds. */
         (void)snprintf(key.bytes + 1, 16, "%07u", i);
         key.bytes[8] = 'k';
@@ -153,13 +159,17 @@ START_TEST(a_stamp_is_kept_later)
     struct key key = key_of("/a");
     struct record_view view;
     struct record_cache_ticket ticket;
+
     keep("/a", "v:1");
     ck_assert(record_cache_find(record_cache, &key, &view, &ticket));
     ck_assert_uint_eq(ticket.stamp, 0);
+
+    /* A stamp can be added to a cached record. */
     ticket.stamp = 7;
     record_cache_put(record_cache, &key, &view, &ticket);
     ck_assert(record_cache_find(record_cache, &key, &view, &ticket));
     ck_assert_uint_eq(ticket.stamp, 7);
+
     /* The stamp of an older version is not applied to the new version. */
     record_cache_changing(record_cache, "/a", 2);
     record_cache_changed(record_cache);
@@ -193,13 +203,18 @@ START_TEST(what_was_read_before_a_change_is_not_learnt_after_it)
     struct record_cache_ticket before = ticket_for("/a");
     record_cache_changing(record_cache, "/a", 2);
     struct record_cache_ticket amidst = ticket_for("/a");
+
+    /* A read from before the change is not cached while the change is in progress. */
     keep_with("/a", "v:1", &before);
     ck_assert_str_eq(known("/a"), "");
+
+    /* After the change, no read from before its end is cached. */
     record_cache_changed(record_cache);
     keep_with("/a", "v:1", &before);
     ck_assert_str_eq(known("/a"), "");
     keep_with("/a", "v:1", &amidst);
     ck_assert_str_eq(known("/a"), "");
+
     keep("/a", "v:2");
     keep_with("/a", "v:1", &before); /* It does not replace a newer record either. */
     ck_assert_str_eq(known("/a"), "v:2");
@@ -212,11 +227,14 @@ START_TEST(all_of_it_can_be_forgotten)
     uint64_t misses;
     uint64_t keys;
     char name[32];
+
     struct record_cache_ticket before = ticket_for("/b");
     for (int i = 0; i < 1000; i++) {
         (void)snprintf(name, sizeof name, "/key/%d", i);
         keep(name, "v:1");
     }
+
+    /* A clear removes every record, and refuses earlier reads. */
     record_cache_clear(record_cache);
     keep_with("/b", "v:1", &before);
     ck_assert_str_eq(known("/b"), "");
@@ -224,10 +242,14 @@ START_TEST(all_of_it_can_be_forgotten)
         (void)snprintf(name, sizeof name, "/key/%d", i);
         ck_assert_str_eq(known(name), "");
     }
+
+    /* Each key missed twice: before it was kept, and after the clear. */
     record_cache_counters(record_cache, &hits, &misses, &keys);
     ck_assert_uint_eq(hits, 0);
     ck_assert_uint_eq(misses, 2002);
     ck_assert_uint_eq(keys, 0);
+
+    /* The cache still works. */
     keep("/b", "v:2");
     ck_assert_str_eq(known("/b"), "v:2");
 }
@@ -242,6 +264,7 @@ START_TEST(it_keeps_what_is_asked_for_in_bounded_memory)
     uint64_t misses;
     uint64_t keys;
     char name[32];
+
     for (int i = 0; i < ALL; i++) {
         (void)snprintf(name, sizeof name, "/bench/%010d", i);
         keep(name, i % 2 ? "v:1" : "v:2");
@@ -249,11 +272,14 @@ START_TEST(it_keeps_what_is_asked_for_in_bounded_memory)
             record_cache_changing(record_cache, name, strlen(name));
             record_cache_changed(record_cache);
         }
+
+        /* The frequently read keys are never evicted. */
         int hot = (i < ALL / 2 ? 0 : ALL / 2) + i % HOT;
         (void)snprintf(name, sizeof name, "/bench/%010d", hot);
         if (i % (ALL / 2) >= HOT && hot % 7)
             ck_assert_str_eq(known(name), hot % 2 ? "v:1" : "v:2");
     }
+
     record_cache_counters(record_cache, &hits, &misses, &keys);
     ck_assert_uint_gt(keys, 10000);
     ck_assert_uint_lt(keys, SMALL / 48);
@@ -265,17 +291,21 @@ START_TEST(many_are_kept_with_one_time)
 {
     struct record_cache_ticket ticket;
     struct record_view view = view_of("v:1");
+
     record_cache_changing(record_cache, "/before", 7);
     record_cache_changed(record_cache);
     const struct record_cache_ticket of_all = {.time = record_cache_now(record_cache), .stamp = 5};
     record_cache_changing(record_cache, "/changed", 8);
     record_cache_changed(record_cache);
     record_cache_changing(record_cache, "/changing", 9);
+
     keep_with("/before", "v:1", &of_all);
     keep_with("/changed", "v:1", &of_all);
     keep_with("/changing", "v:1", &of_all);
     record_cache_changed(record_cache);
     keep_with("/changing", "v:1", &of_all);
+
+    /* Only the key that has not changed since the ticket is cached. */
     ck_assert_str_eq(known("/changed"), "");
     ck_assert_str_eq(known("/changing"), "");
     struct key key = key_of("/before");
@@ -293,6 +323,7 @@ START_TEST(entries_of_any_length_share_the_memory)
     uint64_t random = 1;
     unsigned found = 0;
     memset(versions, 0, sizeof versions);
+
     for (unsigned i = 0; i < STEPS; i++) {
         random = random * 6364136223846793005 + 1442695040888963407;
         unsigned n = (unsigned)(random >> 33) % NAMES;
@@ -301,6 +332,7 @@ START_TEST(entries_of_any_length_share_the_memory)
         struct record_cache_ticket ticket;
         memset(key.bytes, 'k', key.len);
         (void)snprintf(key.bytes, 8, "/%06u", n);
+
         if (i % 5 == 0) {
             record_cache_changing(record_cache, key.bytes, key.len);
             versions[n]++;
@@ -314,6 +346,8 @@ START_TEST(entries_of_any_length_share_the_memory)
             record_cache_put(record_cache, &key, &view, &ticket);
         }
     }
+
+    /* The cache had enough hits for the check to mean something. */
     ck_assert_uint_gt(found, STEPS / 5);
 }
 END_TEST
@@ -380,8 +414,10 @@ START_TEST(no_reader_is_told_what_was_before)
     for (size_t i = 0; i < KEYS; i++)
         numbers[i].now = numbers[i].told = numbers[i].seen = 1;
     atomic_store(&over, false);
+
     for (size_t i = 0; i < 3; i++)
         ck_assert_int_eq(pthread_create(&readers[i], NULL, read_numbers, &stale[i]), 0);
+
     for (size_t round = 0; round < ROUNDS; round++) {
         size_t first = round * 7 % KEYS; /* Several keys change together. */
         for (size_t i = first; i < first + 3; i++) {
@@ -394,6 +430,8 @@ START_TEST(no_reader_is_told_what_was_before)
         for (size_t i = first; i < first + 3; i++)
             atomic_fetch_add(&numbers[i % KEYS].told, 1);
     }
+
+    /* No reader has seen an outdated number, and the cache ends up current. */
     atomic_store(&over, true);
     for (size_t i = 0; i < 3; i++) {
         ck_assert_int_eq(pthread_join(readers[i], NULL), 0);

@@ -96,11 +96,13 @@ START_TEST(worked_examples)
         struct volumes *volumes = store_of(examples[i].list, wanted);
         struct forecast found;
         ck_assert(forecast_space(volumes, wanted, wanted / 2 + 1, &found));
+
         unsigned units = (unsigned)((found.bytes + UNIT / 2) / UNIT);
         unsigned in_zones = (unsigned)((found.bytes_in_zones + UNIT / 2) / UNIT);
         ck_assert_msg(found.replicas == examples[i].replicas && units == examples[i].units &&
                           in_zones == examples[i].units_in_zones,
                       "example %zu: %u replicas, %u, %u", i, found.replicas, units, in_zones);
+
         volumes_free(volumes);
     }
 }
@@ -168,6 +170,7 @@ START_TEST(placement_fills_what_was_forecast)
 {
     static const char *const zones[] = {"a", "b", "c"};
     unsigned seed = 1;
+
     for (int store = 0; store < 40; store++) {
         struct sample list[VOLUMES_MAX] = {0};
         unsigned replicas = 1 + below(&seed, 3), count = 3 + below(&seed, VOLUMES_MAX - 2);
@@ -179,6 +182,8 @@ START_TEST(placement_fills_what_was_forecast)
                                 .zone = zoned ? zones[below(&seed, 3)] : NULL,
                                 .weight = weighted ? size : 1};
         }
+
+        /* The forecast is within 15% of what placement can store. */
         struct volumes *volumes = store_of(list, replicas);
         struct forecast found;
         ck_assert(forecast_space(volumes, replicas, replicas, &found));

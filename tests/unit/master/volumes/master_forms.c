@@ -127,12 +127,14 @@ START_TEST(margins_match_brute_force)
         const struct code codes[] = {make_random_store(), NO_CODE};
         unsigned fragments = code_fragments(codes[0]);
         uint64_t usable = ALL_FILES;
+
         for (unsigned i = 0; i < fragments; i++)
             add_file(below(8) ? i : below(volumes_count(volumes)), codes[0], i + 1);
         for (unsigned left = below(FILES_MAX - fragments); left; left--)
             add_file(below(volumes_count(volumes)), codes[below(2)], 1 + below(fragments));
         for (unsigned left = below(5); left; left--)
             usable &= ~(UINT64_C(1) << below(object.location_count));
+
         for (size_t i = 0; i < 2; i++) {
             struct form_state form = forms_assess(volumes, FILES_OF(&object), usable, codes[i], 3);
             ck_assert_uint_eq(form.redundancy.volumes,
@@ -150,6 +152,7 @@ START_TEST(placement_keeps_the_promise_of_a_code)
     for (int round = 0; round < ROUNDS; round++) {
         struct code code = make_random_store();
         struct redundancy promised = redundancy_of_code(volumes, &code);
+
         for (int n = 0; n < KEYS && code_fit_check(volumes, code, 5, why); n++) {
             struct key key = {.len = 2, .bytes = {'/', (char)('A' + n)}};
             struct ranked *wanted;
@@ -174,14 +177,20 @@ START_TEST(completeness_needs_volumes_and_zones)
 {
     struct volume_facts facts;
     make_store("aabc", false);
+
+    /* A complete form has all its files, each on a volume of its own. */
     ck_assert(is_complete(CODE(2, 1), "023") && is_complete(NO_CODE, "012"));
     ck_assert(!is_complete(CODE(2, 1), "02") && !is_complete(NO_CODE, "002"));
     ck_assert(!is_complete(CODE(2, 2), "0023"));
+
+    /* A zone counts while its volume is draining and down. */
     ck_assert(volumes_facts(volumes, "node3:1", &facts));
     facts.draining = true;
     ck_assert_int_eq(volumes_set(volumes, "node3:1", &facts), ST_OK);
     report(3, VOLUME_DOWN, FEATURE_FRAGMENTS);
     ck_assert(!is_complete(CODE(2, 1), "012"));
+
+    /* It no longer counts once the volume is removed. */
     facts.removed = true;
     ck_assert_int_eq(volumes_set(volumes, "node3:1", &facts), ST_OK);
     ck_assert(is_complete(CODE(2, 1), "012"));
@@ -211,17 +220,24 @@ static void assert_waits(struct code code, const char *reason)
 
 START_TEST(a_store_says_why_it_cannot_hold_a_code)
 {
+    /* Six volumes in one zone can hold 4+2, even if one is full. */
     make_store("aaaaaa", false);
     ck_assert_double_eq_tol((double)forecast_coded_space(volumes, &CODE(4, 2)), 4 * SPACE, 100);
     report(0, VOLUME_FULL, FEATURE_FRAGMENTS);
     ck_assert(code_fit_check(volumes, CODE(4, 2), 3, why));
+
+    /* A code needs enough volumes, enough replicas and recent servers. */
     assert_waits(CODE(8, 2), "has only 6; add volumes, or use --erasure 4+2 or --erasure off");
     assert_waits(CODE(3, 3), "needs --replicas 4");
     report(0, VOLUME_UP, 0);
     assert_waits(CODE(2, 1), "node0:1 runs a larder-volume that is too old");
+
+    /* With two zones, the message says what the zones allow. */
     make_store("aaabbb", false);
     assert_waits(CODE(4, 2), "--erasure 2+2");
     assert_waits(CODE(2, 1), "at most 1 in each zone");
+
+    /* With three zones, 2+1 fits while the smallest zone is up. */
     make_store("aaabbc", false);
     ck_assert_double_eq_tol((double)forecast_coded_space(volumes, &CODE(2, 1)), 2 * SPACE, 100);
     ck_assert(code_fit_check(volumes, CODE(2, 1), 3, why));

@@ -27,17 +27,21 @@ START_TEST(a_volume_of_ours_says_how_it_is)
         "\"sv03\":{\"state\":\"missing\"},\"sv04\":{\"state\":\"on fire\"},\"\":{}}}");
     static const enum volume_state states[] = {VOLUME_UP,   VOLUME_FULL, VOLUME_READ_ONLY,
                                                VOLUME_DOWN, VOLUME_DOWN, VOLUME_UP};
+
     ck_assert_int_eq(report.kind, VOLUME_LARDER);
     ck_assert_str_eq(report.id, ID);
     ck_assert_uint_eq(report.free, 5);
     ck_assert_uint_eq(report.total, 9);
     ck_assert_uint_eq(report.subvolume_count, 6);
+
+    /* A disk in an unknown state counts as down, and one without a state as up. */
     for (size_t i = 0; i < 6; i++) {
         const struct subvolume_report *sub = &report.subvolumes[i];
         size_t which = sub->name[0] ? (size_t)(sub->name[3] - '0') : 5;
         ck_assert_int_eq(sub->state, states[which]);
         ck_assert_uint_eq(sub->errors, which == 0 ? 3 : 0);
     }
+
     free(report.subvolumes);
 }
 END_TEST

@@ -67,12 +67,14 @@ START_TEST(placement_keeps_the_promise)
             uint64_t machine = zones_share ? 0 : (uint64_t)zone[0];
             add(volumes, zone, 10 * machine + 1 + (uint64_t)rand_r(&seed) % 3);
         }
+
         struct redundancy promised = redundancy_get_outlook(volumes, replicas, 1).new_objects;
         struct redundancy placed = weakest_placement(volumes, replicas);
         ck_assert_uint_eq(promised.volumes, placed.volumes);
         ck_assert_uint_eq(promised.zones, placed.zones);
         ck_assert_uint_le(promised.disks, placed.disks);
         ck_assert(replicas > 3 || zones_share || promised.disks == placed.disks);
+
         volumes_free(volumes);
     }
 }

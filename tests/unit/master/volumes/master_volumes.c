@@ -53,6 +53,8 @@ START_TEST(ranking_follows_placement)
     const char *const names[] = {"a:1", "b:1", "b:1/sub"};
     ck_assert_int_eq(placement_rank(&key, names, 3, 3, locations), ST_OK);
     (void)checked(locations[1].volume, ID_A);
+
+    /* The list has placement's order, and each volume's state and kind. */
     ck_assert_int_eq(volumes_rank(volumes, &key, &list, &count), ST_OK);
     ck_assert_uint_eq(count, 3);
     for (size_t i = 0; i < 3; i++) {
@@ -61,6 +63,8 @@ START_TEST(ranking_follows_placement)
         ck_assert_int_eq(list[i].kind, i == 1 ? VOLUME_LARDER : VOLUME_PLAIN);
     }
     free(list);
+
+    /* A table without volumes yields an empty list. */
     struct volumes *none = volumes_new(3, 600000);
     ck_assert_int_eq(volumes_rank(none, &key, &list, &count), ST_OK);
     ck_assert_uint_eq(count, 0);
@@ -77,9 +81,13 @@ START_TEST(one_silence_makes_it_slow)
     (void)checked(0, NULL);
     ck_state("a:1", VOLUME_SLOW);
     ck_assert(!volumes_unresponsive(volumes, "a:1/sv00"));
+
+    /* A second failed check makes the volume down. */
     (void)checked(0, NULL);
     ck_state("a:1", VOLUME_DOWN);
     ck_assert(volumes_unresponsive(volumes, "a:1/sv00"));
+
+    /* One successful check brings it back. */
     (void)checked(0, ID_A);
     ck_state("a:1", VOLUME_UP);
     ck_assert(!volumes_unresponsive(volumes, "a:1/sv00"));
@@ -121,6 +129,7 @@ END_TEST
 
 START_TEST(it_is_settled_after_a_while)
 {
+    /* A volume is settled once it has been up for three seconds. */
     (void)checked(0, ID_A);
     ck_assert(!volumes_settled(volumes, "a:1/sv00"));
     time_passes(2900);
@@ -128,6 +137,7 @@ START_TEST(it_is_settled_after_a_while)
     ck_assert(!volumes_settled(volumes, "a:1/sv00"));
     time_passes(200);
     ck_assert(volumes_settled(volumes, "a:1/sv00"));
+
     volumes_failed(volumes, "a:1");
     ck_assert(!volumes_settled(volumes, "a:1/sv00"));
     (void)checked(0, ID_A);
@@ -168,10 +178,14 @@ START_TEST(a_disk_may_be_lost_while_its_volume_is_up)
     size_t count;
     checked_subvolume(0, "sv01", VOLUME_DOWN);
     uint64_t loss_count = volumes_loss_count(volumes);
+
+    /* The disk's replicas count for ten minutes. */
     time_passes(590000);
     checked_subvolume(0, "sv01", VOLUME_DOWN); /* It has been down all the time. */
     ck_assert_uint_eq(volumes_loss_count(volumes), loss_count);
     ck_assert(volumes_keeps(volumes, "a:1/sv01"));
+
+    /* Then they are lost. */
     time_passes(11000);
     ck_assert_uint_eq(volumes_loss_count(volumes), loss_count + 1);
     ck_assert_uint_eq(volumes_loss_count(volumes), loss_count + 1); /* The loss counts only once. */
@@ -179,10 +193,13 @@ START_TEST(a_disk_may_be_lost_while_its_volume_is_up)
     ck_assert(!volumes_keeps(volumes, "a:1/sv01"));
     ck_assert(volumes_keeps(volumes, "a:1/sv00")); /* The other disks are not affected. */
     ck_assert(volumes_keeps(volumes, "a:1"));
+
+    /* The ranking agrees. */
     ck_assert_int_eq(volumes_rank(volumes, &key, &list, &count), ST_OK);
     for (size_t i = 0; i < count; i++)
         ck_assert_int_eq(list[i].keeps, strcmp(list[i].location, "a:1/sv01") != 0);
     free(list);
+
     checked_subvolume(0, "sv01", VOLUME_UP);
     ck_assert(volumes_keeps(volumes, "a:1/sv01")); /* It counts again at once. */
     checked_subvolume(0, "sv01", VOLUME_DOWN);
@@ -206,6 +223,7 @@ END_TEST
 
 START_TEST(another_directory_is_foreign)
 {
+    /* A server with another ID is foreign, until the right one returns. */
     (void)checked(0, ID_A);
     ck_assert(!checked(0, ID_B));
     ck_state("a:1/sv00", VOLUME_FOREIGN);
@@ -213,6 +231,8 @@ START_TEST(another_directory_is_foreign)
     ck_state("a:1/sv00", VOLUME_FOREIGN);
     (void)checked(0, ID_A); /* The right volume is back. */
     ck_state("a:1/sv00", VOLUME_UP);
+
+    /* The stored ID is replaced only on request. */
     (void)checked(0, ID_B);
     struct volume_facts facts;
     (void)volumes_facts(volumes, "a:1", &facts);
@@ -290,8 +310,10 @@ START_TEST(threads_use_it_while_volumes_are_added)
 {
     pthread_t threads[2];
     void *result;
+
     for (int i = 0; i < 2; i++)
         ck_assert_int_eq(pthread_create(&threads[i], NULL, use, &key), 0);
+
     for (int i = 0; i < 100; i++) {
         char name[16];
         (void)snprintf(name, sizeof name, "n%d:1", i);
@@ -299,6 +321,7 @@ START_TEST(threads_use_it_while_volumes_are_added)
         (void)checked((size_t)i % 3, i % 2 ? "" : NULL);
         checked_subvolume((size_t)i % 3, "sv00", VOLUME_FULL);
     }
+
     for (int i = 0; i < 2; i++) {
         ck_assert_int_eq(pthread_join(threads[i], &result), 0);
         ck_assert_ptr_eq(result, &key);

@@ -75,6 +75,7 @@ START_TEST(texts_that_are_none)
                                         "{\"address\":\"b\"}",
                                         "{\"address\":\"b:1/../c\"}",
                                         "{\"address\":\"b:1,c:1\"}"};
+
     struct volume_facts facts;
     volumes_read(&facts, texts[_i]);
     ck_assert_str_eq(facts.id, "");
@@ -100,10 +101,13 @@ START_TEST(requests_name_who_is_meant)
     char field[VOLUMES_HEADER];
     size_t batch_base;
     struct buf text = BUF_INIT;
+
     const char *said = volumes_reach(volumes, "a:1/sv01", &text, field, &batch_base);
     ck_assert_ptr_eq(said, field);
     ck_assert_str_eq(said, "Larder-Identity: " ID_A);
     ck_assert_str_eq(buf_text(&text), "x:1/deep/sv01");
+
+    /* A volume without an ID and an unknown volume get no header. */
     add("plain:1", "", "");
     buf_clear(&text);
     ck_assert_ptr_null(volumes_reach(volumes, "plain:1/sv01", &text, field, &batch_base));
@@ -115,13 +119,18 @@ END_TEST
 
 START_TEST(names_before_addresses)
 {
+    /* A name takes precedence over another volume's address. */
     ck_assert(volumes_find(volumes, "a:1", name));
     ck_assert_str_eq(name, "a:1"); /* It is not b:1, which has this address. */
     ck_assert(volumes_at(volumes, "a:1", name));
     ck_assert_str_eq(name, "b:1");
+
+    /* Otherwise, the complete address finds the volume. */
     ck_assert(volumes_find(volumes, "x:1/deep", name));
     ck_assert_str_eq(name, "a:1");
     ck_assert(!volumes_find(volumes, "x:1", name));
+
+    /* A removed volume is found neither by its name, nor by its address or ID. */
     removed("a:1");
     ck_assert(volumes_find(volumes, "a:1", name));
     ck_assert_str_eq(name, "b:1");
@@ -148,14 +157,19 @@ START_TEST(one_that_moves_is_unknown_until_it_is_asked)
     struct volume_report report = {.address = "a:1/sub"};
     (void)volumes_checked(volumes, 1, &report);
     ck_assert_int_eq(volumes_state(volumes, "a:1/sub"), VOLUME_DOWN);
+
+    /* A new address resets the state. */
     (void)volumes_facts(volumes, "a:1/sub", &facts);
     memcpy(facts.address, "y:1", 4);
     ck_assert_int_eq(volumes_set(volumes, "a:1/sub", &facts), ST_OK);
     ck_assert_int_eq(volumes_state(volumes, "a:1/sub"), VOLUME_UNKNOWN);
+
     report.responded = true;
     memcpy(report.id, ID_A, sizeof report.id);
     (void)volumes_checked(volumes, 1, &report); /* Another server has the old address now. */
     ck_assert_int_eq(volumes_state(volumes, "a:1/sub"), VOLUME_UNKNOWN);
+
+    /* Only a response from the new address counts. */
     report = (struct volume_report){.address = "y:1", .responded = true};
     memcpy(report.id, ID_B, sizeof report.id);
     (void)volumes_checked(volumes, 1, &report);
@@ -170,13 +184,18 @@ START_TEST(copies_cease_to_count)
     (void)volumes_facts(volumes, "b:1", &facts);
     ck_assert_int_eq(volumes_set(volumes, "b:1", &facts), ST_OK);
     ck_assert_uint_eq(volumes_loss_count(volumes), loss_count); /* Nothing has changed. */
+
+    /* A drain counts as a loss. */
     facts.draining = true;
     ck_assert_int_eq(volumes_set(volumes, "b:1", &facts), ST_OK);
     ck_assert_uint_gt(volumes_loss_count(volumes), loss_count);
     ck_assert(!volumes_keeps(volumes, "b:1/sv00"));
+
     loss_count = volumes_loss_count(volumes);
     (void)volumes_facts(volumes, "b:1", &facts);
     ck_assert_uint_eq(facts.drain_changes, 1);
+
+    /* A removal counts as a loss too. */
     removed("a:1/sub");
     ck_assert_uint_gt(volumes_loss_count(volumes), loss_count);
     ck_assert_uint_eq(volumes_members(volumes), 2);
@@ -193,12 +212,16 @@ START_TEST(wanted_is_where_copies_count)
     ck_assert_int_eq(key_from_bytes(&key, "/k", 2), ST_OK);
     ck_assert_int_eq(volumes_rank(volumes, &key, &all, &all_count), ST_OK);
     ck_assert_uint_eq(all_count, 3);
+
+    /* Drain the volume that ranks first. */
     char first[VOLUME_NAME_MAX + 1];
     (void)snprintf(first, sizeof first, "%.*s",
                    (int)(strrchr(all[0].location, '/') - all[0].location), all[0].location);
     (void)volumes_facts(volumes, first, &facts);
     facts.draining = true;
     ck_assert_int_eq(volumes_set(volumes, first, &facts), ST_OK);
+
+    /* The other volumes move up, and the list may be shorter than requested. */
     ck_assert_int_eq(volumes_wanted(volumes, &key, 1, &list, &count), ST_OK);
     ck_assert_uint_eq(count, 1);
     ck_assert_str_eq(list[0].location, all[1].location);
@@ -207,6 +230,7 @@ START_TEST(wanted_is_where_copies_count)
     ck_assert_uint_eq(count, 2);
     ck_assert_str_eq(list[1].location, all[2].location);
     free(list);
+
     free(all);
 }
 END_TEST

@@ -81,6 +81,8 @@ START_TEST(it_hesitates_while_an_answer_is_late)
     (void)checked(0, ID_A);
     fake_now += 5000; /* No health check was pending meanwhile. */
     ck_assert(!hesitates("a:1/sv00"));
+
+    /* A volume hesitates once a health check has been pending for 250 ms. */
     volumes_check_started(volumes, 0);
     fake_now += 249;
     ck_assert(!hesitates("a:1/sv00"));
@@ -89,6 +91,8 @@ START_TEST(it_hesitates_while_an_answer_is_late)
     ck_assert(!hesitates("b:1"));
     ck_assert(!hesitates("nobody:1"));
     ck_state("a:1", VOLUME_UP); /* The volume still counts as up. */
+
+    /* Its response ends that. */
     (void)checked(0, ID_A);
     ck_assert(!hesitates("a:1/sv00"));
 }

@@ -9,9 +9,12 @@ START_TEST(tallies)
     size_t writable;
     size_t seen;
     size_t full;
+
     volumes_count_states(volumes, &writable, &seen, &full);
     ck_assert_uint_eq(writable, 3); /* Unchecked volumes count as writable. */
     ck_assert_uint_eq(seen, 0);
+
+    /* The counts follow the health checks. */
     (void)checked(0, NULL);
     checked_subvolume(1, "sv00", VOLUME_FULL);
     volumes_count_states(volumes, &writable, &seen, &full);
@@ -27,6 +30,8 @@ START_TEST(pages)
     (void)checked(0, ID_A);
     checked_subvolume(1, "sv\"00", VOLUME_FULL);
     volumes_failed(volumes, "b:1/sub/sv00");
+
+    /* The JSON has each volume's details, and escapes a disk's name. */
     volumes_json(volumes, false, &text);
     struct json *json = json_parse(buf_text(&text), text.len, NULL);
     const struct json *list = json_member(json, "volumes");
@@ -41,6 +46,8 @@ START_TEST(pages)
     ck_assert_str_eq(json_text(json_member(sub, "state")), "full");
     ck_assert_int_eq(json_int(json_member(json_item(list, 2), "errors"), -1), 1);
     json_free(json);
+
+    /* The metrics show the same states and errors. */
     buf_clear(&text);
     volumes_metrics(volumes, &text);
     ck_assert(strstr(buf_text(&text), "larder_volume_up{volume=\"a:1\"} 1\n") != NULL);
@@ -63,20 +70,27 @@ static void declare(size_t i, bool encrypted, bool foreign)
 START_TEST(every_member_must_declare_encryption)
 {
     struct volume_facts facts;
+
     declare(0, true, false);
     declare(1, true, false);
     ck_assert(!volumes_all_encrypted(volumes));
     declare(2, true, true); /* A foreign server does not speak for the volume. */
     ck_assert(!volumes_all_encrypted(volumes));
+
+    /* A volume's declaration still counts while it is down. */
     declare(2, true, false);
     volumes_failed(volumes, "a:1");
     ck_assert(volumes_all_encrypted(volumes));
+
+    /* A new member must declare encryption too, unless it is removed. */
     ck_assert(!volumes_facts(volumes, "new:1", &facts));
     ck_assert_int_eq(volumes_set(volumes, "new:1", &facts), ST_OK);
     ck_assert(!volumes_all_encrypted(volumes));
     facts.removed = true;
     ck_assert_int_eq(volumes_set(volumes, "new:1", &facts), ST_OK);
     ck_assert(volumes_all_encrypted(volumes));
+
+    /* A declaration can be withdrawn. */
     declare(0, false, false);
     ck_assert(!volumes_all_encrypted(volumes));
 }

@@ -68,6 +68,8 @@ START_TEST(each_volume_holds_its_share)
     enum { KEYS = 100000 };
     unsigned held[9] = {0};
     add_three_zones();
+
+    /* Every key has a replica in each zone. One octal digit stands for a zone's volumes. */
     for (unsigned k = 0; k < KEYS; k++) {
         unsigned bits = chosen_for(k, REPLICAS);
         if (!(bits & 07) || !(bits & 070) || !(bits & 0700))
@@ -75,6 +77,8 @@ START_TEST(each_volume_holds_its_share)
         for (size_t i = 0; i < 9; i++)
             held[i] += bits >> i & 1;
     }
+
+    /* The weights in each zone are 1, 2 and 4. */
     for (size_t i = 0; i < 9; i++)
         ck_assert_double_eq_tol(held[i] / (KEYS * (1U << i % 3) / 7.0), 1, 0.05);
 }
@@ -109,12 +113,15 @@ START_TEST(light_volumes_get_no_more_than_their_share)
                  /* A volume holds at most everything, and a zone of two holds at least that. */
                  {3, "a1 a1 a2 a20", {2.0 / 4, 0, 0, 1.0 / 20}},
                  {3, "a8 a8 a4 b1 b2", {2.0 / 20, 0, 0, 1.0 / 3}}};
+
     unsigned held[VOLUMES_MAX] = {0};
     size_t count = set_layout(cases[_i].layout);
     volumes_set_replicas(volumes, cases[_i].replicas);
     for (unsigned k = 0; k < KEYS; k++)
         for (unsigned bits = chosen_for(k, cases[_i].replicas); bits; bits &= bits - 1)
             held[__builtin_ctz(bits)]++;
+
+    /* Each volume is within 5% of its share. */
     double rate = 0;
     for (size_t i = 0; i < count; i++) {
         struct volume_facts facts = facts_of(i);
@@ -141,11 +148,13 @@ START_TEST(a_new_volume_moves_little_more_than_its_share)
                  {THREE_ZONES, "d", 1, false},
                  {"a1 a2 a4 a1 a2 a4 a2 a4", "a", 1, false},
                  {"a2 a2 a2 a2", "a", 2, true}};
+
     static unsigned before[KEYS];
     unsigned moved = 0;
     size_t count = set_layout(added[_i].layout);
     for (unsigned k = 0; k < KEYS; k++)
         before[k] = chosen_for(k, REPLICAS);
+
     set_volume(count, added[_i].zone, added[_i].weight);
     for (unsigned k = 0; k < KEYS; k++) {
         unsigned gained = chosen_for(k, REPLICAS) & ~before[k];
@@ -153,6 +162,7 @@ START_TEST(a_new_volume_moves_little_more_than_its_share)
             ck_abort_msg("key %u moved between old volumes", k);
         moved += (unsigned)__builtin_popcount(gained);
     }
+
     double total = 0;
     for (size_t i = 0; i <= count; i++)
         total += (double)facts_of(i).zoning.weight / (double)WEIGHT_ONE;
@@ -172,12 +182,16 @@ START_TEST(only_a_removed_volume_changes_the_other_weights)
     set_volume(last, "a", 4);
     for (unsigned k = 0; k < KEYS; k++)
         with[k] = chosen_for(k, REPLICAS);
+
+    /* A lost volume gives up its keys, and no other replica moves. */
     for (unsigned i = 0; i < 5; i++, fake_now += 700000)
         (void)checked(last, NULL);
     (void)volumes_loss_count(volumes);
     ck_assert(!volumes_keeps(volumes, "vF:1"));
     for (unsigned k = 0; k < KEYS; k++)
         ck_assert_uint_eq(with[k] & ~chosen_for(k, REPLICAS), with[k] & 1U << last);
+
+    /* After its removal, placement is as if it had never existed. */
     struct volume_facts facts = facts_of(last);
     facts.removed = true;
     ck_assert_int_eq(volumes_set(volumes, "vF:1", &facts), ST_OK);
@@ -211,6 +225,7 @@ START_TEST(equal_weights_keep_the_order_of_the_scores)
     const uint64_t w = weights[_i], equal[] = {w, w, w, w, w};
     for (size_t i = 0; i < 5; i++)
         set_volume(i, "", 0);
+
     for (unsigned k = 0; k < 3000; k++) {
         struct location plain[5], weighted[5];
         unsigned bits = chosen_for(k, REPLICAS);
@@ -248,21 +263,26 @@ START_TEST(reads_agree_with_writes_in_random_layouts)
     uint64_t stamp = 0;
     for (size_t i = 0; i < VOLUMES_MAX; i++)
         set_volume(i, "", 0);
+
     for (unsigned round = 0; round < 2000; round++) {
         struct ranked *list;
         struct replica_status replicas[VOLUMES_MAX];
         const char *locations[VOLUMES_MAX];
         struct buf text = BUF_INIT;
         size_t count, wanted = round % 2 ? REPLICAS : 1 + (size_t)rand_r(&seed) % VOLUMES_MAX;
+
         size_t changed = (size_t)rand_r(&seed) % VOLUMES_MAX;
         const char *zone = zones[rand_r(&seed) % 4];
         set_volume(changed, zone, (unsigned)rand_r(&seed) % 5);
         set_key(round % 2 ? 0 : round);
+
         ck_assert_int_eq(volumes_wanted(volumes, &key, wanted, &list, &count), ST_OK);
         for (size_t i = 0; i < count; i++)
             locations[i] = list[i].location;
         ck_assert(volumes_lookup(volumes, &key, wanted, locations, count, &text, replicas,
                                  &(uint64_t){0}));
+
+        /* Every other round asks about the same key and locations, with the old stamp. */
         if (round % 2) {
             bool same = true;
             for (size_t i = 0; i < REPLICAS; i++) {
@@ -274,6 +294,7 @@ START_TEST(reads_agree_with_writes_in_random_layouts)
                                             replicas, &stamp),
                              same);
         }
+
         buf_free(&text);
         free(list);
     }
@@ -292,12 +313,15 @@ START_TEST(every_chosen_zone_has_a_spare)
         struct ranked *list;
         struct spread spread = {.fit = always_fits};
         unsigned zones = 0;
+
         set_key(k);
         ck_assert_int_eq(volumes_rank(volumes, &key, &list, &spread.ranked_count), ST_OK);
         spread.ranked = list;
         spread_choose(&spread, REPLICAS);
         spread_add_spares(&spread);
         ck_assert_uint_eq(spread.count, 6);
+
+        /* The three spares are in three different zones. */
         for (size_t i = REPLICAS; i < spread.count; i++)
             zones |= 1U << spread.chosen[i]->zone / 3;
         ck_assert_uint_eq(zones, 07);
@@ -315,11 +339,15 @@ START_TEST(a_zone_that_returns_causes_one_sweep)
         set_volume(i, zones[i], 0);
         (void)checked(i, i < 3 ? "" : NULL);
     }
+
+    /* The replicas lack a zone, but cannot be spread while that zone is down. */
     uint64_t count = volumes_loss_count(volumes);
     ck_assert(volumes_lack_zones(volumes, locations, 3, REPLICAS));
     ck_assert(!volumes_lack_zones(volumes, locations, 3, 2));
     ck_assert_int_eq(volumes_spreading(volumes, &key, locations, 3, REPLICAS), SPREADING_DONE);
     ck_assert_uint_eq(volumes_loss_count(volumes), count);
+
+    /* The zone's return counts once. */
     (void)checked(3, "");
     ck_assert_int_eq(volumes_spreading(volumes, &key, locations, 3, REPLICAS), SPREADING_POSSIBLE);
     ck_assert_uint_eq(volumes_loss_count(volumes), count + 1);
