@@ -124,12 +124,15 @@ START_TEST(wrong_usage_is_status_2)
     ck_assert_int_eq(run(stat_run, NULL, NULL, NULL), EXIT_TROUBLE);
     ck_assert_int_eq(run(status_run, "x", NULL, NULL), EXIT_TROUBLE);
     ck_assert_int_eq(run(add_volume_run, "nonsense", NULL, NULL), EXIT_TROUBLE);
+
+    /* A rebuild needs an index and a valid list of volumes. */
     ck_assert_int_eq(run(rebuild_run, "--db=x", NULL, NULL), EXIT_TROUBLE);
     ck_assert_int_eq(run(rebuild_run, "--volumes=a:1", NULL, NULL), EXIT_TROUBLE);
     ck_assert_int_eq(run(rebuild_run, "--db=x", "--volumes=a:1,a:1", NULL), EXIT_TROUBLE);
     ck_assert_int_eq(run(rebuild_run, "--db=x", "--volumes=nonsense", NULL), EXIT_TROUBLE);
     ck_assert_int_eq(run(rebuild_run, "--db=x", "--volumes=a:1", "--without=b:1"), EXIT_TROUBLE);
     ck_assert_int_eq(run(rebuild_run, "--threads=0", NULL, NULL), EXIT_TROUBLE);
+
     ck_assert_int_eq(run(rebalance_run, "--jobs=x", NULL, NULL), EXIT_TROUBLE);
     ck_assert_int_eq(run(verify_run, "x", NULL, NULL), EXIT_TROUBLE);
     ck_assert_int_eq(run(verify_run, "-m", "ftp://x", NULL), EXIT_TROUBLE);

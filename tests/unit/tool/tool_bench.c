@@ -124,12 +124,15 @@ START_TEST(a_mixture_has_its_weights)
     unsigned small = 0, middle = 0, large = 0;
     uint64_t state = 1;
     ck_assert(benchsize_parse(&size, "1K:70,64K:25,1M:5") == NULL);
+
     for (int i = 0; i < DRAWN; i++) {
         uint64_t bytes = benchsize_of(&size, bench_random(&state));
         small += bytes == 1 << 10;
         middle += bytes == 1 << 16;
         large += bytes == 1 << 20;
     }
+
+    /* Each size is within one percentage point of its weight. */
     ck_assert_uint_eq(small + middle + large, DRAWN);
     ck_assert(small > DRAWN * 69 / 100 && small < DRAWN * 71 / 100);
     ck_assert(middle > DRAWN * 24 / 100 && middle < DRAWN * 26 / 100);
@@ -143,12 +146,15 @@ START_TEST(a_range_is_log_uniform)
     unsigned below = 0; /* The sizes below the range's geometric middle. */
     uint64_t state = 1;
     ck_assert(benchsize_parse(&size, "1K-1M") == NULL);
+
     for (int i = 0; i < DRAWN; i++) {
         uint64_t bytes = benchsize_of(&size, bench_random(&state));
         ck_assert_uint_ge(bytes, 1 << 10);
         ck_assert_uint_le(bytes, 1 << 20);
         below += bytes < 1 << 15;
     }
+
+    /* Half of the sizes are below the middle, and both ends can be reached. */
     ck_assert(below > DRAWN * 49 / 100 && below < DRAWN * 51 / 100);
     ck_assert_uint_eq(benchsize_of(&size, 0), 1 << 10);
     ck_assert_uint_eq(benchsize_of(&size, UINT64_MAX), 1 << 20);
@@ -189,10 +195,12 @@ START_TEST(a_value_matches_itself_in_any_pieces)
     benchobject_of(&plan, "/a", 2, &value);
     ck_assert_uint_eq(value.size, 1024);
     char *bytes = whole_value(&plan, &value, SIZE);
+
     for (size_t at = 0, len = 1; at < SIZE; at += len, len = len * 3 % 70001 + 1) {
         size_t piece = len < SIZE - at ? len : SIZE - at;
         ck_assert(benchobject_matches(&plan, &value, at, bytes + at, piece));
     }
+
     free(bytes);
     free(plan.sequence);
 }
@@ -205,11 +213,13 @@ START_TEST(every_wrong_byte_is_seen)
     struct benchobject value;
     benchobject_of(&plan, "/a", 2, &value);
     char *bytes = whole_value(&plan, &value, SIZE);
+
     for (size_t i = 0; i < SIZE; i++) {
         bytes[i] ^= 1;
         ck_assert(!benchobject_matches(&plan, &value, 0, bytes, SIZE));
         bytes[i] ^= 1;
     }
+
     free(bytes);
     free(plan.sequence);
 }
@@ -236,14 +246,20 @@ START_TEST(other_keys_seeds_and_places_have_other_bytes)
     struct benchobject value, other;
     benchobject_of(&plan, "/a", 2, &value);
     char *bytes = whole_value(&plan, &value, SIZE);
+
+    /* Another key has other bytes, both at the front and after it. */
     benchobject_of(&plan, "/b", 2, &other);
     ck_assert(!benchobject_matches(&plan, &other, 0, bytes, BENCHOBJECT_FRONT));
     ck_assert(!benchobject_matches(&plan, &other, 8, bytes + 8, 64));
+
+    /* So has another seed. */
     benchobject_of(&others, "/a", 2, &other);
     ck_assert(!benchobject_matches(&others, &other, 0, bytes, 64));
+
     /* A block at the wrong offset is noticed. */
     for (size_t block = 4096; block <= (size_t)1 << 20; block *= 2)
         ck_assert(!benchobject_matches(&plan, &value, 65536, bytes + 65536 + block, 4096));
+
     free(bytes);
     free(others.sequence);
     free(plan.sequence);
@@ -256,6 +272,7 @@ START_TEST(the_md5_is_that_of_the_bytes)
     struct benchplan plan = plan_of(7);
     struct benchobject value;
     benchobject_of(&plan, "/a", 2, &value);
+
     for (size_t i = 0; i < sizeof sizes / sizeof sizes[0]; i++) {
         char told[MD5_HEX + 1];
         char own[MD5_HEX + 1];
@@ -267,6 +284,7 @@ START_TEST(the_md5_is_that_of_the_bytes)
         ck_assert_str_eq(told, own);
         free(bytes);
     }
+
     free(plan.sequence);
 }
 END_TEST
@@ -319,12 +337,15 @@ START_TEST(tallies_add_up)
     struct benchstats *one = calloc(1, sizeof *one);
     struct benchstats *two = calloc(1, sizeof *two);
     ck_assert(one && two);
+
     benchstats_fail(one, BENCH_STATUS, 503, "first");
     benchstats_fail(one, BENCH_STATUS, 503, "second");
     benchstats_fail(two, BENCH_STATUS, 404, "third");
     benchstats_fail(two, BENCH_BYTES, 200, "fourth");
     one->operations = two->operations = 5;
     one->last_ns = 7;
+
+    /* A merge adds the counts, and keeps the first example of each fault. */
     benchstats_merge(one, two);
     ck_assert_uint_eq(one->operations, 10);
     ck_assert_uint_eq(one->errors, 4);
@@ -335,6 +356,7 @@ START_TEST(tallies_add_up)
     ck_assert_uint_eq(one->statuses[200], 0);
     ck_assert_str_eq(one->examples[BENCH_STATUS], "first");
     ck_assert_str_eq(one->examples[BENCH_BYTES], "fourth");
+
     free(one);
     free(two);
 }

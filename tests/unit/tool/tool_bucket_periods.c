@@ -49,6 +49,7 @@ START_TEST(a_period_reaches_the_document_and_comes_back)
         {BUCKET_EXPIRE, "36501", NULL},
         {BUCKET_EXPIRE, "5215w", NULL},
     };
+
     FOR_EACH (row, rows) {
         struct bucket_values typed = {.retention = RETENTION_COMPLIANCE,
                                       .retention_days = 5,
@@ -61,13 +62,17 @@ START_TEST(a_period_reaches_the_document_and_comes_back)
         SCOPED_BUF text = BUF_INIT;
         SCOPED_BUF shown = BUF_INIT;
         SCOPED_BUF again = BUF_INIT;
+
         ck_assert_msg(bucket_values_parse(&typed, row->field, row->typed, &why) ==
                           (row->written != NULL),
                       "%s", row->typed);
         if (!row->written)
             continue;
+
         bucket_document_write(&text, &document, "b", row->field, &typed);
         ck_assert_msg(strstr(buf_text(&text), row->written), "%s: %s", row->typed, buf_text(&text));
+
+        /* The period is shown in a form that can be typed again, and gives the same document. */
         ck_assert(bucket_document_parse(&document, row->field, &text));
         bucket_document_read(&document, row->field, &read);
         bucket_values_format(&shown, &read, row->field);
@@ -120,6 +125,7 @@ START_TEST(an_expiry_replaces_only_the_plain_rules)
          .is_in_the_way = true},
         {"kept versions, and as soon", FEW, FEW OWN_OLD(7), .wanted = 7, .old = true},
     };
+
     FOR_EACH (row, rows) {
         enum bucket_field field = row->old ? BUCKET_EXPIRE_OLD : BUCKET_EXPIRE;
         SCOPED_BUF text = BUF_INIT;
@@ -128,6 +134,7 @@ START_TEST(an_expiry_replaces_only_the_plain_rules)
         SCOPED_XML *rules = NULL;
         buf_addf(&text, "<LifecycleConfiguration>%s</LifecycleConfiguration>", row->before);
         ck_assert_int_eq(xml_parse(&rules, text.data, text.len), ST_OK);
+
         ck_assert_msg(expiry_rules_read(rules, field) == row->shown, "%s", row->name);
         expiry_rules_write(&after, rules, field, row->wanted);
         ck_assert_msg(!strcmp(buf_text(&after), row->after ? row->after : row->before), "%s: %s",

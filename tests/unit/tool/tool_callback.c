@@ -24,6 +24,7 @@ START_TEST(valid_settings)
         {"https://a/oauth_callback", "a.", true, true, "/oauth_callback", NULL},
         {"https://a/oauth_callback", "", true, true, "/oauth_callback", NULL},
     };
+
     FOR_EACH (row, rows) {
         struct callback callback = {0};
         ck_row(!callback_locate(&callback, row->name, row->host, row->secure));
@@ -50,6 +51,7 @@ START_TEST(invalid_settings)
                 {"a/oauth_callback"},
                 {"http://oauth_callback"},
                 {"javascript://a/oauth_callback"}};
+
     FOR_EACH (row, rows) {
         struct callback callback = {0};
         ck_row(callback_locate(&callback, row->name, "a", false));

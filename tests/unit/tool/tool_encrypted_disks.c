@@ -63,6 +63,7 @@ START_TEST(a_start_may_need_the_declaration)
         {"a new disk", REFUSED, .exists = true, .needs_encryption = true, .adds_disk = true},
         {"a declared disk", STARTS, .option = "true", .needs_encryption = true, .adds_disk = true},
     };
+
     FOR_EACH (row, rows) {
         struct server_options options = {
             .given = give(row->option), .environment = give(*row->variable ? row->variable : NULL)};
@@ -75,10 +76,12 @@ START_TEST(a_start_may_need_the_declaration)
         members.needs_encryption = row->needs_encryption;
         members.disks[1].initialized = !row->adds_disk;
         messages = 0;
+
         bool starts = variables_apply(&machine) && encrypted_disks_check_variables(&machine) &&
                       encrypted_disks_check_new(&machine);
         ck_row(starts == (row->expected != REFUSED));
         ck_row(messages == (row->expected != STARTS));
+
         given_free(options.given);
         given_free(options.environment);
         given_free(machine.volume_lines);

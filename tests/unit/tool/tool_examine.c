@@ -284,6 +284,7 @@ START_TEST(files_give_their_findings)
     const struct option_list all = {(char **)(void *)volume_names, 4}, last = {all.items + 3, 1};
     struct inventory *inventory;
     OK(inventory_new(&inventory, &all, &last));
+
     for (const struct row *row = rows; row < rows + COUNT(rows); row++) {
         SCOPED_BUF text = BUF_INIT;
         SCOPED_RECORD record = record_from(row->record);
@@ -294,6 +295,7 @@ START_TEST(files_give_their_findings)
         compare_row(row->name, buf_text(&text) + (text.len > 0), row->findings);
         scan_group_free(&found);
     }
+
     inventory_free(inventory);
     ck_assert_uint_eq(wrong_rows, 0);
 }

@@ -355,6 +355,7 @@ START_TEST(scans_give_their_entries)
         history.store = describe_entry;
         history.report_uncertain = describe_uncertain;
         history.has_exclusions = row->has_exclusions;
+
         for (size_t i = 0; row->scan[i].key; i++) {
             SCOPED_RECORD home = record_from(row->scan[i].home);
             SCOPED_RECORD alternate = record_from(row->scan[i].alternate);
@@ -365,11 +366,13 @@ START_TEST(scans_give_their_entries)
             add_files(&group, row->scan[i].files);
             OK(history_add(&history, &group, row->has_index ? &earlier : NULL, &got));
         }
+
         OK(history_finish(&history, ST_OK));
         compare_row(row->name, buf_text(&stored) + (stored.len > 0), row->entries);
         ck_assert_msg(history.lost_count == row->lost, "%s: wrong number of losses", row->name);
         end();
     }
+
     ck_assert_uint_eq(wrong_rows, 0);
 }
 END_TEST

@@ -14,6 +14,7 @@ START_TEST(a_key_is_read_exactly_or_marked)
         struct buf text = BUF_INIT;
         struct page page;
         struct page_entry entry;
+
         for (size_t i = 0; i < len; i++)
             key[i] = (char)(rand_r(&seed) % 255 + (round % 5 != 0));
         buf_adds(&text, "<ListBucketResult><IsTruncated>false</IsTruncated><Contents><Key>");
@@ -21,10 +22,14 @@ START_TEST(a_key_is_read_exactly_or_marked)
         buf_adds(
             &text,
             "</Key><Size>7</Size></Contents><EncodingType>url</EncodingType></ListBucketResult>");
+
+        /* A key is marked if it is empty, too long, or has a NUL. */
         ck_assert(page_parse(&page, text.data, text.len) && page_next(&page, &entry));
         ck_assert(entry.is_storable == (len && len <= KEY_MAX && strlen(key) == len));
         ck_assert(!entry.is_storable || !strcmp(entry.key, key));
         page_free(&page);
+
+        /* A truncated page is refused. */
         ck_assert(!page_parse(&page, text.data, (size_t)rand_r(&seed) % text.len));
         page_free(&page);
         buf_free(&text);

@@ -65,11 +65,15 @@ START_TEST(the_flags_give_the_state)
     expect(INDEX_STATE_OWN);
     reset(NULL, 0, true);
     expect(INDEX_STATE_DETACHED);
+
+    /* A member's index is detached unless it belongs to the cluster's log. */
     for (size_t i = 0; i < LOGS; i++) {
         reset(new_roster(ROSTER_CLUSTER, LOG, "self"), logs[i], false);
         expect(logs[i] == LOG ? INDEX_STATE_OWN : INDEX_STATE_DETACHED);
         members.index_is_copy = true;
         expect(logs[i] == LOG ? INDEX_STATE_COPY : INDEX_STATE_DETACHED);
+
+        /* A pending rebuild and a takeover override that. */
         members.needs_rebuild = true;
         expect(INDEX_STATE_LOST);
         members.takes_over = true;
@@ -83,16 +87,22 @@ START_TEST(a_sole_master_rebuilds_and_is_later_outranked)
     reset(new_roster(ROSTER_SINGLE, LOG, "self"), LOG, false);
     index_state_give_up(&members);
     expect(INDEX_STATE_LOST);
+
+    /* A rebuilt index is detached until it follows a roster. */
     index_state_finish_rebuild(&members);
     expect(INDEX_STATE_DETACHED);
     index_state_follow_roster(&machine, new_roster(ROSTER_FORMING, LOG + 1, "self"));
     expect(INDEX_STATE_OWN);
     ck_assert_int_eq(machine.absence, ABSENCE_NONE);
+
+    /* When another machine becomes the master, this one is outranked. */
     index_state_follow_roster(&machine, new_roster(ROSTER_SINGLE, LOG + 2, "other"));
     expect(INDEX_STATE_DETACHED);
     ck_assert_int_eq(machine.absence, ABSENCE_OUTRANKED);
     index_state_follow_roster(&machine, new_roster(ROSTER_SINGLE, LOG + 3, "other"));
     ck_assert_int_eq(machine.absence, ABSENCE_OUTRANKED);
+
+    /* If the index was detached already, the machine is only left out. */
     machine.absence = ABSENCE_NONE;
     index_state_follow_roster(&machine, new_roster(ROSTER_SINGLE, LOG + 4, "other"));
     ck_assert_int_eq(machine.absence, ABSENCE_LEFT_OUT);
@@ -161,21 +171,26 @@ START_TEST(no_record_and_no_roster_causes_an_abort)
     for (unsigned n = 0; n < RECORDS; n++) {
         load_nth_record(n);
         index_state_give_up(&members);
+
         load_nth_record(n);
         index_state_set_lost(&members, true);
         load_nth_record(n);
         index_state_set_lost(&members, false);
+
         load_nth_record(n);
         index_state_finish_rebuild(&members);
         ck_assert(!(index_state_of(&members) & (INDEX_STATE_LOST | INDEX_STATE_TAKING_OVER)));
+
         load_nth_record(n);
         index_state_begin_log(&members, members.roster ? members.roster : nth_roster(0), LOG + 2);
         ck_assert(index_state_is_in_log(&members));
+
         load_nth_record(n);
         if (members.roster) {
             index_state_begin_copy(&members);
             index_state_cancel_copy(&members);
         }
+
         for (unsigned next = 0; next < ROSTERS; next++) {
             load_nth_record(n);
             index_state_follow_roster(&machine, nth_roster(next));

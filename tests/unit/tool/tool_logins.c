@@ -63,6 +63,7 @@ START_TEST(a_login_ends_with_its_access_key_or_after_12_hours)
                 {"a session of a minute", 65000, 65000},
                 {"a session of a day", 86405000, 43205000},
                 {"an expired session", 1000, 5000}};
+
     struct logins *logins = logins_new();
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct login login = {.key.expires_ms = rows[i].expires_ms};

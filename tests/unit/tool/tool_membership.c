@@ -115,10 +115,12 @@ START_TEST(records_survive_and_truncated_ones_are_refused)
         struct buf text = BUF_INIT;
         struct membership *record = random_record();
         membership_format(record, record->disks[0].id, &text);
+
         struct membership *parsed = membership_parse(text.data, text.len, self, &why);
         ck_assert_msg(parsed, "%s", why);
         ck_assert_str_eq(self, record->disks[0].id);
         assert_same_record(record, parsed);
+
         ck_assert_ptr_null(membership_parse(text.data, below((unsigned)text.len - 1), self, &why));
         ck_assert_str_eq(why, "it is corrupt");
         membership_free(record);
@@ -200,12 +202,14 @@ START_TEST(incomplete_and_newer_tokens_are_refused)
         {"too many replicas", "\"replicas\"", "\"replicas\":1000,\"x\"", "not a complete"},
         {"an invalid roster", "{", "{\"roster\":1,", "not a complete"},
     };
+
     FOR_EACH (row, rows) {
         struct token token;
         SCOPED_BUF text = BUF_INIT;
         random_token(&token);
         token_format(&token, &text);
         token_free(&token);
+
         replace(&text, row->from, row->to);
         assert_cause(row->name, token_parse(&token, text.data, text.len), row->cause);
         token_free(&token);

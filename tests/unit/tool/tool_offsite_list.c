@@ -137,6 +137,7 @@ START_TEST(a_file_is_faulty_only_if_the_list_proves_it)
         {"- read-other", FILE_UNCHECKED},
         {"u", FILE_UNCHECKED},
     };
+
     FOR_EACH (row, rows) {
         const struct list_entry entry = entry_of(row->name);
         ck_row(entry_judge(&entry) == row->verdict);

@@ -58,6 +58,7 @@ START_TEST(a_token_needs_valid_members)
         {STORE, "a:1", "k", "", false},     {STORE, "a:1", "k k", "s", false},
         {STORE, "a:1", "k", "s\\n", false},
     };
+
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         SCOPED_BUF json = BUF_INIT, text = BUF_INIT;
         buf_addf(
@@ -82,6 +83,7 @@ START_TEST(a_target_has_one_spelling)
         {"s3://copy", ""},
         {"", ""},
     };
+
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         SCOPED_BUF path = BUF_INIT;
         ck_assert(offsite_target_normalize(cases[i][0], &path) == (*cases[i][1] != 0));
@@ -113,6 +115,7 @@ START_TEST(a_target_is_empty_or_a_copy_of_the_store)
         {"stray folders take-over", MARKER_OF_OTHER_STORE, TARGET_HAS_OTHER_FILES},
         {"folders configured take-over", MARKER_OF_OTHER_STORE, TARGET_USABLE},
     };
+
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         const char *words = cases[i].facts;
         const struct target_facts facts = {.marker = cases[i].marker,

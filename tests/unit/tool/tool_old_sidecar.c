@@ -25,6 +25,7 @@ START_TEST(values_are_compared)
         {"another ACL", ACL("bob"), ACL("ann"), true},
         {"a revoked ACL has returned", ACL("ann"), "", true},
     };
+
     FOR_EACH (row, rows)
         ck_assert_msg(old_sidecar_lacks_access(row->ours, row->theirs) == row->lacks, "%s",
                       row->name);

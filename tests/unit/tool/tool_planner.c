@@ -75,10 +75,12 @@ START_TEST(any_readable_roster_leads_to_a_readable_one)
     static struct machine machine = {.members = &members};
     bool seen[MODES][MODES] = {{false}}, has_moved_seat = false;
     set_id(members.machine, 0);
+
     for (unsigned round = 0; round < ROUNDS; round++) {
         const struct roster *old = members.roster = random_roster(&members.volumes);
         if (!old)
             continue;
+
         SCOPED_STATUS status = {0};
         ck_assert(store_status_take(&status, random_status()));
         struct roster *next = roster_copy(old);
@@ -86,14 +88,18 @@ START_TEST(any_readable_roster_leads_to_a_readable_one)
         planner_decide(&(struct planner){0}, &machine, &status, next);
         struct roster *stored = roster_copy(next);
         ck_assert(stored);
+
         seen[old->mode][next->mode] = true;
         has_moved_seat |=
             old->mode == ROSTER_CLUSTER && memcmp(old->seats, next->seats, sizeof old->seats) != 0;
+
         roster_free(stored);
         roster_free(next);
         roster_free(members.roster);
     }
     member_volumes_free(&members.volumes);
+
+    /* The random rosters have covered the main transitions. */
     ck_assert(seen[ROSTER_SINGLE][ROSTER_FORMING] && seen[ROSTER_FORMING][ROSTER_SINGLE]);
     ck_assert(seen[ROSTER_CLUSTER][ROSTER_DISSOLVING] && has_moved_seat);
 }

@@ -69,6 +69,7 @@ START_TEST(a_deny_gains_actions_and_an_allow_loses_them)
         {NOT_TO("*Object*" AND "*Bucket*" AND "*Part*" AND "*tion"), "AbortMultipartUpload",
          "AbortMultipartUpload"},
     };
+
     FOR_EACH (row, rows) {
         SCOPED_BUF from = BUF_INIT, to = BUF_INIT;
         buf_addf(&from, ALLOW(ANYONE "%s" OBJECTS) DENY(ANYONE "%s" OBJECTS), row->actions,
@@ -116,6 +117,7 @@ START_TEST(a_wildcard_allows_only_what_minio_has)
                                            "LifecycleConfiguration",
                                            "EncryptionConfiguration",
                                            "ReplicationConfiguration"};
+
     SCOPED_BUF list = BUF_INIT, to = BUF_INIT;
     buf_adds(&list, "DeleteBucketPolicy");
     FOR_EACH (name, names)
@@ -162,12 +164,15 @@ START_TEST(a_condition_keeps_minios_result_for_an_absent_key)
     static const char *const about_sender[] = {"aws:username",      "aws:userid",
                                                "aws:principaltype", "s3:signatureversion",
                                                "s3:signatureAge",   "s3:authType"};
+
     FOR_EACH (row, rows) {
         SCOPED_BUF from = BUF_INIT, to = BUF_INIT;
         buf_addf(&from, ALLOW(READ OBJECTS WHEN("%s")), row->from);
         buf_addf(&to, ALLOW(READ OBJECTS WHEN("%s")), or_else(row->to, row->from));
         expect(&(struct row){row->from, from.data, to.data, .trusts_source_ip = true});
     }
+
+    /* A condition on the sender's identity is limited to anonymous clients. */
     FOR_EACH (key, about_sender) {
         SCOPED_BUF from = BUF_INIT, to = BUF_INIT;
         buf_addf(&from, ALLOW(READ OBJECTS WHEN("'StringEquals':{'%s':'a'}," SOURCE)), *key);
@@ -230,6 +235,7 @@ START_TEST(a_statement_never_allows_more_than_on_minio)
         {"a variable in a Deny", DENY(WRITE ON("b/${aws:Referer}")),
          DENY(WRITE ",'Resource':'*'" IF_UNSIGNED), .note = "denies more"},
     };
+
     FOR_EACH (row, rows)
         expect(row);
 }
@@ -259,6 +265,7 @@ START_TEST(both_keys_for_tags_test_the_tags_that_minio_tests)
          .note = "copy-source"},
         {"an upload that tests the source", .from = ALLOW(WRITE OBJECTS WHEN(SOURCE "," SENT))},
     };
+
     FOR_EACH (row, rows)
         expect(row);
 }
@@ -293,6 +300,7 @@ START_TEST(an_allow_that_depends_on_addresses_is_withheld)
          ALLOW(WRITE OBJECTS) DENY(WRITE OBJECTS WHEN(LOCAL ",'Null':{'aws:Referer':true}")),
          .to = ALLOW(WRITE OBJECTS)},
     };
+
     FOR_EACH (row, rows)
         expect(row);
 }
@@ -376,6 +384,7 @@ START_TEST(the_refusals_of_anonymous_requests_are_named)
         {ALLOW(ANYONE TO("GetBucket*") ON("b")), "ACLs"},
         {ALLOW(LIST ON("b") PROVIDED("Null", "s3:versionid", "false")), "versions"},
     };
+
     FOR_EACH (row, rows)
         expect_warnings(row, false);
 }
@@ -421,6 +430,7 @@ START_TEST(the_refusals_of_a_users_requests_are_named)
         {DENY(READ OBJECTS PROVIDED("Null", "s3:max-keys", "true")), ""},
         {DENY(READ OBJECTS PROVIDED("NumericNotEquals", "s3:max-keys", "1")), "lack"},
     };
+
     FOR_EACH (row, rows)
         expect_warnings(row, true);
 }

@@ -63,6 +63,7 @@ START_TEST(lines_of_progress)
         {{"x", "y", 1, 100, -1, 1000}, "x: 1 of 100 y (1 %), 1/s, 1:39 left"},
         {{"x", "y", 0, 100, -1, 1000}, "x: 0 of 100 y (0 %), 0/s"},
     };
+
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct buf out = BUF_INIT;
         progress_text(&out, &rows[i].figures);

@@ -71,6 +71,7 @@ START_TEST(public_downloads_are_recognized_and_closed)
          ALLOW(ANYONE DOWNLOADS PROVIDED("StringEquals", "aws:username", "Anonymous")), false,
          NULL},
     };
+
     FOR_EACH (row, rows) {
         SCOPED_JSON *policy = parse(row->statements);
         SCOPED_BUF opened = BUF_INIT;
@@ -82,9 +83,13 @@ START_TEST(public_downloads_are_recognized_and_closed)
         buf_addf(&opened, "%s%s", row->statements, row->is_public ? "" : OWN);
         expect_change(row->name, policy, true, opened.data);
     }
+
+    /* The new statement gets no Sid if another statement has larder's. */
     SCOPED_JSON *edited = parse(DENY(OWN_ID USER("ann") DOWNLOADS));
     expect_change("a taken Sid", edited, true,
                   DENY(OWN_ID USER("ann") DOWNLOADS) ALLOW(",'Principal':'*'" DOWNLOADS));
+
+    /* A bucket without a policy can be opened and closed. */
     expect_change("no policy", NULL, true, OWN);
     expect_change("no policy", NULL, false, "");
 }
@@ -106,6 +111,7 @@ START_TEST(a_deny_stays_and_may_shut_the_bucket)
         {DENY(ANYONE DOWNLOADS IF_LOCAL), false},
         {DENY(ANYONE TO("GetObject") ON("b/private/*")), false},
     };
+
     FOR_EACH (row, rows) {
         SCOPED_BUF statements = BUF_INIT;
         buf_addf(&statements, OPEN "%s", row->deny);
@@ -141,6 +147,7 @@ START_TEST(the_statements_that_matter_are_described)
          "This removes public reads from the policy statement at position 2.\n"},
         {RULES_REPLACED, true, OPEN, ""},
     };
+
     FOR_EACH (row, rows) {
         SCOPED_JSON *policy = parse(row->statements);
         SCOPED_BUF text = BUF_INIT;

@@ -84,6 +84,7 @@ START_TEST(the_newest_version_wins_and_older_ones_are_garbage)
     copy(2, 0, MD5_A);
     copy(0, 77, MD5_B);
     copy(1, 77, MD5_B);
+
     chooses("01");
     ck_assert_uint_eq(got.record.generation, 77);
     ck_assert_str_eq(got.record.md5, MD5_B);
@@ -333,6 +334,8 @@ START_TEST(what_was_written_after_the_tombstone_lives)
     copy(2, 6, MD5_B);
     tombstone(0, 3);
     tombstone(1, 5);
+
+    /* The newer version lives. The newest tombstone is kept, and the deleted version is garbage. */
     chooses("012");
     ck_assert_int_eq(got.record.state, KEY_LIVE);
     ck_assert_uint_eq(got.record.generation, 6);

@@ -147,6 +147,8 @@ START_TEST(unsealed_fragments_stay_unless_deleted_or_replicated)
     unseal(add_fragment(two_one, 1, 5, MD5_A));
     unseal(add_fragment(two_one, 3, 5, MD5_A));
     (void)add_copy(0, _i == 0 ? 5 : 4, MD5_A);
+
+    /* The version has a replica, or was deleted, or exists only as these fragments. */
     if (_i == 0) {
         expect(MD5_A, 1, 2);
     } else if (_i == 1) {
@@ -285,6 +287,8 @@ START_TEST(no_mixture_loses_a_sealed_fragment)
         if (round % 3)
             know(round % 3 == 1 ? two_one : NO_CODE, round % 2 ? 5 : 0);
         run();
+
+        /* An intact, sealed fragment is in the record unless it is superseded or in conflict. */
         for (size_t i = 0; i < group.files.count; i++) {
             const struct scan_file *file = &group.files.items[i];
             if (!file->has_manifest || file->size != file->expected ||
@@ -297,6 +301,7 @@ START_TEST(no_mixture_loses_a_sealed_fragment)
                       ~record_bad_bits(&got.record));
             ck_assert_str_eq(record_file_md5(&got.record, file->label), file->md5);
         }
+
         teardown();
         setup();
     }

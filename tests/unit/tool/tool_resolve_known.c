@@ -340,10 +340,14 @@ START_TEST(only_a_newer_file_displaces_a_version_in_doubt)
         unseen = "c:1";
     else
         add_mark(&group.quarantined, 2, 900);
+
+    /* A file from before the backup leaves the record alone. */
     add_copy(0, 7, MD5_B)->created = BEFORE;
     reconcile();
     ck_assert_int_eq(got.change, RESOLVE_KEPT);
     record_free(&got.record);
+
+    /* A file from after the backup replaces the version, although its generation is lower. */
     group.files.items[0].created = AFTER;
     reconcile();
     ck_assert_int_eq(got.change, RESOLVE_OVERWRITTEN);

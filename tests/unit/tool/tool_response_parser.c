@@ -73,6 +73,7 @@ START_TEST(whole_answers)
         {"HTTP/1.1 204 No Content\r\n\r\nmore", "", 4, 204, false, false},
         {"HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nabcd", "abc", 1, 200, false, false},
     };
+
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
         check_answer(rows[i].text, rows[i].to_head, rows[i].ends, RESPONSE_DONE, rows[i].status,
                      rows[i].content, rows[i].behind);
@@ -93,6 +94,7 @@ START_TEST(broken_answers)
         "HTTP/1.1 200 OK\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\n",
         "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nxyz\r\n",
     };
+
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
         check_answer(bad[i], false, false, RESPONSE_BAD, 0, "", 0);
 }
@@ -102,20 +104,27 @@ END_TEST
 START_TEST(answers_that_are_cut_off)
 {
     struct response_parser answer = {.on_body = keep};
+
+    /* The connection ends within the body, within the head, or before the first byte. */
     feed(&answer, "HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nab", 7, false, true);
     ck_assert(answer.state == RESPONSE_BAD && answer.truncated && answer.begun && !answer.reusable);
     feed(&answer, "HTTP/1.1 200 OK\r\nContent-Le", 7, false, true);
     ck_assert(answer.state == RESPONSE_BAD && answer.truncated && answer.begun);
     feed(&answer, "", 1, false, true);
     ck_assert(answer.state == RESPONSE_BAD && answer.truncated && !answer.begun);
+
+    /* A malformed response and one that ends with its connection are not truncated. */
     feed(&answer, "SSH-2.0-x\r\n\r\n", 7, false, true);
     ck_assert(answer.state == RESPONSE_BAD && !answer.truncated);
     feed(&answer, "HTTP/1.0 200 OK\r\n\r\nto the end", 7, false, true);
     ck_assert(answer.state == RESPONSE_DONE && !answer.truncated && !answer.reusable);
+
+    /* Bytes after a complete response make it malformed. */
     feed(&answer, "HTTP/1.1 204 No Content\r\n\r\n", 7, false, false);
     ck_assert(answer.state == RESPONSE_DONE && answer.reusable);
     response_parser_fail(&answer); /* The caller does this if further bytes arrive. */
     ck_assert(answer.state == RESPONSE_BAD && !answer.truncated && !answer.reusable);
+
     response_parser_free(&answer);
     buf_free(&body);
 }
@@ -148,15 +157,19 @@ START_TEST(the_fields_of_an_answer)
          "HTTP/1.1 302 Found\r\nLocation: http://a:1/b\r\nCONTENT-MD5:\t0123 \r\n"
          "Connection: close\r\nContent-Length: 0\r\n\r\n",
          7, false, false);
+
     ck_assert_int_eq(answer.state, RESPONSE_DONE);
     ck_field(&answer, "location", "http://a:1/b");
     ck_field(&answer, "Content-MD5", "0123");
     ck_assert(!answer.reusable);
+
+    /* The next response keeps nothing of the previous one. */
     feed(&answer, "HTTP/1.1 200 OK\r\nContent-Length: 12\r\n\r\n", 100, true, false);
     ck_assert(answer.reusable);
     ck_field(&answer, "Location", "-");
     ck_assert_uint_eq(answer.length, 12); /* The response to a HEAD has a length too. */
     ck_assert_uint_eq(answer.received, 0);
+
     response_parser_free(&answer);
     buf_free(&body);
 }
@@ -173,11 +186,13 @@ START_TEST(a_body_may_be_thrown_away)
     ck_assert_int_eq(answer.state, RESPONSE_DONE);
     ck_assert_uint_eq(response_parser_left(&answer), 0);
     ck_assert_uint_eq(answer.received, 10);
+
     /* The bytes between chunks must be read. */
     feed(&answer, "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\na\r\nab", 100, false,
          false);
     ck_assert_int_eq(answer.state, RESPONSE_BODY);
     ck_assert_uint_eq(response_parser_left(&answer), 0);
+
     response_parser_free(&answer);
     buf_free(&body);
 }

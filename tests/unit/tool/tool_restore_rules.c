@@ -37,6 +37,7 @@ START_TEST(only_what_has_an_effect_is_saved)
         {"a shared ACL", "acl", ACL(OWNER, GRANT("ann") GRANT("bob")), ACL("", GRANT("bob"))},
         {"a policy", "policy", "{ }\n", "{ }\n"},
     };
+
     FOR_EACH (row, rows) {
         SCOPED_JSON *saved = bucket_with(row->setting, row->document);
         ck_row(!strcmp(string_member(saved, row->setting), row->saved));
@@ -86,6 +87,7 @@ START_TEST(missing_protection_is_found)
         {"the same block", "publicAccessBlock", BLOCK("true"), BLOCK("true"), false},
         {"an idle block", "publicAccessBlock", BLOCK("false"), "", false},
     };
+
     FOR_EACH (row, rows) {
         SCOPED_JSON *saved = bucket_with(row->setting, row->saved);
         SCOPED_JSON *present = bucket_with(row->setting, row->present);
@@ -138,6 +140,7 @@ START_TEST(a_file_is_understood_completely_or_refused)
         {"[{\"bucket\":\"docs\",\"cors\":\"<a>\"}]", false},
         {"[{\"bucket\":\"docs\",\"policy\":{}}]", false},
     };
+
     FOR_EACH (row, rows) {
         SCOPED_JSON *list = restore_parse_settings(row->name, strlen(row->name));
         ck_row((list != NULL) == row->is_valid);

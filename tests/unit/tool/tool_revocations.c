@@ -23,6 +23,7 @@ START_TEST(a_secret_asks_for_a_new_ca)
         {"openssl was missing", NEW_CA_PREFIX "\n", CA_SECRET_TOO_SHORT},
         {"white space does not count", NEW_CA_PREFIX HALF "0123456789abcde\n", CA_SECRET_TOO_SHORT},
     };
+
     FOR_EACH (row, rows)
         ck_row(revocations_find_request(&TEXT(row->secret)) == row->request);
 }
@@ -33,6 +34,7 @@ START_TEST(a_token_is_revoked_with_its_secret_or_its_ca)
     SCOPED_BUF old_ca = BUF_INIT, new_ca = BUF_INIT, no_ca = BUF_INIT, keys = BUF_INIT;
     ck_assert(certificates_create_ca(HALF, &old_ca, &keys) &&
               certificates_create_ca(HALF, &new_ca, &keys));
+
     const struct {
         const char *name, *secret;
         const struct buf *ca;
@@ -44,12 +46,15 @@ START_TEST(a_token_is_revoked_with_its_secret_or_its_ca)
         {"the former secret, saved again", " old\r\n", &new_ca, true},
         {"an even older secret with the former CA", "older", &old_ca, true},
     };
+
+    /* The current secret and the current CA are never added to the list. */
     struct revocations list = {0};
     revocations_add(&list, &TEXT("old\n"), &TEXT("new"));
     revocations_add(&list, &TEXT("new\r\n"), &TEXT("new"));
     revocations_add_ca(&list, &old_ca, &new_ca);
     revocations_add_ca(&list, &new_ca, &new_ca);
     revocations_add_ca(&list, &no_ca, &new_ca);
+
     FOR_EACH (row, rows) {
         const struct token token = {.secret = TEXT(row->secret), .ca = *row->ca};
         ck_row(token_is_revoked(&token, &list) == row->is_revoked);
@@ -60,6 +65,8 @@ END_TEST
 START_TEST(a_full_list_forgets_the_oldest)
 {
     struct revocations list = {0};
+
+    /* A repeated merge adds nothing, so only the last secret displaces the first. */
     for (int i = 0; i <= REVOCATIONS_MAX; i++) {
         struct revocations other = {0};
         SCOPED_BUF secret = BUF_INIT;
@@ -70,6 +77,7 @@ START_TEST(a_full_list_forgets_the_oldest)
         ck_assert(revocations_have(&list, &secret));
         ck_assert(revocations_have(&list, &TEXT("0")) == (i < REVOCATIONS_MAX));
     }
+
     ck_assert(revocations_have(&list, &TEXT("1")));
 }
 END_TEST
@@ -87,6 +95,7 @@ START_TEST(the_stored_list_is_checked)
         {"half a fingerprint", "{\"revoked\":\"01234567\"}", false, false},
         {"no hex digits", "{\"revoked\":\"0123456789abcdeg\"}", false, false},
     };
+
     FOR_EACH (row, rows) {
         struct revocations list = {0};
         SCOPED_JSON *json = json_parse(row->json, strlen(row->json), NULL);

@@ -76,19 +76,24 @@ START_TEST(keys_come_in_bytewise_order_with_all_that_is_theirs)
     put("/\xff", 0, 0);
     mark(SCAN_TOMBSTONE, "/c", 1, 1);
     ck_assert_int_eq(scan_flush(scan), ST_OK);
+
     struct scan_reader *reader = scan_reader_new(scan);
     struct scan_group group = {0};
+
+    /* A key's files are ordered by generation, and then by location. */
     expect(reader, &group, "/a", 3, 1);
     ck_assert_uint_eq(group.files.items[0].generation, 0);
     ck_assert_str_eq(group.files.items[1].location, locations[1].name);
     ck_assert_str_eq(group.files.items[2].location, locations[3].name);
     ck_assert_uint_eq(group.tombstones.items[0].generation, 6);
     ck_assert_str_eq(group.tombstones.items[0].location, locations[4].name);
+
     expect(reader, &group, "/a\x01", 1, 0);
     expect(reader, &group, "/a/b", 1, 0);
     expect(reader, &group, "/b", 1, 0);
     expect(reader, &group, "/c", 0, 1);
     expect(reader, &group, "/\xff", 1, 0);
+
     ck_assert_int_eq(scan_next(reader, &group), ST_NOT_FOUND);
     scan_group_free(&group);
     scan_reader_free(reader);
@@ -108,10 +113,12 @@ START_TEST(everything_of_a_file_comes_back)
                                    .md5 = "0123456789abcdef0123456789abcdef"};
     ck_assert_int_eq(scan_add(scan, SCAN_FILE, &key, 2, &file), ST_OK);
     ck_assert_int_eq(scan_flush(scan), ST_OK);
+
     struct scan_reader *reader = scan_reader_new(scan);
     struct scan_group group = {0};
     ck_assert_int_eq(scan_lookup(reader, &key, &group), ST_OK);
     ck_assert_uint_eq(group.files.count, 1);
+
     const struct scan_file *back = &group.files.items[0];
     ck_assert_uint_eq(back->generation, file.generation);
     ck_assert_uint_eq(back->size, file.size);
@@ -122,6 +129,7 @@ START_TEST(everything_of_a_file_comes_back)
     ck_assert_int_eq(back->naming, file.naming);
     ck_assert(back->has_expected && back->unlinked);
     ck_assert_str_eq(back->md5, file.md5);
+
     scan_group_free(&group);
     scan_reader_free(reader);
 }
@@ -136,13 +144,16 @@ START_TEST(what_is_in_quarantine)
     mark(SCAN_QUARANTINED, "/q", 5, 3);
     put("/r", 9, 1);
     ck_assert_int_eq(scan_flush(scan), ST_OK);
+
     struct scan_reader *reader = scan_reader_new(scan);
     expect(reader, &group, "/q", 0, 0);
     ck_assert_uint_eq(group.quarantined.count, 3);
     ck_assert_uint_eq(group.quarantined.items[2].generation, 300);
     ck_assert_str_eq(group.quarantined.items[2].location, locations[1].name);
+
     expect(reader, &group, "/r", 1, 0);
     ck_assert_uint_eq(group.quarantined.count, 0);
+
     scan_reader_free(reader);
     scan_group_free(&group);
 }
@@ -154,15 +165,19 @@ START_TEST(a_lookup_finds_just_its_key)
     put("/ab", 0, 0);
     put("/a", 1, 0);
     ck_assert_int_eq(scan_flush(scan), ST_OK);
+
     struct scan_reader *reader = scan_reader_new(scan);
     struct scan_group group = {0};
     struct key key = make_key("/a", 2);
     ck_assert_int_eq(scan_lookup(reader, &key, &group), ST_OK);
     ck_assert_uint_eq(group.files.count, 2);
+
+    /* A key that has no entries gets an empty group. */
     key = make_key("/aa", 3);
     ck_assert_int_eq(scan_lookup(reader, &key, &group), ST_OK);
     ck_assert_uint_eq(group.files.count, 0);
     ck_assert_str_eq(group.key.bytes, "/aa");
+
     scan_group_free(&group);
     scan_reader_free(reader);
 }
@@ -182,6 +197,7 @@ START_TEST(many_keys)
         ck_assert_int_eq(scan_add(scan, SCAN_FILE, &key, 2, &file), ST_OK);
     }
     ck_assert_int_eq(scan_flush(scan), ST_OK);
+
     struct scan_reader *reader = scan_reader_new(scan);
     struct scan_group group = {0};
     struct key last = {.len = 0};
@@ -192,6 +208,7 @@ START_TEST(many_keys)
         files += group.files.count;
     }
     ck_assert_uint_eq(files, COUNT);
+
     scan_group_free(&group);
     scan_reader_free(reader);
 }
@@ -206,6 +223,8 @@ START_TEST(suspects_are_a_list_of_their_own)
     ck_assert_int_eq(scan_add_suspect(scan, &a), ST_OK);
     ck_assert_int_eq(scan_add_suspect(scan, &b), ST_OK);
     ck_assert_int_eq(scan_flush(scan), ST_OK);
+
+    /* The suspects come in order, and each comes once. */
     struct scan_reader *reader = scan_reader_new(scan);
     struct key key;
     ck_assert_int_eq(scan_next_suspect(reader, &key), ST_OK);
@@ -214,6 +233,8 @@ START_TEST(suspects_are_a_list_of_their_own)
     ck_assert_str_eq(key.bytes, "/b");
     ck_assert_int_eq(scan_next_suspect(reader, &key), ST_NOT_FOUND);
     scan_reader_free(reader);
+
+    /* They do not appear among the files. */
     struct scan_group group = {0};
     reader = scan_reader_new(scan);
     expect(reader, &group, "/c", 1, 0);
@@ -237,6 +258,7 @@ START_TEST(an_interrupted_run_is_begun_anew)
 {
     put("/old", 0, 0);
     ck_assert_int_eq(scan_flush(scan), ST_OK);
+
     pid_t child = fork();
     ck_assert_int_ge(child, 0);
     char other[100];
@@ -250,11 +272,14 @@ START_TEST(an_interrupted_run_is_begun_anew)
     int status;
     ck_assert_int_eq(waitpid(child, &status, 0), child);
     ck_assert_int_eq(status, 0);
+
+    /* The next run can open what the child has left, and finds it empty. */
     struct scan *again;
     ck_assert_int_eq(scan_open(&again, other, locations, LOCATIONS), ST_OK);
     struct scan_reader *reader = scan_reader_new(again);
     struct scan_group group = {0};
     ck_assert_int_eq(scan_next(reader, &group), ST_NOT_FOUND);
+
     scan_group_free(&group);
     scan_reader_free(reader);
     scan_discard(again);

@@ -76,6 +76,7 @@ START_TEST(each_obstacle_is_found)
             .min_replicas = row->writes_one ? 1 : 2,
             .restored = row->is_restored,
             .partial = row->is_partial};
+
         ck_row(stop_rules_obstacle(&store, &machine, &last) == row->expected);
     }
 }
@@ -94,6 +95,7 @@ START_TEST(the_other_members_of_etcd_must_form_a_quorum)
         {"etcd elects a leader", SEAT_DOWN, SEAT_DOWN, SEAT_DOWN, STOP_CRITICAL},
         {"the machine has no member", SEAT_NONE, SEAT_UP, SEAT_DOWN, STOP_NONE},
     };
+
     FOR_EACH (row, rows) {
         struct status_machine machines[] = {{.address = "a:3000", .etcd = row->own},
                                             {.address = "b:3000", .etcd = row->second},
@@ -141,6 +143,7 @@ START_TEST(a_scrub_is_needed_without_a_spare_fragment)
         {"replicas", "aabc", "off", 1, 1, false},
         {"a dead machine", "--bc", "4+2", 0, 0, false},
     };
+
     FOR_EACH (row, rows) {
         struct departure store = store_of(row->layout);
         store.status.erasure.code = row->code;

@@ -32,6 +32,7 @@ START_TEST(every_break_ends_the_proof)
         {"an unfinished reconciliation", "s", "e", 7, 7, 0, 50, 0, true, NEVER},
         {"an earlier release", "s", "e", 7, 7, .since = NEVER},
     };
+
     FOR_EACH (row, rows) {
         const struct owner owner = {.store = "s", .epoch = {"e", row->on_disk}};
         SCOPED_BUF text = BUF_INIT;
@@ -59,6 +60,7 @@ START_TEST(the_file_must_be_inside_the_span)
         {"after the departure", {10, 20}, 21, 15, false},
         {"no attributes and no owner", {0, 0}, 0, 15, false},
     };
+
     FOR_EACH (row, rows) {
         const struct scan_file file = {.created = row->created, .modified = row->modified};
         ck_row(unbroken_covers(row->span, &file) == row->is_covered);

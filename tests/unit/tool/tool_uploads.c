@@ -30,13 +30,17 @@ START_TEST(an_abandoned_upload_is_aborted)
     char data[8];
     pthread_t feeder;
     void *accepted;
+
     ck_assert_int_eq(pthread_create(&feeder, NULL, feed_first_piece, all), 0);
     ck_assert_int_eq(upload_read(upload, data, sizeof data), 3);
     ck_assert_mem_eq(data, "abc", 3);
     ck_assert_int_eq(pthread_join(feeder, &accepted), 0);
     ck_assert_ptr_nonnull(accepted);
+
+    /* When no second piece arrives, the read fails and a late piece is refused. */
     ck_assert_int_eq(upload_read(upload, data, sizeof data), -1);
     ck_assert_int_eq(feed(all, 3), UPLOAD_UNKNOWN);
+
     upload_end(upload, 502, &page);
     uploads_free(all);
 }
@@ -48,13 +52,17 @@ START_TEST(a_result_that_nobody_collects_frees_its_slot)
     struct uploads *all = uploads_new(PAUSE_MS);
     struct upload *last = NULL;
     char ids[UPLOADS_MAX][2] = {{0}};
+
     for (int i = 0; i < UPLOADS_MAX; i++) {
         ids[i][0] = (char)('a' + i);
         ck_assert_ptr_nonnull(last = upload_begin(all, ids[i], 6));
     }
+
+    /* A new upload is refused until another has ended. */
     ck_assert_ptr_null(upload_begin(all, "id", 6));
     upload_end(last, 412, &page);
     ck_assert_ptr_nonnull(upload_begin(all, "id", 6));
+
     uploads_free(all);
 }
 END_TEST

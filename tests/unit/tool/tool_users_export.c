@@ -20,6 +20,7 @@ START_TEST(corruption_is_refused_or_changes_nothing)
                          "{\"k\":{\"parent\":\"ann\",\"groups\":null,\"sessionPolicy\":null}}\n"
                          "{}\n{\"g\":{\"policy\":\"p\"}}\n{}");
     ck_assert(check_archive(&archive, &expected));
+
     for (unsigned round = 0; round < ROUNDS; round++) {
         char *byte = &archive.data[below(archive.len)], old = *byte;
         *byte = (char)below(256);
@@ -27,6 +28,7 @@ START_TEST(corruption_is_refused_or_changes_nothing)
         *byte = old;
         buf_free(&content);
     }
+
     buf_free(&archive);
     buf_free(&expected);
 }

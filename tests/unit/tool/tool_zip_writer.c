@@ -60,6 +60,7 @@ START_TEST(names_stay_in_their_folder)
         {".\3./a\n", "*~._./*~a_", false},
         {"\xc0\xae\xff/\xc3", "*~___/*~_", false},
     };
+
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         SCOPED_BUF name = BUF_INIT;
         zip_add_safe_name(&name, cases[i].path, cases[i].is_empty, false);
@@ -73,12 +74,14 @@ START_TEST(many_entries_take_bounded_memory)
     struct zip_writer zip;
     char name[32];
     bool ok = true;
+
     start(&zip);
     for (int i = 0; i < 70000 && ok; i++) {
         (void)snprintf(name, sizeof name, "folder/%d", i);
         ok = add_own_name(&zip, name);
     }
     ck_assert(ok && zip.directory.cap + zip.unsent.cap < 3 << 20);
+
     zip_t *archive = finish(&zip, name);
     ck_assert_int_eq(zip_get_num_entries(archive, 0), 70000);
     zip_discard(archive);
@@ -90,6 +93,7 @@ START_TEST(sizes_and_offsets_exceed_32_bits)
 {
     static const char first[1 << 20];
     const uint64_t sizes[] = {UINT32_MAX - 1, UINT32_MAX, 5ULL << 30};
+
     for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
         struct zip_writer zip;
         zip_stat_t large;
@@ -99,6 +103,7 @@ START_TEST(sizes_and_offsets_exceed_32_bits)
         zip.sent += sizes[i] - sizeof first;
         zip.entry.written = sizes[i];
         ck_assert(zip_writer_end(&zip) && add_own_name(&zip, "after"));
+
         zip_t *archive = finish(&zip, "after");
         ck_assert(!zip_stat(archive, "large", 0, &large) && large.size == sizes[i]);
         zip_discard(archive);

@@ -88,15 +88,23 @@ START_TEST(rights_and_prefixes_outlive_a_reload)
 {
     ck_assert(!load("\xef\xbb\xbf# who\r\n\r\nK\tsecret Read, WRITE /a/ b%20c # /d\r\n"));
     ck_assert(!check(heads[V4]));
+
+    /* Load other credentials, this time in UTF-16. */
     static const char utf16[] = "\xff\xfeL\0 \0#\0 \0a\0d\0m\0i\0n";
     ck_assert(!load_bytes(utf16, sizeof utf16));
+
+    /* The request's account keeps its permissions and prefixes. */
     struct account *a = signer.account;
     ck_assert(account_may(a, RIGHT_READ, "/a/", 3) && account_may(a, RIGHT_WRITE, "/b cd", 5));
     ck_assert(!account_may(a, RIGHT_ADMIN, "/a/", 3) && !account_may(a, RIGHT_READ, "/a/", 2));
     ck_assert(account_may_see(a, "/", 1) && account_may_see(a, "/a/x", 4) &&
               !account_may_see(a, "/d", 2));
+
+    /* A new lookup finds the new account. */
     ck_assert(credentials_find(credentials, "L", &a) && account_may(a, RIGHT_WRITE, "/x", 2));
     account_release(a);
+
+    /* A store without credentials has no account, and allows everything. */
     ck_assert(account_may(NULL, RIGHT_ADMIN, "/", 1));
 }
 END_TEST
@@ -121,10 +129,16 @@ START_TEST(what_clients_sign)
     for (int i = 0; i < HEADS; i++) {
         ck_assert(!load("K secret read"));
         ck_assert_msg(!check(heads[i]), "%s", heads[i]);
+
+        /* Another path is refused. */
         ck_assert(check(edit(heads[i], " /", " /x")) && !signer.account);
+
+        /* So is the same request after more than an hour. */
         context.now_ms += 3700000;
         ck_assert_int_eq(check(heads[i]), i == V4_URL || i == V2_URL ? ST_EXPIRED : ST_SKEWED);
         context.now_ms -= 3700000;
+
+        /* So are another secret key and an unknown access key. */
         ck_assert(!load("K other read"));
         ck_assert_int_eq(check(heads[i]), i == CURL7_UPLOAD ? ST_BODY_SIGNED : ST_SIGNATURE);
         ck_assert(!load("L secret read"));
@@ -154,10 +168,14 @@ START_TEST(changed_requests)
         {V2_URL, ST_OK, "x-amz-acl: private\r\n", ""},
         {V2_URL, ST_SIGNATURE, "?", "?acl&"},
     };
+
     for (size_t i = 0; i < COUNT(rows); i++)
         ck_assert_msg(check(edit(heads[rows[i].head], rows[i].from, rows[i].to)) == rows[i].st,
                       "row %zu", i);
+
     ck_assert_int_eq(check(curl7_signed_data), ST_BODY_SIGNED);
+
+    /* A version 2 signature also covers a bucket that is named in the host. */
     context.host_bucket = "b";
     ck_assert(!check(edit(heads[V2_URL], "/b/", "/")) && signer.version2);
 }
@@ -204,18 +222,26 @@ START_TEST(a_cached_signing_key_serves_only_its_secret_and_day)
     char scope[sizeof signer.scope];
     ck_assert(!check_signed_by("K", "secret"));
     memcpy(scope, signer.scope, sizeof scope);
+
+    /* A failed check adds nothing to the cache. */
     ck_assert(!load("K first read\nL second read"));
     ck_assert_int_eq(check_signed_by("K", "secret"), ST_SIGNATURE);
     ck_assert_int_eq(check_signed_by("M", "the secret of no account"), ST_NO_ACCOUNT);
     ck_assert(!is_cached("first", scope) && !is_cached("the secret of no account", scope));
+
+    /* Each account has its own signing key, also once that is cached. */
     for (int round = 0; round < 2; round++) {
         ck_assert(!check_signed_by("K", "first") && signer.has_key);
         ck_assert(!check_signed_by("L", "second"));
         ck_assert_int_eq(check_signed_by("L", "first"), ST_SIGNATURE);
     }
     ck_assert(is_cached("first", scope) && is_cached("second", scope));
+
+    /* The next day has another scope. */
     context.now_ms += 24ULL * 3600 * 1000;
     ck_assert(!check_signed_by("K", "first") && strcmp(signer.scope, scope) != 0);
+
+    /* A cached signing key does not outlive its account. */
     ck_assert(!load("L second read"));
     ck_assert_int_eq(check_signed_by("K", "first"), ST_NO_ACCOUNT);
 }
@@ -250,15 +276,20 @@ START_TEST(any_key_can_be_granted_and_signed_for)
             key[i] = (char)(1 + below(255));
         struct buf target = BUF_INIT, text = BUF_INIT;
         key_encode(&target, key, sizeof key);
+
         ck_assert(!load(edit("K secret read @", "@", buf_text(&target))));
         buf_adds(&target, "?start=");
         key_encode(&target, key, below(sizeof key));
         buf_addf(&text, "GET %s HTTP/1.1\r\nHost: h\r\n", buf_text(&target));
         signature_sign(&text, "K", "secret", NULL, "GET", "h", buf_text(&target), context.now_ms);
+
         ck_assert(!check(buf_text(&text)));
         ck_assert(account_may(signer.account, RIGHT_READ, key, sizeof key));
+
+        /* A key that differs in one bit is outside the prefix. */
         key[below(sizeof key)] ^= 1;
         ck_assert(!account_may_see(signer.account, key, sizeof key));
+
         buf_free(&target);
         buf_free(&text);
     }
@@ -343,14 +374,19 @@ START_TEST(hashes_and_checksums)
         "x-amz-checksum-sha256:FeKw08M4keuw8e9gnsQZQgwg4yDOlMZfvIwzEkSOsiU=",
         "x-amz-content-sha256:15e2b0d3c33891ebb0f1ef609ec419420c20e320ce94c65fbc8c3312448eb225",
     };
+
+    /* Each header accepts the right body, and refuses a changed one. */
     for (int round = 0; round < 300; round++) {
         const char *text = edit(PUT "@\r\n", "@", fields[below(COUNT(fields))]);
         ck_assert_msg(!upload(text, "123456789"), "%s", text);
         ck_assert_int_eq(upload(text, "123456780"),
                          strstr(text, "content") ? ST_PAYLOAD_HASH : ST_CHECKSUM);
     }
+
+    /* Malformed values are refused. */
     ck_assert_int_eq(upload(PUT "x-amz-content-sha256: x\r\n", ""), ST_PAYLOAD_HASH);
     ck_assert_int_eq(upload(PUT "x-amz-checksum-crc32: AAAAAA==-2\r\n", ""), ST_CHECKSUM);
+
     const char *reason;
     ck_assert(!payload_new(&payload, NULL, &head, &signer, false, &reason));
     payload_free(payload);
@@ -380,11 +416,14 @@ START_TEST(signed_chunks_allow_no_change_and_no_cut)
         ck_assert(!upload(heads[STREAM], body));
         ck_assert_str_eq(buf_text(&got), "123456789");
         ck_assert_str_eq(kept, "x-amz-checksum-crc32:y/Q5Jg==");
+
         body[i] ^= 0x10;
         ck_assert_msg(upload(heads[STREAM], body), "changed at %zu", i);
         body[i] = 0;
         ck_assert_msg(upload(heads[STREAM], body), "cut at %zu", i);
     }
+
+    /* Without credentials, the chunks' signatures are not checked. */
     credentials_free(credentials);
     credentials = NULL;
     ck_assert(!upload(heads[STREAM], edit(stream_body, "signature=", "signature=x")));
@@ -430,6 +469,7 @@ START_TEST(when_a_signature_is_valid)
         {"extended in version 2", V2_URL, 0, ST_SIGNATURE, .from = "Expires=17", "Expires=18"},
         {"the last digits in version 2", V2_URL, 0, ST_SIGNATURE, .from = "X6g%3D", "X6A%3D"},
     };
+
     for (size_t i = 0; i < COUNT(rows); i++) {
         const char *text = heads[rows[i].head];
         context.now_ms = (uint64_t)(SIGNED_AT + rows[i].after_s) * 1000;

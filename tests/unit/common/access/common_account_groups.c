@@ -119,6 +119,7 @@ START_TEST(lines_are_expanded)
         {"nested", GROUP "policies= groups=g\n", NULL},
         {"empty disguise", "ann" IAM "parent=/groups #+groups\n", NULL},
     };
+
     FOR_EACH (row, rows) {
         ck_row(!start(row->lines) == (row->expected != NULL));
         ck_row(!row->expected || (ann_has(row->expected) && !load(GROUP_ENTRY "g")));
@@ -145,6 +146,7 @@ START_TEST(changes_apply_and_are_noticed)
         {"update", "'access_key':'ann','status':'disabled'", "disabled"},
         {"update", "'access_key':'ann','groups':[],'permissions':['read'],'prefixes':['/']", ""},
     };
+
     FOR_EACH (row, rows) {
         ck_row(!start(START));
         struct account *job = load("job");
@@ -185,6 +187,7 @@ START_TEST(refusals_name_the_cause)
         {"update", "'access_key':'ann','permissions':['admin'],'prefixes':['/']", "is in a group"},
         {"update", "'access_key':'root','groups':['g']", "only an access key with policies"},
     };
+
     FOR_EACH (row, rows)
         ck_row(!start(START) && !post(row->action, row->name) && strstr(buf_text(&why), row->why));
 }
@@ -255,6 +258,7 @@ START_TEST(a_builtin_policy_does_not_replace_a_removed_override)
         {BY_MEMBER, "'access_key':'ann','policies':['a']", "AB"},
         {BY_MEMBER, "'policy':'readonly','document':'S'", "SB"},
     };
+
     FOR_EACH (row, rows) {
         ck_row(!start(row->lines) && post("update", "'policy':'readonly','document':'R'"));
         account_table_set(&table, "policy#readonly", NULL); /* Release 1.4.0 allows this. */
@@ -282,10 +286,14 @@ START_TEST(overrides_stay_recorded)
     const char *ann = "'access_key':'ann','secret_key':'new-secret','policies':['readonly'],"
                       "'groups':['g'],'force':true";
     SCOPED_BUF stored = BUF_INIT;
+
+    /* An override is accepted even in a table that is full. */
     ck_assert(!start(BY_MEMBER));
     account_table_commit(&table, 1, &stored);
     table.size_limit = stored.len;
     ck_assert(post("update", "'policy':'readonly','document':'R'"));
+
+    /* After the override is lost, neither a file nor a request unlocks the user. */
     table.size_limit = 0;
     account_table_set(&table, "policy#readonly", NULL);
     ck_assert(!merge(&table, BASE GROUP
@@ -298,6 +306,8 @@ START_TEST(the_limits_can_be_reached)
 {
     SCOPED_BUF file = BUF_INIT, expected = BUF_INIT;
     char request[64];
+
+    /* Define 33 sets of 32 policies: one set for ann, and one for each of 32 groups. */
     for (int i = 0; i < 33 * 32; i++) {
         buf_addf(&file, "policy#%d" IAM "document=%d\n", i, i);
         buf_addf(&expected, "%d", i);
@@ -309,13 +319,18 @@ START_TEST(the_limits_can_be_reached)
         else
             buf_addf(&file, "\n" GROUP_ENTRY "%d" IAM "policies=%d", i / 32, i);
     ck_assert(!start(file.data));
+
+    /* A user can be in 32 groups, and then has every policy. */
     for (int i = 1; i <= 33; i++) {
         (void)snprintf(request, sizeof request, "'group':'%d','add_members':['ann']", i);
         ck_assert(post("add", request) == (i <= 32));
     }
     ck_assert(strstr(why.data, "at most 32 groups") && ann_has(expected.data));
+
     ck_assert(!post("add", "'group':'1','attach':['0']") &&
               strstr(why.data, "at most 32 policies"));
+
+    /* The listing has all groups with their members and policies. */
     struct group_list list;
     ck_assert(account_groups_list(&table, &list) && list.count == 32);
     const struct group *group = group_list_find(&list, "2");

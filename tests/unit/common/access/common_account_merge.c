@@ -84,6 +84,8 @@ static void start(void)
 START_TEST(the_far_side_changes_nothing_whatever_the_clocks_say)
 {
     static const uint64_t clocks[] = {1, NOW_MS + 1, LATER_MS, MUCH_LATER_MS};
+
+    /* Try every combination of three clocks, with and without a base. */
     for (unsigned i = 0; i < 2 * 4 * 4 * 4; i++) {
         bool has_base = i % 2;
         uint64_t first = clocks[i / 2 % 4], second = clocks[i / 8 % 4], theirs = clocks[i / 32];
@@ -91,10 +93,12 @@ START_TEST(the_far_side_changes_nothing_whatever_the_clocks_say)
         change(&store, "app", NULL, first);
         change(&store, "new", "new 3 read", second);
         change(&far, "far", "far 4 read", has_base ? theirs : theirs + 500);
+
         write_mirror(&far, NULL, has_base);
         ck_assert_str_eq(merge(SOURCE_MIRROR), "admin 1 admin #+keys\nnew 3 read\n");
         ck_assert(strstr(buf_text(&refused), "'far'"));
     }
+
     clear();
 }
 END_TEST
@@ -141,12 +145,17 @@ START_TEST(no_old_file_brings_back_a_rotated_secret_key)
     static const char rotated[] = "admin 1 admin #+keys\napp 3 read\n";
     start();
     change(&store, "app", "app 3 read", LATER_MS);
+
+    /* An old mirror changes nothing. */
     write_mirror(&far, NULL, true);
     ck_assert_str_eq(merge(SOURCE_MIRROR), rotated);
     ck_assert_str_eq(buf_text(&refused), "");
+
+    /* Files without a stamp cannot restore the old secret key either. */
     ck_assert_str_eq(merge_unstamped(SOURCE_MIRROR, START), rotated);
     ck_assert_str_eq(buf_text(&refused), "'app'");
     ck_assert_str_eq(merge_unstamped(SOURCE_IMPORT, "app 2 write\n"), rotated);
+
     /* A file may still go back to a secret key that only it has replaced. */
     ck_assert(strstr(merge_unstamped(SOURCE_IMPORT, "app 4 read\n"), "app 4"));
     ck_assert(strstr(merge_unstamped(SOURCE_IMPORT, "app 5 read\n"), "app 5"));
@@ -328,6 +337,7 @@ START_TEST(edits_of_a_mirror)
          .base = A POLICY("readonly"), .file = A, .result = A POLICY("readonly"),
          .refused = "'policy#readonly'"},
     };
+
     FOR_EACH (row, rows)
         check_merge(row, SOURCE_MIRROR);
 }
@@ -377,6 +387,7 @@ START_TEST(mirrors_of_other_origins)
         {"a later 'admin' does not gain it", TABLE, .file = "admin 1 admin\n",
          .result = A "admin 1 admin\n"},
     };
+
     FOR_EACH (row, rows)
         check_merge(row, SOURCE_MIRROR);
 }
@@ -418,6 +429,7 @@ START_TEST(imported_and_separate_files)
                                       {"but not the sign-in secret", TABLE AT(50) SIGN_IN("2"),
                                        .file = A SIGN_IN("1"), .result = A SIGN_IN("2")},
                                   };
+
     FOR_EACH (row, imported)
         check_merge(row, SOURCE_IMPORT);
     FOR_EACH (row, separate)

@@ -53,6 +53,7 @@ START_TEST(limits_of_the_root_key)
         {"root s admin,expires=2030-01-01 #+keys #root-user", true},
         {"ann s read # root-user", false},
     };
+
     FOR_EACH (row, rows)
         ck_row((account_slips_root_warning(row->name) != NULL) == row->warns);
 }

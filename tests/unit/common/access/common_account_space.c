@@ -50,11 +50,13 @@ START_TEST(only_old_service_accounts_leave_a_crowded_table)
         {"job 2" DETAILS EXPIRY " policies=a", CROWDED, EXPIRY_MS + 99 * DAY_MS, false, false},
         {"job 2 read," EXPIRY, CROWDED, EXPIRY_MS + 99 * DAY_MS, false, false},
     };
+
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         account_table_set(&table, "admin", ADMIN);
         account_table_set(&table, "job", cases[i].line);
         if (!cases[i].is_new)
             commit();
+
         account_space_reclaim(&table, cases[i].limit, cases[i].now_ms, &names);
         ck_assert_msg(!account_table_line(&table, "job") == cases[i].is_removed, "case %zu", i);
         ck_assert_str_eq(buf_text(&names), cases[i].is_removed ? "job " : "");
@@ -69,6 +71,7 @@ START_TEST(no_old_file_brings_them_back)
         enum account_source source;
         bool has_stamp;
     } cases[] = {{SOURCE_MIRROR, true}, {SOURCE_MIRROR, false}, {SOURCE_IMPORT, false}};
+
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         SCOPED_BUF file = BUF_INIT, why = BUF_INIT;
         buf_adds(&file, ADMIN "\n" JOB "\n");
@@ -76,9 +79,11 @@ START_TEST(no_old_file_brings_them_back)
         commit();
         if (cases[i].has_stamp)
             account_stamp_add(&file, table.revision, &table);
+
         account_space_reclaim(&table, 1, EXPIRY_MS + 99 * DAY_MS, &names);
         ck_assert_str_eq(buf_text(&names), "job ");
         commit();
+
         ck_assert(!account_merge(&table, &file, cases[i].source, &why));
         ck_assert_msg(!account_table_line(&table, "job") && !table.refused.len, "case %zu", i);
         clear();
@@ -91,6 +96,7 @@ START_TEST(removals_are_bounded)
     char name[32], line[64];
     size_t halfway = 0;
     account_table_set(&table, "admin", ADMIN);
+
     for (unsigned round = 100; round < 160; round++) {
         for (unsigned i = 100; i < 200; i++) {
             (void)snprintf(name, sizeof name, "key-%u-%u", round, i);
@@ -102,6 +108,8 @@ START_TEST(removals_are_bounded)
         if (round == 130)
             halfway = text.len;
     }
+
+    /* The table has nearly stopped growing, and removals do not count as used space. */
     ck_assert_uint_le(text.len, halfway + halfway / 10);
     ck_assert_uint_eq(account_space_percent(&table, 10000), 0);
     clear();
@@ -122,6 +130,7 @@ START_TEST(no_revocation_raises_the_demand)
         {"another prefix", "a 1 read /a/", "a 1 read /a/ /b/", true},
         {"a new access key", NULL, "a 1" DETAILS "policies= status=disabled", true},
     };
+
     FOR_EACH (row, rows) {
         account_table_set(&table, "a", row->before);
         size_t before = account_space_demand(&table);

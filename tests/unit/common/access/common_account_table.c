@@ -98,6 +98,7 @@ START_TEST(forgotten_removals_revive_nothing)
 {
     (void)merge(SOURCE_MIRROR, "a 1 read\n", 0);
     uint64_t old = table.revision;
+
     for (int i = 0; i < 1500; i++) {
         char name[16], line[32];
         (void)snprintf(name, sizeof name, "n%d", i);
@@ -107,6 +108,8 @@ START_TEST(forgotten_removals_revive_nothing)
         if (i % 100 == 99)
             commit();
     }
+
+    /* The oldest removals are forgotten, but an old mirror still cannot revive them. */
     ck_assert(!strstr(text.data, " n0\n") && strstr(text.data, " n500\n"));
     ck_assert_str_eq(merge(SOURCE_MIRROR, "a 1 read\nn0 1 read\n", old), "a 1 read\n");
     clear();

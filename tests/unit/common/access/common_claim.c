@@ -20,6 +20,7 @@ START_TEST(claims_are_read_and_concealed)
         {"X-Amz-Credential=gallery%2F20300101", "AWS root:signature", "gallery", "gall..."},
         {"AWSAccessKeyId=a%0Ab%C3%A9", "", "a\nbé", "a?b?..."},
     };
+
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         const struct http_head head = {.query = cases[i].query,
                                        .query_len = strlen(cases[i].query),

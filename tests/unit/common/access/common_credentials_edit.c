@@ -27,6 +27,7 @@ START_TEST(other_lines_keep_their_bytes)
 {
     static const char *const encodings[] = {"UTF-8", "UTF-16LE", "UTF-16BE"};
     static const char *const endings[] = {"\n", "\r\n", "\r"};
+
     unsigned seed = 1;
     for (int round = 0; round < ROUNDS; round++) {
         const char *encoding = encodings[rand_r(&seed) % 3], *ending = endings[rand_r(&seed) % 3];
@@ -34,6 +35,7 @@ START_TEST(other_lines_keep_their_bytes)
         unsigned number = (unsigned)rand_r(&seed) % (count + 1);
         const char *line = number && rand_r(&seed) % 2 ? NULL : samples[rand_r(&seed) % 4];
         struct buf before = BUF_INIT, expected = BUF_INIT, got = BUF_INIT;
+
         if (rand_r(&seed) % 2) {
             encode(&before, encoding, "\ufeff");
             encode(&expected, encoding, "\ufeff");
@@ -46,9 +48,11 @@ START_TEST(other_lines_keep_their_bytes)
             encode(&expected, encoding, wanted ? wanted : "");
             encode(&expected, encoding, wanted ? ending : "");
         }
+
         ck_assert(credentials_edit_line(&got, &before, number, line));
         ck_assert_uint_eq(got.len, expected.len);
         ck_assert_mem_eq(buf_text(&got), buf_text(&expected), got.len);
+
         buf_free(&before);
         buf_free(&expected);
         buf_free(&got);

@@ -52,6 +52,7 @@ START_TEST(documents)
         {"another member", "{" EXPIRATION ",'conditions':[{'bucket':'b'}],'a':1}", 0,
          ST_BAD_REQUEST},
     };
+
     FOR_EACH (row, rows)
         ck_assert_msg(submit(row->policy, NULL, NULL, EXPIRES_MS + row->late_ms) == row->st,
                       "%s: %s", row->name, verdict.why);
@@ -92,6 +93,7 @@ START_TEST(conditions)
         {"a negative size", "['content-length-range',0,-1]", .st = ST_BAD_REQUEST},
         {"a reversed range", "['content-length-range',2,1]", .st = ST_BAD_REQUEST},
     };
+
     FOR_EACH (row, rows)
         ck_assert_msg(submit_with(row->conditions, row->field, row->value) == row->st, "%s: %s",
                       row->name, verdict.why);
@@ -110,6 +112,7 @@ START_TEST(sizes)
         {"a wider second range", "['content-length-range',3,5],['content-length-range',1,9]", 3, 5},
         {"a wider first range", "['content-length-range',1,9],['content-length-range',3,5]", 3, 5},
     };
+
     FOR_EACH (row, rows)
         ck_assert_msg(!submit_with(row->conditions, NULL, NULL) && verdict.min_size == row->min &&
                           verdict.max_size == row->max,

@@ -41,6 +41,7 @@ START_TEST(a_signature_is_for_one_request_and_15_minutes)
         {"metadata", .from = "Host", "x-amz-meta-a: 1\r\nHost", FORGED},
         {"no signature", .from = HEADER_SIGNATURE, "Other", "only signed"},
     };
+
     use_secret(CLUSTER_SECRET);
     FOR_EACH (row, rows) {
         SCOPED_BUF text = BUF_INIT;
@@ -48,6 +49,7 @@ START_TEST(a_signature_is_for_one_request_and_15_minutes)
         elapsed_s = 0;
         buf_adds(&text, "GET /path?a=1 HTTP/1.1\r\nHost: h\r\n\r\n");
         http_signing_apply(&text);
+
         replace(&text, row->from, row->to);
         elapsed_s = row->after_s;
         ck_assert(!http_head_parse(&head, text.data, text.len));
@@ -84,16 +86,19 @@ START_TEST(a_ticket_is_for_one_request_and_15_minutes)
         {"another query", .from = "a=1", "a=2", MISUSED},
         {"a later expiry", .from = "1800000900", "1800000901", MISUSED},
     };
+
     use_secret(CLUSTER_SECRET);
     FOR_EACH (row, rows) {
         SCOPED_BUF target = BUF_INIT;
         elapsed_s = 0;
         buf_adds(&target, "/path?a=1");
         redirect(&target, TICKET_FOR_VOLUME, NULL);
+
         /* This value follows from larder-protocol(7). */
         ck_assert_str_eq(target.data,
                          "/path?a=1&larder-ticket=1800000900."
                          "b2501b978409d0a85322044715c0e692aa872e137c3a37816b2ab7a60d686c0e");
+
         replace(&target, row->from, row->to);
         elapsed_s = row->after_s;
         const struct http_head *head = head_of(or_else(row->method, "GET"), target.data, "");
@@ -110,6 +115,7 @@ START_TEST(a_second_redirect_keeps_the_expiry_and_the_holder)
                 {"no holder, but a query", "/path?a-parameter-with-a-long-name=1", NULL},
                 {"an unsigned request", "/path", ""},
                 {"an access key", "/path?a=1", "ann&bob"}};
+
     use_secret(CLUSTER_SECRET);
     FOR_EACH (row, rows) {
         SCOPED_BUF target = BUF_INIT;
@@ -118,6 +124,8 @@ START_TEST(a_second_redirect_keeps_the_expiry_and_the_holder)
         buf_adds(&target, row->target);
         ck_assert(!secret_is_claimed(head_of("GET", target.data, "")));
         redirect(&target, TICKET_FOR_VOLUME, row->holder);
+
+        /* A redirect in the last second yields a valid ticket for the same holder. */
         elapsed_s = 900;
         redirect(&target, TICKET_FOR_MASTER, NULL);
         const struct http_head *head = head_of("GET", target.data, "");
@@ -125,8 +133,11 @@ START_TEST(a_second_redirect_keeps_the_expiry_and_the_holder)
         ck_assert(secret_is_claimed(head) && !secret_has_signed(head));
         assert_text(row->name, secret_ticket_holder(head, holder, sizeof holder) ? holder : NULL,
                     row->holder);
+
+        /* It expires when the first ticket would have. */
         elapsed_s++;
         assert_cause(row->name, secret_refusal(head, TICKET_FOR_MASTER), "expired");
+
         /* If a request is signed, nobody has checked its ticket. */
         head = head_of("GET", target.data, HEADER_SIGNATURE ": 1\r\n");
         ck_assert(!secret_ticket_holder(head, holder, sizeof holder));
@@ -158,6 +169,7 @@ START_TEST(the_proof_of_a_browsers_address)
         {"another request", .target = "/other"},
         {"the proof as a signature", .from = HEADER_BROWSER_PROOF, HEADER_SIGNATURE},
     };
+
     use_secret(CLUSTER_SECRET);
     FOR_EACH (row, rows) {
         SCOPED_BUF lines = BUF_INIT;
@@ -203,14 +215,18 @@ START_TEST(only_the_same_secret_and_purpose_decrypt)
         {"another purpose", .purpose = "response"},
         {"a changed text", .is_changed = true},
     };
+
     FOR_EACH (row, rows) {
         SCOPED_BUF text = BUF_INIT, box = BUF_INIT, again = BUF_INIT;
         char why[SECRET_WHY];
         use_secret(CLUSTER_SECRET);
         buf_adds(&text, "text");
+
+        /* Two encryptions of the same text differ. */
         ck_assert(secret_encrypt(&box, "request", &text) &&
                   secret_encrypt(&again, "request", &text));
         ck_assert(!buf_equal(&box, &again));
+
         if (row->is_changed)
             box.data[17] = box.data[17] == 'A' ? 'B' : 'A';
         use_secret(or_else(row->secret, CLUSTER_SECRET));

@@ -67,6 +67,7 @@ START_TEST(malformed_tokens)
         {"a longer access key", KEY "0", "1 9 ann\n"},
         {"an access key with other letters", "ASIA0123456789ABCDEG", "1 9 ann\n"},
     };
+
     FOR_EACH (row, rows)
         ck_assert_msg(!open_token(row->access_key, row->content), "%s", row->name);
 }
@@ -160,6 +161,7 @@ START_TEST(what_ends_a_session)
         {"a new sign-in secret", "s3 job   jobs", .accounts = SIGN_IN("2"), .st = ST_SIGNATURE},
         {"no sign-in secret", "s3 job   jobs", .accounts = ANN, .st = ST_SIGNATURE},
     };
+
     FOR_EACH (row, rows) {
         load(ANN SIGN_IN("1"), NULL);
         struct session_key key = row->is_permanent
@@ -196,6 +198,7 @@ START_TEST(changed_options_end_sessions)
          {ISSUER, "larder", .admin = "operators"},
          .secret = ANOTHER_SECRET},
     };
+
     struct session_key person = issue("console ann  readonly larder"),
                        admin = issue("admin bob   larder");
     FOR_EACH (row, rows) {
@@ -206,6 +209,7 @@ START_TEST(changed_options_end_sessions)
         ck_assert_msg((send_request(&admin, 0, 0, false) == ST_OK) == row->keeps_admin, "%s",
                       row->name);
     }
+
     buf_free(&person.token);
     buf_free(&admin.token);
 }
@@ -230,6 +234,7 @@ START_TEST(an_identity_gets_what_the_options_grant_now)
         {"another audience", .description = "s3 job   other"},
         {"a NUL", .description = "s3 job%00x   jobs"},
     };
+
     FOR_EACH (row, rows) {
         SCOPED_BUF grants = BUF_INIT;
         load(SIGN_IN("1"), row->incomplete);
@@ -280,6 +285,7 @@ START_TEST(a_request_in_progress_notices_a_revocation)
         {"an edited policy", "1 9 app\n", USER("{}"), USER("{1}"), false},
         {"a new sign-in secret", "2 9 s3 job   jobs\n", SIGN_IN("1"), SIGN_IN("2"), false},
     };
+
     FOR_EACH (row, rows) {
         load(row->before, NULL);
         struct account *session = open_token(KEY, row->token);

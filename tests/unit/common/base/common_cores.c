@@ -16,6 +16,7 @@ START_TEST(loops_fit_the_cores_and_descriptors)
         {"hardly any descriptors", 8, 40, 1},
         {"an unknown number of cores", -1, 1024, 1},
     };
+
     FOR_EACH (row, rows)
         ck_row(cores_loops_for(row->cores, row->descriptors) == row->loops);
 }

@@ -116,12 +116,15 @@ START_TEST(files_have_a_largest_size)
     ck_assert_ptr_nonnull(text);
     memset(text, 'x', len + 1);
     struct buf out = BUF_INIT;
+
+    /* A file of 1 MiB can be read, and a larger one cannot. */
     ck_assert_int_eq(durable_write(dir_fd, "f", text, len), ST_OK);
     ck_assert_int_eq(durable_read(dir_fd, "f", &out), ST_OK);
     ck_assert_uint_eq(out.len, len);
     buf_clear(&out);
     ck_assert_int_eq(durable_write(dir_fd, "f", text, len + 1), ST_OK);
     ck_assert_int_ne(durable_read(dir_fd, "f", &out), ST_OK);
+
     buf_free(&out);
     free(text);
 }
@@ -182,16 +185,22 @@ START_TEST(lock_ends_with_its_process)
         for (;;)
             (void)pause();
     }
+
     bool ok = false;
     ck_assert_int_eq(read(ready[0], &ok, sizeof ok), sizeof ok);
     ck_assert(ok);
+
+    /* The lock is refused while the child runs. */
     enum status st = ST_OK;
     ck_assert_int_eq(durable_lock(dir_fd, "lock", &st), -1);
     ck_assert_int_eq(st, ST_LOCKED);
+
+    /* It is free once the child has been killed. */
     ck_assert_int_eq(kill(pid, SIGKILL), 0);
     ck_assert_int_eq(waitpid(pid, NULL, 0), pid);
     int fd = durable_lock(dir_fd, "lock", &st);
     ck_assert_int_ge(fd, 0);
+
     close(fd);
     close(ready[0]);
     close(ready[1]);

@@ -70,6 +70,7 @@ START_TEST(what_is_written_can_be_read)
         all[i - 1] = (char)i;
     json_add_string(&out, all, sizeof all);
     buf_adds(&out, "]");
+
     char error[200];
     struct json *json = json_parse(out.data, out.len, error);
     ck_assert_ptr_nonnull(json);
@@ -77,6 +78,7 @@ START_TEST(what_is_written_can_be_read)
     ck_assert_ptr_nonnull(text);
     ck_assert_uint_eq(strlen(text), sizeof all);
     ck_assert_mem_eq(text, all, sizeof all);
+
     json_free(json);
     buf_free(&out);
 }
@@ -89,6 +91,7 @@ START_TEST(names_need_not_be_utf8)
         {"\"a\\udcffz\"", "a?z"},   {"\"a\xffz\"", "a?z"},        {"\"\\\\udcff\"", "\\udcff"},
         {"\"\\\\\\uDC80\"", "\\?"}, {"\"\xc3\xa4\"", "\xc3\xa4"}, {"\"\\u0041\xff\"", "A?"},
     };
+
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         struct buf text = BUF_INIT;
         buf_addf(&text, "[%s]", names[i][0]);
@@ -98,6 +101,8 @@ START_TEST(names_need_not_be_utf8)
         json_free(json);
         buf_free(&text);
     }
+
+    /* Truncated and empty texts are still refused. */
     char error[200] = "";
     ck_assert_ptr_null(json_parse_names("[\"\\udc", 7, error));
     ck_assert_ptr_null(json_parse_names("", 0, NULL));
@@ -127,6 +132,8 @@ START_TEST(other_types_say_nothing)
 {
     struct json *json = json_parse(sample, strlen(sample), NULL);
     ck_assert_ptr_nonnull(json);
+
+    /* A missing value or one of another type yields NULL or the default. */
     ck_assert_ptr_null(json_member(json, "absent"));
     ck_assert_ptr_null(json_member(json_member(json, "name"), "x"));
     ck_assert_ptr_null(json_member(NULL, "x"));
@@ -140,6 +147,7 @@ START_TEST(other_types_say_nothing)
     ck_assert_uint_eq(json_count(NULL), 0);
     ck_assert_ptr_null(json_item(json_member(json, "list"), 3));
     ck_assert_ptr_null(json_item(NULL, 0));
+
     json_free(json);
     json_free(NULL);
 }
@@ -170,11 +178,13 @@ START_TEST(what_is_no_json_is_refused)
     static const char *const bad[] = {"",        "{",   "[1,]",     "{\"a\":1,}",        "{a:1}",
                                       "[1] x",   "'a'", "[\"\n\"]", "{\"a\":1,\"a\":2}", "[01]",
                                       "\"\xff\""};
+
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         char error[200] = "";
         ck_assert_msg(json_parse(bad[i], strlen(bad[i]), error) == NULL, "accepted '%s'", bad[i]);
         ck_assert_uint_gt(strlen(error), 0);
     }
+
     /* Only as many bytes are read as were given. */
     struct json *json = json_parse("[1] x", 3, NULL);
     ck_assert_ptr_nonnull(json);

@@ -50,6 +50,7 @@ START_TEST(line_has_time_level_component_and_values)
     capture();
     log_event(LOG_WARN, "put", "request=%s bytes=%d", "r1", 42);
     const char *line = release();
+
     char date[64];
     char level[16];
     char component[16];
@@ -72,6 +73,7 @@ START_TEST(lower_levels_are_dropped)
     log_event(LOG_ERROR, "x", "d=4");
     log_set_level(LOG_DEBUG);
     log_event(LOG_DEBUG, "x", "e=5");
+
     const char *all = release();
     ck_assert_ptr_null(strstr(all, "a=1"));
     ck_assert_ptr_nonnull(strstr(all, "b=2"));
@@ -111,9 +113,11 @@ START_TEST(long_values_stay_one_line)
     ck_assert_ptr_nonnull(value);
     memset(value, 'v', 200000);
     value[200000] = 0;
+
     capture();
     log_event(LOG_INFO, "x", "value=%s", value);
     log_event(LOG_INFO, "x", "next=1");
+
     const char *all = release();
     ck_assert_uint_eq(lines(all), 2);
     ck_assert_ptr_nonnull(strstr(all, "value=vvvv"));
@@ -135,6 +139,7 @@ START_TEST(threads_do_not_mix_their_lines)
 {
     pthread_t threads[THREADS];
     int names[THREADS];
+
     capture();
     for (int i = 0; i < THREADS; i++) {
         names[i] = i;
@@ -142,6 +147,7 @@ START_TEST(threads_do_not_mix_their_lines)
     }
     for (int i = 0; i < THREADS; i++)
         ck_assert_int_eq(pthread_join(threads[i], NULL), 0);
+
     const char *all = release();
     ck_assert_uint_eq(lines(all), (size_t)THREADS * EVENTS);
     size_t whole = 0;
@@ -156,6 +162,7 @@ END_TEST
 START_TEST(crash_shows_the_last_lines)
 {
     capture();
+
     pid_t child = fork();
     if (child == 0) {
         const struct rlimit none = {0, 0};
@@ -165,6 +172,7 @@ START_TEST(crash_shows_the_last_lines)
             log_event(LOG_INFO, "x", "number=%d", i);
         abort();
     }
+
     int status = 0;
     ck_assert_int_eq(waitpid(child, &status, 0), child);
     const char *all = release();

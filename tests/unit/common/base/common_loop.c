@@ -207,11 +207,13 @@ START_TEST(timers_fire_in_order)
     struct loop_timer *now = loop_timer_new(loop, note_timer, "now ");
     struct loop_timer *timers[] = {late, early, now};
     struct loop_message message = {.fn = set_timers, .arg = timers};
+
     uint64_t began = loop_coarse_ms();
     loop_post(loop, &message);
     run_to_stop();
     ck_assert_str_eq(trace, "now early stop");
     ck_assert_uint_ge(loop_now_ms() - began, 50); /* The loop's clock is coarse. */
+
     loop_timer_free(late);
     loop_timer_free(early);
     loop_timer_free(now);
@@ -225,6 +227,7 @@ START_TEST(timers_can_be_moved_and_cleared)
     struct loop_timer *moved = loop_timer_new(loop, note_timer, "moved ");
     struct loop_timer *cleared = loop_timer_new(loop, note_timer, "cleared ");
     struct loop_timer *freed = loop_timer_new(loop, note_timer, "freed ");
+
     loop_timer_set(moved, 10000);
     loop_timer_set(moved, 5);
     loop_timer_set(cleared, 5);
@@ -232,8 +235,10 @@ START_TEST(timers_can_be_moved_and_cleared)
     loop_timer_set(freed, 5);
     loop_timer_free(freed);
     loop_timer_set(stop, 40);
+
     run_to_stop();
     ck_assert_str_eq(trace, "moved stop");
+
     loop_timer_free(stop);
     loop_timer_free(moved);
     loop_timer_free(cleared);
@@ -334,11 +339,15 @@ START_TEST(what_is_for_later_can_be_cleared)
     later[0] = (struct loop_later){.fn = clear_others, .arg = "a "};
     later[1] = (struct loop_later){.fn = note_later, .arg = "b "};
     later[2] = (struct loop_later){.fn = note_later, .arg = "c "};
+
+    /* The first callback cancels the other two. */
     loop_later_clear(loop, &later[0]); /* This one is not scheduled. */
     for (int i = 0; i < 3; i++)
         loop_later(loop, &later[i]);
     run_to_stop();
     ck_assert_str_eq(trace, "a ");
+
+    /* A cancelled callback can be scheduled again. */
     loop_later(loop, &later[2]);
     loop_stop(loop);
     run_to_stop();
@@ -354,8 +363,10 @@ START_TEST(descriptors_are_watched)
     out = loop_watch_new(loop, pipe_ends[1], false, true, pipe_writable, &out);
     ck_assert_ptr_nonnull(in);
     ck_assert_ptr_nonnull(out);
+
     run_to_stop();
     ck_assert_str_eq(trace, "wxyz");
+
     loop_watch_free(in);
     loop_watch_free(NULL);
     close(pipe_ends[0]);
@@ -399,10 +410,13 @@ START_TEST(a_group_keeps_the_order_for_each_loop)
     struct loop *loops[] = {loop_new(), loop_new()};
     struct loop_message messages[sizeof letters - 1];
     struct loop_group group = {0};
+
     for (size_t i = 0; letters[i]; i++) {
         messages[i] = (struct loop_message){.fn = note_letter, .arg = &letters[i]};
         loop_group_add(&group, loops[letters[i] < 'a'], &messages[i]);
     }
+
+    /* Each loop gets its own messages once, in the order in which they were added. */
     loop_group_post(&group);
     loop_group_post(&group); /* It is empty now. */
     loop_free(loops[0]);

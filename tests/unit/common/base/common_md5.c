@@ -54,6 +54,8 @@ START_TEST(vectors_cut_at_every_place)
         for (size_t cut = 0; cut <= len; cut++) {
             ck_assert_int_eq(md5_pair(text, cut, text + cut, len - cut, digest), ST_OK);
             check_digest(digest, vectors[i].hex);
+
+            /* The incremental digest gives the same result. */
             struct md5 *md5 = md5_new();
             ck_assert_ptr_nonnull(md5);
             md5_update(md5, text, cut);
@@ -88,15 +90,18 @@ START_TEST(running_digests_do_not_disturb_each_other)
     ck_assert_ptr_nonnull(one);
     ck_assert_ptr_nonnull(two);
     unsigned char digest[MD5_SIZE];
+
     md5_update(one, "a", 1);
     md5_update(two, "message ", 8);
     ck_assert_int_eq(md5_pair("x", 1, "y", 1, digest), ST_OK);
     md5_update(one, "bc", 2);
     md5_update(two, "digest", 6);
+
     ck_assert_int_eq(md5_finish(one, digest), ST_OK);
     check_digest(digest, "900150983cd24fb0d6963f7d28e17f72");
     ck_assert_int_eq(md5_finish(two, digest), ST_OK);
     check_digest(digest, "f96b697d7cb7938d525a2f31aaf161d0");
+
     md5_free(one);
     md5_free(two);
 }
@@ -132,6 +137,7 @@ START_TEST(refuses_what_is_no_digest)
         "kAFQmDzST7DWlj99KOF*cg==",
         "========================",
     };
+
     char hex[MD5_HEX + 1];
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
         ck_assert_msg(md5_parse(bad[i], hex) == -1, "accepted '%s'", bad[i]);

@@ -136,12 +136,16 @@ START_TEST(a_new_option_does_not_take_an_old_abbreviation)
         {"dir", 0, OPTION_TEXT, &dir, 0, 0, NULL, "DIR", "an older option"}};
     struct option_program newer = {.name = "larder-volume", .options = more, .count = 2};
     char *argv[] = {"larder-volume", "--d", "/x", "-di=/y", "--dire", NULL};
+
+    /* The abbreviation still means --dir, and a longer one reaches the new option. */
     ck_assert_int_eq(options_parse(&newer, 3, argv, &rest), OPTIONS_OK);
     ck_assert_str_eq(dir, "/x");
     ck_assert(!protect);
     ck_assert_int_eq(options_parse(&newer, 5, argv, &rest), OPTIONS_OK);
     ck_assert_str_eq(dir, "/y");
     ck_assert(protect);
+
+    /* For a program without that history, the abbreviation is ambiguous. */
     newer.name = "larder-test";
     ck_assert_int_eq(options_parse(&newer, 3, argv, &rest), OPTIONS_BAD);
     ck_assert_ptr_nonnull(strstr(printed(), "ambiguous"));
@@ -208,10 +212,13 @@ START_TEST(durations)
                 {"1.5h", 5400000},      {"1,5h", 5400000},     {"2 min", 120000},
                 {"1 day", 86400000},    {"1 Week", 604800000}, {"0.125 s", 125},
                 {"2\u00a0min", 120000}, {"0.4ms", 1}};
+
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         ck_assert_msg(set("voltimeout", rows[i].text), "%s", printed());
         ck_assert_uint_eq(timeout_ms, rows[i].ms);
     }
+
+    /* A refusal quotes the text, and names the cause. */
     static const struct {
         const char *text, *said;
     } bad[] = {{"x", "a duration such as"},
@@ -226,6 +233,7 @@ START_TEST(durations)
                {"1.500.000", "thousands"},
                {"60d", "and 49d"},
                {"99999999999999999d", "too large"}};
+
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         ck_assert_msg(!set("voltimeout", bad[i].text), "accepted '%s'", bad[i].text);
         ck_assert_msg(strstr(printed(), bad[i].said) && strstr(printed(), bad[i].text),
@@ -244,10 +252,12 @@ START_TEST(sizes)
                 {"512mi", 512ULL << 20}, {"10Gi", 10ULL << 30}, {"1 Ti", 1ULL << 40},
                 {"5MB", 5ULL << 20},     {"1 GiB", 1ULL << 30}, {"1,5G", 3ULL << 29},
                 {"1.5 gb", 3ULL << 29},  {"100 bytes", 100},    {"7B", 7}};
+
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         ck_assert_msg(set("max-value", rows[i].text), "%s", printed());
         ck_assert_uint_eq(max_value, rows[i].bytes);
     }
+
     static const char *const bad[] = {
         "x", "-1", "1X", "1Gx", "1,024k", "99999999999999999999", "18446744073709551615k"};
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
@@ -279,6 +289,7 @@ START_TEST(wrong_ones_are_named)
                 {"--dir", "dir"},
                 {"-x", "x"},
                 {"--config /no/such", "/no/such"}};
+
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         forget_printed();
         ck_assert_msg(parse(rows[i].line) == OPTIONS_BAD, "accepted '%s'", rows[i].line);
@@ -352,11 +363,13 @@ START_TEST(config_files_of_all_kinds)
         "port = 3005  # why\nsync = \"none\" # why not\n",
         "port\u00a0=\u00a03005\u00a0\nsync = none\u3000\n",
     };
+
     for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
         port = sync_mode = 0;
         ck_assert_msg(config(lines[i]), "%zu: %s", i, printed());
         ck_assert_msg(port == 3005 && sync_mode == 1, "%zu", i);
     }
+
     /* UTF-16, with and without a BOM, in both byte orders. */
     for (int kind = 0; kind < 4; kind++) {
         char text[200];
@@ -385,6 +398,8 @@ START_TEST(characters_beyond_ascii)
                                 "d\0i\0r\0=\0/\0\x3d\xd8\0\xde\x3d\xd8\xe9\0";
     ck_assert_msg(options_config(&program, utf16, sizeof utf16 - 1, "test.conf"), "%s", printed());
     ck_assert_str_eq(dir, "/\U0001f600\ufffd\u00e9");
+
+    /* A path that is not UTF-8 is refused, unless the directory exists. */
     char path[] = "/tmp/larder-B\xfc" /* in Latin-1 */
                   "cher-XXXXXX";
     ck_assert(!set("dir", path));
@@ -399,18 +414,26 @@ END_TEST
 START_TEST(a_number_sign_may_be_part_of_a_directory)
 {
     char path[] = "/tmp/larder #1 XXXXXX";
+
+    /* A "#" after a space is part of the path if that directory exists. */
     ck_assert_ptr_nonnull(mkdtemp(path));
     bool good = set("dir", path);
     ck_assert_int_eq(rmdir(path), 0);
     ck_assert(good);
     ck_assert_str_eq(dir, path);
+
+    /* It is also part of the path within a word, or within quotes. */
     ck_assert(set("dir", "/srv/a#b c"));
     ck_assert_str_eq(dir, "/srv/a#b c");
     ck_assert(set("dir", "\"/no/such #1\"  # a comment"));
     ck_assert_str_eq(dir, "/no/such #1");
+
+    /* Otherwise, it is ambiguous, and is refused. */
     ck_assert(!set("dir", "/no/such  # a comment"));
     ck_assert_msg(strstr(printed(), "test.conf:1: dir") && strstr(printed(), "line of its own"),
                   "%s", printed());
+
+    /* A list may have a comment after it. */
     ck_assert(set("volumes", "\"a:1\", b:2  # two"));
     ck_assert_uint_eq(volumes.count, 2);
     ck_assert_str_eq(volumes.items[0], "a:1");
@@ -424,6 +447,7 @@ START_TEST(config_errors_name_the_line)
         "port = x",  "port",          "port =",           "nonsense = 1",
         "= 1",       "protect=maybe", "no-port",          "sync = some",
         "port 3000", "por t = 1",     "no-protect = true"};
+
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         char text[100];
         (void)snprintf(text, sizeof text, "# one\nport = 1\n%s\n", bad[i]);
@@ -431,6 +455,8 @@ START_TEST(config_errors_name_the_line)
         ck_assert_msg(!config(text), "accepted '%s'", bad[i]);
         ck_assert_msg(strstr(printed(), "test.conf:3") != NULL, "'%s' said: %s", bad[i], printed());
     }
+
+    /* A NUL is refused. */
     ck_assert(!options_config(&program, "port\0 = 1", 9, "test.conf"));
 }
 END_TEST
@@ -464,12 +490,14 @@ START_TEST(command_line_wins)
     static const char text[] = "port = 3005\nvolumes = a:1,b:2\nprotect = true\n";
     ck_assert_int_eq(write(fd, text, strlen(text)), (ssize_t)strlen(text));
     close(fd);
+
     char line[100];
     /* "-voltimeout" begins with "-v", but is a different option. */
     (void)snprintf(line, sizeof line, "-voltimeout 1s --port 3006 %s --config %s",
                    _i == 0 ? "-v c:3" : "", path);
     enum options_result result = parse(line);
     unlink(path);
+
     ck_assert_int_eq(result, OPTIONS_OK);
     ck_assert_uint_eq(port, 3006);
     ck_assert(protect);

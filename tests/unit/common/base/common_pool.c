@@ -112,13 +112,16 @@ START_TEST(every_job_runs_once_and_comes_back)
     struct pool *pool = pool_new(4, JOBS);
     ck_assert_ptr_nonnull(pool);
     int left = JOBS;
+
     struct counted *jobs = submit_all(pool, &left);
     loop_run(loop);
+
     for (int i = 0; i < JOBS; i++) {
         ck_assert_int_eq(atomic_load(&jobs[i].ran), 1);
         ck_assert_int_eq(jobs[i].done, 1);
     }
     ck_assert_uint_eq(pool_queued(pool), 0);
+
     pool_free(pool);
     free(jobs);
 }
@@ -139,15 +142,19 @@ START_TEST(queue_has_a_bound)
     for (int i = 0; i < 5; i++)
         jobs[i] =
             (struct pool_job){.run = wait_at_gate, .done = gate_done, .arg = &left, .loop = loop};
+
     ck_assert(pool_submit(pool, &jobs[0]));
     wait_until_at_gate(1); /* The only thread is busy now. */
     ck_assert_uint_eq(pool_queued(pool), 0);
+
+    /* Two jobs may wait, and a third is refused. */
     ck_assert(pool_submit(pool, &jobs[1]));
     ck_assert(pool_submit(pool, &jobs[2]));
     ck_assert(!pool_submit(pool, &jobs[3]));
     ck_assert_uint_eq(pool_queued(pool), 2);
     pool_continue(pool, &jobs[4]); /* Work that was already admitted may exceed the bound. */
     ck_assert_uint_eq(pool_queued(pool), 3);
+
     open_gate();
     loop_run(loop);
     ck_assert_int_eq(left, 0);
@@ -161,11 +168,14 @@ START_TEST(threads_work_at_the_same_time)
     struct pool *pool = pool_new(3, 10);
     int left = 3;
     struct pool_job jobs[3];
+
     for (int i = 0; i < 3; i++) {
         jobs[i] =
             (struct pool_job){.run = wait_at_gate, .done = gate_done, .arg = &left, .loop = loop};
         ck_assert(pool_submit(pool, &jobs[i]));
     }
+
+    /* All three jobs are running before any of them may end. */
     wait_until_at_gate(3);
     open_gate();
     loop_run(loop);
@@ -240,6 +250,8 @@ START_TEST(jobs_without_an_end_are_over_at_once)
     atomic_int left = JOBS + 1;
     struct pool *pool = round_pool = pool_new(3, JOBS + 1);
     ck_assert_ptr_nonnull(pool);
+
+    /* One job submits itself again and again, and the others free themselves. */
     round_job = (struct pool_job){.run = submit_itself, .arg = &left};
     pool_continue(pool, &round_job);
     for (int i = 0; i < JOBS; i++) {
@@ -248,6 +260,7 @@ START_TEST(jobs_without_an_end_are_over_at_once)
         *of = (struct unowned){.job = {.run = free_itself, .arg = of}, .left = &left};
         ck_assert(pool_submit(pool, &of->job));
     }
+
     loop_run(loop);
     ck_assert_int_eq(atomic_load(&left), 0);
     ck_assert_int_eq(rounds, 100);

@@ -45,6 +45,7 @@ START_TEST(what_people_type)
         {"1h", QUANTITY_MINUTES, 60, NULL},
         {"90s", QUANTITY_MINUTES, 0, "whole number of minutes"},
     };
+
     FOR_EACH (row, rows) {
         unsigned long long value = 0;
         const char *why = quantity_parse(row->kind, row->name, strlen(row->name), &value);

@@ -31,6 +31,7 @@ START_TEST(commas_separate_members_and_elements)
     json_put_decimal(&out, "half", 0.5, 2);
     json_put_decimal(&out, "endless", INFINITY, 2);
     json_close_object(&out);
+
     expect(&out, "{\"none\":[],\"some\":[18446744073709551615,-9223372036854775808,{},null],"
                  "\"yes\":true,\"half\":0.50,\"endless\":null}");
 }

@@ -127,6 +127,8 @@ START_TEST(what_is_written_is_read)
 {
     struct buf stream = make_stream();
     struct buf first = BUF_INIT;
+
+    /* Pieces of any size give the same entries and the same bytes. */
     for (size_t piece = 1; piece <= stream.len; piece += piece < 40 ? 1 : 97) {
         struct told told = {0};
         struct checkpoint_reader *reader = checkpoint_reader_new(&sink, &told);
@@ -145,8 +147,10 @@ START_TEST(what_is_written_is_read)
         checkpoint_reader_free(reader);
         told_free(&told);
     }
+
     ck_assert_ptr_nonnull(strstr(buf_text(&first), "head 0123456789abcdef"));
     ck_assert_ptr_nonnull(strstr(buf_text(&first), "\n/k00=\n/k01=value-0-1\n"));
+
     buf_free(&first);
     buf_free(&stream);
 }
@@ -196,6 +200,7 @@ START_TEST(blocks_that_are_lost_doubled_or_moved_are_met)
     struct buf stream = make_stream();
     struct told told = {0};
     find_blocks(&stream, &told);
+
     for (size_t i = 0; i + 1 < told.end_count; i++) {
         size_t from = told.ends[i];
         size_t to = told.ends[i + 1];
@@ -203,10 +208,12 @@ START_TEST(blocks_that_are_lost_doubled_or_moved_are_met)
         buf_add(&other, stream.data, from); /* The block is missing. */
         buf_add(&other, stream.data + to, stream.len - to);
         ck_assert(!reads_whole(other.data, other.len));
+
         buf_clear(&other);
         buf_add(&other, stream.data, to); /* The block comes twice. */
         buf_add(&other, stream.data + from, stream.len - from);
         ck_assert(!reads_whole(other.data, other.len));
+
         if (i + 2 < told.end_count) {
             size_t end = told.ends[i + 2];
             buf_clear(&other);
@@ -218,6 +225,7 @@ START_TEST(blocks_that_are_lost_doubled_or_moved_are_met)
         }
         buf_free(&other);
     }
+
     told_free(&told);
     buf_free(&stream);
 }
@@ -228,6 +236,8 @@ START_TEST(it_goes_on_behind_any_block)
     struct buf stream = make_stream();
     struct told all = {0};
     find_blocks(&stream, &all);
+
+    /* The connection breaks up to nine bytes after a block, and resumes at the block's end. */
     for (size_t i = 0; i < all.end_count; i++) {
         size_t end = all.ends[i];
         size_t part = stream.len - end < 9 ? stream.len - end : 9;
@@ -243,6 +253,7 @@ START_TEST(it_goes_on_behind_any_block)
         checkpoint_reader_free(reader);
         told_free(&told);
     }
+
     told_free(&all);
     buf_free(&stream);
 }
@@ -256,8 +267,10 @@ START_TEST(a_second_writer_continues_the_first)
     struct checkpoint_reader *reader = checkpoint_reader_new(&sink, &told);
     struct told all = {0};
     find_blocks(&stream, &all);
+
     ck_assert_int_eq(checkpoint_reader_feed(reader, stream.data, all.ends[2]), ST_OK);
     struct checkpoint_position point = *checkpoint_reader_position(reader);
+
     struct buf rest = BUF_INIT;
     struct buf entries = BUF_INIT;
     for (int block = 2; block < BLOCKS; block++) {
@@ -265,8 +278,10 @@ START_TEST(a_second_writer_continues_the_first)
         ck_assert_int_eq(checkpoint_block(&rest, &entries, PER_BLOCK, &point), ST_OK);
     }
     ck_assert_int_eq(checkpoint_end(&rest, &point), ST_OK);
+
     ck_assert_uint_eq(rest.len, stream.len - all.ends[2]);
     ck_assert_int_eq(memcmp(rest.data, stream.data + all.ends[2], rest.len), 0);
+
     checkpoint_reader_free(reader);
     told_free(&told);
     told_free(&all);
@@ -314,16 +329,22 @@ START_TEST(what_is_none_is_refused_at_once)
     struct told told = {0};
     struct checkpoint_reader *reader = checkpoint_reader_new(&sink, &told);
     char huge[] = "LARDERCP\0\0\0\1H\xff\xff\xff\xff";
+
+    /* A file of another kind is refused. */
     ck_assert_int_eq(checkpoint_reader_feed(reader, "#!/bin/sh\necho hello\n", 21), ST_CORRUPT);
     ck_assert_ptr_nonnull(strstr(checkpoint_reader_error(reader), "not a larder checkpoint"));
     ck_assert_int_eq(checkpoint_reader_feed(reader, "x", 1), ST_CORRUPT); /* The error is final. */
+
+    /* A newer format is refused with its number. */
     checkpoint_reader_reset(reader);
     ck_assert_int_eq(checkpoint_reader_feed(reader, "LARDERCP\0\0\0\11", 12), ST_NOT_IMPLEMENTED);
     ck_assert_ptr_nonnull(strstr(checkpoint_reader_error(reader), "version 9"));
+
     checkpoint_reader_reset(reader);
     /* An oversized block is refused before any memory is allocated for it. */
     ck_assert_int_eq(checkpoint_reader_feed(reader, huge, sizeof huge), ST_CORRUPT);
     ck_assert_ptr_nonnull(strstr(checkpoint_reader_error(reader), "too large"));
+
     checkpoint_reader_free(reader);
     told_free(&told);
 }

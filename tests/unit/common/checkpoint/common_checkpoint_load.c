@@ -97,6 +97,8 @@ START_TEST(a_disk_that_takes_no_more)
     (void)signal(SIGXFSZ, SIG_IGN);
     make_index(dir, "/before");
     ck_assert_int_eq(checkpoint_load_begin(&load, dir, CHECKPOINT_LOAD_COPY, &why), ST_OK);
+
+    /* The load fails at a file size limit, and says why. */
     ck_assert_int_eq(getrlimit(RLIMIT_FSIZE, &limit), 0);
     limit.rlim_cur = 4096;
     ck_assert_int_eq(setrlimit(RLIMIT_FSIZE, &limit), 0);
@@ -107,10 +109,13 @@ START_TEST(a_disk_that_takes_no_more)
     ck_assert_int_ne(st, ST_OK);
     (void)checkpoint_load_explain(load, st, &why);
     ck_assert_ptr_nonnull(strstr(buf_text(&why), "could not write"));
+
     checkpoint_reader_free(reader);
     checkpoint_load_free(load);
     limit.rlim_cur = limit.rlim_max;
     ck_assert_int_eq(setrlimit(RLIMIT_FSIZE, &limit), 0);
+
+    /* The previous index is intact. */
     ck_assert_str_eq(value_in(dir, "/before"), "v");
 }
 END_TEST
@@ -200,11 +205,15 @@ START_TEST(what_a_restore_has_finished_is_no_leftover)
     struct checkpoint_load *load = load_all(CHECKPOINT_LOAD_RESTORE);
     ck_assert_int_eq(checkpoint_load_finish(load, &why), ST_OK);
     checkpoint_load_free(load);
+
+    /* While a process holds the directory, the new index stays. */
     ck_assert_int_eq(mkdir(dir, 0755), 0);
     pid_t pid = hold_dir(&until);
     ck_assert_int_eq(checkpoint_load_clean(dir, &why), ST_LOCKED);
     ck_assert_ptr_nonnull(strstr(buf_text(&why), "in use"));
     ck_assert(is_there(beside(".checkpoint-new")));
+
+    /* Once that process has ended, the new index is a leftover. */
     (void)close(until);
     ck_assert_int_eq(waitpid(pid, NULL, 0), pid);
     buf_clear(&why);

@@ -73,6 +73,7 @@ START_TEST(which_layouts_are_valid)
         {"trailing text", "1 1x1 ", 57, false},
         {"an overflow", "0 2x9223372036854775808", 56, false},
     };
+
     struct segment_cursor cursor;
     FOR_EACH (row, rows)
         ck_row(segments_read_layout(&cursor, row->layout, row->stored) == row->is_valid);
@@ -98,11 +99,13 @@ START_TEST(which_orders_of_frames_are_accepted)
         {"a part after the end", "abcdef", "abcd.", "abcd."},
         {"a part after a single PUT", "ghab", "", "gh."},
     };
+
     SCOPED_BUF stored = BUF_INIT, text = BUF_INIT;
     struct frame_span span = {0};
     for (const char *part = "1220"; *part; part++)
         add_segment(&stored, &text, (struct segment){(unsigned)(*part - '0'), 131072});
     ck_assert(segments_read_layout(&span.cursor, "262144 2x131072", stored.len / 2));
+
     FOR_EACH (row, rows)
         for (int has_layout = 0; has_layout <= 1; has_layout++) {
             struct frames *frames = frames_new(&key, &name, id);
@@ -137,6 +140,7 @@ START_TEST(a_frame_is_bound_to_its_object)
         {"another ID", &key, &name, other_id, FRAME_TEXT + 1},
         {"an object that ends here", &key, &name, id, FRAME_TEXT},
     };
+
     SCOPED_BUF stored = BUF_INIT, text = BUF_INIT;
     add_segment(&stored, &text, (struct segment){0, FRAME_TEXT + 1});
     FOR_EACH (row, rows) {
@@ -152,13 +156,18 @@ START_TEST(no_changed_label_is_valid)
 {
     SCOPED_BUF lines = BUF_INIT, unused = BUF_INIT;
     struct cipher_label label;
+
     ck_assert(cipher_label_make(&label, &key, &name, NULL, true));
     ck_assert(cipher_label_join(&lines, &unused, &label, (struct segment[]){{1, 10}, {7, 5}}, 2));
     char *text = strchr(lines.data, ' ') + 1;
     ck_assert(cipher_label_parse(&label, text));
+
+    /* A label is valid only for its encryption key and its object's name. */
     ck_assert_int_eq(cipher_label_verify(&label, &key, &name), CIPHER_VALID);
     ck_assert_int_eq(cipher_label_verify(&label, &other_key, &name), CIPHER_OTHER_KEY);
     ck_assert_int_eq(cipher_label_verify(&label, &key, &other_name), CIPHER_OTHER_NAME);
+
+    /* A changed bit anywhere makes it invalid. */
     for (char *at = text; *at; at++) {
         *at ^= 1;
         ck_assert_msg(!cipher_label_parse(&label, text) ||
@@ -202,6 +211,7 @@ START_TEST(drawn_ranges)
         struct segment segments[PARTS];
         struct cipher_label upload;
         size_t count = round ? round : PARTS;
+
         for (size_t i = 0; i < count; i++) {
             segments[i].part = (i ? segments[i - 1].part : 0) + 1 + !below(4);
             segments[i].size = below(3) ? FRAME_TEXT * (1 + below(2)) - 1 + below(3) : 1 + below(9);
@@ -209,6 +219,7 @@ START_TEST(drawn_ranges)
             ck_assert_uint_eq(segment_plain_size(segment_stored_size(segments[i].size)),
                               segments[i].size);
         }
+
         ck_assert(cipher_label_make(&upload, &key, &name, id, true));
         ck_assert(cipher_label_join(&lines, &indexed, &upload, segments, count));
         check_ranges(&lines, &stored, &plain, count < PARTS);

@@ -55,6 +55,7 @@ START_TEST(volume_names_keep_their_spelling)
         "host:1/A/.b/.../c:d",
         "host:1/{a}[b]|^`;=+",
     };
+
     for (size_t i = 0; i < COUNT(names); i++)
         assert_name(names[i], names[i]);
 }
@@ -100,10 +101,12 @@ START_TEST(the_cause_is_named)
         {"h:1/b\xc3\xbc", "non-ASCII"},
         {"a,b:1", "host name"},
     };
+
     char name[VOLUME_NAME_MAX + 1];
     for (size_t i = 0; i < COUNT(rows); i++)
         assert_cause(rows[i][0], address_volume_name(rows[i][0], strlen(rows[i][0]), name),
                      rows[i][1]);
+
     assert_cause("path", parse("h:1/a", 0), "path");
     assert_cause("IPv6", parse("[fe80:1]:1", 0), "IPv6");
 }
@@ -131,6 +134,8 @@ START_TEST(an_address_is_split_into_parts)
     ck_assert_ptr_eq(address.text, text + strlen("SOCKS5H://"));
     ck_assert_str_eq(address.text + address.authority_len, "/a/");
     ck_assert_str_eq(address.text + address.len, "/");
+
+    /* The scheme and the port are optional. */
     ck_assert_ptr_null(parse("Host", 0));
     ck_assert_str_eq(address.scheme, "");
     ck_assert_str_eq(address.host, "Host");
@@ -158,12 +163,16 @@ START_TEST(listeners)
         {"[::1]:9000", "::1"}, {":::9000", "::"},
     };
     static const char *const bad[] = {"", "host", "host:", "65536", "[::1]", "http://host:1"};
+
     for (size_t i = 0; i < COUNT(rows); i++) {
         ck_assert_ptr_null(address_parse_listener(&address, rows[i][0]));
         ck_assert_str_eq(address.host, rows[i][1]);
         ck_assert_uint_eq(address.port, 9000);
     }
+
+    /* Port 0 is accepted. */
     ck_assert_ptr_null(address_parse_listener(&address, "0"));
+
     for (size_t i = 0; i < COUNT(bad); i++)
         ck_assert_msg(address_parse_listener(&address, bad[i]), "accepted '%s'", bad[i]);
 }
@@ -208,16 +217,23 @@ START_TEST(hosts_match_in_any_letter_case)
         {"", "store1:1", false},
         {"", "", false},
     };
+
     for (size_t i = 0; i < COUNT(rows); i++) {
         ck_assert_msg(address_same_host(rows[i].a, rows[i].b) == rows[i].same, "row %zu", i);
         ck_assert_msg(address_same_host(rows[i].b, rows[i].a) == rows[i].same, "row %zu", i);
     }
+
     ck_assert(address_hosts_equal("fe80::a", "FE80::A"));
     ck_assert(!address_hosts_equal("::1", "::2"));
+
+    /* A host is found in an address, with or without brackets. */
     ck_assert(address_has_host("Store1:1/a", "store1"));
     ck_assert(address_has_host("[fe80::a]:1", "FE80::A"));
     ck_assert(address_has_host("[fe80::a]:1", "[FE80::A]"));
     ck_assert(!address_has_host("store10:1", "store1"));
+
+    /* In complete addresses, the host's case and final dot do not count, but the path's case
+     * does. */
     ck_assert(address_same("Store1.:1/a", "store1:1/a"));
     ck_assert(!address_same("store1:1/A", "store1:1/a"));
 }

@@ -39,11 +39,13 @@ START_TEST(without_spaces_it_agrees_with_the_stored_format)
 {
     static const char alphabet[] = "1234589+++:-";
     unsigned seed = 1, accepted = 0;
+
     for (int round = 0; round < 10000; round++) {
         char text[6] = "";
         size_t len = (size_t)rand_r(&seed) % sizeof text;
         for (size_t i = 0; i < len; i++)
             text[i] = alphabet[(size_t)rand_r(&seed) % strlen(alphabet)];
+
         struct code typed, stored;
         bool valid = code_parse(text, len, &stored);
         ck_assert_msg(valid == !code_option_parse(text, &typed) &&
@@ -51,6 +53,7 @@ START_TEST(without_spaces_it_agrees_with_the_stored_format)
                       "'%s'", text);
         accepted += valid;
     }
+
     ck_assert_uint_gt(accepted, 0);
 }
 END_TEST

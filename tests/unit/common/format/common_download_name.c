@@ -24,6 +24,7 @@ START_TEST(which_name_a_path_has)
         {"a bad escape", "/aa/bb/L2E%3", NULL},
         {"no name", "/aa/bb/", NULL},
     };
+
     FOR_EACH (row, rows) {
         char value[DOWNLOAD_NAME_HEADER];
         ck_row(download_name_header(value, row->path, strlen(row->path)) == (row->encoded != NULL));

@@ -27,11 +27,14 @@ START_TEST(an_entry_comes_back)
     struct entry entry;
     struct entry_op op;
     encode(&out, &ops);
+
     ck_assert_int_eq(entry_decode(&entry, out.data, out.len), ST_OK);
     ck_assert_uint_eq(entry.first, 7);
     ck_assert_uint_eq(entry_last(&entry), 8);
     ck_assert_uint_eq(entry.term, 1ULL << 40);
     ck_assert_str_eq((const char *)entry.token, "0123456789abcde");
+
+    /* The operations are a put, a deletion, and a put of an empty value. */
     const char *at = entry.ops;
     const char *end = at + entry.ops_len;
     ck_assert(entry_next_op(&at, end, &op));
@@ -42,6 +45,7 @@ START_TEST(an_entry_comes_back)
     ck_assert(entry_next_op(&at, end, &op));
     ck_assert(op.key_len == 6 && op.value && op.value_len == 0);
     ck_assert(!entry_next_op(&at, end, &op) && at == end);
+
     buf_free(&out);
     buf_free(&ops);
 }
@@ -53,13 +57,17 @@ START_TEST(every_flipped_bit_is_noticed)
     struct buf ops = BUF_INIT;
     struct entry entry;
     encode(&out, &ops);
+
     for (size_t bit = 0; bit < out.len * 8; bit++) {
         out.data[bit / 8] = (char)(out.data[bit / 8] ^ 1 << bit % 8);
         ck_assert_msg(entry_decode(&entry, out.data, out.len) == ST_CORRUPT, "bit %zu", bit);
         out.data[bit / 8] = (char)(out.data[bit / 8] ^ 1 << bit % 8);
     }
+
+    /* Every truncation is noticed too. */
     for (size_t len = 0; len < out.len; len++)
         ck_assert_int_eq(entry_decode(&entry, out.data, len), ST_CORRUPT);
+
     ck_assert_int_eq(entry_decode(&entry, out.data, out.len), ST_OK);
     buf_free(&out);
     buf_free(&ops);
@@ -116,10 +124,15 @@ START_TEST(base64_is_strict)
     static const char *const bad[] = {
         "", "A", "AA", "AAA", "AB==", "A===", "AA=A", "A\nAA", "AAB=", "AAAA=", "AA*A"};
     char to[8];
+
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
         ck_assert_msg(base64_decode(to, sizeof to, bad[i], strlen(bad[i])) == -1, "%s", bad[i]);
+
+    /* A buffer that is too small is an error. */
     ck_assert_int_eq(base64_decode(to, sizeof to, "AA==", 4), 1);
     ck_assert_int_eq(base64_decode(to, 2, "AAAA", 4), -1);
+
+    /* Long texts survive a round trip. */
     struct buf text = BUF_INIT;
     char bytes[10000];
     char back[10000];
@@ -192,9 +205,13 @@ START_TEST(refusals_of_etcd)
                      ST_OK);
     ck_assert_int_eq(answer.code, ETCD_EXHAUSTED);
     ck_assert_ptr_nonnull(strstr(answer.message, "space"));
+
+    /* An error may also be an object. */
     ck_assert_int_eq(parse(&answer, "{\"error\":{\"grpc_code\":14,\"message\":\"gone\"}}"), ST_OK);
     ck_assert_int_ne(answer.code, 0);
     ck_assert_str_eq(answer.message, "gone");
+
+    /* An error never has the code of a success. */
     ck_assert_int_eq(parse(&answer, "{\"error\":1,\"code\":0}"), ST_OK);
     ck_assert_int_ne(answer.code, 0);
 }
@@ -214,6 +231,7 @@ START_TEST(what_etcd_never_answers)
         "{\"header\":{\"revision\":\"2\"},\"kvs\":[{\"key\":\"YQ==\",\"value\":3}]}",
         "{\"header\":{\"revision\":\"2\"},\"kvs\":[{\"key\":\"YQ==\",\"lease\":\"\"}]}",
     };
+
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         struct etcd_response answer;
         ck_assert_msg(parse(&answer, bad[i]) == ST_PEER, "%s", bad[i]);

@@ -24,6 +24,7 @@ START_TEST(errors_of_all_lines)
         {"{\"code\":14}", 14, "no reason given"},
         {"{\"error\":\"\"}", ETCD_UNKNOWN, "no reason given"},
     };
+
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         struct etcd_response answer;
         ck_assert_int_eq(etcd_response_parse(&answer, rows[i].text, strlen(rows[i].text)), ST_OK);

@@ -19,6 +19,7 @@ START_TEST(only_known_marks_in_their_order_are_read)
                 {" versions fragments client-keys", 7, ""},
                 {" fragments later", 2, " later"},
                 {" client-keys versions", 4, " versions"}};
+
     FOR_EACH (row, rows) {
         char text[FORMAT_MARKS_TEXT];
         const char *at = row->name;
@@ -37,6 +38,7 @@ START_TEST(only_a_label_marks_the_index)
         {"user's text", INDEX_META "/k", "I1 1 1 1 \nx-amz-meta-a: Larder-Encrypted: 1\n", 0},
         {"other entry", INDEX_ROSTER, "\nLarder-Encrypted: 1\n", 0},
         {"removal", INDEX_META "/k", NULL, 0}};
+
     FOR_EACH (row, rows) {
         const struct entry_op op = {row->key, strlen(row->key), row->value,
                                     row->value ? strlen(row->value) : 0};

@@ -58,11 +58,14 @@ START_TEST(a_manifest_is_read_back_only_if_complete)
                         parsed;
         for (unsigned i = 0; i < code_fragments(manifest.code); i++)
             memset(manifest.fragments[i], MD5_B[pick(16)], MD5_HEX);
+
         struct buf text = BUF_INIT;
         manifest_encode(&text, &manifest);
         ck_assert_uint_lt(text.len, MANIFEST_TEXT);
         ck_assert(manifest_parse(text.data, text.len, &parsed) &&
                   manifest_equal(&manifest, &parsed));
+
+        /* A truncated manifest and one with an invalid character are refused. */
         ck_assert(!manifest_parse(text.data, pick((unsigned)text.len), &parsed));
         text.data[pick((unsigned)text.len)] = 'A';
         ck_assert(!manifest_parse(text.data, text.len, &parsed));

@@ -40,6 +40,7 @@ START_TEST(malformed_plans_are_refused)
                                           OBJECT "&from=1-" A "-a:1@b:1",
                                           PLAN "&from=1-" B "-c:1",
                                           PLAN "&proof"};
+
     for (size_t i = 0; i < sizeof queries / sizeof *queries; i++)
         ck_assert_msg(!check_plan(queries[i], strlen(queries[i])), "%s", queries[i]);
 }
@@ -65,11 +66,14 @@ START_TEST(the_largest_plan_has_every_fragment_and_fits_in_a_url)
     struct buf url = BUF_INIT;
     char address[GATHER_ADDRESS_SIZE - 1];
     memset(address, 'h', sizeof address);
+
+    /* Offer three sources with the longest address for each fragment. */
     for (unsigned i = 0; i < 3 * FRAGMENTS_MAX; i++) {
         memcpy(plan.manifest.fragments[i / 3], B, sizeof B);
         gather_plan_add(&plan, i / 3 + 1, address, sizeof address);
     }
     ck_assert_uint_eq(plan.sources[GATHER_SOURCES_MAX - 1].number, FRAGMENTS_MAX);
+
     gather_plan_put(&url, &plan);
     ck_assert(check_plan(url.data + 1, url.len - 1));
     ck_assert_uint_lt(url.len, HTTP_URI_MAX - 2 * KEY_MAX);

@@ -71,10 +71,12 @@ START_TEST(lengths_have_limits)
     struct key key;
     path[0] = '/';
     memset(path + 1, 'k', sizeof path - 1);
+
     ck_assert_int_eq(key_from_path(&key, path, KEY_MAX), ST_OK);
     ck_assert_uint_eq(key.len, KEY_MAX);
     ck_assert_int_eq(key.bytes[KEY_MAX], 0);
     ck_assert_int_eq(key_from_path(&key, path, KEY_MAX + 1), ST_URI_TOO_LONG);
+
     /* What counts is the length after decoding. */
     for (size_t i = 0; i < KEY_MAX; i++)
         for (size_t j = 0; j < 3; j++)
@@ -91,13 +93,18 @@ START_TEST(raw_bytes_have_the_same_limits)
     struct key key;
     memset(bytes, 'k', sizeof bytes);
     bytes[0] = '/';
+
     ck_assert_int_eq(key_from_bytes(&key, bytes, KEY_MAX), ST_OK);
     ck_assert_int_eq(key_from_bytes(&key, bytes, KEY_MAX + 1), ST_URI_TOO_LONG);
     ck_assert_int_eq(key_from_bytes(&key, bytes, 2), ST_OK);
     ck_assert_int_eq(key_from_bytes(&key, bytes, 1), ST_BAD_REQUEST);
     ck_assert_int_eq(key_from_bytes(&key, bytes, 0), ST_BAD_REQUEST);
+
+    /* A key begins with a slash, and has no NUL. */
     ck_assert_int_eq(key_from_bytes(&key, "a/", 2), ST_BAD_REQUEST);
     ck_assert_int_eq(key_from_bytes(&key, "/a\0b", 4), ST_BAD_REQUEST);
+
+    /* Raw bytes are not decoded. */
     ck_assert_int_eq(key_from_bytes(&key, "/%41", 4), ST_OK);
     ck_assert_str_eq(key.bytes, "/%41");
 }

@@ -103,14 +103,17 @@ START_TEST(any_bytes_are_keys_and_values)
     char bytes[256];
     for (int i = 0; i < 256; i++)
         bytes[i] = (char)i;
+
     struct ldb_batch *batch = ldb_batch_new();
     ldb_batch_put(batch, bytes, sizeof bytes, bytes, sizeof bytes);
     ck_assert_int_eq(ldb_write(db, batch, true, NULL), ST_OK);
     ldb_batch_free(batch);
+
     struct buf out = BUF_INIT;
     ck_assert_int_eq(ldb_get(db, bytes, sizeof bytes, &out), ST_OK);
     ck_assert_uint_eq(out.len, sizeof bytes);
     ck_assert_mem_eq(out.data, bytes, sizeof bytes);
+
     buf_free(&out);
     ldb_close(db);
 }
@@ -124,9 +127,12 @@ START_TEST(batches_are_applied_in_order)
     ldb_batch_put(batch, "b", 1, "1", 1);
     ldb_batch_delete(batch, "a", 1);
     ldb_batch_put(batch, "b", 1, "2", 1);
+
     ck_assert_int_eq(ldb_write(db, batch, true, NULL), ST_OK);
     check_value(db, "a", NULL);
     check_value(db, "b", "2");
+
+    /* A cleared batch can be used again. */
     ldb_batch_clear(batch);
     ldb_batch_put(batch, "c", 1, "3", 1);
     ck_assert_int_eq(ldb_write(db, batch, false, NULL), ST_OK);
@@ -144,6 +150,7 @@ START_TEST(iteration_is_in_bytewise_order)
     static const char *const sorted[] = {"/B", "/a", "/a/1", "/b", "/\xff"};
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++)
         put(db, keys[i], keys[i]);
+
     struct ldb_iter *iter = ldb_iter_new(db);
     ck_assert_ptr_nonnull(iter);
     ldb_iter_seek(iter, "/", 1);
@@ -157,8 +164,10 @@ START_TEST(iteration_is_in_bytewise_order)
         ck_assert_mem_eq(value, sorted[i], len);
         ldb_iter_next(iter);
     }
+
     ck_assert(!ldb_iter_valid(iter));
     ck_assert_int_eq(ldb_iter_status(iter), ST_OK);
+
     ldb_iter_free(iter);
     ldb_close(db);
 }
@@ -168,10 +177,13 @@ START_TEST(what_is_written_meanwhile_is_not_seen)
 {
     struct ldb *db = open_db();
     put(db, "/a", "old");
+
     struct ldb_iter *iter = ldb_iter_new(db);
     ck_assert_ptr_nonnull(iter);
     put(db, "/a", "new");
     put(db, "/b", "later");
+
+    /* The iterator sees neither the new value nor the new key. */
     ldb_iter_seek(iter, "/", 1);
     ck_assert(ldb_iter_valid(iter));
     size_t len;
@@ -179,6 +191,7 @@ START_TEST(what_is_written_meanwhile_is_not_seen)
     ldb_iter_next(iter);
     ck_assert(!ldb_iter_valid(iter));
     ldb_iter_free(iter);
+
     check_value(db, "/a", "new");
     ldb_close(db);
 }
@@ -287,6 +300,7 @@ START_TEST(what_an_open_table_loses_is_an_error)
     make_many_keys();
     struct ldb *db = open_db(); /* This turns the log into a table. */
     check_value(db, "/key-0", "a value of some length");
+
     damage(".ldb", cut_half); /* The database has these files open. */
     int errors = 0;
     for (int i = 0; i < 1000; i++) {
@@ -300,6 +314,7 @@ START_TEST(what_an_open_table_loses_is_an_error)
         buf_free(&value);
     }
     ck_assert_int_gt(errors, 0);
+
     ldb_close(db);
 }
 END_TEST
@@ -330,12 +345,15 @@ START_TEST(all_tables_stay_open)
     ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &files), 0);
     files.rlim_cur = DESCRIPTORS;
     ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &files), 0);
+
     struct ldb *db = open_db();
     for (int i = 0; i < TABLES; i++) {
         (void)snprintf(key, sizeof key, "/%03d", i);
         put(db, key, "value");
         ldb_flush(db);
     }
+
+    /* After all keys were read, every table is open. */
     for (int i = 0; i < TABLES; i++) {
         (void)snprintf(key, sizeof key, "/%03d", i);
         check_value(db, key, "value");

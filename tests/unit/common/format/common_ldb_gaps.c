@@ -114,6 +114,7 @@ START_TEST(no_order_of_steps_hides_an_entry)
         struct model_reader readers[READERS] = {0};
         model.seed = round;
         model.gaps = ldb_gaps_new();
+
         for (int step = 0; step < 1000; step++) {
             if (below(&model.seed, 5) == 0)
                 step_write(&model, &writes[below(&model.seed, 1 + round % WRITERS)]);
@@ -122,6 +123,8 @@ START_TEST(no_order_of_steps_hides_an_entry)
         }
         ldb_gaps_free(model.gaps);
     }
+
+    /* Enough gaps were skipped for the test to mean something. */
     ck_assert_uint_gt(model.skips, 10000);
     buf_free(&model.key);
     buf_free(&model.other);
@@ -172,15 +175,18 @@ START_TEST(a_gap_that_is_filled_again_leaves_few_pieces)
     struct buf key = BUF_INIT;
     struct ldb_gaps *gaps = ldb_gaps_new();
     unsigned pieces = 0;
+
     learn(gaps, 0, 9000, 100);
     for (unsigned i = 1; i < 2000; i += 2) {
         numbered(&key, i);
         ldb_gaps_put(gaps, key.data, key.len);
     }
+
     for (unsigned i = 0; i < 2000; i++)
         pieces += is_skipped(gaps, i);
     ck_assert_uint_le(pieces, 10);
     ck_assert(is_skipped(gaps, 0) && is_skipped(gaps, 2000));
+
     ldb_gaps_free(gaps);
     buf_free(&key);
 }
@@ -215,11 +221,14 @@ START_TEST(an_iterator_sees_one_state)
     pthread_t writer;
     ck_assert_ptr_nonnull(mkdtemp(path));
     ck_assert_int_eq(ldb_open(&db, path, &(struct ldb_options){.create = true}, NULL), ST_OK);
+
     struct ldb_batch *batch = ldb_batch_new();
     ldb_batch_put(batch, "0", 1, "", 0);
     ldb_batch_put(batch, "a", 1, "", 0);
     ck_assert_int_eq(ldb_write(db, batch, false, NULL), ST_OK);
     ldb_batch_free(batch);
+
+    /* While an entry moves, each scan finds it exactly once, beside the fixed entry. */
     ck_assert_int_eq(pthread_create(&writer, NULL, move_entry, NULL), 0);
     for (int scan = 0; scan < 500; scan++) {
         struct ldb_iter *iter = ldb_iter_new(db);
@@ -229,6 +238,7 @@ START_TEST(an_iterator_sees_one_state)
         ck_assert_uint_eq(found, 2);
         ldb_iter_free(iter);
     }
+
     scans_ended = true;
     ck_assert_int_eq(pthread_join(writer, NULL), 0);
     ldb_close(db);

@@ -118,6 +118,7 @@ START_TEST(long_names_are_cut)
         size_t components;
     } rows[] = {{189, 0, 1}, {189, 77, 1}, {189, 777, 2}, {190, 0, 2},
                 {378, 0, 2}, {379, 0, 3},  {1024, 0, 6},  {1024, UINT64_MAX, 6}};
+
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         char *name = name_of(long_key('x', rows[i].len), rows[i].generation);
         ck_assert_uint_eq(check_components(name), rows[i].components);
@@ -249,6 +250,7 @@ START_TEST(stray_files_are_no_names)
         "/3e/d1//L2hlbGxv",
         "nginx.pid",
     };
+
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         struct key key;
         uint64_t generation;
@@ -271,6 +273,7 @@ START_TEST(random_names_do_no_harm)
         size_t len = 6 + (size_t)rand_r(&seed) % (sizeof path - 6);
         for (size_t i = 6; i < len; i++)
             path[i] = letters[(size_t)rand_r(&seed) % (sizeof letters - 1)];
+
         struct key key;
         uint64_t generation;
         enum naming naming;
@@ -295,10 +298,12 @@ START_TEST(new_files_have_minikeyvalues_name_where_it_is_safe)
         {"/\xff\xff\xff", 0, NAMING_LARDER}, /* a '//' */
         {"/ab\xff", 0, NAMING_LARDER},       /* L2Fi/w==, and L2Fi is the file of "/ab" */
     };
+
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
         struct key key = text_key(all[i].key);
         ck_assert_int_eq(name_choose_naming(&key, all[i].generation), all[i].naming);
     }
+
     struct key late = long_key('a', 400); /* Its only '/' comes too late for the first component. */
     late.bytes[398] = '?';
     ck_assert_int_eq(name_choose_naming(&late, 0), NAMING_LARDER);

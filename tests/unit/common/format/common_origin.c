@@ -23,6 +23,7 @@ START_TEST(pages_of_other_hosts_are_foreign)
         {"http://[2001:db8::1]", "[2001:DB8::1]:3000", false},
         {"moz-extension://1234", "localhost", false},
     };
+
     FOR_EACH (row, rows)
         ck_row(origin_is_foreign(row->name, row->host) == row->is_foreign);
     ck_assert(!origin_is_foreign(NULL, "localhost"));
@@ -49,6 +50,7 @@ START_TEST(only_public_names_can_be_rebound)
         {"192.0.2.1:3000", NULL, false},
         {"[2001:db8::1]:3000", NULL, false},
     };
+
     FOR_EACH (row, rows)
         ck_row(origin_may_be_rebound(row->origin, row->name) == row->expected);
 }
@@ -67,6 +69,7 @@ START_TEST(a_known_host_covers_its_subdomains)
         {"a.example", "example:3000", false},
         {"a.example", NULL, false},
     };
+
     FOR_EACH (row, rows)
         ck_row(origin_is_within(row->name, row->url) == row->expected);
 }

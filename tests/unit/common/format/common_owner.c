@@ -48,6 +48,7 @@ START_TEST(what_was_written_is_read)
     struct owner again;
     struct epoch turn;
     seed = 1;
+
     for (int i = 0; i < 20000; i++) {
         struct owner owner = random_owner();
         buf_clear(&text);
@@ -56,12 +57,15 @@ START_TEST(what_was_written_is_read)
             buf_addc(&text, '\n');
         ck_assert_msg(owner_parse(&again, buf_text(&text)), "seed 1, %d: %s", i, buf_text(&text));
         check_same(&again, &owner);
+
+        /* An epoch alone survives a round trip too. */
         buf_clear(&text);
         owner_write_epoch(&owner.epoch, &text);
         ck_assert(owner_parse_epoch(&turn, buf_text(&text)));
         ck_assert_str_eq(turn.id, owner.epoch.id);
         ck_assert_uint_eq(turn.number, owner.epoch.number);
     }
+
     buf_free(&text);
 }
 END_TEST
@@ -73,6 +77,7 @@ START_TEST(damaged_ones_do_no_harm)
     struct buf back = BUF_INIT;
     static const struct owner nobody;
     seed = 2;
+
     for (int i = 0; i < 20000; i++) {
         struct owner owner = random_owner();
         struct owner read;
@@ -81,10 +86,12 @@ START_TEST(damaged_ones_do_no_harm)
         text.data[(size_t)rand_r(&seed) % text.len] = (char)(rand_r(&seed) % 256);
         if (i % 2)
             text.data[(size_t)rand_r(&seed) % text.len] = '\0';
+
         if (!owner_parse(&read, text.data)) {
             ck_assert_mem_eq(&read, &nobody, sizeof read);
             continue;
         }
+
         ck_assert_uint_eq(strlen(read.store), IDENTITY_SIZE);
         ck_assert_uint_eq(strlen(read.epoch.id), IDENTITY_SIZE);
         ck_assert(read.location[0] && read.master[0]);
@@ -93,6 +100,7 @@ START_TEST(damaged_ones_do_no_harm)
         ck_assert(owner_parse(&owner, buf_text(&back)));
         check_same(&owner, &read);
     }
+
     buf_free(&text);
     buf_free(&back);
 }
@@ -114,12 +122,15 @@ START_TEST(what_is_none)
                                         STORE " " TURN " +7 v1:1 m:1",
                                         STORE " " TURN " 7x v1:1 m:1",
                                         STORE " " TURN " 18446744073709551616 v1:1 m:1"};
+
     struct owner owner;
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
         ck_assert_msg(!owner_parse(&owner, texts[i]), "\"%s\"", texts[i]);
         ck_assert_str_eq(owner.store, "");
         ck_assert_str_eq(owner.epoch.id, "");
     }
+
+    /* The largest number is accepted, and "-" means that the owner has released the disk. */
     ck_assert(owner_parse(&owner, STORE " " TURN " 18446744073709551615 v1:1/sv00 -\n"));
     ck_assert_uint_eq(owner.epoch.number, UINT64_MAX);
     ck_assert(owner_has_released(&owner));
@@ -131,6 +142,7 @@ START_TEST(lists_are_read_as_written)
     struct buf text = BUF_INIT, back = BUF_INIT;
     struct owner_list list;
     seed = 3;
+
     for (int i = 0; i < 2000; i++) {
         unsigned listed = 1 + (unsigned)rand_r(&seed) % 255; /* Each name has one bit. */
         buf_clear(&text);
@@ -141,15 +153,21 @@ START_TEST(lists_are_read_as_written)
             if (listed >> (name - 1) & 1)
                 buf_addf(&text, " %u=%s", name, masters);
         }
+
         ck_assert_msg(owner_parse_list(&list, buf_text(&text)), "seed 3, %d: %s", i, text.data);
         buf_clear(&back);
         owner_write_list(&list, &back);
         ck_assert_str_eq(buf_text(&back), buf_text(&text));
+
+        /* A shard has left if its name was given out, but is not listed. */
         for (unsigned name = 1; name <= 9; name++)
             ck_assert(owner_has_left(&list, name) == (name <= 8 && !(listed >> (name - 1) & 1)));
+
+        /* A corrupt text that is refused leaves an empty list. */
         text.data[(size_t)rand_r(&seed) % text.len] = (char)(rand_r(&seed) % 256);
         ck_assert(owner_parse_list(&list, text.data) || list.count == 0);
     }
+
     buf_free(&text);
     buf_free(&back);
 }

@@ -44,6 +44,7 @@ START_TEST(forms)
         {"-1d", "2030-06-30T22:30:00.000Z"},
         {"2 hours ago", "2030-07-01T20:30:00.000Z"},
     };
+
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
         ck_assert_str_eq(parse(cases[i][0]), cases[i][1]);
 }
@@ -86,6 +87,7 @@ START_TEST(future_times)
         {"6 months", IN_UTC, "write days"},
         {"101y", IN_UTC, "100 years"},
     };
+
     FOR_EACH (row, rows) {
         char iso[ISO_TIME_TEXT];
         uint64_t ms;

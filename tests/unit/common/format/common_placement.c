@@ -64,12 +64,14 @@ END_TEST
 START_TEST(order_of_the_list_does_not_matter)
 {
     static const char *const turned[] = {"curly", "larry", "moe"};
+
     for (int i = 0; i < 200; i++) {
         char text[32];
         (void)snprintf(text, sizeof text, "/key-%d", i);
         struct key key = make_key(text);
         struct location one[3];
         struct location two[3];
+
         ck_assert_int_eq(placement_rank(&key, stooges, 3, 10, one), ST_OK);
         ck_assert_int_eq(placement_rank(&key, turned, 3, 10, two), ST_OK);
         for (size_t j = 0; j < 3; j++) {
@@ -89,8 +91,10 @@ START_TEST(every_volume_is_ranked_once)
         (void)snprintf(names[i], sizeof names[i], "host%zu:80", i);
         volumes[i] = names[i];
     }
+
     struct key key = make_key("/some/key");
     ck_assert_int_eq(placement_rank(&key, volumes, 100, 1, locations), ST_OK);
+
     int seen[100] = {0};
     for (size_t i = 0; i < 100; i++) {
         ck_assert_uint_lt(locations[i].volume, 100);
@@ -139,11 +143,14 @@ START_TEST(names_are_normalized)
         {"[::1]:3001", "[::1]:3001"},
         {"host-1.example.org:65535/x", "host-1.example.org:65535/x"},
     };
+
     char name[VOLUME_NAME_MAX + 1];
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         ck_assert_int_eq(placement_volume_name(rows[i].text, strlen(rows[i].text), name), ST_OK);
         ck_assert_str_eq(name, rows[i].name);
     }
+
+    /* Only the given length is read. */
     ck_assert_int_eq(placement_volume_name("host:30011", 9, name), ST_OK);
     ck_assert_str_eq(name, "host:3001");
 }
@@ -185,6 +192,7 @@ START_TEST(bad_names_are_refused)
         "::1:80",
         "host/a:80",
     };
+
     char name[VOLUME_NAME_MAX + 1];
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
         ck_assert_msg(placement_volume_name(bad[i], strlen(bad[i]), name) == ST_BAD_REQUEST,
@@ -214,18 +222,21 @@ START_TEST(the_best_few_begin_the_order)
                                                "f:1", "g:1", "h:1", "a:1/x"};
     static const unsigned disks[] = {1, 10, 300};
     char text[16];
+
     for (unsigned i = 0; i < 300; i++) {
         struct location locations[VOLUMES];
         (void)snprintf(text, sizeof text, "/key%u", i);
         struct key key = make_key(text);
         unsigned subvolumes = disks[i % 3];
         ck_assert_int_eq(placement_rank(&key, names, VOLUMES, subvolumes, locations), ST_OK);
+
         struct placement_best best = {.limit = 1 + i % (VOLUMES + 2)};
         for (unsigned v = 0; v < VOLUMES; v++) {
             const char *name = names[(v * 4 + i) % VOLUMES];
             const struct placement_volume volume = {.name = name, .len = strlen(name)};
             ck_assert_int_eq(placement_offer(&best, &key, &volume), ST_OK);
         }
+
         ck_assert_uint_eq(best.count, best.limit < VOLUMES ? best.limit : VOLUMES);
         for (size_t v = 0; v < best.count; v++) {
             ck_assert(placement_matches(&best, v, subvolumes, locations[v].name));

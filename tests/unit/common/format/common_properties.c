@@ -20,6 +20,7 @@ START_TEST(random_tags_are_found_and_sorted)
 {
     unsigned seed = 25;
     struct buf key = BUF_INIT, value = BUF_INIT, tags = BUF_INIT, lines = BUF_INIT;
+
     for (size_t round = 0; round < 50; round++) {
         buf_clear(&tags);
         for (size_t count = 1; count <= TAGS_PER_OBJECT; count++) {
@@ -34,11 +35,16 @@ START_TEST(random_tags_are_found_and_sorted)
             ck_assert(tags_have(lines.data, key.data, buf_text(&value)));
             ck_assert(!tags_have(lines.data, key.data, "other"));
         }
+
+        /* An eleventh tag is refused. */
         ck_assert(tags_add(&tags, "eleventh", "", TAGS_PER_OBJECT));
+
+        /* The tags are sorted by key. */
         struct tag tag, previous = {"", ""};
         for (size_t at = 0; tags_next(tags.data, tags.len, &at, &tag); previous = tag)
             ck_assert(strcmp(previous.key, tag.key) < 0);
     }
+
     buf_free(&key);
     buf_free(&value);
     buf_free(&tags);
@@ -67,17 +73,24 @@ START_TEST(locks)
         PROPERTY_RETENTION ": COMPLIANCE\n", PROPERTY_RETENTION ": FOREVER 5\n",
         PROPERTY_RETENTION ": GOVERNANCE 5x\n", PROPERTY_RETENTION ": GOVERN 5\n",
         PROPERTY_LEGAL_HOLD ": MAYBE\n"};
+
     struct object_lock lock;
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
         ck_assert_msg(!object_lock_read(&lock, bad[i]), "%s", bad[i]);
+
+    /* A compliance retention cannot be bypassed, shortened or weakened. */
     ck_assert(object_lock_read(&lock, PROPERTY_RETENTION ": COMPLIANCE 100\n"));
     ck_assert(object_lock_refusal(&lock, 99, true) && !object_lock_refusal(&lock, 100, false));
     const struct retention *old = &lock.retention;
     ck_assert(retention_may_change(old, &(struct retention){RETENTION_COMPLIANCE, 100}, 1, false));
     ck_assert(!retention_may_change(old, &(struct retention){RETENTION_COMPLIANCE, 99}, 1, true));
     ck_assert(!retention_may_change(old, &(struct retention){RETENTION_GOVERNANCE, 200}, 1, true));
+
+    /* A governance retention can be bypassed. */
     ck_assert(object_lock_read(&lock, PROPERTY_RETENTION ": GOVERNANCE 100\n"));
     ck_assert(object_lock_refusal(&lock, 99, false) && !object_lock_refusal(&lock, 99, true));
+
+    /* A legal hold never expires, and cannot be bypassed. */
     ck_assert(object_lock_read(&lock, PROPERTY_LEGAL_HOLD ": ON\n"));
     ck_assert(object_lock_refusal(&lock, UINT64_MAX, true));
 }
@@ -93,15 +106,19 @@ START_TEST(times)
                                       "2030-01-01T24:00:00Z",
                                       "2030-01-01T00:00:00.Z",
                                       "1969-12-31T23:59:59Z"};
+
     unsigned seed = 25;
     char text[ISO_TIME_TEXT];
     uint64_t ms;
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
         ck_assert_msg(!iso_time_parse(bad[i], &ms), "%s", bad[i]);
+
+    /* Fractions and time zones are understood, and a time without a zone is in UTC. */
     ck_assert(iso_time_parse("1970-01-01T01:30:01.2345+01:30", &ms) && ms == 1234);
     ck_assert(iso_time_parse("1970-01-01T00:00:00.5-0130", &ms) && ms == 5400500);
     ck_assert(iso_time_parse("9999-12-31T23:59:59.999Z", &ms) && ms == 253402300799999);
     ck_assert(iso_time_parse("1970-01-01T00:00:02", &ms) && ms == 2000);
+
     for (size_t round = 0; round < 1000; round++) {
         uint64_t when = (uint64_t)rand_r(&seed) * 100003;
         ck_assert(iso_time_parse(iso_time_text(when, text), &ms) && ms == when);

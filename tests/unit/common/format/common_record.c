@@ -74,13 +74,18 @@ END_TEST
 
 START_TEST(texts_come_out_as_they_went_in)
 {
+    /* These records have minikeyvalue's format. */
     check_same("hello,world", NULL);
     check_same("hello", NULL);
     check_same("DELETEDhello,world", NULL);
     check_same("HASH" HEX32 "a,b", NULL);
     check_same("DELETEDHASH" HEX32 "a,b,c", NULL);
+
+    /* These have larder's format. */
     check_same("L1 live 1732197000123 larder " HEX32 " h:1/sv00,h:2/sv07", NULL);
     check_same("L1 unlinked 5 larder - h:1", NULL);
+
+    /* These have a work entry. */
     check_same(NULL, "W1\n");
     check_same(NULL, "W1\ndue 17\ngarbage 0 larder h:1/sv00\ngarbage 9 mkv h:2/sv01\n");
     check_same(NULL, "W1\ntombstone 12\ngarbage 12 larder h:1\nholder h:1\nholder h:2/sv01\n");
@@ -97,6 +102,7 @@ END_TEST
 START_TEST(the_older_due_is_read)
 {
     struct record rec;
+
     ck_assert_int_eq(decode(&rec, "a",
                             "W1\ndue 17\nfew 1\ngarbage 1 larder h:1\n"
                             "garbage 2 larder h:2\n"),
@@ -105,6 +111,7 @@ START_TEST(the_older_due_is_read)
     for (size_t i = 0; i < 2; i++)
         ck_assert_uint_eq(rec.garbage.list[i].due, 17);
     record_free(&rec);
+
     /* This was a delayed retry. */
     ck_assert_int_eq(decode(&rec, "a", "W1\ndue 17\nsuspect\n"), ST_OK);
     ck_assert_uint_eq(rec.garbage.count, 0);
@@ -119,21 +126,28 @@ START_TEST(garbage_is_due_copy_by_copy)
     struct record rec;
     record_init(&rec);
     rec.state = KEY_LIVE;
+
     ck_assert_int_eq(record_add_late_garbage(&rec, 1, NAMING_LARDER, replica_at("h:1"), 100),
                      ST_OK);
     ck_assert_int_eq(record_add_late_garbage(&rec, 2, NAMING_LARDER, replica_at("h:1"), 200),
                      ST_OK);
     ck_assert(!record_has_due(&rec, 99));
     ck_assert(record_has_due(&rec, 100));
+
     ck_assert_int_eq(record_add_late_garbage(&rec, 1, NAMING_LARDER, replica_at("h:1"), 50), ST_OK);
     ck_assert(!record_has_due(&rec, 99)); /* The later time counts. */
+
+    /* Garbage without a time is due at once. */
     ck_assert_int_eq(record_add_garbage(&rec, 3, NAMING_LARDER, replica_at("h:1")), ST_OK);
     ck_assert(record_has_due(&rec, 1));
+
     record_drop_garbage(&rec, 3, replica_at("h:1"));
     record_drop_garbage(&rec, 1, replica_at("h:1"));
     record_drop_garbage(&rec, 2, replica_at("h:1"));
     rec.suspect = true;
     ck_assert(!record_has_due(&rec, 1000)); /* A repair is no removal that could be due. */
+
+    /* A tombstone is such a removal. */
     rec.has_tombstone = true;
     ck_assert(record_has_due(&rec, 1000));
     record_free(&rec);
@@ -143,9 +157,12 @@ END_TEST
 START_TEST(state_follows_from_what_is_there)
 {
     struct record rec;
+
     ck_assert_int_eq(decode(&rec, NULL, NULL), ST_OK);
     ck_assert_int_eq(rec.state, KEY_ABSENT);
     record_free(&rec);
+
+    /* Without a record, garbage makes a key pending, and a tombstone makes it deleted. */
     ck_assert_int_eq(decode(&rec, NULL, "W1\ngarbage 0 larder h:1\n"), ST_OK);
     ck_assert_int_eq(rec.state, KEY_PENDING);
     record_free(&rec);
@@ -154,6 +171,8 @@ START_TEST(state_follows_from_what_is_there)
     ck_assert(rec.has_tombstone);
     ck_assert_uint_eq(rec.tombstone, 0);
     record_free(&rec);
+
+    /* A record takes precedence over its work. */
     ck_assert_int_eq(decode(&rec, "a", "W1\ntombstone 4\ngarbage 4 larder a\n"), ST_OK);
     ck_assert_int_eq(rec.state, KEY_LIVE);
     record_free(&rec);
@@ -179,6 +198,7 @@ START_TEST(the_older_form_where_it_is_true)
         {"/k?k?k?", 0, NAMING_LARDER, "L1 live 0 larder " HEX32 " h:1"},
         {"/k?k?k?", 0, NAMING_MKV, "HASH" HEX32 "h:1"},
     };
+
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         struct record rec;
         record_init(&rec);
@@ -225,11 +245,14 @@ START_TEST(damaged_values_are_refused)
         "L1 live 1 larder - a b",
         "L1 live  1 larder - a",
     };
+
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         struct record rec;
         ck_assert_msg(decode(&rec, bad[i], NULL) == ST_CORRUPT, "accepted '%s'", bad[i]);
         record_free(&rec);
     }
+
+    /* A NUL is refused too. */
     struct record rec;
     record_init(&rec);
     ck_assert_int_eq(record_decode(&rec, "a\0b", 3, NULL, 0), ST_CORRUPT);
@@ -263,6 +286,7 @@ START_TEST(damaged_work_is_refused)
         "W1\nmaybe a b\n",
         "due 1\n",
     };
+
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         struct record rec;
         ck_assert_msg(decode(&rec, NULL, bad[i]) == ST_CORRUPT, "accepted '%s'", bad[i]);
@@ -291,6 +315,7 @@ START_TEST(nothing_to_write_for_states_without_a_value)
 {
     static const enum key_state states[] = {KEY_ABSENT, KEY_PENDING, KEY_DELETED};
     struct key key = text_key("/a");
+
     for (size_t i = 0; i < 3; i++) {
         struct record rec;
         record_init(&rec);
@@ -328,9 +353,13 @@ START_TEST(generations_only_grow)
 {
     struct record rec;
     record_init(&rec);
+
+    /* A new key has generation 0, and an overwrite takes the time. */
     ck_assert_uint_eq(record_next_generation(&rec, 1000), 0);
     rec.state = KEY_LIVE;
     ck_assert_uint_eq(record_next_generation(&rec, 1000), 1000);
+
+    /* The next generation exceeds that of the version, the tombstone and all garbage. */
     rec.generation = 5000; /* of a clock that went back since */
     ck_assert_uint_eq(record_next_generation(&rec, 1000), 5001);
     rec.has_tombstone = true;
@@ -348,13 +377,17 @@ START_TEST(lists_of_locations)
     struct record rec;
     record_init(&rec);
     const char *const locations[] = {"h:1", "h:2", "h:3"};
+
     ck_assert_int_eq(record_set_replicas(&rec, locations, 3), ST_OK);
     ck_assert(record_has_file(&rec, replica_at("h:2")));
     ck_assert(!record_has_file(&rec, replica_at("h:4")));
+
     ck_assert_int_eq(record_add_file(&rec, replica_at("h:4")), ST_OK);
     ck_assert_str_eq(rec.locations[3], "h:4");
+
     ck_assert_int_eq(record_set_replicas(&rec, locations, 1), ST_OK);
     ck_assert_uint_eq(rec.location_count, 1);
+
     record_free(&rec);
     record_free(&rec); /* Freeing it twice is harmless. */
 }
@@ -364,21 +397,26 @@ START_TEST(lists_of_garbage_and_holders)
 {
     struct record rec;
     record_init(&rec);
+
     ck_assert_int_eq(record_add_garbage(&rec, 1, NAMING_LARDER, replica_at("h:1")), ST_OK);
     ck_assert_int_eq(record_add_garbage(&rec, 2, NAMING_LARDER, replica_at("h:1")), ST_OK);
     ck_assert_int_eq(record_add_garbage(&rec, 1, NAMING_MKV, replica_at("h:2")), ST_OK);
     ck_assert_uint_eq(rec.garbage.count, 3);
+
+    /* Dropping garbage removes only that generation at that location, and may be repeated. */
     record_drop_garbage(&rec, 1, replica_at("h:1"));
     record_drop_garbage(&rec, 1, replica_at("h:1"));
     ck_assert_uint_eq(rec.garbage.count, 2);
     ck_assert_uint_eq(rec.garbage.list[0].generation, 2);
     ck_assert_str_eq(rec.garbage.list[1].location, "h:2");
     ck_assert_int_eq(rec.garbage.list[1].naming, NAMING_MKV);
+
     ck_assert_int_eq(record_add_holder(&rec, "h:1"), ST_OK);
     ck_assert_int_eq(record_add_holder(&rec, "h:2"), ST_OK);
     record_drop_holder(&rec, "h:1");
     ck_assert_uint_eq(rec.holder_count, 1);
     ck_assert_str_eq(rec.holders[0], "h:2");
+
     record_free(&rec);
 }
 END_TEST
@@ -389,15 +427,20 @@ START_TEST(holders_and_maybes)
 {
     struct record rec;
     record_init(&rec);
+
     ck_assert_int_eq(record_add_maybe(&rec, "h:1"), ST_OK);
     ck_assert_int_eq(record_add_maybe(&rec, "h:2"), ST_OK);
     ck_assert_int_eq(record_add_maybe(&rec, "h:1"), ST_OK);
     ck_assert_uint_eq(rec.maybe_count, 2);
+
+    /* A holder leaves the other list, and is not added to it again. */
     ck_assert_int_eq(record_add_holder(&rec, "h:1"), ST_OK);
     ck_assert_uint_eq(rec.maybe_count, 1);
     ck_assert_str_eq(rec.maybes[0], "h:2");
     ck_assert_int_eq(record_add_maybe(&rec, "h:1"), ST_OK);
     ck_assert_uint_eq(rec.maybe_count, 1);
+
+    /* A deletion makes all garbage due, and moves the holders to the other list. */
     rec.state = KEY_LIVE;
     ck_assert_int_eq(record_add_late_garbage(&rec, 1, NAMING_LARDER, replica_at("h:3"), 99), ST_OK);
     ck_assert_int_eq(record_mark_deleted(&rec), ST_OK);
@@ -405,6 +448,7 @@ START_TEST(holders_and_maybes)
     ck_assert_uint_eq(rec.holder_count, 0);
     ck_assert_uint_eq(rec.maybe_count, 2);
     ck_assert_str_eq(rec.maybes[1], "h:1");
+
     record_drop_holder(&rec, "h:1");
     record_drop_holder(&rec, "h:2");
     ck_assert_uint_eq(rec.maybe_count, 0);

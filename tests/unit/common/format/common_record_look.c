@@ -55,8 +55,10 @@ START_TEST(a_look_sees_what_a_record_has)
         "L1 live 17 larder -",
         "L1 live 17 larder - ",
     };
+
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         check_look(texts[i]);
+
     for (size_t i = 0; i < RECORD_REPLICAS_MAX; i++)
         memcpy(many + 4 * i, ",h:1", 5);
     check_look(many + 1);

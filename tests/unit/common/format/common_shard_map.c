@@ -39,6 +39,7 @@ START_TEST(a_new_shard_takes_an_even_share_from_each)
 {
     struct shard_map *map = map_of(1, 4, 0);
     unsigned given[4] = {0};
+
     for (unsigned n = 0; n < 12000; n++) {
         char key[16];
         struct shard_route way =
@@ -48,6 +49,8 @@ START_TEST(a_new_shard_takes_an_even_share_from_each)
                           way.from == 1 && way.to == 4 ? 4 : 0);
         given[way.from] += way.to == 4;
     }
+
+    /* Each shard gives up a quarter of its 4,000 keys. */
     for (unsigned name = 1; name < 4; name++)
         ck_assert(given[name] > 900 && given[name] < 1100);
     free(map);
@@ -64,12 +67,16 @@ START_TEST(redirects_end_at_the_one_owner)
     }
     set(maps[4]->given, "/3");
     set(maps[4]->sent, "/6");
+
     for (unsigned n = 0; n < 1000; n++) {
         char key[16];
         size_t len = (size_t)snprintf(key, sizeof key, "/%u", n);
         struct shard_route way = shard_map_route(maps[1], key, len);
         bool flies = way.from == 4 && key[1] >= '3' && key[1] < '6';
         unsigned owner = key[1] >= '6' ? way.from : flies && way.to != 1 ? 0 : way.to;
+
+        /* Wherever a request starts, it reaches the owner, or no owner while its key is in
+         * flight. */
         for (unsigned first = 1; first <= 4; first++) {
             unsigned at = first;
             for (int hops = 0; at && hops < 3; hops++)
@@ -77,6 +84,7 @@ START_TEST(redirects_end_at_the_one_owner)
             ck_assert_uint_eq(at, flies && first == 4 ? 0 : owner);
         }
     }
+
     for (unsigned name = 1; name <= 4; name++)
         free(maps[name]);
 }
@@ -88,20 +96,29 @@ START_TEST(a_lost_index_is_placed_by_the_others)
     struct peer_status news[4] = {{.number = 7, .sent = "/a", .taken = "/6"},
                                   {.number = 6, .sent = "/b", .taken = "/3"},
                                   {.number = 7, .stale = true}};
+
+    /* The source needs news from shard 2 about the current map before it knows its positions. */
     ck_assert_uint_eq(shard_map_recover_positions(source, news), 2);
     news[1].number = 7;
     ck_assert_uint_eq(shard_map_recover_positions(source, news), 0);
     ck_assert_str_eq(source->given, "/3");
     ck_assert_str_eq(source->sent, "/6");
+
+    /* The destination needs news from shard 3, whose own index is stale. */
     ck_assert_uint_eq(shard_map_recover_positions(destination, news), 3);
     news[2].stale = false;
     ck_assert_uint_eq(shard_map_recover_positions(destination, news), 0);
     ck_assert_str_eq(destination->shards[1].taken, "/b");
+
+    /* News about an earlier incarnation does not count. */
     destination->shards[3].incarnation++;
     ck_assert_uint_eq(shard_map_recover_positions(destination, news), 1);
+
+    /* If all other shards are stale, nothing is in flight. */
     news[0].stale = news[1].stale = news[2].stale = true;
     ck_assert_uint_eq(shard_map_recover_positions(source, news), 0);
     ck_assert(!strcmp(source->given, "/3") && !strcmp(source->sent, "/3"));
+
     free(source);
     free(destination);
 }
@@ -123,14 +140,18 @@ START_TEST(what_was_written_is_read_and_damage_does_no_harm)
         map->sent[0] = '/';
         for (size_t i = n % 50 ? below(8) : SHARD_POSITION - 2; i; i--)
             map->sent[i] = (char)(1 + below(255));
+
         shard_map_write(map, &text);
         struct shard_map *read = read_text(&text);
         ck_assert(read && read->self == map->self && read->leaves == map->leaves);
         ck_assert_str_eq(read->sent, map->sent);
         free(read);
+
+        /* A corrupt map is refused, or still routes to a shard that it has. */
         text.data[below(text.len)] = "0123459-%/\","[below(12)];
         read = read_text(&text);
         ck_assert(!read || shard_map_find(read, shard_map_route(read, "/k", 2).to));
+
         free(read);
         free(map);
         buf_free(&text);

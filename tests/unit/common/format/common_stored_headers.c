@@ -13,11 +13,14 @@ START_TEST(lines_and_back)
 {
     struct buf lines = BUF_INIT;
     const char *name, *value;
+
+    /* A missing or empty header adds no line. */
     ck_assert_int_eq(stored_headers_add(&lines, "Cache-Control", "no-store"), ST_OK);
     ck_assert_int_eq(stored_headers_add(&lines, "Content-Language", NULL), ST_OK);
     ck_assert_int_eq(stored_headers_add(&lines, "Content-Encoding", ""), ST_OK);
     ck_assert_int_eq(stored_headers_add(&lines, "Expires", "0"), ST_OK);
     ck_assert_str_eq(buf_text(&lines), "Cache-Control: no-store\nExpires: 0\n");
+
     char *at = lines.data;
     ck_assert(stored_headers_next(&at, &name, &value));
     ck_assert_str_eq(value, "no-store");
@@ -64,12 +67,17 @@ START_TEST(metadata_is_of_one_version)
         const char *md5 = i % 2 ? MD5_OF_EMPTY : "";
         struct meta read, meta = {(uint64_t)rand_r(&seed) << i % 32, (uint64_t)rand_r(&seed),
                                   i % 3 ? "Expires: 0\n" : ""};
+
         meta_encode(&text, &meta, generation, md5);
         ck_assert(meta_decode(&read, text.data, generation, md5));
         ck_assert(read.stored_size == meta.stored_size && read.time_ms == meta.time_ms);
         ck_assert_str_eq(read.headers, meta.headers);
+
+        /* Metadata does not apply to another generation or another MD5. */
         ck_assert(!meta_decode(&read, text.data, generation + 1, md5));
         ck_assert(!meta_decode(&read, text.data, generation, i % 2 ? "" : MD5_OF_EMPTY));
+
+        /* A truncated first line is refused. */
         buf_truncate(&text, (size_t)rand_r(&seed) % (text.len - strlen(meta.headers)));
         ck_assert(!meta_decode(&read, text.data, generation, md5));
         buf_free(&text);

@@ -91,18 +91,24 @@ START_TEST(a_version_keeps_its_id_files_and_placement)
         struct version_id id = version_id_of(generation, naming), parsed;
         struct location before[3], after[3];
         char text[VERSION_ID_TEXT];
+
+        /* The ID survives its text and its history key. */
         ck_assert(version_id_parse(&parsed, version_id_text(id, text)));
         ck_assert(version_id_equal(parsed, id));
         ck_assert_int_eq(version_key(&version, &key, id), ST_OK);
         ck_assert_int_eq(key_from_bytes(&object, version.bytes, version.len), ST_OK);
         ck_assert(version_id_equal(version_key_object(&object, &object), id));
         ck_assert_str_eq(object.bytes, key.bytes);
+
         check_name(&version, generation, naming, &key);
         if (id.kind != VERSION_NULL) /* This is the name of the version's tombstone. */
             check_name(&version, 0, NAMING_LARDER, &version);
+
+        /* A version is placed like its object. */
         ck_assert(!placement_rank(&key, volumes, 3, 4, before));
         ck_assert(!placement_rank(&version, volumes, 3, 4, after));
         ck_assert_str_eq(before[0].name, after[0].name);
+
         ck_assert_int_eq(version_sidecar_key(&version, &key, generation - 1), ST_OK);
         check_name(&version, generation, NAMING_LARDER, &version);
     }

@@ -30,6 +30,7 @@ START_TEST(ordinary_spellings_work)
                  {"none", 0, 0},
                  {"", 0, 0},
                  {NULL, 0, 0}};
+
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct wake_hours hours = {1, 1};
         const char *why = wake_hours_parse(cases[i].text, &hours);
@@ -61,6 +62,7 @@ START_TEST(a_refusal_names_its_cause)
                                            {"0-0", "0-24"},
                                            {"2-6,14-15", "second range"},
                                            {"2-6 UTC", "time zone"}};
+
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct wake_hours hours;
         const char *why = wake_hours_parse(cases[i][0], &hours);
@@ -90,6 +92,7 @@ START_TEST(the_hours_are_in_local_time)
                  {"PST8", "22-4", JULY, 6, 0, true},
                  {"CET-1CEST,M3.5.0,M10.5.0/3", "2-6", JANUARY, 0, 30, false},
                  {"CET-1CEST,M3.5.0,M10.5.0/3", "2-6", JULY, 0, 30, true}};
+
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct wake_hours hours;
         uint64_t ms = ((cases[i].day * 24ULL + cases[i].hour) * 60 + cases[i].minute) * 60000;

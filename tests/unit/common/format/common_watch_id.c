@@ -9,6 +9,7 @@ START_TEST(what_was_written_is_read)
 {
     unsigned seed = 35;
     struct buf text = BUF_INIT;
+
     for (size_t round = 0; round < 1000; round++) {
         struct watch_id id = {.count = round % (SHARDS_MAX + 1)}, back;
         for (size_t i = 0; i < id.count; i++) {
@@ -16,6 +17,7 @@ START_TEST(what_was_written_is_read)
             id.positions[i] = (struct watch_position){id.last, UINT64_MAX >> rand_r(&seed) % 64};
         }
         id.last += !id.count || rand_r(&seed) % 2;
+
         buf_clear(&text);
         watch_id_write(&id, &text);
         bool same =
@@ -24,12 +26,17 @@ START_TEST(what_was_written_is_read)
             same = back.positions[i].shard == id.positions[i].shard &&
                    back.positions[i].seen == id.positions[i].seen;
         ck_assert(same && text.len < WATCH_ID_TEXT);
+
+        /* One more position is accepted only if it fits, and the last shard has a position. */
         buf_addf(&text, "-%u.0", id.last + 1);
         ck_assert(watch_id_parse(&back, text.data) ==
                   (id.count < SHARDS_MAX && watch_id_find(&id, id.last)));
+
+        /* A space anywhere is refused. */
         text.data[(size_t)rand_r(&seed) % text.len] = ' ';
         ck_assert(!watch_id_parse(&back, text.data));
     }
+
     buf_free(&text);
 }
 END_TEST

@@ -28,9 +28,12 @@ START_TEST(ordinary_spellings_give_the_same_target)
         "\xef\xbb\xbf# comment\r\n\r\n  Thumbs\tHTTPS://app.example/A?b \t s3#cr3t # old\r\n",
         "# comment\rthumbs\xc2\xa0\"https://app.example/A?b#part\" 's3#cr3t'\r",
     };
+
     struct buf utf16 = BUF_INIT;
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         expect_thumbs(texts[i], strlen(texts[i]));
+
+    /* The file may also be in UTF-16. */
     buf_adds(&utf16, "\xff\xfe");
     for (const char *at = texts[0]; *at; at++)
         buf_add(&utf16, (char[]){*at, 0}, 2);
@@ -50,6 +53,8 @@ static void expect_refusal(const char *text, const char *expected)
 START_TEST(a_refusal_names_the_line_and_quotes_nothing)
 {
     struct buf many = BUF_INIT;
+
+    /* Each secret part is "hush", which no message may quote. */
     expect_refusal("\r\nhush", "line 2: the URL is missing");
     expect_refusal("https://hush.example/ hush", "line 1: a name must have");
     expect_refusal("a,https://hush.example/,hush", "separated by spaces");
@@ -59,6 +64,7 @@ START_TEST(a_refusal_names_the_line_and_quotes_nothing)
     expect_refusal("a http://hush.example/\xc3\xa9", "percent-encode");
     expect_refusal("a http://h/ hush\xc3\xa9", "printable ASCII");
     expect_refusal("a http://h/\nA http://hush/", "line 2: another target has the same name");
+
     for (int i = 0; i <= WEBHOOK_TARGETS_MAX; i++)
         buf_addf(&many, "t%d http://h/\n", i);
     expect_refusal(many.data, "line 17: a store can have at most 16");
@@ -92,9 +98,12 @@ START_TEST(any_name_reaches_the_json_as_text)
                                            key.data,
                                            "Larder-Tags: hidden\nx-amz-meta-a-b: \"c\"\n",
                                            round};
+
         notification_entry_encode(&stored, &entry);
         ck_assert(notification_entry_decode(&entry, stored.data));
         ck_assert_uint_eq(entry.least_sequencer, round);
+
+        /* The tags stay private, and the other texts arrive unchanged. */
         notification_entry_json(&body, &entry, round);
         ck_assert_ptr_null(strstr(body.data, "hidden"));
         struct json *json = json_parse(body.data, body.len, NULL);
@@ -105,9 +114,12 @@ START_TEST(any_name_reaches_the_json_as_text)
         ck_assert_int_eq(json_int(json_member(object, "size"), -1), round);
         ck_assert_str_eq(string_member(json_member(object, "userMetadata"), "X-Amz-Meta-A-B"),
                          "\"c\"");
+
+        /* The object's key is encoded as in a query. */
         buf_addf(&query, "k=%s", string_member(object, "key"));
         ck_assert_int_gt(key_query(query.data, query.len, "k", name, sizeof name), 0);
         ck_assert_str_eq(name, key.data + strlen("/photos/"));
+
         json_free(json);
         buf_free(&key);
         buf_free(&rule);

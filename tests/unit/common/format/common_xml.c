@@ -54,6 +54,7 @@ START_TEST(random_trees_survive_a_round_trip)
     for (int round = 0; round < 500; round++) {
         struct buf in = BUF_INIT, out = BUF_INIT;
         int depth = 1;
+
         buf_adds(&in, "<n>");
         for (int leaves = 1 + rand_r(&seed) % 9; leaves; leaves--) {
             const char *text = texts[rand_r(&seed) % 6];
@@ -65,10 +66,12 @@ START_TEST(random_trees_survive_a_round_trip)
             for (; depth > (leaves > 1) && (leaves == 1 || rand_r(&seed) % 2); depth--)
                 buf_adds(&in, "</n>");
         }
+
         struct xml *root = parse(in.data);
         ck_assert_ptr_nonnull(root);
         xml_add_element(&out, root);
         ck_assert_str_eq(out.data, in.data);
+
         xml_free(root);
         buf_free(&in);
         buf_free(&out);

@@ -37,16 +37,21 @@ START_TEST(any_pieces_give_the_same_entries)
         struct buf archive = BUF_INIT, expected = BUF_INIT, log = BUF_INIT;
         const char directory[30] = "PK\1\2";
         bool is_too_long = round % 10 == 0, ok = true;
+
         add_entry(&archive, &expected, 1, (size_t)rand_r(&seed) % sizeof content);
         add_entry(&archive, &expected, (size_t)ZIP_NAME_MAX + is_too_long, (size_t)round % 3);
         buf_add(&archive, directory, sizeof directory);
+
         struct zip_stream *zip = zip_stream_new(record, &log);
         for (size_t at = 0, len; ok && at < archive.len; at += len) {
             len = 1 + (size_t)(rand_r(&seed) % (round + 1)) % (archive.len - at);
             ok = !zip_stream_is_complete(zip) && zip_stream_add(zip, archive.data + at, len);
         }
+
+        /* Only an archive with an overlong name is refused. */
         ck_assert(ok == !is_too_long && zip_stream_is_complete(zip) == ok);
         ck_assert(!ok || !strcmp(buf_text(&log), buf_text(&expected)));
+
         zip_stream_free(zip);
         buf_free(&archive);
         buf_free(&expected);

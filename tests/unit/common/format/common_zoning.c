@@ -34,6 +34,7 @@ START_TEST(bad_weights_name_their_cause)
                                           {"1000001", "largest"},
                                           {"4000000000000", "needs a unit"},
                                           {"1,000", "ambiguous"}};
+
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         struct zoning zoning = {.weight = 7};
         const char *problem = zoning_parse_weight(&zoning, rows[i][0]);
@@ -66,8 +67,10 @@ START_TEST(random_weights_survive_text_and_json)
                       again = {.zone = "a"};
         char text[WEIGHT_TEXT];
         struct buf out = BUF_INIT;
+
         ck_assert_ptr_null(zoning_parse_weight(&again, zoning_weight_text(&zoning, text)));
         ck_assert_uint_eq(again.weight, zoning.weight);
+
         buf_adds(&out, "{\"id\":1");
         zoning_describe(&out, &zoning);
         buf_addc(&out, '}');

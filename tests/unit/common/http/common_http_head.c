@@ -56,6 +56,7 @@ START_TEST(plain_get)
 {
     ck_assert_int_eq(
         parse("GET /a/b%20c?list&start=%2F HTTP/1.1\r\nHost: h:1\r\nX-y:  z \t\r\n\r\n"), ST_OK);
+
     ck_assert_int_eq(head.method, HTTP_GET);
     ck_assert_str_eq(head.method_name, "GET");
     ck_assert_str_eq(head.path, "/a/b%20c");
@@ -63,8 +64,11 @@ START_TEST(plain_get)
     ck_assert_str_eq(head.query, "list&start=%2F");
     ck_assert_uint_eq(head.query_len, 14);
     ck_assert_uint_eq(head.minor, 1);
+
     ck_assert(head.keep_alive && !head.chunked && !head.has_length && !head.expects_continue);
     ck_assert(!http_head_has_body(&head));
+
+    /* A header is found in any letter case, and its value has no surrounding spaces. */
     ck_assert_str_eq(http_head_header(&head, "HOST"), "h:1");
     ck_assert_str_eq(http_head_header(&head, "x-Y"), "z");
     ck_assert_ptr_null(http_head_header(&head, "x"));
@@ -87,6 +91,7 @@ START_TEST(methods)
                  {"PATCH", HTTP_OTHER},
                  {"get", HTTP_OTHER},
                  {"G!x-1", HTTP_OTHER}};
+
     for (size_t i = 0; i < sizeof table / sizeof *table; i++) {
         char text[100];
         (void)snprintf(text, sizeof text, "%s /" REST "\r\n", table[i].name);
@@ -110,6 +115,7 @@ START_TEST(targets)
                  {"HTTP://h:80", "/", ""},
                  {"https://h?b", "/", "b"},
                  {"/http://h/", "/http://h/", ""}};
+
     for (size_t i = 0; i < sizeof table / sizeof *table; i++) {
         char text[100];
         (void)snprintf(text, sizeof text, "PUT %s" REST "\r\n", table[i].target);
@@ -119,6 +125,8 @@ START_TEST(targets)
         ck_assert_str_eq(head.query, table[i].query);
         ck_assert_uint_eq(head.query_len, strlen(table[i].query));
     }
+
+    /* OPTIONS may have an asterisk as its target. */
     ck_assert_int_eq(parse("OPTIONS *" REST "\r\n"), ST_OK);
     ck_assert_str_eq(head.path, "*");
 }
@@ -129,16 +137,25 @@ START_TEST(bodies)
     ck_assert_int_eq(parse("PUT /a" REST "Content-Length: 9223372036854775807\r\n\r\n"), ST_OK);
     ck_assert(head.has_length && !head.chunked && http_head_has_body(&head));
     ck_assert_uint_eq(head.length, INT64_MAX);
+
+    /* A length may have leading zeros. */
     ck_assert_int_eq(parse("PUT /a" REST "content-length:\t000000000000000000000012\r\n\r\n"),
                      ST_OK);
     ck_assert_uint_eq(head.length, 12);
+
+    /* A length of 0 means that there is no body, so a GET may have it. */
     ck_assert_int_eq(parse("PUT /a" REST "Content-Length: 0\r\n\r\n"), ST_OK);
     ck_assert(head.has_length && !http_head_has_body(&head));
     ck_assert_int_eq(parse("GET /a" REST "Content-Length: 0\r\n\r\n"), ST_OK);
+
     ck_assert_int_eq(parse("PUT /a" REST "Transfer-Encoding: Chunked\r\n\r\n"), ST_OK);
     ck_assert(head.chunked && !head.has_length && http_head_has_body(&head));
+
+    /* A DELETE may have a body. */
     ck_assert_int_eq(parse("DELETE /a" REST "Content-Length: 3\r\n\r\n"), ST_OK);
     ck_assert(http_head_has_body(&head));
+
+    /* A PUT with neither header has no body. */
     ck_assert_int_eq(parse("PUT /a" REST "\r\n"), ST_OK);
     ck_assert(!head.has_length && !http_head_has_body(&head));
 }
@@ -156,6 +173,7 @@ START_TEST(keep_alive)
                  {"GET / HTTP/1.1\r\nHost: h\r\nConnection: close, keep-alive\r\n\r\n", false},
                  {"GET / HTTP/1.0\r\n\r\n", false},
                  {"GET / HTTP/1.0\r\nConnection: Keep-Alive\r\n\r\n", true}};
+
     for (size_t i = 0; i < sizeof table / sizeof *table; i++) {
         ck_assert_int_eq(parse(table[i].text), ST_OK);
         ck_assert_msg(head.keep_alive == table[i].keep, "%s", table[i].text);
@@ -231,6 +249,7 @@ START_TEST(bad_request_lines)
         {"GET / HTTP/0.9\r\nHost: h\r\n\r\n", ST_HTTP_VERSION},
         {"CONNECT h:80" REST "\r\n", ST_METHOD},
     };
+
     CHECK_REFUSED(table);
 }
 END_TEST
@@ -264,7 +283,10 @@ START_TEST(bad_fields)
         {"GET /" REST "X: \xe4\t y\r\n\r\n", ST_OK},
         {"GET /" REST "X:\r\n\r\n", ST_OK},
     };
+
     CHECK_REFUSED(table);
+
+    /* A NUL is refused in the target and in a header's value. */
     static const char in_target[] = "GET /\0" REST "\r\n";
     static const char in_value[] = "GET /" REST "X: \0y\r\n\r\n";
     ck_assert_int_eq(parse_bytes(in_target, sizeof in_target - 1), ST_BAD_REQUEST);
@@ -300,6 +322,7 @@ START_TEST(bad_framing)
         {"GET /" REST "Content-Length: 1\r\n\r\n", ST_BAD_REQUEST},
         {"HEAD /" REST "Transfer-Encoding: chunked\r\n\r\n", ST_BAD_REQUEST},
     };
+
     CHECK_REFUSED(table);
 }
 END_TEST
@@ -381,6 +404,7 @@ START_TEST(byte_by_byte)
         "GET /\r\n",
         "\r\n\r\n\r\n\r\n\r\nGET",
     };
+
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
         enum status whole_refusal;
         size_t whole = http_head_find(texts[i], strlen(texts[i]), NULL, &whole_refusal);

@@ -306,10 +306,13 @@ END_TEST
 START_TEST(idle_connections_make_room)
 {
     struct client *others[2];
+
     client_send(client, GET("/hello"));
     client_expect(client, 200, NULL);
     for (int i = 0; i < 2; i++)
         others[i] = settled(GET("/hello"), 200);
+
+    /* A new client is soon served. */
     uint64_t give_up = loop_now_ms() + PATIENCE_MS;
     int status;
     do {
@@ -322,10 +325,13 @@ START_TEST(idle_connections_make_room)
         client_free(more);
     } while (status == 503);
     ck_assert_int_eq(status, 200);
+
+    /* Exactly one of the idle connections was closed for it. */
     struct pollfd all[] = {{.fd = client->fd, .events = POLLIN},
                            {.fd = others[0]->fd, .events = POLLIN},
                            {.fd = others[1]->fd, .events = POLLIN}};
     ck_assert_int_eq(poll(all, 3, PATIENCE_MS), 1);
+
     client_free(others[0]);
     client_free(others[1]);
     client_free(client);
@@ -340,6 +346,8 @@ START_TEST(pauses_make_room)
     struct client *reader = client_new();
     client_send(reader, GET("/pieces?1000000"));
     client_send(client, "PUT /echo" HOST "Content-Length: 5\r\n\r\nabc");
+
+    /* Two more clients can be served only in place of the paused transfers. */
     struct client *served[3] = {settled(GET("/hello"), 200)};
     uint64_t give_up = loop_now_ms() + PATIENCE_MS;
     for (int count = 1; count < 3;) {
@@ -357,7 +365,10 @@ START_TEST(pauses_make_room)
             client_expect(served[i], 200, NULL);
         }
     }
+
+    /* The paused upload gets a 408. */
     expect_refusal(408);
+
     for (int i = 0; i < 3; i++)
         client_free(served[i]);
     client_free(reader);
@@ -371,6 +382,8 @@ START_TEST(far_too_many_connections)
     for (int i = 0; i < 20; i++)
         others[i] = client_new();
     client_free(client);
+
+    /* At least 15 of the 20 connections are refused. */
     struct pollfd refused[20];
     for (int i = 0; i < 20; i++)
         refused[i] = (struct pollfd){.fd = others[i]->fd, .events = POLLIN};
@@ -379,6 +392,7 @@ START_TEST(far_too_many_connections)
         ck_assert_uint_lt(loop_now_ms(), give_up);
         (void)usleep(1000);
     }
+
     for (int i = 0; i < 20; i++)
         client_free(others[i]);
     do {
@@ -441,23 +455,32 @@ START_TEST(drain)
     struct client *quiet = settled(GET("/hello"), 200);
     struct client *fresh = client_new();
     uint64_t give_up = loop_now_ms() + PATIENCE_MS;
+
     client_send(client, GET("/hold"));
     while (is_idle())
         ck_assert_uint_lt(loop_now_ms(), give_up);
+
+    /* The drain closes an idle connection at once. */
     struct loop_message message = {.fn = drain_now, .arg = fresh};
     loop_post(server_loop, &message);
     client_expect_end(quiet);
+
     /* A request that was sent earlier still gets a response, which announces the close. */
     struct answer answer = client_answer(fresh);
     ck_assert_int_eq(answer.status, 200);
     ck_assert(answer_has(&answer, "\r\nConnection: close\r\n"));
     answer_free(&answer);
+
+    /* The request in progress completes. */
     expect_refusal(200);
+
+    /* A new connection is refused. */
     struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons((uint16_t)server_port)};
     to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     int fd = socket(AF_INET, SOCK_STREAM, 0);
     ck_assert_int_lt(connect(fd, (struct sockaddr *)&to, sizeof to), 0);
     (void)close(fd);
+
     while (!is_idle())
         ck_assert_uint_lt(loop_now_ms(), give_up);
     client_free(quiet);
@@ -499,9 +522,11 @@ START_TEST(two_servers_on_a_port)
                                           .port = (uint16_t)server_port,
                                           .handler = handle,
                                           .name = "larder-test"};
+
     ck_assert_int_eq(http_server_start(&second, &options), ST_OK);
     ck_assert_int_eq(http_server_port(second), server_port);
     http_server_free(second);
+
     /* A program's first server must not share its port with another program. */
     options.exclusive = true;
     log_set_level((enum log_level)(LOG_ERROR + 1));

@@ -20,11 +20,13 @@ START_TEST(no_socket_is_made_in_a_shared_directory)
         {.name = "others write", .mode = 0702},
         {.name = "sticky", .mode = 01777},
     };
+
     static char dir[] = "/tmp/larder-local.XXXXXX";
     ck_assert(mkdtemp(dir));
     http_local_use_directory(dir);
     int earlier = http_local_listen("earlier:1", 0);
     ck_assert_int_ge(earlier, 0);
+
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct sockaddr_un name;
         ck_assert(!chmod(dir, rows[i].mode));
@@ -37,6 +39,7 @@ START_TEST(no_socket_is_made_in_a_shared_directory)
             ck_assert(!close(fd));
         }
     }
+
     ck_assert(!chmod(dir, 0700));
     http_local_unlink(earlier);
     ck_assert(!close(earlier) && !rmdir(dir));

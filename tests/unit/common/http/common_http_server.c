@@ -29,6 +29,7 @@ START_TEST(simple_get)
 {
     client_send(client, GET("/hello"));
     struct answer answer = client_answer(client);
+
     ck_assert_int_eq(answer.status, 200);
     ck_assert_str_eq(buf_text(&answer.body), "hello\n");
     ck_assert(answer_has(&answer, "HTTP/1.1 200 OK\r\n"));
@@ -38,6 +39,8 @@ START_TEST(simple_get)
     ck_assert(answer_has(&answer, "\r\nLarder-Request-Id: "));
     ck_assert(!answer_has(&answer, "\r\nConnection:"));
     answer_free(&answer);
+
+    /* The connection stays open for the next request. */
     client_send(client, GET("/hello"));
     client_expect(client, 200, "hello\n");
 }
@@ -74,6 +77,7 @@ END_TEST
 START_TEST(head_has_no_body)
 {
     static const char *const paths[] = {"/hello", "/file?0-1000", "/pieces?3", "/status/1"};
+
     for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
         char text[100];
         (void)snprintf(text, sizeof text, "HEAD %s" HOST "\r\n", paths[i]);
@@ -84,6 +88,8 @@ START_TEST(head_has_no_body)
         ck_assert(i != 2 || answer_has(&answer, "\r\nTransfer-Encoding: chunked\r\n"));
         answer_free(&answer);
     }
+
+    /* No stray body has been left on the connection. */
     client_send(client, GET("/hello"));
     client_expect(client, 200, "hello\n");
 }
@@ -92,6 +98,7 @@ END_TEST
 START_TEST(answers_without_a_body)
 {
     static const int codes[] = {204, 304};
+
     for (size_t i = 0; i < 2; i++) {
         char text[100];
         (void)snprintf(text, sizeof text, "GET /code/%d" HOST "\r\n", codes[i]);
@@ -101,6 +108,8 @@ START_TEST(answers_without_a_body)
         ck_assert(!answer_has(&answer, "\r\nContent-Length:"));
         answer_free(&answer);
     }
+
+    /* No stray body has been left on the connection. */
     client_send(client, GET("/hello"));
     client_expect(client, 200, "hello\n");
 }
@@ -179,12 +188,15 @@ START_TEST(long_pipelines)
     struct buf text = BUF_INIT;
     for (int i = 0; i < MANY; i++)
         buf_adds(&text, i % 100 ? GET("/hello") : GET("/code/204"));
+
+    /* A child sends the requests, so that this process can read the responses meanwhile. */
     pid_t child = fork();
     ck_assert_int_ge(child, 0);
     if (child == 0) {
         client_send_bytes(client, buf_text(&text), text.len);
         _exit(0);
     }
+
     for (int i = 0; i < MANY; i++)
         client_expect(client, i % 100 ? 200 : 204, NULL);
     ck_assert_int_eq(waitpid(child, NULL, 0), child);
@@ -212,6 +224,7 @@ START_TEST(splits)
         "PUT /echo" HOST
         "Transfer-Encoding: chunked\r\n\r\n2\r\nab\r\n1;x\r\nc\r\n0\r\nT: 1\r\n\r\n"
         "GET /hello" HOST "\r\n";
+
     for (size_t at = 1; at < sizeof text - 1; at++) {
         client_send_bytes(client, text, at);
         struct pollfd wait = {.fd = client->fd, .events = POLLIN};
@@ -319,6 +332,7 @@ END_TEST
 
 START_TEST(early_answer_small_rest)
 {
+    /* The server responds early, and discards the rest of each body. */
     for (int i = 0; i < 3; i++) {
         client_send(client, "PUT /hello" HOST "Content-Length: 10\r\n\r\n01234");
         client_expect(client, 200, "hello\n");
@@ -329,6 +343,8 @@ START_TEST(early_answer_small_rest)
         client_expect(client, 409, NULL);
         client_send(client, "1\r\n5\r\n0\r\n\r\n");
     }
+
+    /* The connection is still usable. */
     client_send(client, GET("/hello"));
     client_expect(client, 200, "hello\n");
 }
@@ -344,6 +360,7 @@ START_TEST(early_answer_large_rest)
         "PUT /status/exists" HOST "Transfer-Encoding: chunked\r\n\r\n1312D00\r\n",
     };
     char *bytes = large_body(LEN);
+
     for (size_t i = 0; i < sizeof heads / sizeof *heads; i++) {
         client_send(client, heads[i]);
         client_send_bytes(client, bytes, LEN);
@@ -355,6 +372,7 @@ START_TEST(early_answer_large_rest)
         client_free(client);
         client = client_new();
     }
+
     free(bytes);
 }
 END_TEST
@@ -366,6 +384,7 @@ START_TEST(bodies_that_break_off)
         "PUT /echo" HOST "Transfer-Encoding: chunked\r\n\r\n5\r\nabc",
         "PUT /echo" HOST "Transfer-Encoding: chunked\r\n\r\n5\nabc"};
     static const enum status ends[] = {ST_CLOSED, ST_CLOSED, ST_BAD_REQUEST};
+
     for (size_t i = 0; i < 3; i++) {
         client_send(client, texts[i]);
         if (ends[i] == ST_CLOSED)
@@ -431,6 +450,7 @@ END_TEST
 
 START_TEST(pieces)
 {
+    /* A streamed response completes before the pipelined request is handled. */
     client_send(client, GET("/pieces?2000") GET("/hello"));
     struct answer answer = client_answer(client);
     ck_assert_uint_eq(answer.body.len, 2000000);
@@ -438,6 +458,8 @@ START_TEST(pieces)
     answer_free(&answer);
     client_expect(client, 200, "hello\n");
     ck_assert_int_eq(atomic_load(&drains), 2001);
+
+    /* HTTP/1.0 has no chunks, so the connection ends with the response. */
     client_send(client, "GET /pieces?3 HTTP/1.0\r\nConnection: keep-alive\r\n\r\n");
     answer = client_answer(client);
     ck_assert_uint_eq(answer.body.len, 3000);
@@ -453,10 +475,12 @@ START_TEST(pieces_that_break_off)
                                            "GET /starved HTTP/1.0\r\n\r\n",
                                            "GET /starved?end HTTP/1.0\r\n\r\n"};
     log_set_level((enum log_level)(LOG_ERROR + 1)); /* The server rightly logs an error. */
+
     for (size_t i = 0; i < sizeof requests / sizeof *requests; i++) {
         client_free(client);
         client = client_new();
         client_send(client, requests[i]);
+
         ssize_t n;
         do
             n = recv(client->fd, client->bytes, sizeof client->bytes, 0);

@@ -22,14 +22,19 @@ START_TEST(random_files_arrive_unchanged)
             buf_clear(&sent);
         buf_addf(&body, "%s" PART "name=Key\r\n\r\n%s\r\n" PART "name=file\r\n\r\n%s\r\n--B-B--",
                  round % 2 ? "preamble\r\n" : "", buf_text(&sent), buf_text(&sent));
+
+        /* The content arrives unchanged, however the body is cut into pieces. */
         size_t step = 1 + (size_t)rand_r(&seed) % 30, bite = 1 + (size_t)rand_r(&seed) % 9;
         ck_assert_int_eq(read_form(&form, body.data, body.len, step, bite, &file), MULTIPART_OK);
         ck_assert_str_eq(buf_text(&file), buf_text(&sent));
         ck_assert_str_eq(multipart_field(&form.fields, "key"), buf_text(&sent));
         multipart_free(&form);
+
+        /* A truncated body is never accepted. */
         size_t cut = (size_t)rand_r(&seed) % body.len;
         ck_assert_int_ne(read_form(&form, body.data, cut, step, bite, &file), MULTIPART_OK);
         multipart_free(&form);
+
         buf_free(&sent);
         buf_free(&body);
         buf_free(&file);
@@ -46,6 +51,7 @@ START_TEST(file_names)
                                            {"filename=x; filename*=utf-8''%C3%A9", "\xc3\xa9"},
                                            {"filename=x; filename*=utf-8''%00", "x"},
                                            {"other=x", ""}};
+
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct buf body = BUF_INIT, file = BUF_INIT;
         struct multipart form;
@@ -70,6 +76,7 @@ START_TEST(random_policies_allow_only_what_they_say)
         int count = rand_r(&seed) % 3;
         bool allowed = count > 0;
         buf_addf(&fields, "key%c%s%c", 0, value, 0);
+
         buf_adds(&text, "{\"expiration\": \"2030-01-01T00:00:00Z\", \"conditions\": [");
         for (; count; count--) {
             const char *expected = values[rand_r(&seed) % 6];
@@ -79,9 +86,11 @@ START_TEST(random_policies_allow_only_what_they_say)
         }
         buf_addf(&text, "[\"content-length-range\", 0, %d]]}", round);
         base64_add(&policy, text.data, text.len);
+
         ck_assert_int_eq(post_policy_check(policy.data, &fields, 0, &verdict),
                          allowed ? ST_OK : ST_DENIED);
         ck_assert_uint_eq(verdict.max_size, (uint64_t)round);
+
         buf_free(&text);
         buf_free(&policy);
         buf_free(&fields);

@@ -17,8 +17,10 @@ START_TEST(warnings_begin_in_time)
         {-107 * HOUR, 37 * HOUR, 999 * DAY, 0}, {-109 * HOUR, 35 * HOUR, 999 * DAY, 35 * HOUR},
         {-DAY, 5 * DAY, 10 * DAY, 10 * DAY},    {-91 * DAY, -DAY, 999 * DAY, -DAY},
     };
+
     int64_t now = time(NULL);
     ck_assert_uint_eq(tls_expiry_announced(), 0);
+
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct tls_expiry chain = {0};
         tls_expiry_add(&chain, now + cases[i].start, now + cases[i].end);

@@ -117,6 +117,7 @@ START_TEST(every_byte_arrives)
             (void)SSL_set_mode(link.client, SSL_MODE_ENABLE_PARTIAL_WRITE);
         if (round % 4 == 0)
             (void)SSL_set_mode(link.server, SSL_MODE_RELEASE_BUFFERS);
+
         for (int i = 0; i < 8; i++)
             send_message(&link, draw(&seed, MESSAGE_MAX), &seed);
         link_close(&link);

@@ -16,8 +16,10 @@ START_TEST(a_report_survives_a_round_trip)
     SCOPED_JSON *json = json_parse(text, strlen(text), NULL);
     SCOPED_BUF out = BUF_INIT;
     struct account_report report;
+
     ck_assert(account_report_read(&report, json));
     ck_assert(report.has_s3 && report.prefix_count == 1 && report.prefixes[0].list);
+
     account_report_write(&out, &report);
     ck_assert_str_eq(buf_text(&out), text);
     wire_memory_free(&report.memory);

@@ -32,6 +32,7 @@ START_TEST(only_the_current_object_matches)
         {7, 7, "", NULL, KEY_LIVE, true},
         {7, 7, "", &longer, KEY_LIVE, false},
     };
+
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         const struct arrival arrival = {.generation = cases[i].file_generation,
                                         .md5 = MD5_OF_EMPTY,

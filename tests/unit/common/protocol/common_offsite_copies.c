@@ -23,6 +23,7 @@ START_TEST(each_schedule_has_its_limit)
         {"clocks that differ", OFFSITE_NIGHTLY, 1, NOW + 60, false},
         {"a wrong clock", OFFSITE_NIGHTLY, 1, 2 * NOW, true},
     };
+
     FOR_EACH (row, rows) {
         struct offsite_copies copies = {.count = 1};
         copies.list[0] = (struct offsite_copy){.schedule = row->schedule,

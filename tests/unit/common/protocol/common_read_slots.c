@@ -28,8 +28,10 @@ START_TEST(the_hash_never_changes)
                  {"/b/\xc3\xa9\xff\x01", 3174},
                  {KEY, KEY_SLOT},
                  {"/bucket/photos/2024/cat.jpg", 2102}};
+
     for (size_t i = 0; i < COUNT(cases); i++)
         ck_assert_uint_eq(read_slot_of_object(cases[i].key, strlen(cases[i].key)), cases[i].slot);
+
     char key[1024];
     memset(key, 'k', sizeof key);
     key[0] = '/';
@@ -124,6 +126,7 @@ START_TEST(a_read_needs_its_slot_the_store_and_earlier_terms)
         {40, 0, 0, NULL, 40, 40, 40},
         {0, 23, 1, INDEX_ROSTER, 40, 40, 40}, /* a late append of the earlier term */
     };
+
     static struct read_slots slots;
     for (size_t i = 0; i < COUNT(steps); i++) {
         SCOPED_BUF ops = BUF_INIT;
@@ -139,6 +142,7 @@ START_TEST(a_read_needs_its_slot_the_store_and_earlier_terms)
                                     .ops_len = ops.len};
         if (entry.first)
             read_slots_note(&slots, &entry);
+
         uint64_t end = steps[i].end;
         ck_assert_msg(read_slots_needed(&slots, KEY_SLOT, end) == steps[i].key_needs &&
                           read_slots_needed(&slots, OTHER_SLOT, end) == steps[i].other_needs &&
@@ -177,6 +181,7 @@ START_TEST(a_response_has_a_number_for_each_slot_or_one_for_all)
         const char *text, *means;
     } cases[] = {{"7.-.0", "7.-.0"}, {"12", "12.12.12"}, {"7.8", NULL},
                  {"7.8.9.10", NULL}, {"", NULL},         {"7.8.99999999999999999999", NULL}};
+
     for (size_t i = 0; i < COUNT(cases); i++) {
         SCOPED_BUF text = BUF_INIT;
         uint64_t needed[READ_SLOTS_ASKED];

@@ -78,6 +78,7 @@ START_TEST(a_status_survives_a_round_trip)
     SCOPED_STATUS status = {0};
     SCOPED_BUF out = BUF_INIT;
     parse(&status, full);
+
     ck_assert_int_eq(status.problems.list[0].refuses, HEALTH_SOME_READS);
     ck_assert_ptr_eq(problems_find(&status.problems, PROBLEM_CODE_MASTER_SICK),
                      status.problems.list);
@@ -92,6 +93,8 @@ START_TEST(a_status_survives_a_round_trip)
     ck_assert_str_eq(status.cluster.member_addresses.list[0], "a:1");
     ck_assert_int_eq(status_member_role(&status.cluster, "a:1"), CLUSTER_ROLE_LEADER);
     ck_assert_int_eq(status_member_role(&status.cluster, "z:1"), CLUSTER_ROLE_OTHER);
+
+    /* The status is written back byte for byte. */
     status.cluster.members_json = MEMBERS;
     store_status_write(&status, &out);
     ck_assert_str_eq(buf_text(&out), full);

@@ -69,14 +69,19 @@ START_TEST(other_releases_get_fallbacks)
     SCOPED_VOLUME_HEALTH health = parsed(
         "{\"server\":\"larder-volume\",\"subvolumes\":{\"\":{\"free\":2,\"total\":9},\"sv00\":"
         "{\"state\":\"full\",\"free\":2},\"sv01\":{\"state\":\"on fire\"}}}");
+
     ck_assert(!health.has_shards && !health.takes_batches && !health.features);
     ck_assert_str_eq(health.shard_list, "");
     ck_assert(!health.disks[0].has_owners && !health.disks[0].no_attributes);
     ck_assert_str_eq(health.disks[0].owner, "");
+
+    /* A disk without a state is up, and its space is derived from what it reports. */
     ck_assert_int_eq(health.disks[0].state, SUBVOLUME_UP);
     ck_assert_uint_eq(health.disks[0].used, 7);
     ck_assert_uint_eq(health.disks[0].usable, 2);
     ck_assert_uint_eq(health.disks[1].usable, 0);
+
+    /* A state of a newer release is unknown. */
     ck_assert_int_eq(health.disks[2].state, SUBVOLUME_UNKNOWN);
 }
 END_TEST

@@ -59,12 +59,17 @@ START_TEST(an_exact_match_precedes_another_spelling)
     struct listed_volume items[] = {{.name = "A:1", .address = "B:2"},
                                     {.name = "a:1", .address = "b:2"}};
     struct volume_list list = {.items = items, .count = 2};
+
     for (size_t i = 0; i < list.count; i++) {
         ck_assert(volume_list_by_name(&list, items[i].name) == &items[i]);
         ck_assert(volume_list_by_address(&list, items[i].address) == &items[i]);
     }
+
+    /* The exact match wins even if that volume is lost. */
     items[0].now.state = VOLUME_LOST;
     ck_assert(volume_list_by_address(&list, "B:2") == &items[0]);
+
+    /* Without an exact match, another spelling is found. */
     list.count = 1;
     ck_assert(volume_list_by_name(&list, "a:1") == &items[0]);
     ck_assert(volume_list_by_address(&list, "b:2") == &items[0]);
@@ -133,6 +138,7 @@ START_TEST(each_state_has_its_traits)
         {"staying", volume_staying, "unknown up slow full read-only ?"},
         {"gone", volume_gone, "foreign lost"},
     };
+
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         SCOPED_BUF states = BUF_INIT;
         for (enum volume_state state = 0; state < VOLUME_STATE_COUNT; state++)
