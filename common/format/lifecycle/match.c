@@ -1,9 +1,9 @@
 /* Works out when lifecycle rules make something expire. */
 #include <string.h>
 
+#include "common/format/lifecycle/rules.h"
 #include "common/format/objects/tags.h"
 #include "common/format/xml.h"
-#include "master/buckets/lifecycle.h"
 
 static bool matches(const struct lifecycle_rule *rule, const struct lifecycle_subject *subject)
 {
