@@ -81,13 +81,24 @@ bool iso_time_parse(const char *text, uint64_t *ms)
     return true;
 }
 
+/* The digits are written by hand, because strftime() is slow, and a listing has a thousand times.
+ */
 const char *iso_time_text(uint64_t ms, char text[ISO_TIME_TEXT])
 {
     struct tm tm = {0};
     time_t when = (time_t)((ms < END_OF_YEAR_9999_MS ? ms : END_OF_YEAR_9999_MS) / 1000);
     (void)gmtime_r(&when, &tm);
 
-    size_t len = strftime(text, ISO_TIME_TEXT, "%Y-%m-%dT%H:%M:%S", &tm);
-    (void)snprintf(text + len, ISO_TIME_TEXT - len, ".%03uZ", (unsigned)(ms % 1000));
+    const struct {
+        int value, end;
+    } parts[] = {{tm.tm_year + 1900, 4}, {tm.tm_mon + 1, 7}, {tm.tm_mday, 10},
+                 {tm.tm_hour, 13},       {tm.tm_min, 16},    {tm.tm_sec, 19},
+                 {(int)(ms % 1000), 23}};
+    (void)stpcpy(text, "0000-00-00T00:00:00.000Z");
+    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
+        char *end = text + parts[i].end;
+        for (int rest = parts[i].value; rest; rest /= 10)
+            *--end = (char)('0' + rest % 10);
+    }
     return text;
 }

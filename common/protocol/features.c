@@ -14,7 +14,7 @@ static const struct {
     {FEATURE_LATE_MD5, "late-md5"},       {FEATURE_BATCHED_HEAD, "batched-head"},
     {FEATURE_VERSIONS, "versions"},       {FEATURE_LATE_CHECKSUM, "late-checksum"},
     {FEATURE_DEPOSITS, "deposits"},       {FEATURE_FRAGMENTS, "fragments"},
-    {FEATURE_CLIENT_KEYS, "client-keys"},
+    {FEATURE_CLIENT_KEYS, "client-keys"}, {FEATURE_KEPT_TIMES, "kept-times"},
 };
 enum { NAMES = sizeof names / sizeof *names };
 

@@ -21,8 +21,9 @@ enum feature {
     FEATURE_VERSIONS = 16,      /* The files and tombstones of object versions are understood. */
     FEATURE_LATE_CHECKSUM = 32, /* The object's S3 checksum may follow the trailer of a PUT. */
     FEATURE_DEPOSITS = 64, /* An upload can wait in a temporary file until the leader adopts it. */
-    FEATURE_FRAGMENTS = 128,  /* Fragments can be stored, computed and gathered. */
-    FEATURE_CLIENT_KEYS = 256 /* The label of an encrypted object is stored. */
+    FEATURE_FRAGMENTS = 128,   /* Fragments can be stored, computed and gathered. */
+    FEATURE_CLIENT_KEYS = 256, /* The label of an encrypted object is stored. */
+    FEATURE_KEPT_TIMES = 512   /* The kept time of an imported object is stored and shown. */
 };
 
 /* A GET with this parameter returns the intact blocks of a corrupt file

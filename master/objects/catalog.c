@@ -50,7 +50,8 @@ static enum status read_page(void *arg)
  * without metadata. In a listing of versions, a row's key is its position, and the value starts
  * with '+' if the version is the latest that its shard has. If the request asks for checksums, an
  * object that has one ends with " ALGORITHM TYPE". An encrypted object, which no earlier release
- * can meet, ends with ";STORED-SIZE". */
+ * can meet, ends with ";STORED-SIZE". A kept time follows the MD5 as "@TIME", where earlier
+ * releases skip it. */
 enum { ROW_MAX = 96 + MD5_HEX + META_ETAG };
 
 void catalog_add_rows(const struct catalog *page, struct buf *rows)
@@ -58,14 +59,16 @@ void catalog_add_rows(const struct catalog *page, struct buf *rows)
     SCOPED_BUF key = BUF_INIT;
     for (const struct catalog_entry *entry = page->entries; entry < page->entries + page->count;
          entry++) {
-        char text[ROW_MAX] = "";
+        char text[ROW_MAX] = "", kept[24] = "";
+        if (entry->kept_ms)
+            (void)snprintf(kept, sizeof kept, "@%" PRIu64, entry->kept_ms);
         if (entry->kind == CATALOG_FOLDER)
             text[0] = '/';
         else if (entry->latest)
             text[0] = '+';
         if (entry->kind == CATALOG_OBJECT)
-            (void)snprintf(text + entry->latest, sizeof text - 1, "%" PRIu64 " %" PRIu64 " %s,%s",
-                           entry->size, entry->time_ms, entry->md5, entry->etag);
+            (void)snprintf(text + entry->latest, sizeof text - 1, "%" PRIu64 " %" PRIu64 " %s%s,%s",
+                           entry->size, entry->time_ms, entry->md5, kept, entry->etag);
         if (page->checksums && entry->algorithm)
             (void)snprintf(text + strlen(text), sizeof text - strlen(text), " %s %s",
                            checksum_name(entry->algorithm),
@@ -127,11 +130,15 @@ static bool add_merged_row(void *arg, const struct entry_op *row)
         *semicolon = 0;
     /* While a key is moving, two shards may each have some of its versions. */
     entry->latest = *text == '+' && !repeats_key(page);
-    if (comma && sscanf(text + (*text == '+'), "%" SCNu64 " %" SCNu64 " %32[^,]", &entry->size,
+    if (comma && sscanf(text + (*text == '+'), "%" SCNu64 " %" SCNu64 " %32[^,@]", &entry->size,
                         &entry->time_ms, entry->md5) >= 2) {
         entry->kind = CATALOG_OBJECT;
         read_etag_and_checksum(entry, comma + 1);
     }
+
+    const char *kept = strchr(text, '@');
+    if (kept && !decimal_parse_bytes(kept + 1, strcspn(kept + 1, ","), &entry->kept_ms))
+        entry->kept_ms = 0;
     return true;
 }
 

@@ -32,6 +32,7 @@ struct catalog_entry {
     const char *key; /* The NUL-terminated key or folder name. */
     size_t len;
     uint64_t size, time_ms;
+    uint64_t kept_ms; /* The kept time of an imported object (modified_time.h), and otherwise 0. */
     uint64_t encrypted_size; /* The stored size of an encrypted object, and otherwise 0. */
     char md5[MD5_HEX + 1], etag[META_ETAG];
     enum checksum_algorithm algorithm; /* The algorithm of the S3 checksum, or CHECKSUM_NONE. */
@@ -42,6 +43,12 @@ struct catalog_entry {
     struct version_id version;
     uint64_t generation;
 };
+
+/* Returns the time that clients see. */
+static inline uint64_t catalog_client_time_ms(const struct catalog_entry *entry)
+{
+    return entry->kept_ms ? entry->kept_ms : entry->time_ms;
+}
 
 /* A request for one page, and its result. The caller owns this struct, which must start as zero. */
 struct catalog {

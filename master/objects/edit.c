@@ -29,6 +29,7 @@
 #include "common/base/loop.h"
 #include "common/base/table.h"
 #include "common/encryption/cipher_label.h"
+#include "common/format/objects/modified_time.h"
 #include "common/format/objects/size_tag.h"
 #include "common/http/conditions.h"
 #include "master/config.h"
@@ -440,6 +441,28 @@ static bool index_has_tag(const struct edit *edit, const char *tags, bool weak)
     return record_has_fragments(rec) && conditions_match(tags, etag, weak);
 }
 
+/* Evaluates If-Unmodified-Since for an object with a kept time. For any other object, it leaves the
+ * condition to the volumes, which compare it with their files' times. */
+static enum status check_unmodified(struct edit *edit)
+{
+    const struct conditions conditions = {.if_unmodified_since = edit->op.unmodified};
+    SCOPED_BUF text = BUF_INIT;
+    struct meta meta;
+    uint64_t offset, length;
+    if (!edit->op.unmodified)
+        return ST_OK;
+
+    enum status st = index_get_meta(edit->worker->master->index, subject_key(edit),
+                                    subject_record(edit), &text, &meta);
+    if (st || !kept_time_ms(meta.headers)) {
+        add_condition(edit, "If-Unmodified-Since", edit->op.unmodified);
+        return ST_OK;
+    }
+
+    int http = conditions_status(&conditions, "", meta_last_modified(&meta), 0, &offset, &length);
+    return http == 200 ? ST_OK : ST_CONDITION;
+}
+
 /* Returns ST_OK if the index shows that the object has this size. */
 static enum status check_size(struct edit *edit, uint64_t size)
 {
@@ -482,7 +505,7 @@ static void edit_check_conditions(struct edit *edit)
         bool is_coded = record_has_fragments(rec);
         bool unmatched = match && !index_has_tag(edit, match, false);
         if (!match)
-            add_condition(edit, "If-Unmodified-Since", edit->op.unmodified);
+            st = check_unmodified(edit);
         else if (unmatched)
             add_condition(edit, "If-Match", match);
         if (!is_coded)

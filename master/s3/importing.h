@@ -1,4 +1,5 @@
-/* Decides who may send the requests of `larder import` (common/format/objects/import_stamp.h). */
+/* Decides who may send the requests of `larder import` (common/format/objects/import_stamp.h), and
+ * grants their claims (common/protocol/import_claim.h). */
 #ifndef LARDER_MASTER_S3_IMPORTING_H
 #define LARDER_MASTER_S3_IMPORTING_H
 
@@ -15,5 +16,11 @@ static inline bool s3_may_import(const struct s3 *s3)
            s3_allows(s3, ACTION_PutBucketNotification, s3->key.bytes, s3->bucket_len) &&
            s3_allows(s3, ACTION_PutBucketObjectLockConfiguration, s3->key.bytes, s3->bucket_len);
 }
+
+/* Adds the time and the ETag that a PUT of `size` bytes claims to its stored headers. Either is
+ * left out if it cannot be kept. Returns false if it has refused the request. */
+bool s3_import_grant_claim(struct s3 *s3, uint64_t size, struct buf *lines) MUST_CHECK;
+/* Tells an import the kept time in an object's stored headers, if there is one. */
+void s3_import_time_header(const struct s3 *s3, const char *lines);
 
 #endif

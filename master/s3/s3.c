@@ -10,6 +10,7 @@
 
 #include "common/access/payload.h"
 #include "common/base/idle.h"
+#include "common/format/iso_time.h"
 #include "common/format/xml.h"
 #include "common/http/server/http_trace.h"
 #include "master/context.h"
@@ -19,8 +20,6 @@
 #include "master/s3/objects/post_object.h"
 #include "master/s3/objects/receipt.h"
 #include "master/s3/objects/versions.h"
-
-#define END_OF_YEAR_9999 253402300799 /* Clients cannot parse a later time. */
 
 /* During a slow operation, a space is sent at this interval to keep the client waiting
  * (s3_may_take_long()). boto3 times out after 60 s. */
@@ -199,24 +198,11 @@ void s3_xml_number(struct s3 *s3, const char *name, uint64_t number)
     add_tag(&s3->xml, "</", name);
 }
 
-/* The time is truncated to seconds, because clients compare it with Last-Modified. The digits are
- * written by hand, because strftime() is slow and a listing contains up to a thousand
- * timestamps. */
+/* The time is truncated to seconds, because clients compare it with Last-Modified. */
 void s3_xml_time(struct s3 *s3, const char *name, uint64_t ms)
 {
-    time_t when = ms / 1000 < END_OF_YEAR_9999 ? (time_t)(ms / 1000) : END_OF_YEAR_9999;
-    struct tm tm = {0};
-    char text[] = "0000-00-00T00:00:00.000Z";
-    (void)gmtime_r(&when, &tm);
-
-    const int parts[] = {tm.tm_year + 1900, tm.tm_mon + 1, tm.tm_mday,
-                         tm.tm_hour,        tm.tm_min,     tm.tm_sec};
-    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
-        char *end = text + 4 + 3 * i;
-        for (int rest = parts[i]; rest; rest /= 10)
-            *--end = (char)('0' + rest % 10);
-    }
-    s3_xml(s3, name, text);
+    char text[ISO_TIME_TEXT];
+    s3_xml(s3, name, iso_time_text(ms - ms % 1000, text));
 }
 
 void s3_xml_bucket(struct s3 *s3, const char *name)

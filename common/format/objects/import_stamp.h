@@ -6,7 +6,7 @@
  * imported. The index keeps the stamp as the line IMPORT_STAMP, and a marked GET or HEAD returns it
  * in a header of that name. The stamp is not a stored header (stored_headers.h), so it never
  * reaches a copy of the object or a volume. A marked DELETE stamps its delete marker in the same
- * way.
+ * way. In a PUT, a claim may follow the stamp (common/protocol/import_claim.h).
  *
  * A marked change of an object's tags, retention or legal hold replaces the object's stamp. The
  * request's IMPORT_HEADER has the new stamp, followed by import_stamp_condition() as 16 hexadecimal
@@ -21,6 +21,10 @@
 
 #define IMPORT_HEADER "x-amz-larder-import"
 #define IMPORT_STAMP  "Larder-Import"
+
+/* The stamp of the delete marker with which a lifecycle rule hides an object that has a kept time
+ * (modified_time.h). A later import then knows that no user has deleted the object. */
+#define IMPORT_STAMP_EXPIRED "expired-------------------------"
 
 enum { IMPORT_STAMP_LENGTH = 32 };
 

@@ -9,6 +9,8 @@
 #include <strings.h>
 
 #include "common/base/text.h"
+#include "common/format/iso_time.h"
+#include "common/format/objects/modified_time.h"
 #include "master/http/input.h"
 #include "master/objects/catalog.h"
 #include "master/s3/allows.h"
@@ -46,7 +48,7 @@ struct list {
     struct buf token;      /* The value of the format's `token_param`. */
     struct stored version; /* The version that version-id-marker names. */
     uint64_t max_entries;
-    bool url_encode, with_owners;
+    bool url_encode, with_owners, shows_stored_times;
 };
 
 static void list_clear(void *state)
@@ -74,6 +76,18 @@ static void add_version_id(const struct list *list, const char *element,
     s3_xml(list->s3, element, entry->version.kind ? version_id_text(entry->version, id) : "null");
 }
 
+/* A kept time has its milliseconds, as at the source. Otherwise rclone would take the object for a
+ * changed one. */
+static void add_last_modified(const struct list *list, const struct catalog_entry *entry)
+{
+    struct s3 *s3 = list->s3;
+    char text[ISO_TIME_TEXT];
+    if (entry->kept_ms && !list->shows_stored_times)
+        s3_xml(s3, "LastModified", iso_time_text(entry->kept_ms, text));
+    else
+        s3_xml_time(s3, "LastModified", entry->time_ms);
+}
+
 static void add_entry(const struct list *list, const struct catalog_entry *entry)
 {
     struct s3 *s3 = list->s3;
@@ -90,7 +104,7 @@ static void add_entry(const struct list *list, const struct catalog_entry *entry
         s3_xml_time(s3, "Initiated", names_time(entry->key + entry->len - UPLOAD_ID));
         s3_xml_account(s3, "Initiator");
     } else {
-        s3_xml_time(s3, "LastModified", entry->time_ms);
+        add_last_modified(list, entry);
     }
 
     if (list->kind != UPLOADS && !entry->marker) {
@@ -248,6 +262,7 @@ static bool parse_request(struct list *list)
     struct catalog *page = &list->page;
     list->max_entries = ENTRIES_MAX;
     list->url_encode = parameter_is(s3, "encoding-type", "url");
+    list->shows_stored_times = s3_header(s3, HEADER_STORED_TIMES) != NULL;
     list->with_owners = list->kind != V2 || parameter_is(s3, "fetch-owner", "true");
 
     const struct format *format = &formats[list->kind];

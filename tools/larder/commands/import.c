@@ -368,9 +368,9 @@ static int run(void *arg, char *const *args, int count)
 static const char summary[] =
     "Copies the named buckets, or all, from the S3 store at URL, which it never changes. Set\n"
     "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to that store's access key. It copies bucket\n"
-    "settings, and current objects with their metadata, tags and locks. It then compares both\n"
-    "listings, and lists what it did not carry. Run it again to resume, or to copy what has "
-    "changed.\n"
+    "settings, and current objects with their times, ETags, metadata, tags and locks. It then\n"
+    "compares both listings, and lists what it did not carry. Run it again to resume, or to copy\n"
+    "what has changed.\n"
     "For a complete move, and for objects that MinIO does not list, see larder-migration(7).\n"
     "Exit status: 0 every object and user has arrived, 1 some may not have, 2 usage error.\n\n"
     "Examples:\n"

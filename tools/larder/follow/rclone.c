@@ -8,6 +8,7 @@
 
 #include "common/base/json.h"
 #include "common/base/text.h"
+#include "common/format/objects/modified_time.h"
 #include "common/protocol/ciphertext.h"
 #include "tools/larder/follow/rclone_run.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -227,9 +228,11 @@ bool rclone_list_times(const char *remote, bool skips_reserved, rclone_timed *ea
                              .arg = &listing,
                              .skips_reserved = skips_reserved};
 
+    /* The kept time of an imported object would make a new store look like an old one. */
+    const char *stored_times = "--header=" HEADER_STORED_TIMES ":true";
     bool listed =
         rclone_run(&run, RCLONE_WORDS("lsjson", "--recursive", "--files-only", "--no-mimetype",
-                                      "--use-server-modtime", "--", remote));
+                                      "--use-server-modtime", stored_times, "--", remote));
     if (listing.is_malformed)
         output_error(
             "cannot tell which side is newer, because rclone lists an object without a "

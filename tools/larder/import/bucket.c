@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/format/lifecycle/rules.h"
 #include "common/format/network/url.h"
 #include "common/format/xml.h"
 #include "tools/larder/import/drives.h"
@@ -42,8 +43,10 @@ static void *begin_worker(void *arg)
     if (!job)
         return NULL;
 
-    *job = (struct import_job){
-        .import = parent->import, .bucket = parent->bucket, .was_empty = parent->was_empty};
+    *job = (struct import_job){.import = parent->import,
+                               .bucket = parent->bucket,
+                               .was_empty = parent->was_empty,
+                               .rules = parent->rules};
     if (remote_open(&job->source, &parent->source.endpoint) &&
         remote_open(&job->larder, &parent->larder.endpoint))
         return job;
@@ -415,7 +418,7 @@ static uint64_t count_own_objects(const struct import *import)
     return import->counts[COUNT_KEPT] + import->counts[COUNT_ONLY_IN_LARDER];
 }
 
-void import_bucket(struct import_job *job, const char *bucket)
+static void copy_bucket(struct import_job *job, const char *bucket)
 {
     struct import *import = job->import;
     uint64_t bytes = 0, own_objects = count_own_objects(import);
@@ -425,7 +428,7 @@ void import_bucket(struct import_job *job, const char *bucket)
     history_begin(job);
 
     if (!survey(job, &bytes) || !import_replace_denying_policy(job) || !prepare_bucket(job) ||
-        !import_settings(job, BEFORE_OBJECTS))
+        !import_prepare_rules(job) || !import_settings(job, BEFORE_OBJECTS))
         return;
 
     if (job->source.endpoint.is_minio && !import->drives) {
@@ -455,4 +458,13 @@ void import_bucket(struct import_job *job, const char *bucket)
     (void)import_settings(job, AFTER_OBJECTS);
     buf_addf(&import->buckets, "  /%s/%s\n", bucket, buf_text(&job->settings));
     output_transient("");
+}
+
+void import_bucket(struct import_job *job, const char *bucket)
+{
+    copy_bucket(job, bucket);
+
+    lifecycle_free(job->rules.source);
+    lifecycle_free(job->rules.larder);
+    job->rules = (struct import_rules){NULL, NULL};
 }

@@ -16,11 +16,14 @@
 #include "common/base/text.h"
 #include "common/format/iso_time.h"
 #include "common/format/objects/meta.h"
+#include "common/format/objects/modified_time.h"
 #include "common/format/objects/stored_headers.h"
 #include "common/format/objects/tags.h"
 #include "common/format/xml.h"
 #include "common/http/client/http_fetch.h"
+#include "common/http/conditions.h"
 #include "common/protocol/ciphertext.h"
+#include "common/protocol/import_claim.h"
 #include "tools/larder/import/remote.h"
 
 #define LOCK "x-amz-object-lock-"
@@ -101,6 +104,11 @@ static bool read_headers(struct description *object, struct remote *remote)
     etag_unquote(object->etag, remote_header(remote, "ETag"));
     (void)snprintf(object->modified, sizeof object->modified, "%s",
                    remote_header(remote, "Last-Modified"));
+    time_t modified;
+    if (date_parse(object->modified, &modified) && modified > 0)
+        object->modified_ms = (uint64_t)modified * 1000;
+    object->has_kept_time = *remote_header(remote, STORED_MODIFIED) != '\0';
+
     buf_addf(&object->headers, "content-type: %s\n", *type ? type : META_TYPE_DEFAULT);
     http_fetch_each_header(remote->fetcher, collect_header, &object->headers);
 
@@ -240,6 +248,12 @@ void description_free(struct description *object)
     }
 }
 
+void description_refine_time(struct description *object, const struct page_entry *entry)
+{
+    if (entry->modified_ms / 1000 == object->modified_ms / 1000)
+        object->modified_ms = entry->modified_ms;
+}
+
 /* --- Comparing --- */
 
 /* Returns a digest that does not depend on the order of the lines. */
@@ -303,6 +317,12 @@ bool description_matches(const struct description *a, const struct description *
     return description_has_same_headers(a, b) && has_same_properties(a, b);
 }
 
+/* The time is not part of the stamp, because a copy without a kept time must not seem outdated. */
+bool description_is_rewritten(const struct description *original, const struct description *copy)
+{
+    return copy->has_kept_time && original->modified_ms / 1000 > copy->modified_ms / 1000;
+}
+
 /* --- Stamps --- */
 
 static void write_stamp(char stamp[IMPORT_STAMP_LENGTH + 1], uint64_t of_original, uint64_t of_copy)
@@ -311,7 +331,8 @@ static void write_stamp(char stamp[IMPORT_STAMP_LENGTH + 1], uint64_t of_origina
                    of_copy);
 }
 
-void description_add_headers(struct buf *lines, const struct description *original)
+void description_add_headers(struct buf *lines, const struct description *original,
+                             const uint64_t *part_ends)
 {
     char stamp[IMPORT_STAMP_LENGTH + 1];
     uint64_t of_copy = original->origin;
@@ -322,7 +343,10 @@ void description_add_headers(struct buf *lines, const struct description *origin
     }
 
     write_stamp(stamp, digest_all(original), of_copy);
-    buf_addf(lines, IMPORT_HEADER ": %s\n", stamp);
+    buf_addf(lines, IMPORT_HEADER ": %s %" PRIu64, stamp, original->modified_ms);
+    if (part_ends)
+        import_claim_add_parts(lines, original->etag, part_ends);
+    buf_addc(lines, '\n');
 }
 
 /* While other properties still differ, the new stamp is computed as if the original had the copy's

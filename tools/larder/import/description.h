@@ -19,6 +19,8 @@ struct description {
     uint64_t size;
     uint64_t origin; /* A digest of the URL of the store that was asked. */
     char etag[ETAG_SIZE], modified[64];
+    uint64_t modified_ms; /* 0 if the time is unknown. */
+    bool has_kept_time;   /* The copy's time comes from a source; see modified_time.h. */
     struct buf headers, properties[PROPERTIES]; /* These are header lines for a PUT. */
     struct buf values[PROPERTIES]; /* The properties in the form in which larder stores them. */
     struct retention retention;
@@ -36,6 +38,9 @@ bool description_fetch(struct description *object, struct remote *remote, const 
                        const char *key, struct buf *body) MUST_CHECK;
 void description_free(struct description *object);
 
+/* Adds the milliseconds, which only a listing has, unless the object has changed since then. */
+void description_refine_time(struct description *object, const struct page_entry *entry);
+
 /* Fills a zeroed description with only the lock in the remote's last response. */
 bool description_read_lock(struct description *object, struct remote *remote) MUST_CHECK;
 /* A store silently omits a property that the access key may not read. This asks for the property,
@@ -47,9 +52,15 @@ bool description_is_locked(const struct description *object) MUST_CHECK;
 /* Compares everything except the bytes, the ETags and retentions that are over. */
 bool description_matches(const struct description *a, const struct description *b) MUST_CHECK;
 
+/* Returns whether the copy has kept a time, and the original has been written again since then. */
+bool description_is_rewritten(const struct description *original,
+                              const struct description *copy) MUST_CHECK;
+
 /* Appends the headers of the PUT that imports the object. They include a stamp of two digests: one
- * of the original, and one of its origin and of the tags and lock that the copy gets. */
-void description_add_headers(struct buf *lines, const struct description *original);
+ * of the original, and one of its origin and of the tags and lock that the copy gets. They also
+ * claim its time and, unless `part_ends` is NULL, its ETag (import_claim.h). */
+void description_add_headers(struct buf *lines, const struct description *original,
+                             const uint64_t *part_ends);
 /* Returns whether the stamp or the ETag shows that the two have the same bytes. */
 bool description_has_same_bytes(const struct description *copy,
                                 const struct description *original) MUST_CHECK;

@@ -75,16 +75,20 @@ static void print_if_any(const char *text, uint64_t count)
 static void print_omissions(const struct import *import)
 {
     const _Atomic uint64_t *counts = import->counts;
-    if (counts[COUNT_COPIED] || import->omissions.len)
+    if (counts[COUNT_COPIED] || counts[COUNT_NEW_TIME] || import->omissions.len)
         say("Not carried:\n");
-    print_if_any("  the modification times, and any ACLs and additional checksums, of # object~",
-                 counts[COUNT_COPIED]);
+    print_if_any("  any ACLs and additional checksums of # object~", counts[COUNT_COPIED]);
+    print_if_any(
+        "  the modification times of # object~; see larder-migration(7), 'Times and ETags'",
+        counts[COUNT_NEW_TIME]);
     print_if_any("  the ETags of # multipart or encrypted object~; each new ETag is an MD5",
                  counts[COUNT_NEW_ETAG]);
     print_if_any("  the encryption of # object~; see larder-encryption(7)",
                  counts[COUNT_DECRYPTED]);
     print_if_any("  the storage class, redirect or unreadable metadata of # object~",
                  counts[COUNT_WITHOUT_EXTRAS]);
+    if (counts[COUNT_COPIED])
+        say("  any unfinished multipart uploads; their clients must start them again\n");
     if (counts[COUNT_COPIED] && import->is_from_minio)
         say("  MinIO's CORS setting; web pages need 'larder bucket NAME --cors ORIGIN'\n");
     say("%s", buf_text(&import->omissions));
@@ -139,6 +143,8 @@ bool import_report(const struct import *import)
     progress_row(LABEL_WIDTH, "unchanged", counts[COUNT_UNCHANGED], "");
     progress_row(LABEL_WIDTH, "kept", counts[COUNT_KEPT],
                  "changed in larder; --overwrite replaces them");
+    progress_row(LABEL_WIDTH, "expired", counts[COUNT_EXPIRED],
+                 "by the lifecycle rules of both stores");
     progress_row(LABEL_WIDTH, import->is_dry_run ? "to delete" : "deleted", counts[COUNT_DELETED],
                  "no longer at the source");
     progress_row(LABEL_WIDTH, "only in larder", counts[COUNT_ONLY_IN_LARDER], "not deleted");

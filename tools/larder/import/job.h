@@ -13,12 +13,14 @@ enum import_count {
     COUNT_UPDATED,
     COUNT_UNCHANGED,
     COUNT_KEPT,
+    COUNT_EXPIRED,
     COUNT_DELETED,
     COUNT_ONLY_IN_LARDER,
     COUNT_DIFFERENT,
     COUNT_UNCHECKED_POLICIES,
     COUNT_ERRORS,
     /* These count the copied objects that have lost something. */
+    COUNT_NEW_TIME, /* This includes unchanged objects that an earlier import has copied. */
     COUNT_NEW_ETAG,
     COUNT_UNVERIFIED,
     COUNT_DECRYPTED,
@@ -55,6 +57,11 @@ struct left_behind {
     uint64_t locked_before; /* COUNT_LOCKED when the bucket's import began. */
 };
 
+/* The lifecycle rules that are in force while a bucket's objects are copied. Each may be NULL. */
+struct import_rules {
+    struct lifecycle *source, *larder;
+};
+
 struct import_job {
     struct import *import;
     struct remote source, larder;
@@ -65,8 +72,9 @@ struct import_job {
     bool has_checked_permissions; /* For this bucket. */
     bool has_versions, has_locks; /* The source's bucket may have these. */
     struct left_behind left;
-    struct buf settings; /* The names of the settings that larder has got, for the summary. */
-    struct buf bytes;    /* The current object, if it is small. */
+    struct import_rules rules; /* The main thread owns them. */
+    struct buf settings;       /* The names of the settings that larder has got, for the summary. */
+    struct buf bytes;          /* The current object, if it is small. */
     struct progress_share share;
 };
 

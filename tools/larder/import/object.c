@@ -1,7 +1,7 @@
 /*
  * Compares the source's object, the original, with larder's, the copy. The copy's stamp
- * (description.h) shows which of the two has changed, so no clocks are compared. Every change is
- * conditional on the copy that was examined, so a concurrent write to larder wins.
+ * (description.h) shows which of the two has changed, so the stores' clocks are never compared.
+ * Every change is conditional on the copy that was examined, so a concurrent write to larder wins.
  */
 #include "tools/larder/import/object.h"
 
@@ -9,9 +9,12 @@
 #include <stdio.h>
 
 #include "common/format/iso_time.h"
+#include "common/format/objects/modified_time.h"
 #include "common/format/objects/tags.h"
 #include "common/format/xml.h"
+#include "common/protocol/import_claim.h"
 #include "tools/larder/import/description.h"
+#include "tools/larder/import/expiry.h"
 #include "tools/larder/import/job.h"
 #include "tools/larder/import/settings.h"
 #include "tools/larder/import/transfer.h"
@@ -22,6 +25,7 @@ enum relation {
     NOT_AT_SOURCE,
     UP_TO_DATE,
     OUTDATED, /* The copy is missing, or only the original has changed. */
+    EXPIRED,  /* The rules of both stores expire the original, and larder has done so already. */
     CHANGED_IN_LARDER
 };
 
@@ -31,6 +35,8 @@ struct pair {
     bool is_retry;
     struct description original, copy;
     enum relation relation;
+    enum expiry_verdict expiry;
+    const struct lifecycle_rule *rule; /* The rule of larder that expires the original. */
 };
 
 /* Makes one attempt at a key. Like the other steps in this file, it returns NULL on success, and
@@ -43,12 +49,15 @@ typedef struct remote *attempt(struct import_job *job, struct pair *pair);
 static struct remote *relate(struct pair *pair)
 {
     const struct description *original = &pair->original, *copy = &pair->copy;
-    bool looks_same = copy->exists && description_matches(original, copy);
+    bool is_rewritten = description_is_rewritten(original, copy);
+    bool looks_same = copy->exists && !is_rewritten && description_matches(original, copy);
 
     pair->relation = CHANGED_IN_LARDER;
     if (!original->exists) {
         pair->relation = NOT_AT_SOURCE;
-    } else if (stamp_matches_original(copy, original) ||
+    } else if (copy->has_delete_marker && !strcmp(copy->stamp, IMPORT_STAMP_EXPIRED)) {
+        pair->relation = pair->expiry == EXPIRY_DUE ? EXPIRED : OUTDATED;
+    } else if ((stamp_matches_original(copy, original) && !is_rewritten) ||
                (looks_same && !strcmp(original->etag, copy->etag))) {
         pair->relation = UP_TO_DATE;
     } else if (stamp_matches_copy(copy, original) || (!copy->exists && !copy->has_delete_marker)) {
@@ -87,6 +96,8 @@ static struct remote *examine(struct import_job *job, struct pair *pair, bool wi
                            pair->order.has_bytes ? &job->bytes : NULL))
         return &job->source;
 
+    description_refine_time(&pair->original, pair->entry);
+    pair->expiry = expiry_judge(&job->rules, key, &pair->original, loop_wall_ms(), &pair->rule);
     return relate(pair);
 }
 
@@ -229,6 +240,21 @@ static bool add_missing_tags(struct import_job *job, const struct pair *pair)
     return ok;
 }
 
+/* These two examine the response to the upload. In a dry run, they predict it. */
+static bool keeps_time(const struct import_job *job, const struct pair *pair)
+{
+    if (job->import->is_dry_run)
+        return pair->original.modified_ms && pair->original.modified_ms <= loop_wall_ms();
+    return *remote_header(&job->larder, STORED_MODIFIED) != '\0';
+}
+
+static bool keeps_etag(const struct import_job *job, const struct pair *pair)
+{
+    if (job->import->is_dry_run)
+        return transfer_knows_md5(&pair->order) || import_claim_count_parts(pair->original.etag);
+    return strstr(remote_header(&job->larder, "ETag"), pair->original.etag) != NULL;
+}
+
 static struct remote *store(struct import_job *job, const struct pair *pair)
 {
     bool lacks_tags = false;
@@ -243,9 +269,8 @@ static struct remote *store(struct import_job *job, const struct pair *pair)
 
     counts[COUNT_COPIED]++;
     counts[COUNT_BYTES] += pair->original.size;
-    counts[COUNT_NEW_ETAG] +=
-        job->import->is_dry_run ? !transfer_knows_md5(&pair->order)
-                                : !strstr(remote_header(&job->larder, "ETag"), pair->original.etag);
+    counts[COUNT_NEW_TIME] += !keeps_time(job, pair);
+    counts[COUNT_NEW_ETAG] += !keeps_etag(job, pair);
     counts[COUNT_DECRYPTED] += pair->original.is_encrypted;
     counts[COUNT_WITHOUT_EXTRAS] += pair->original.has_extras;
 
@@ -271,7 +296,8 @@ static bool confirm_removals(struct import_job *job, const struct pair *pair)
 static struct remote *update(struct import_job *job, struct pair *pair)
 {
     struct description *original = &pair->original, *copy = &pair->copy;
-    if (!copy->exists || !description_has_same_headers(copy, original))
+    if (!copy->exists || !description_has_same_headers(copy, original) ||
+        description_is_rewritten(original, copy))
         return store(job, pair);
 
     bool is_same = description_has_same_bytes(copy, original);
@@ -312,6 +338,32 @@ static void report_difference(struct import_job *job, const struct pair *pair)
     job->import->counts[COUNT_DIFFERENT]++;
 }
 
+/* Returns whether the copy has, or is about to get, a time by which larder expires it too early. */
+static bool expires_prematurely(const struct import_job *job, const struct pair *pair)
+{
+    if (pair->expiry != EXPIRY_PREMATURE)
+        return false;
+    if (pair->relation == UP_TO_DATE)
+        return pair->copy.has_kept_time;
+    return pair->relation == OUTDATED || job->import->overwrites;
+}
+
+/* Ends the whole import. Only the first thread that gets here prints the error. */
+static void stop_for_rule(struct import_job *job, const struct pair *pair)
+{
+    SCOPED_BUF rule = BUF_INIT, key = BUF_INIT;
+    if (atomic_exchange(&job->import->has_given_up, true))
+        return;
+
+    expiry_name_rule(&rule, pair->rule->id);
+    key_encode(&key, pair->entry->key, strlen(pair->entry->key));
+    job->import->counts[COUNT_ERRORS]++;
+    output_error("the import has stopped, because larder's lifecycle rule %s would delete /%s/%s "
+                 "earlier than the source would. Imported objects keep their age. Disable that "
+                 "rule, or add --replace-settings to take the source's rules instead",
+                 buf_text(&rule), job->bucket, buf_text(&key));
+}
+
 static struct remote *try_copy(struct import_job *job, struct pair *pair)
 {
     struct remote *failed = examine(job, pair, !job->import->is_dry_run);
@@ -325,8 +377,13 @@ static struct remote *try_copy(struct import_job *job, struct pair *pair)
         return NULL;
     }
 
-    if (pair->relation == UP_TO_DATE) {
+    if (expires_prematurely(job, pair)) {
+        stop_for_rule(job, pair);
+    } else if (pair->relation == EXPIRED) {
+        job->import->counts[COUNT_EXPIRED]++;
+    } else if (pair->relation == UP_TO_DATE) {
         job->import->counts[COUNT_UNCHANGED]++;
+        job->import->counts[COUNT_NEW_TIME] += *pair->copy.stamp && !pair->copy.has_kept_time;
     } else if (pair->relation == CHANGED_IN_LARDER && !job->import->overwrites) {
         import_print(job, "kept", pair->entry->key,
                      pair->copy.exists
@@ -344,8 +401,10 @@ static struct remote *try_copy(struct import_job *job, struct pair *pair)
 static struct remote *try_check_original(struct import_job *job, struct pair *pair)
 {
     struct remote *failed = examine(job, pair, false);
+    bool has_expired = pair->expiry == EXPIRY_DUE && !pair->copy.exists;
+
     /* Do not report kept objects again. They already decide the exit status. */
-    if (failed || pair->relation == UP_TO_DATE ||
+    if (failed || pair->relation == UP_TO_DATE || has_expired ||
         (pair->relation == CHANGED_IN_LARDER && job->import->counts[COUNT_KEPT]))
         return failed;
 

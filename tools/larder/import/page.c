@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "common/base/text.h"
+#include "common/format/iso_time.h"
 #include "common/format/xml.h"
 
 void etag_unquote(char etag[ETAG_SIZE], const char *text)
@@ -89,6 +90,9 @@ bool page_next(struct page *page, struct page_entry *entry)
     entry->is_storable = read_key(entry->key, xml_text(item, "Key"), page->is_encoded);
     const char *version = xml_text(item, "VersionId");
     (void)snprintf(entry->version, sizeof entry->version, "%s", version ? version : "null");
+    const char *modified = xml_text(item, "LastModified");
+    if (!modified || !iso_time_parse(modified, &entry->modified_ms))
+        entry->modified_ms = 0;
     entry->is_latest = xml_has_text(item, "IsLatest", "true");
     entry->is_marker = is_marker(item);
     return entry->is_marker || decimal_parse(xml_text(item, "Size"), &entry->size);

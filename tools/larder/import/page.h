@@ -12,6 +12,7 @@ struct page_entry {
     char key[KEY_MAX + 1];
     char etag[ETAG_SIZE]; /* It has no quotes. */
     uint64_t size;
+    uint64_t modified_ms;       /* 0 if the listing has no valid time. */
     char version[VERSION_SIZE]; /* This and the next two are only for a list of versions. */
     bool is_latest, is_marker;
     bool is_storable; /* If false, the key is too long or has a NUL, and `key` is its beginning. */

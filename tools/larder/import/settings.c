@@ -10,6 +10,7 @@
 #include "common/format/network/url.h"
 #include "common/format/xml.h"
 #include "tools/larder/import/digest.h"
+#include "tools/larder/import/expiry.h"
 #include "tools/larder/import/job.h"
 #include "tools/larder/import/policy_refusals.h"
 #include "tools/larder/import/policy_translation.h"
@@ -38,7 +39,9 @@ static void adapt_versioning(struct import_job *job, const struct xml *root, str
     if (!xml_child(root, "Status"))
         return;
 
-    import_omit(job, "the version IDs", NULL);
+    import_omit(
+        job, "the version IDs",
+        "programs that have noted them, such as DVC and Quilt, will not find those versions");
     if (xml_child(root, "ExcludedPrefixes") || xml_has_text(root, "ExcludeFolders", "true"))
         import_omit(job, "the exclusions from versioning", NULL);
     if (xml_has_text(root, "MfaDelete", "Enabled"))
@@ -85,6 +88,14 @@ static void adapt_acl(struct import_job *job UNUSED, const struct xml *root, str
 {
     if (xml_count(xml_child(root, "AccessControlList"), "Grant") > 1)
         xml_add_element(out, root);
+}
+
+static void adapt_lifecycle(struct import_job *job, const struct xml *root, struct buf *out)
+{
+    SCOPED_BUF refused = BUF_INIT;
+    expiry_select_rules(root, out, &refused);
+    for (char *rest = refused.data, *line; (line = strsep(&rest, "\n")) && *line;)
+        import_omit(job, line, NULL);
 }
 
 static void report_translation(struct import_job *job, struct policy_translation *translation)
@@ -146,8 +157,8 @@ static const struct setting settings[] = {
     {"ownershipControls=", "the ownership controls", "OwnershipControls", PROTECTIVE, NULL},
     {"publicAccessBlock=", "the public access block", "PublicAccessBlockConfiguration", PROTECTIVE,
      NULL},
+    {"lifecycle=", "the lifecycle rules", LIFECYCLE_ROOT, GUARDED, adapt_lifecycle},
     {"policy=", "the policy", NULL, GUARDED, NULL},
-    {"lifecycle=", "the lifecycle rules", "LifecycleConfiguration", GUARDED, NULL},
     {"quota=", "the quota", "BucketQuota", LATE, NULL},
     {"acl=", "the bucket's ACL", "AccessControlPolicy", UNSUPPORTED, adapt_acl},
     {"replication=", "replication", "ReplicationConfiguration", UNSUPPORTED, NULL},
@@ -332,7 +343,9 @@ static bool withdraw(struct import_job *job, const struct setting *setting)
 
 static enum import_phase phase_of(const struct setting *setting, const struct buf *document)
 {
-    return denies(setting, document) || setting->treatment == LATE ? AFTER_OBJECTS : BEFORE_OBJECTS;
+    /* Lifecycle rules could expire old objects before the listings have been compared. */
+    bool is_late = setting->treatment == LATE || setting->adapt == adapt_lifecycle;
+    return is_late || denies(setting, document) ? AFTER_OBJECTS : BEFORE_OBJECTS;
 }
 
 static bool copy_setting(struct import_job *job, const struct setting *setting,
@@ -373,10 +386,10 @@ static bool copy_setting(struct import_job *job, const struct setting *setting,
     return true;
 }
 
-static const struct setting *policy_setting(void)
+static const struct setting *setting_named(const char *query)
 {
     const struct setting *setting = settings;
-    while (setting->root)
+    while (strcmp(setting->query, query) != 0)
         setting++;
     return setting;
 }
@@ -385,7 +398,7 @@ static const struct setting *policy_setting(void)
  * copy_setting() does that later. */
 bool import_replace_denying_policy(struct import_job *job)
 {
-    const struct setting *setting = policy_setting();
+    const struct setting *setting = setting_named("policy=");
     SCOPED_BUF wanted = BUF_INIT, present = BUF_INIT;
     if (!job->import->replaces_settings || job->import->is_dry_run ||
         !job->source.endpoint.is_minio)
@@ -407,11 +420,8 @@ bool import_replace_denying_policy(struct import_job *job)
 
 bool import_lift_quota(struct import_job *job)
 {
-    const struct setting *setting = settings;
+    const struct setting *setting = setting_named("quota=");
     SCOPED_BUF wanted = BUF_INIT;
-    while (setting->treatment != LATE)
-        setting++;
-
     if (!job->import->replaces_settings)
         return false;
     if (!fetch(job, &job->source, setting, &wanted) || !is_supported(&job->source, setting))
@@ -420,6 +430,56 @@ bool import_lift_quota(struct import_job *job)
     const struct remote_request request = {
         .method = "DELETE", .bucket = job->bucket, .query = setting->query};
     return remote_send(&job->larder, &request);
+}
+
+/* Sets *rules to the store's lifecycle rules that larder accepts, or to NULL if there are none.
+ * Appends their document to `text`. */
+static bool fetch_rules(struct import_job *job, struct remote *remote, struct buf *text,
+                        struct lifecycle **rules)
+{
+    SCOPED_XML *root = NULL;
+    SCOPED_BUF refused = BUF_INIT;
+    struct lifecycle_error error;
+    struct xml *selected;
+    if (!remote_get(remote, job->bucket, NULL, "lifecycle="))
+        return remote_lacks_setting(remote);
+
+    if (!xml_parse(&root, buf_text(&remote->body), remote->body.len))
+        expiry_select_rules(root, text, &refused);
+    if (!text->len && buf_ok(text))
+        return true;
+
+    if (!buf_ok(text) || xml_parse(&selected, text->data, text->len))
+        return remote_reject(remote, status_text(ST_NO_MEMORY));
+    *rules = lifecycle_read(selected, &error);
+    return *rules || remote_reject(remote, error.why);
+}
+
+bool import_prepare_rules(struct import_job *job)
+{
+    const struct remote_request removal = {
+        .method = "DELETE", .bucket = job->bucket, .query = "lifecycle="};
+    struct import_rules *rules = &job->rules;
+    SCOPED_BUF present = BUF_INIT, wanted = BUF_INIT;
+    if (!fetch_rules(job, &job->larder, &present, &rules->larder))
+        return import_fail(job, "read larder's lifecycle rules of", "", &job->larder);
+    if (!rules->larder)
+        return true;
+
+    /* If the source hides its rules, it is assumed to keep every object. */
+    bool is_read = fetch_rules(job, &job->source, &wanted, &rules->source);
+    if (!is_read && remote_failed_temporarily(&job->source))
+        return import_fail(job, "read the lifecycle rules of", "", &job->source);
+    bool is_known = is_read && is_supported(&job->source, setting_named("lifecycle="));
+    if (!job->import->replaces_settings || !is_known ||
+        (wanted.len && import_digest(&present) == import_digest(&wanted)))
+        return true;
+
+    if (!job->import->is_dry_run && !remote_send(&job->larder, &removal))
+        return import_fail(job, "remove the earlier lifecycle rules of", "", &job->larder);
+    lifecycle_free(rules->larder);
+    rules->larder = NULL;
+    return true;
 }
 
 bool import_settings(struct import_job *job, enum import_phase phase)
@@ -432,7 +492,7 @@ bool import_settings(struct import_job *job, enum import_phase phase)
 
 bool import_fetch_policy(struct import_job *job, struct remote *remote, struct buf *out)
 {
-    if (!fetch(job, remote, policy_setting(), out))
+    if (!fetch(job, remote, setting_named("policy="), out))
         return false;
     if (out->len || xml_has_text(remote->error, "Code", "NoSuchBucketPolicy"))
         return true;

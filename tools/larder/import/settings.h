@@ -8,7 +8,8 @@ struct buf;
 struct import_job;
 struct remote;
 
-/* A setting that could refuse the import's own writes comes after the objects. */
+/* A setting that could refuse the import's own writes, or expire its objects, comes after the
+ * objects. */
 enum import_phase { BEFORE_OBJECTS, AFTER_OBJECTS };
 
 /* Returns false after an error. A setting that larder does not support is no error. */
@@ -18,6 +19,9 @@ bool import_settings(struct import_job *job, enum import_phase phase);
  * itself. MinIO's Deny must be in force before the objects that it hides arrive. Returns false
  * after an error. */
 bool import_replace_denying_policy(struct import_job *job);
+/* Fills in job->rules. With --replace-settings, it first removes larder's lifecycle rules if the
+ * source's will replace them after the objects. Returns false after an error. */
+bool import_prepare_rules(struct import_job *job);
 /* With --replace-settings, removes larder's quota if the source's can replace it after the objects.
  * Returns whether it has done so. */
 bool import_lift_quota(struct import_job *job);

@@ -37,6 +37,7 @@ struct transfer {
     char framing[64]; /* The aws-chunked text before or after the object's bytes. */
     /* `part_ends` has the offset at which each part ends. It is NULL if the parts are not known. */
     uint64_t *part_ends, parts, part;
+    bool verifies_parts; /* The parts are known, and the ETag can be computed from them. */
     /* The ETag of a multipart upload is the MD5 of its parts' MD5s. */
     struct md5 *of_part, *of_digests;
 };
@@ -88,8 +89,8 @@ static bool measure_parts(struct transfer *transfer)
  * if the source does not report their sizes. */
 static bool find_parts(struct transfer *transfer)
 {
-    const char *suffix = etag_suffix(transfer->order);
-    if (*suffix != '-' || !decimal_parse(suffix + 1, &transfer->parts) || !transfer->parts ||
+    const char *dash = strchr(transfer->order->original->etag, '-');
+    if (!dash || !decimal_parse(dash + 1, &transfer->parts) || !transfer->parts ||
         transfer->parts > PARTS_MAX)
         return true;
 
@@ -99,13 +100,16 @@ static bool find_parts(struct transfer *transfer)
     if (!transfer->part_ends || !transfer->of_part || !transfer->of_digests)
         return remote_reject(transfer->source, status_text(ST_NO_MEMORY));
 
-    if (measure_parts(transfer))
+    if (measure_parts(transfer)) {
+        transfer->verifies_parts = etag_suffix(transfer->order) == dash;
         return true;
+    }
 
     free(transfer->part_ends);
     transfer->part_ends = NULL;
 
-    /* If the source has merely refused, the object is copied without verification. */
+    /* If the source has merely refused, the object is copied without verification, and gets a new
+     * ETag. */
     return transfer->source->http && !remote_failed_temporarily(transfer->source);
 }
 
@@ -176,7 +180,7 @@ static bool fetch_piece(struct transfer *transfer)
     transfer->offset += len;
     progress_share_update(&order->job->share, transfer->offset);
 
-    if (transfer->part_ends && !verify_parts(transfer))
+    if (transfer->verifies_parts && !verify_parts(transfer))
         return remote_reject(transfer->source, MISMATCH);
     return true;
 }
@@ -250,7 +254,7 @@ static bool put(struct transfer *transfer, const char *conditions)
 
     SCOPED_BUF lines = BUF_INIT;
     buf_adds(&lines, conditions);
-    description_add_headers(&lines, order->original);
+    description_add_headers(&lines, order->original, transfer->part_ends);
     if (transfer_knows_md5(order))
         buf_addf(&lines, "Content-MD5: %s\n", order->original->etag);
 
@@ -288,7 +292,7 @@ struct remote *transfer_store(const struct transfer_order *order, const char *co
         failed = &job->source;
     else if (!put(&transfer, conditions))
         failed = transfer.has_source_failed ? &job->source : &job->larder;
-    else if (!transfer.part_ends && !transfer_knows_md5(order))
+    else if (!transfer.verifies_parts && !transfer_knows_md5(order))
         job->import->counts[COUNT_UNVERIFIED]++;
 
     free(transfer.part_ends);

@@ -164,6 +164,13 @@ static enum batch_result copy_object(struct batch_job *job, struct version_id ve
     return created ? BATCH_DONE : batch_not_stored(job, st, to, md5);
 }
 
+/* Leaves out larder's internal headers, such as a kept time, which a copy need not have. */
+static void collect_copied_header(void *lines, const char *name, const char *value)
+{
+    if (!stored_headers_is_internal(name))
+        stored_headers_collect(lines, name, value);
+}
+
 /* Appends the stored headers of an object to `lines`, with a newline before and after each header.
  * Returns BATCH_SAME on success. */
 static enum batch_result read_headers(struct batch_job *job, const struct key *key,
@@ -175,7 +182,7 @@ static enum batch_result read_headers(struct batch_job *job, const struct key *k
 
     const char *type = client_header(job->client, "Content-Type");
     SCOPED_BUF stored = BUF_INIT;
-    client_each_header(job->client, stored_headers_collect, &stored);
+    client_each_header(job->client, collect_copied_header, &stored);
     buf_addf(lines, "\nContent-Type: %s\n%s", type ? type : "", buf_text(&stored));
     bool complete = buf_ok(&stored) && buf_ok(lines);
     return complete ? BATCH_SAME : batch_fail(job, "copy", status_text(ST_NO_MEMORY));
