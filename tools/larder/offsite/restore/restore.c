@@ -463,6 +463,9 @@ static bool plan(struct restore *restore)
 
     if (restore->options->at)
         say("A restore deletes nothing, so objects that were created since then remain.\n");
+    if (!restore->options->settings_only)
+        say("Restored objects get new times. Lifecycle rules count from the restore, and programs "
+            "that compare times, such as 'aws s3 sync', take the objects for new.\n");
     say("A copy omits the buckets' version histories, empty folders and objects outside buckets, "
         "and "
         "the objects' tags, locks, ACLs and Expires headers.\n");
