@@ -8,6 +8,7 @@ import time
 
 from following import SAME_TIME, FollowCase
 from harness import build_release, from_release, poll, quote
+from kinds import OLD_MS, import_claim
 from s3 import endpoint_of
 
 
@@ -231,6 +232,20 @@ class DisasterTest(FollowCase):
         self.expect(self.source.put("/photos/a", b"4"), 201)
         self.expect_refusal("overwrites_withheld", "store:", "copy:")
         self.assertEqual([self.target.get("/photos/a").body, file.read_bytes()], [b"3"] * 2)
+
+    def test_imported_objects_do_not_make_a_new_store_look_old(self):
+        self.start_stores()
+        self.put("a", b"1")
+        self.copy_once("store:", "copy:")
+        self.forget_history()
+        self.next_second()
+
+        self.wipe()
+        self.ok(self.s3.put("/photos"))
+        self.put("imported", b"x", import_claim(OLD_MS))
+        self.put("a", b"other")
+        self.expect_refusal("overwrites_withheld", "store:", "copy:")
+        self.assertEqual(self.target.get("/photos/a").body, b"1")
 
     def test_permission_for_one_break_does_not_cover_the_next(self):
         self.start_copy(1).stop()

@@ -41,7 +41,7 @@ class Import(ImportTest, ShardedS3Test):
     def check_two_runs(self):
         keys = self.give_variety()
         output = self.run_import(copied=len(keys))
-        self.assertIn("the ETags of 1 multipart", output)
+        self.assertNotRegex(output, "the ETags|the modification times")
         self.assertNotIn("could not be verified", output)
         self.assert_arrived(*keys)
         for key in keys[:8]:

@@ -19,7 +19,8 @@ from shards import ShardsTest
 
 # These patterns match the names of facts, such as "get: etag".
 TIME = "last-?modified"
-VERSION = "version-?id|^versions|^destroy"
+VERSION_ID = "version-?id"
+VERSION = f"{VERSION_ID}|^versions|^destroy"
 ETAG = "etag"
 PARTS = "etag|checksum|parts|^last part|^complete again"
 CHECKSUM = "checksum"
@@ -33,21 +34,24 @@ Absent = collections.namedtuple("Absent", "status is_named")
 LEFT_BEHIND, REFUSED = Absent(404, is_named=False), Absent(404, is_named=True)
 
 IN_PLACE = "mv_and_back rename_and_back undo_overwrite"
-ELSEWHERE = "copy_object upload_part_copy cp larder_import off_site_and_back zip_and_upload"
-COPIES = f"{IN_PLACE} {ELSEWHERE}"
+NEW_NAME = "copy_object upload_part_copy cp off_site_and_back zip_and_upload"
+COPIES = f"{IN_PLACE} {NEW_NAME}"
 
 # The paths, a pattern for the objects' labels, and what differs. Each row must apply to each of its paths.
 DIFFERENCES = [
     # A copy is a new object in one piece. Only S3 can copy an encrypted object.
     (COPIES, ".", [TIME, VERSION]),
     (COPIES, "part", [PARTS]),
-    (f"{COPIES} undo_unlink", "public", [ACL]),
+    (f"{COPIES} larder_import undo_unlink", "public", [ACL]),
     (f"{IN_PLACE} copy_object cp off_site_and_back zip_and_upload", "lock", [LOCK]),
-    (ELSEWHERE, "version$|unfinished", LEFT_BEHIND),
+    (f"{NEW_NAME} larder_import", "version$|unfinished", LEFT_BEHIND),
     ("cp larder_import", "encrypted (?!.*version$|unfinished)", REFUSED),
     ("copy_object", "encrypted", [ETAG]),
-    ("larder_import", ".", [CHECKSUM]),
     ("undo_unlink", ".", [TIME]),
+
+    # An import keeps times, ETags and the sizes of parts. S3 lists parts only with their checksums.
+    ("larder_import", ".", [VERSION_ID, CHECKSUM]),
+    ("larder_import", "part", ["^complete again", "^attributes: ObjectParts"]),
 
     # See larder-offsite(7), 'What is not copied'. rclone adds the attributes of its files as metadata.
     ("off_site_and_back", ".", [TAGS, CHECKSUM, "expires|-meta-([abm]time|mode|[ug]id)"]),
@@ -77,7 +81,9 @@ class Journey(ShardsTest):
 
     def travel(self, *path_names, release=None):
         """Fills a new store, takes the paths one after the other, and returns the store."""
-        store = self.STORE(self, kinds.samples_of(self.KINDS), release)
+        # The earlier releases keep no times; see test_import_times.py.
+        chosen = [kind for kind in self.KINDS if not (release and kind.is_imported)]
+        store = self.STORE(self, kinds.samples_of(chosen), release)
         before = store.observe()
         self.assert_none(kinds.broken_promises(store.samples, before), "the upload")
 

@@ -28,11 +28,20 @@ LARGEST_TAGS = {str(n) + "€" * 127: "€" * 256 for n in range(10)}
 CHECKSUM = {"x-amz-checksum-algorithm": "SHA256"}
 LONG = " é+%20?&<" + ("/" + "n" * 250) * 5
 GOVERNED = {MODE: "GOVERNANCE", UNTIL: EARLY}
+OLD_MS, OLD_ISO, OLD_DATE = 1577934245678, "2020-01-02T03:04:05.678Z", "Thu, 02 Jan 2020 03:04:05 GMT"
 
 
 def succeeded(response):
     assert response.status in (200, 204, 206) and b"<Error>" not in response.body[:100], response
     return response
+
+
+def import_claim(modified_ms, parts=()):
+    """Returns the header with which `larder import` asks for a time, and for the ETag of these parts."""
+    words = ["0" * 32, str(modified_ms)]
+    if parts:
+        words += [joined_etag(parts).strip('"'), *(f"1x{len(part)}" for part in parts)]
+    return {"x-amz-larder-import": " ".join(words)}
 
 
 def set_tags(s3, key, tags):
@@ -64,6 +73,7 @@ class Kind:
     then: Callable | None = None  # This request follows the upload.
     is_coded: bool = False
     is_finished: bool = True
+    is_imported: bool = False  # One PUT claims an old time and a multipart ETag, as `larder import` does.
 
     @property
     def sizes(self):
@@ -91,10 +101,12 @@ KINDS = [
     Kind("locked", headers=GOVERNED | {HOLD: "ON"}, bucket=VERSIONED),
     Kind("changed lock", headers=GOVERNED, bucket=VERSIONED, then=tighten_lock),
     Kind("coded", MIB + 1, HEADERS | TAGS, is_coded=True),
+    Kind("imported part", [100], HEADERS | TAGS, later_tags={"a": "1"}, is_imported=True),
+    Kind("imported parts", [PART + 1, PART, 3], bucket=VERSIONED, is_imported=True),
 ]
 SMALL_KINDS = [kind for kind in KINDS if sum(kind.sizes) < PART]
 # These get their MD5s after the upload.
-JOINED_KINDS = [*(kind for kind in KINDS if len(kind.sizes) > 1 and kind.is_finished),
+JOINED_KINDS = [*(kind for kind in KINDS if len(kind.sizes) > 1 and kind.is_finished and not kind.is_imported),
                 Kind("locked parts", [PART, PART], GOVERNED | {HOLD: "ON"}, VERSIONED)]
 
 
@@ -139,7 +151,9 @@ class Sample:
 
     def store(self, s3):
         headers = self.kind.headers | self.client_key
-        if isinstance(self.kind.size, int):
+        if self.kind.is_imported:
+            response = succeeded(s3.put(self.key, self.content, headers | import_claim(OLD_MS, self.parts)))
+        elif isinstance(self.kind.size, int):
             response = succeeded(s3.put(self.key, self.content, headers | self.checksum_of(self.content)))
         else:
             self.upload_parts(s3, headers)
@@ -229,7 +243,9 @@ class Sample:
             facts["acl: AccessControlList/Grant/Permission"] = ["READ", "FULL_CONTROL"]
         if self.upload:
             facts["complete again: status"] = 200
-        if self.upload and not self.client_key:
+        if kind.is_imported:
+            facts |= {"get: last-modified": OLD_DATE, "list: LastModified": [OLD_ISO]}
+        if kind.is_imported or (self.upload and not self.client_key):
             facts["list: ETag"] = [joined_etag(self.parts)]
         return facts
 

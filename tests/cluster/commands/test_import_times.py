@@ -1,0 +1,237 @@
+"""Imported objects keep their times and ETags. The source is a store whose own objects have kept times."""
+import hmac
+import json
+import time
+
+from access import Secret
+from harness import BIN, SLOW, build_release, curl, fetch, from_release, poll, start_together
+from importing import LOCK, WITH_LOCK, ImportTest
+from kinds import OLD_DATE, OLD_ISO, OLD_MS, import_claim
+from lifecycles import days, noncurrent
+from s3 import b64, endpoint_of, etag, joined_etag, text, texts, with_endpoint
+from s3_stores import ANN, ROOT, basic, credentials
+
+PARTS = [b"first part", b"end"]
+CONTENT = b"".join(PARTS)
+KEY = "/home/ann/old"
+EARLIER_DATE = "Wed, 01 Jan 2020 00:00:00 GMT"
+VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+NEW_TIMES = "the modification times of 1 object"
+
+
+def rules(**actions):
+    """Returns a document with a rule for all objects under each ID."""
+    listed = "".join(f"<Rule><ID>{name}</ID><Status>Enabled</Status><Filter/>{action}</Rule>"
+                     for name, action in actions.items())
+    return f"<LifecycleConfiguration>{listed}</LifecycleConfiguration>".encode()
+
+
+class TimesTest(ImportTest):
+    def setUp(self):
+        self.source = endpoint_of(self.new_cluster(**with_endpoint(volumes=1)).master)
+        self.give("/home")
+        self.give_old(KEY)
+
+    def give_old(self, key, headers=None):
+        self.give(key, CONTENT, import_claim(OLD_MS, PARTS) | (headers or {}))
+
+    def start_larder(self):
+        secret = Secret().options
+        self.cluster = self.store(*credentials(self), *secret, account=ROOT, volumes=1, volume_options=secret)
+        self.master_url = self.cluster.url
+
+    def native(self, method, path, body=None, headers=None, account=ROOT):
+        return fetch(method, self.master_url + path, body, basic(account) | (headers or {}))
+
+    def assert_kept(self, key=KEY):
+        headers = self.ok(self.s3.head(key)).headers
+        self.assertEqual((headers["last-modified"], headers["etag"]), (OLD_DATE, joined_etag(PARTS)))
+
+    def assert_new(self, key):
+        headers = self.ok(self.s3.head(key)).headers
+        self.assertNotEqual(headers["last-modified"], OLD_DATE, key)
+        self.assertNotEqual(headers["etag"], joined_etag(PARTS), key)
+
+
+class Times(TimesTest):
+    def setUp(self):
+        super().setUp()
+        self.start_larder()
+
+    def test_every_way_to_read_shows_the_kept_time(self):
+        self.run_import(copied=1)
+        self.assert_kept()
+        self.assertEqual(text(self.s3.get("/home"), "Contents/LastModified"), OLD_ISO)
+        self.assertEqual(self.s3.get(KEY, partNumber=2).body, PARTS[1])
+        listed, = json.loads(self.native("GET", "/home/?list&sizes").body)["values"]
+        self.assertEqual(listed["time"], OLD_MS)
+
+        # The native API redirects to a volume server.
+        location = self.expect(self.native("GET", KEY), 302).headers["location"]
+        self.assertEqual(fetch("GET", location).headers["last-modified"], OLD_DATE)
+        self.expect(fetch("GET", location, None, {"If-Modified-Since": OLD_DATE}), 304)
+
+    def test_a_write_is_judged_by_the_kept_time(self):
+        self.run_import(copied=1)
+        self.expect(self.s3.put(KEY, b"new", {"If-Unmodified-Since": EARLIER_DATE}), 412)
+        self.ok(self.s3.put(KEY, b"new", {"If-Unmodified-Since": OLD_DATE}))
+
+        self.assert_new(KEY)
+        self.expect(self.s3.put(KEY, b"newer", {"If-Unmodified-Since": OLD_DATE}), 412)
+
+    def test_a_future_time_is_not_kept(self):
+        future_ms = int(time.time() + 86400) * 1000
+        response = self.ok(self.s3.put(self.bucket + "/k", b"x", import_claim(future_ms)))
+        self.assertNotIn("larder-modified", response.headers)
+        self.assertNotIn("larder-modified", self.s3.head(self.bucket + "/k", import_claim(0)).headers)
+
+    def test_the_same_bytes_with_a_new_time_are_copied_again(self):
+        self.run_import(copied=1)
+        self.give(KEY, CONTENT, import_claim(OLD_MS + 5000, PARTS))
+
+        self.run_import(copied=1)
+        self.assertEqual(self.s3.head(KEY).headers["last-modified"], "Thu, 02 Jan 2020 03:04:10 GMT")
+        self.run_import(copied=0, unchanged=1)
+
+    def test_a_history_keeps_the_order_of_its_writes(self):
+        self.ok(self.s3.put("/home"))
+        self.ok(self.s3.put("/home", VERSIONING, versioning=""))
+        self.ok(self.s3.put(KEY, b"my own"))
+        self.run_import("--overwrite", copied=1)
+
+        imported, own = json.loads(self.native("GET", "/home/?list&versions").body)["versions"]
+        self.assertGreater(imported["time"], own["time"])
+
+        # The replaced version has been noncurrent only since the import. A key after it shows the pass.
+        self.ok(self.s3.put("/home/z", b"x", import_claim(OLD_MS)))
+        document = rules(old=noncurrent(NoncurrentDays=9) + days(9))
+        self.ok(self.s3.put("/home", document, lifecycle=""))
+        poll("the objects expire", 30 * SLOW, lambda: not texts(self.s3.get("/home"), "Contents/Key"))
+        self.assertEqual(self.s3.get(KEY, versionId=own["version"]).body, b"my own")
+
+    def test_an_ordinary_access_key_cannot_choose_a_time(self):
+        self.run_import(copied=1)
+        ann = endpoint_of(self.cluster.master, account=ANN)
+        claim = import_claim(OLD_MS, PARTS)
+        forged = {"Larder-Modified": str(OLD_MS), "Larder-Time": str(OLD_MS), "Last-Modified": OLD_DATE,
+                  "Larder-Joined": joined_etag(PARTS).strip('"')}
+
+        # The claim is refused on every route.
+        self.expect(ann.put("/home/ann/claimed", CONTENT, claim), 403)
+        self.expect(ann.copy(KEY, "/home/ann/claimed", claim), 501)
+        self.expect(ann.post("/home/ann/claimed", None, claim, uploads=""), 501)
+        self.expect(self.post_form("ann/claimed", claim), 403, 501)
+        self.expect(self.native("PUT", "/home/ann/claimed", CONTENT, claim, ANN), 501)
+        self.expect(self.s3.head("/home/ann/claimed"), 404)
+
+        # Nobody can pass the claim off as part of a URL that an administrator has signed.
+        signed = self.s3.request_head("PUT", "/home/ann/claimed", expires=60).split()[1].decode()
+        self.expect(fetch("PUT", f"http://{self.s3.host}{signed}", CONTENT, claim), 403)
+
+        # The stored headers themselves are ignored, and no copy inherits them.
+        self.ok(ann.put("/home/ann/put", CONTENT, forged))
+        self.ok(ann.copy(KEY, "/home/ann/copy", forged))
+        self.ok(ann.copy(KEY, "/home/ann/replaced", forged | {"x-amz-metadata-directive": "REPLACE"}))
+        upload = text(self.ok(ann.post("/home/ann/parts", None, forged, uploads="")), "UploadId")
+        self.ok(ann.put("/home/ann/parts", CONTENT, forged, uploadId=upload, partNumber=1))
+        self.ok(ann.complete("/home/ann/parts", upload, [CONTENT], forged))
+        self.expect(self.post_form("ann/form", forged), 204)
+        self.expect(self.native("PUT", "/home/ann/native", CONTENT, forged, ANN), 201)
+        self.expect(self.native("PUT", f"/home/ann/native-copy?from={KEY}", b"", forged, ANN), 201)
+        for name in "put", "copy", "replaced", "parts", "form", "native", "native-copy":
+            self.assert_new("/home/ann/" + name)
+
+    def post_form(self, name, more):
+        conditions = [{"bucket": "home"}, {"key": name}, *({field: value} for field, value in more.items())]
+        policy = b64(json.dumps({"expiration": "2100-01-01T00:00:00Z", "conditions": conditions}).encode())
+        signature = b64(hmac.digest(ANN[1].encode(), policy.encode(), "sha1"))
+        fields = {"key": name, "AWSAccessKeyId": ANN[0], "policy": policy, "signature": signature, **more}
+        words = [word for field in fields.items() for word in ("--form-string", "=".join(field))]
+        return curl(*words, "-F", "file=@-", f"http://{self.s3.host}/home", data=CONTENT)
+
+
+class Expiry(TimesTest):
+    def setUp(self):
+        super().setUp()
+        self.start_larder()
+
+    def test_a_rule_that_only_larder_has_stops_the_import(self):
+        self.ok(self.s3.put("/home"))
+        self.ok(self.s3.put("/home", rules(tidy=days(30)), lifecycle=""))
+        for options in ["--dry-run"], []:
+            self.assertIn(f"rule 'tidy' would delete {KEY}", self.run_import(*options, status=1, copied=0))
+        self.expect(self.s3.head(KEY), 404)
+
+        self.give("/home", rules(archive=days(90000)), lifecycle="")
+        self.run_import("--replace-settings", copied=1)
+        self.assertEqual(text(self.s3.get("/home", lifecycle=""), "Rule/ID"), "archive")
+        self.assert_kept()
+
+    def test_an_expiry_is_not_taken_for_a_deletion(self):
+        self.give("/home", VERSIONING, versioning="")
+        self.give_old("/home/deleted")
+        self.run_import(copied=2)
+        self.expect(self.s3.delete("/home/deleted"), 204)
+        self.ok(self.s3.put("/home", rules(tidy=days(30)), lifecycle=""))
+        poll("the object expires", 30 * SLOW, lambda: self.s3.head(KEY).status == 404)
+
+        output = self.run_import("--replace-settings", status=1, copied=1, kept=1)
+        self.assertIn("kept /home/deleted: it was deleted in larder", output)
+        self.assert_kept()
+
+
+class EarlierRelease(TimesTest):
+    """The server or the command is from release 1.6.0."""
+
+    def setUp(self):
+        super().setUp()
+        self.earlier = build_release("dd3da6e7")
+        self.cluster = self.new_cluster(**with_endpoint(volumes=1, start=False))
+        self.master_url = self.cluster.url
+
+    def run_servers(self, master=BIN, volume=BIN):
+        cluster = self.cluster
+        cluster.client.close()
+        for server, programs in (cluster.master, master), (cluster.volumes[0], volume):
+            server.stop()
+            server.argv = from_release(programs, server.argv)
+        start_together(cluster.volumes)
+        cluster.start_master()
+        self.s3 = endpoint_of(cluster.master)
+
+    def test_an_earlier_master_keeps_neither(self):
+        self.run_servers(master=self.earlier)
+        output = self.run_import(copied=1)
+        self.assertIn(NEW_TIMES, output)
+        self.assertIn("the ETags of 1 ", output)
+        self.assert_new(KEY)
+
+    def test_an_earlier_volume_keeps_only_the_etag(self):
+        self.run_servers(volume=self.earlier)
+        self.assertIn(NEW_TIMES, self.run_import(copied=1))
+
+        headers = self.s3.head(KEY).headers
+        self.assertNotEqual(headers["last-modified"], OLD_DATE)
+        self.assertEqual(headers["etag"], joined_etag(PARTS))
+
+    def test_earlier_imports_are_not_duplicated(self):
+        self.give("/vault", b"", WITH_LOCK)
+        self.give_old("/vault/locked", LOCK)
+        self.run_servers(self.earlier, self.earlier)
+        self.run_import("vault", programs=self.earlier, copied=1)
+
+        self.run_servers()
+        self.assertIn(NEW_TIMES, self.run_import("vault", copied=0, updated=0, unchanged=1))
+        self.assertEqual(len(self.versions("/vault")), 1)
+        self.assertEqual(self.s3.head("/vault/locked").headers["etag"], etag(CONTENT))
+
+    def test_a_kept_time_survives_a_return_to_the_earlier_release(self):
+        self.run_servers()
+        self.run_import(copied=1)
+
+        self.run_servers(self.earlier, self.earlier)
+        self.assert_arrived(KEY)
+        self.run_import(programs=self.earlier, copied=0, unchanged=1)
+
+        self.run_servers()
+        self.assert_kept()
