@@ -5,6 +5,7 @@ import subprocess
 import time
 
 import means
+import rows_import
 from means import Failed, load
 from rows import Row
 
@@ -120,3 +121,4 @@ def all_rows(b):
     with_stores(b, ("put-1K-synced", "put-1M"), synced_rows, sync="full")
     rebuild_row(b)
     with_stores(b, ("cycle",), cycle_row)
+    rows_import.base_rows(b, compare)

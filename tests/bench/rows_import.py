@@ -1,6 +1,7 @@
 """The speed of `larder import` against rclone's, and its memory for more and more objects."""
 
 import contextlib
+import functools
 import os
 import shutil
 import subprocess
@@ -12,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 import means
 from means import MIB, Failed, free_port
 from rows import Row
+from rows_s3 import ask
 
 sys.path.append(os.path.join(os.path.dirname(means.HERE), "clients"))
 from real_minio import ROOT_PASSWORD, ROOT_USER, Minio  # noqa: E402
@@ -24,8 +26,8 @@ ENVIRONMENT = {
 
 
 @contextlib.contextmanager
-def new_store(b, name):
-    store, port = means.Store(b.folder(name), volumes=1, subvolumes=1), free_port()
+def new_store(b, name, programs=means.BIN):
+    store, port = means.Store(b.folder(name), volumes=1, subvolumes=1, programs=programs), free_port()
     store.master.argv += ["--s3", str(port)]
     store.s3_url = "http://127.0.0.1:%d" % port
     try:
@@ -36,7 +38,7 @@ def new_store(b, name):
 
 
 def import_command(store, url, bucket):
-    return [means.BIN + "/larder", "-m", store.url, "import", url, bucket]
+    return [store.programs + "/larder", "-m", store.url, "import", url, bucket]
 
 
 def rclone_command(store, url, bucket):
@@ -122,6 +124,48 @@ def peak_memory(b, objects):
         if process.returncode:
             raise Failed("larder import exited with %d" % process.returncode)
         return peak / 1024
+
+
+def listing_rate(store, seconds):
+    """Returns the pages of 1,000 objects that S3 lists per second."""
+    began, pages = time.monotonic(), 0
+    while time.monotonic() < began + seconds:
+        ask("GET", store.s3_url + "/small?list-type=2")
+        pages += 1
+    return pages / (time.monotonic() - began)
+
+
+def base_rows(b, compare):
+    """Compares two builds' imports from one MinIO, and their listings of what they have imported."""
+    def import_rate(programs, bucket, amount):
+        with new_store(b, "import-destination", programs) as store:
+            began = time.monotonic()
+            means.run(import_command(store, minio.url, bucket), 600, ENVIRONMENT)
+            return amount / (time.monotonic() - began)
+
+    if not b.wants("import-small", "import-large", "import-list"):
+        return
+    builds, owner = (means.BIN, b.base), unittest.TestCase()
+    with contextlib.ExitStack() as stack:
+        stack.callback(owner.doCleanups)
+        try:
+            minio = Minio(owner)
+        except unittest.SkipTest as reason:
+            b.row(Row("import-small", "import from MinIO", "the earlier build", None, "/s"), need=str(reason))
+            return
+
+        for bucket, what, fill in (("small", "objects of 4 KiB", fill_small),
+                                   ("large", "MiB of multipart objects", fill_large)):
+            minio.s3.put("/" + bucket, b"")
+            rate = functools.partial(import_rate, bucket=bucket, amount=fill(minio))
+            compare(b, "import-" + bucket, "import from MinIO, " + what, rate, builds)
+
+        stores = [stack.enter_context(new_store(b, f"import-list-{number}", programs))
+                  for number, programs in enumerate(builds)]
+        for store in stores:
+            means.run(import_command(store, minio.url, "small"), 600, ENVIRONMENT)
+        compare(b, "import-list", "ListObjectsV2 of 1,000 imported objects",
+                lambda store: listing_rate(store, b.seconds), stores)
 
 
 def all_rows(b):
