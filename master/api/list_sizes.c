@@ -50,7 +50,10 @@ static void add_object(struct buf *out, const struct catalog_entry *entry, bool 
     json_put_uint(out, "size", entry->size);
     if (entry->encrypted_size)
         json_put_uint(out, "encrypted_size", entry->encrypted_size);
-    json_put_uint(out, "time", entry->time_ms);
+
+    /* A history shows when each version was stored, because `larder undo --at` relies on that. */
+    uint64_t time_ms = entry->version.kind ? entry->time_ms : catalog_client_time_ms(entry);
+    json_put_uint(out, "time", time_ms);
     json_put_text(out, "md5", entry->marker ? "" : entry->md5);
     if (has_default_acl)
         json_put_bool(out, "default_acl", true);
