@@ -72,9 +72,9 @@ static void report_other_secret(struct machine *machine, const char *address)
 
     machine->has_met_other_secret = true;
     output_error(
-        "%s and this machine have different %s. If the store's secrets were replaced "
-        "while one of the two was down, stop that machine, give it the new cluster secret, "
-        "and start it again. Do not empty its disks; " SEE_LEAK,
+        "%s and this machine have different %s. If one of the two has missed a replacement of "
+        "the store's secrets, give it the new cluster secret. For the package's service, run "
+        "'ssh OTHER larder token | larder join' on it. Do not empty its disks; " SEE_LEAK,
         address, fault == HTTP_FAULT_OTHER_STORE ? "CAs" : "cluster secrets or clocks");
 }
 
