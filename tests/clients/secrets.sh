@@ -1,4 +1,4 @@
-# Functions for test_secrets_page.py, which create credentials, copy them, and try the copies.
+# Functions for test_secrets_*.py, which create credentials, copy them, replace them, and try the copies.
 # shellcheck shell=bash
 
 CA=/mnt/disk1/larder/security/ca.pem
@@ -107,3 +107,32 @@ try_credentials()
     verdict token 'as store5' 'missed a new CA' \
         ssh store5 larder join --dry-run --token "$PWD/token" /mnt/disk1/larder
 )
+
+# Starts `larder secrets replace --yes ARGUMENT...` in the background, and returns when it waits for other
+# machines, or has ended.
+begin_replacing()
+{
+    rm -f "$TOP"/replacing.*
+    (
+        status=0
+        larder secrets replace --yes "$@" || status=$?
+        echo $status >"$TOP/replacing.status"
+    ) &>"$TOP/replacing.out" &
+    await "grep '^Waiting for' $TOP/replacing.out || [ -s $TOP/replacing.status ]"
+}
+
+# Runs the command that it has printed for the other machines.
+join_as_advised()
+{
+    local line
+    line=$(grep -m 1 '^  ssh ' "$TOP/replacing.out")
+    eval "$line"
+}
+
+# Waits until it has ended, and checks that it has succeeded with output that matches $1.
+end_replacing()
+{
+    await "[ -s $TOP/replacing.status ]"
+    says "$1" cat "$TOP/replacing.out"
+    [ "$(cat "$TOP/replacing.status")" = 0 ]
+}

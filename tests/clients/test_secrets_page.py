@@ -9,10 +9,12 @@ import tempfile
 import unittest
 from urllib.parse import quote
 
+import by_hand
 from harness import ROOT
 from issuer import CLIENT_ID, CLIENT_SECRET, DISCOVERY
-from jobs import CONF, FAILOVER, VERIFY, JobsTest
-from machines import HOSTS, PRODUCTION, on, restore_index, runbook, section
+from jobs import CONF, FAILOVER, VERIFY
+from machines import HOSTS, on, restore_index, runbook
+from secret_jobs import AWAIT_FAILOVER, DONE, SecretsTest
 from secret_peers import HOST, ISSUER_PORT, WEBHOOK_PORT
 from secret_search import BLOCK, MARKERS, search, secrets_in
 
@@ -20,7 +22,8 @@ PAGE = "tools/manual/larder-secrets.7.md"
 TURN_ON, BACK_UP = "Keep the secrets off the data disks", "Back up the secrets"
 FROM_MACHINE, FROM_BACKUP = "Restore the secrets from another machine", "Restore the secrets from the backup"
 WITHOUT, LEAK = "Recover the objects without the secrets", "A disk, machine or token is lost"
-INSTALL = "Install a new cluster secret"
+FROM_DISK = "Restore the secrets from a data disk"
+INSTALL, BY_HAND = "Install a new cluster secret", "Replace the secrets"
 
 ISSUER, WEBHOOK = f"https://{HOST}:{ISSUER_PORT}", f"http://{HOST}:{WEBHOOK_PORT}/"
 WEBHOOK_TOKEN, ROOT_PASSWORD = "the+token/of=the-webhook", "the+password/of=the-owner"
@@ -38,13 +41,13 @@ export MINIO_NOTIFY_WEBHOOK_ENDPOINT_HOOK={WEBHOOK} MINIO_NOTIFY_WEBHOOK_AUTH_TO
 export MINIO_IDENTITY_OPENID_CONFIG_URL={ISSUER}{DISCOVERY} MINIO_IDENTITY_OPENID_CLIENT_ID={CLIENT_ID}
 export MINIO_IDENTITY_OPENID_CLIENT_SECRET={CLIENT_SECRET}
 """
-AWAIT_FAILOVER = "await 'larder status | grep \"any one machine fails\"'"
 LOSE_SECRETS = "systemctl stop larder-server; rm -r /var/lib/larder/secrets"
 REINSTALL = "systemctl stop larder-server; rm -r /etc/larder /var/lib/larder; apt install larder_.deb"
 REFUSES_TO_START = ("expect 1 '' systemctl start larder-server\n"
                     "says 'missing or outdated' journalctl -u larder-server")
 SAME_USERS = "describe_users | diff - $TOP/users"
 READY = "await larder status; says ^ready larder status"
+READY_WITHOUT_ONE = "await 'echo | larder put probe'"
 ONLY_THE_CA = ("ls /mnt/disk*/larder/security*/* | diff - <(printf '%s/ca.pem\\n' "
                "/mnt/disk1/larder/security /mnt/disk2/larder/security-copy)")
 KEEP_OLD_SECRETS = """
@@ -59,7 +62,8 @@ expect 60 '' curl -s --cacert ~/old-ca.pem https://localhost:9000
 
 
 def follow(hosts, heading, *steps, **fill):
-    return "".join(runbook(host, heading, steps, PAGE, **fill) for host in hosts)
+    page = by_hand.PAGE if heading in (INSTALL, BY_HAND) else PAGE
+    return "".join(runbook(host, heading, steps, page, **fill) for host in hosts)
 
 
 def new_secret(hosts, prefix="larder-new-ca:"):
@@ -69,14 +73,7 @@ def new_secret(hosts, prefix="larder-new-ca:"):
 
 
 def rotate_all(host):
-    return follow([host], LEAK, 3, larder="says 'ended all sessions.*replace them yourself' larder")
-
-
-class SecretsTest(JobsTest):
-    def setUp(self):
-        super().setUp()
-        with open(self.home / "machines.sh", "a") as functions:
-            functions.write(pathlib.Path(__file__).with_name("secrets.sh").read_text())
+    return follow([host], BY_HAND, 3, larder="says 'ended all sessions.*replace them yourself' larder")
 
 
 class ThreeMachines(SecretsTest):
@@ -93,10 +90,10 @@ class ThreeMachines(SecretsTest):
             *(self.installed(host, 2) for host in [*HOSTS, "store5"]),
             on("store5", f"python3 {modules}/secret_peers.py &>$TOP/peers.out &\n"
                          "until [ -s $TOP/job-token ]; do kill -0 $!; sleep 0.05; done"),
-            self.blocks(section(PRODUCTION, "Step 2"), HOSTS),
+            by_hand.prepare(HOSTS),
             *(on(host, "for disk in /mnt/*; do mount -o remount,sync $disk; done\n" + configure)
               for host in HOSTS),
-            self.blocks(section(PRODUCTION, "Step 3"), HOSTS),
+            by_hand.found(),
             on("store2", f"""
                 {AWAIT_FAILOVER}; larder bucket objects --create --notify hook
                 mkdir $TOP/objects; for i in {{1..9}}; do seq $i >$TOP/objects/$i; done
@@ -127,9 +124,11 @@ class ThreeMachines(SecretsTest):
         """store3 is down during the procedure. The secrets of the operator are in files."""
         self.check(
             self.used_store(FILES), on("store3", "copy_secrets store3; systemctl stop larder-server"),
-            on("store1", "copy_secrets store1" + KEEP_OLD_SECRETS), new_secret(HOSTS[:2]),
-            rotate_all("store1"), on("store3", "scp -p store1:/etc/larder/secret /etc/larder/"),
-            follow(["store3"], INSTALL, 3), on("store1", AWAIT_FAILOVER), on("store1", OLD_SECRETS_FAIL),
+            on("store1", "copy_secrets store1" + KEEP_OLD_SECRETS + READY_WITHOUT_ONE),
+            on("store1", "refuses 'do not respond.*store3.*add --yes' larder secrets replace keys"),
+            follow(["store1"], LEAK, 2, **{"larder secrets replace": "begin_replacing"}),
+            follow(["store2"], LEAK, 3), on("store1", "end_replacing 'webhook targets.*except on store3'"),
+            follow(["store3"], LEAK, 3), on("store1", AWAIT_FAILOVER), on("store1", OLD_SECRETS_FAIL),
             *(on(host, f"try_credentials old >$TOP/after-{host}") for host in HOSTS),
             on("store2", f"""
                 run_night; {SAME_USERS}; {VERIFY}
@@ -179,7 +178,8 @@ class ThreeMachines(SecretsTest):
 class SmallStores(SecretsTest):
     def first_machine(self):
         return (self.alone("store1", 2, "listen=0.0.0.0") + on("store1", "fill; set_up_copy")
-                + follow(["store1"], TURN_ON) + on("store1", ONLY_THE_CA) + follow(["store1"], BACK_UP)
+                + follow(["store1"], TURN_ON, **{"config set": "config set --yes"})
+                + on("store1", ONLY_THE_CA) + follow(["store1"], BACK_UP)
                 + on("store1", "says var/lib/larder/secrets/security/token tar -tzf ~/larder-secrets.tgz")
                 + on("store1", "add_users; describe_users >$TOP/users; cp $CA ~"))
 
@@ -195,6 +195,24 @@ class SmallStores(SecretsTest):
                 says 403 status_of https://store1:9000/objects/1
                 expect 1 "Run 'larder offsite setup'" larder offsite run --once
                 larder offsite setup /var/backups/copy --nightly --local; run_night"""))
+
+    def test_the_data_disks_still_restore_a_machine_after_the_procedure(self):
+        self.check(
+            self.installed("store1", 2), on("store1", "larder init /mnt/disk{1,2}/larder; fill"),
+            follow(["store1"], LEAK, 2, replace="replace --yes"), on("store1", "cp $CA ~; " + REINSTALL),
+            follow(["store1"], FROM_DISK), on("store1", f"""
+                cmp $CA ca.pem; {VERIFY}
+                says 200 status_of -u owner:$(secret_key_of owner new-keys) https://store1:9000/objects/1"""))
+
+    def test_two_machines_have_one_master(self):
+        """The command runs on the machine without the master."""
+        self.check(
+            self.first_machine(), self.installed("store2", 2),
+            follow(["store2"], FROM_MACHINE, OTHER="store1"),
+            on("store1", KEEP_OLD_SECRETS + "cp -r $SECURITY $TOP/old"),
+            follow(["store2"], LEAK, 2, **{"larder secrets replace": "begin_replacing"}),
+            follow(["store1"], LEAK, 3, store1="store2"), on("store2", f"end_replacing {DONE}"),
+            on("store1", OLD_SECRETS_FAIL), on("store1", f"run_night; {VERIFY}"))
 
     def test_two_machines_that_joined_with_a_token(self):
         """A backup of the index from before the leak brings back no secret key."""

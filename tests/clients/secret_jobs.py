@@ -1,0 +1,14 @@
+"""The base of the tests that replace a store's secrets. Their scripts use secrets.sh."""
+import pathlib
+
+from jobs import JobsTest
+
+AWAIT_FAILOVER = "await 'larder status | grep \"any one machine fails\"'"
+DONE = "\"Done: the store's secrets are replaced\\\\.\""
+
+
+class SecretsTest(JobsTest):
+    def setUp(self):
+        super().setUp()
+        with open(self.home / "machines.sh", "a") as functions:
+            functions.write(pathlib.Path(__file__).with_name("secrets.sh").read_text())
