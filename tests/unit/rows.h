@@ -9,6 +9,9 @@
     for (__typeof__ (&(rows)[0])(row) = (rows); (row) < (rows) + sizeof(rows) / sizeof *(rows);    \
          (row)++)
 
+/* The number of rows, for a loop test that runs each row with a fresh fixture. */
+#define ROW_COUNT(rows) ((int)(sizeof(rows) / sizeof *(rows)))
+
 /* Asserts a condition, and reports `row->name` if it is false. */
 #define ck_row(condition) ck_assert_msg(condition, "row '%s' fails: %s", row->name, #condition)
 

@@ -1,6 +1,7 @@
 /* Tests the upload of one object to several volumes that are slow, fail or do not respond. The test
  * moves the bytes, and uses a fake clock. */
 #include "tests/unit/master/replicate_fixture.h"
+#include "tests/unit/rows.h"
 
 /* --- The usual case --- */
 
@@ -105,24 +106,29 @@ END_TEST
 
 /* --- Replicas that fail --- */
 
+static const struct failure_row {
+    enum status why;
+    bool counts_against_volume;
+} failure_rows[] = {{ST_UNAVAILABLE, true}, {ST_PEER_TIMEOUT, true}, {ST_PEER, false}};
+
 START_TEST(another_takes_over_while_the_beginning_is_here)
 {
-    static const enum status why[] = {ST_UNAVAILABLE, ST_PEER_TIMEOUT, ST_PEER};
+    const struct failure_row *row = &failure_rows[_i];
     start_big();
     ck_assert_uint_eq(replicate_data(rep, big, WINDOW), WINDOW);
     ck_assert_uint_eq(call_reads(call_to("v2:1"), 1000), 1000);
 
     /* The next candidate gets the object from its start. */
-    call_ends(call_to("v2:1"), why[_i], 0);
+    call_ends(call_to("v2:1"), row->why, 0);
     ck_trace("PUT:v4:1 ");
-    ck_assert_uint_eq(fake_volumes[1].failures, _i < 2);
+    ck_assert_uint_eq(fake_volumes[1].failures, row->counts_against_volume);
     ck_assert_uint_eq(takes_all("v4:1"), WINDOW);
     ck_assert_int_eq(memcmp(call_to("v4:1")->got, big, WINDOW), 0);
 
     /* Candidates that fail are replaced in turn. */
-    call_ends(call_to("v4:1"), why[_i], 0);
+    call_ends(call_to("v4:1"), row->why, 0);
     ck_trace("PUT:v5:1 ");
-    call_ends(call_to("v5:1"), why[_i], 0);
+    call_ends(call_to("v5:1"), row->why, 0);
     ck_trace(""); /* No candidate is left. */
     loop_turns();
     ck_assert_uint_eq(ends, 0); /* Two replicas are enough. */
@@ -374,25 +380,26 @@ END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{stores_on_all_volumes, 1},
-                                   {a_chunked_value_ends_with_its_last_byte, 1},
-                                   {the_slowest_sets_the_pace, 1},
-                                   {a_long_value_arrives_whole, 1},
-                                   {another_takes_over_while_the_beginning_is_here, 3},
-                                   {nobody_takes_over_what_has_gone_by, 1},
-                                   {what_the_volume_says_counts, 11},
-                                   {an_answer_before_the_end_is_no_success, 1},
-                                   {too_few_copies, 3},
-                                   {too_few_candidates, 1},
-                                   {calls_cannot_be_started, 1},
-                                   {a_replica_that_stands_still_is_dropped, 1},
-                                   {a_replica_on_a_congested_link_gets_longer, 2},
-                                   {replicas_that_are_needed_are_waited_for, 2},
-                                   {who_can_try_again_does_not_wait, 1},
-                                   {who_waits_for_the_client_is_not_to_blame, 1},
-                                   {a_volume_that_went_down_is_dropped_at_once, 1},
-                                   {the_replacement_of_a_dropped_volume_is_kept, 1},
-                                   {a_volume_has_time_to_make_it_durable, 1},
-                                   {NULL, 0}};
+    const struct played tests[] = {
+        {stores_on_all_volumes, 1},
+        {a_chunked_value_ends_with_its_last_byte, 1},
+        {the_slowest_sets_the_pace, 1},
+        {a_long_value_arrives_whole, 1},
+        {another_takes_over_while_the_beginning_is_here, ROW_COUNT(failure_rows)},
+        {nobody_takes_over_what_has_gone_by, 1},
+        {what_the_volume_says_counts, 11},
+        {an_answer_before_the_end_is_no_success, 1},
+        {too_few_copies, 3},
+        {too_few_candidates, 1},
+        {calls_cannot_be_started, 1},
+        {a_replica_that_stands_still_is_dropped, 1},
+        {a_replica_on_a_congested_link_gets_longer, 2},
+        {replicas_that_are_needed_are_waited_for, 2},
+        {who_can_try_again_does_not_wait, 1},
+        {who_waits_for_the_client_is_not_to_blame, 1},
+        {a_volume_that_went_down_is_dropped_at_once, 1},
+        {the_replacement_of_a_dropped_volume_is_kept, 1},
+        {a_volume_has_time_to_make_it_durable, 1},
+        {NULL, 0}};
     return play_all("master_replicate", tests, setup, teardown);
 }

@@ -3,6 +3,7 @@
 #include "common/protocol/trailer.h"
 #include "tests/flow/fakes/fake_pool.h"
 #include "tests/unit/master/replicate_fixture.h"
+#include "tests/unit/rows.h"
 
 enum { LENGTH = BIG - 1000 }; /* The last slice and the last block are short. */
 enum { BATCH = 255 * 1024, BATCH_WAIT_MS = 250 };
@@ -55,12 +56,22 @@ static void supply(size_t end)
     }
 }
 
+static const struct trailer_row {
+    bool expects_md5, hashes_early;
+} trailer_rows[] = {
+    {.expects_md5 = false, .hashes_early = false},
+    {.expects_md5 = true, .hashes_early = false},
+    {.expects_md5 = false, .hashes_early = true},
+    {.expects_md5 = true, .hashes_early = true},
+};
+
 START_TEST(the_trailer_follows_the_hashed_object)
 {
-    spec.expected_md5 = _i & 1 ? expected.md5 : NULL;
+    const struct trailer_row *row = &trailer_rows[_i];
+    spec.expected_md5 = row->expects_md5 ? expected.md5 : NULL;
     start();
     supply(LENGTH);
-    if (_i & 2)
+    if (row->hashes_early)
         hash(); /* The hasher finishes before the caller does. */
     all_read();
     ck_assert_uint_eq(call_to("v1:1")->got_len, LENGTH);
@@ -188,7 +199,7 @@ END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{the_trailer_follows_the_hashed_object, 4},
+    const struct played tests[] = {{the_trailer_follows_the_hashed_object, ROW_COUNT(trailer_rows)},
                                    {bytes_stay_in_the_ring_until_they_are_hashed, 1},
                                    {bytes_are_sent_in_batches_or_after_a_wait, 1},
                                    {a_wrong_or_short_object_gets_no_trailer, 2},

@@ -1,6 +1,7 @@
 /* The record that a rebuild or a reconciliation gives to a key with fragments. */
 #include <stdlib.h>
 
+#include "tests/unit/rows.h"
 #include "tests/unit/tool/resolve_fixture.h"
 
 enum { SIZE = 10, BACKUP_MS = 1000000 };
@@ -237,10 +238,16 @@ START_TEST(a_truncated_replica_does_not_outvote_a_manifest)
 }
 END_TEST
 
+/* In each row, one file's manifest has a wrong MD5 for another fragment. */
+static const struct manifest_row {
+    size_t file, fragment;
+} manifest_rows[] = {{0, 1}, {1, 2}, {2, 0}};
+
 START_TEST(a_corrupt_manifest_is_outvoted)
 {
+    const struct manifest_row *row = &manifest_rows[_i];
     const struct manifest right = manifest_of(two_one, MD5_A);
-    add_form(5)[_i].manifest.fragments[(_i + 1) % 3][9] = 'f';
+    add_form(5)[row->file].manifest.fragments[row->fragment][9] = 'f';
     expect(MD5_A, 3, 0);
     ck_assert(manifest_equal(record_manifest(&got.record, two_one), &right) && !got.corrupt);
 }
@@ -327,7 +334,7 @@ int main(void)
                                   NULL};
     Suite *suite = suite_create("tool/resolve_forms");
     TCase *tcase = suite_case(suite, "forms", tests);
-    tcase_add_loop_test(tcase, a_corrupt_manifest_is_outvoted, 0, 3);
+    tcase_add_loop_test(tcase, a_corrupt_manifest_is_outvoted, 0, ROW_COUNT(manifest_rows));
     tcase_add_loop_test(tcase, unsealed_fragments_stay_unless_deleted_or_replicated, 0, 3);
     tcase_add_checked_fixture(tcase, setup, teardown);
     return suite_run(suite);

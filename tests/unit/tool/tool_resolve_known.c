@@ -1,4 +1,5 @@
 /* Tests how a restored index's record of a key is reconciled with the files and the tombstones. */
+#include "tests/unit/rows.h"
 #include "tests/unit/tool/resolve_fixture.h"
 
 static struct record known;
@@ -94,35 +95,56 @@ START_TEST(it_was_deleted)
 }
 END_TEST
 
-/* The key's last replicas were quarantined, which is not a deletion. They are of the index's
- * version, of a newer version, or of a key that the index lacks. */
+static const struct last_copies_row {
+    const char *name;
+    uint64_t quarantined; /* A generation. The index has generation 5. */
+    bool is_in_index;
+    enum resolve_change change;
+} last_copies_rows[] = {
+    {"the index's version", 5, true, RESOLVE_KEPT},
+    {"a newer version", 7, true, RESOLVE_KEPT},
+    {"a key that the index lacks", 7, false, RESOLVE_SAME},
+};
+
+/* The key's last replicas were quarantined, which is not a deletion. */
 START_TEST(its_last_copies_are_in_quarantine)
 {
-    if (_i < 2)
+    const struct last_copies_row *row = &last_copies_rows[_i];
+    if (row->is_in_index)
         index_says("L1 live 5 larder " MD5_A " a:1,b:1", "");
     add_mark(&group.quarantined, 0, 2);
-    add_mark(&group.quarantined, 1, _i ? 7 : 5);
+    add_mark(&group.quarantined, 1, row->quarantined);
+
     reconcile();
-    ck_assert(got.quarantined);
-    ck_assert_int_eq(got.change, _i < 2 ? RESOLVE_KEPT : RESOLVE_SAME);
+    ck_row(got.quarantined);
+    ck_row(got.change == row->change);
 }
 END_TEST
 
-/* The cases: a tombstone proves a deletion, the quarantined version is older, another replica
- * exists, or a newer version exists. */
+static const struct quarantine_row {
+    const char *name;
+    uint64_t quarantined, tombstone, replica; /* Generations, or 0 if there is no such file. */
+    enum resolve_change change;
+} quarantine_rows[] = {
+    {"a tombstone proves a deletion", 5, .tombstone = 5, .change = RESOLVE_DELETED},
+    {"the quarantined version is older", 4, .change = RESOLVE_DELETED},
+    {"another replica exists", 5, .replica = 5, .change = RESOLVE_MOVED},
+    {"a newer version exists", 5, .replica = 6, .change = RESOLVE_OVERWRITTEN},
+};
+
 START_TEST(a_quarantine_that_does_not_count)
 {
+    const struct quarantine_row *row = &quarantine_rows[_i];
     index_says("L1 live 5 larder " MD5_A " a:1,b:1", "");
-    add_mark(&group.quarantined, 1, _i == 1 ? 4 : 5);
-    if (_i == 0)
-        add_mark(&group.tombstones, 1, 5);
-    else if (_i > 1)
-        add_copy(0, _i == 2 ? 5 : 6, MD5_A);
+    add_mark(&group.quarantined, 1, row->quarantined);
+    if (row->tombstone)
+        add_mark(&group.tombstones, 1, row->tombstone);
+    if (row->replica)
+        add_copy(0, row->replica, MD5_A);
+
     reconcile();
-    ck_assert(!got.quarantined);
-    ck_assert_int_eq(got.change, _i < 2    ? RESOLVE_DELETED
-                                 : _i == 2 ? RESOLVE_MOVED
-                                           : RESOLVE_OVERWRITTEN);
+    ck_row(!got.quarantined);
+    ck_row(got.change == row->change);
 }
 END_TEST
 
@@ -451,8 +473,8 @@ int main(void)
     Suite *suite = suite_create("tool/reconcile");
     TCase *tcase = suite_case(suite, "reconcile", tests);
     tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, its_last_copies_are_in_quarantine, 0, 3);
-    tcase_add_loop_test(tcase, a_quarantine_that_does_not_count, 0, 4);
+    tcase_add_loop_test(tcase, its_last_copies_are_in_quarantine, 0, ROW_COUNT(last_copies_rows));
+    tcase_add_loop_test(tcase, a_quarantine_that_does_not_count, 0, ROW_COUNT(quarantine_rows));
     tcase_add_loop_test(tcase, started_again_below_a_generation_from_a_clock_that_was_ahead, 0, 2);
     tcase_add_loop_test(tcase, only_a_newer_file_displaces_a_version_in_doubt, 0, 2);
     tcase_add_loop_test(tcase, an_intent_on_an_excluded_volume_may_be_the_object, 0, 3);

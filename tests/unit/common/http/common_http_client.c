@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "tests/unit/common/http/http_peer.h"
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 
 static const int64_t huge = (int64_t)100 * BIG;
 
@@ -537,34 +537,64 @@ START_TEST(a_slow_connection_after_one_that_timed_out)
 }
 END_TEST
 
+static const struct stale_row {
+    const char *name, *method;
+    enum {
+        CLOSING,      /* The call races with the server's close. */
+        CLOSE_SEEN,   /* The server has closed, and the client's loop has run since. */
+        CLOSE_UNSEEN, /* The server has closed, but the client's loop has not run since. */
+    } connection;
+    enum { NO_BODY, IN_MEMORY, STREAMED } body;
+    bool repeatable, may_fail;
+} stale_rows[] = {
+    {"a GET, about to close", "GET", CLOSING, .body = NO_BODY, .repeatable = true},
+    {"a PUT, about to close", "PUT", CLOSING, .body = IN_MEMORY, .repeatable = true},
+    {"a DELETE, about to close", "DELETE", CLOSING, .body = NO_BODY, .repeatable = true},
+    {"a POST, about to close", "POST", CLOSING, .body = NO_BODY, .may_fail = true},
+    {"a stream, about to close", "PUT", CLOSING, .body = STREAMED, .repeatable = true,
+     .may_fail = true},
+    {"a GET, closed while idle", "GET", CLOSE_SEEN, .body = NO_BODY},
+    {"a PUT, closed while idle", "PUT", CLOSE_SEEN, .body = IN_MEMORY},
+    {"a DELETE, closed while idle", "DELETE", CLOSE_SEEN, .body = NO_BODY},
+    {"a POST, closed while idle", "POST", CLOSE_SEEN, .body = NO_BODY},
+    {"a stream, closed while idle", "PUT", CLOSE_SEEN, .body = STREAMED},
+    {"a GET, closed unnoticed", "GET", CLOSE_UNSEEN, .body = NO_BODY},
+    {"a PUT, closed unnoticed", "PUT", CLOSE_UNSEEN, .body = IN_MEMORY},
+    {"a DELETE, closed unnoticed", "DELETE", CLOSE_UNSEEN, .body = NO_BODY},
+    {"a POST, closed unnoticed", "POST", CLOSE_UNSEEN, .body = NO_BODY},
+    {"a stream, closed unnoticed", "PUT", CLOSE_UNSEEN, .body = STREAMED},
+};
+
 /* The server has closed the connection, or is about to. The client notices that when it writes, or
  * while it is idle. A call that cannot be repeated checks first, so it fails only in a race. */
 START_TEST(a_stale_connection_is_no_failure)
 {
-    static const char *const methods[] = {"GET", "PUT", "DELETE", "POST", "PUT"};
-    bool streams = _i % 5 == 4;
+    const struct stale_row *row = &stale_rows[_i];
     struct outcome last = {0};
     run(&last, (struct http_call_spec){.method = "GET", .url = url("/last")});
-    struct loop_timer *idle = loop_timer_new(loop, stop_loop, NULL);
-    while (_i >= 5 && !atomic_load(&closed_connections)) /* The test's timeout is the deadline. */
+
+    /* Wait for the close. The test's timeout is the deadline. */
+    while (row->connection != CLOSING && !atomic_load(&closed_connections))
         (void)usleep(1000);
-    if (_i >= 5 && _i < 10) {
+    if (row->connection == CLOSE_SEEN) {
+        struct loop_timer *idle = loop_timer_new(loop, stop_loop, NULL);
         loop_timer_set(idle, 20);
         loop_run(loop);
+        loop_timer_free(idle);
     }
-    loop_timer_free(idle);
+
     struct outcome of = {.to_send = 1};
-    run(&of, (struct http_call_spec){.method = methods[_i % 5],
+    run(&of, (struct http_call_spec){.method = row->method,
                                      .url = url("/hello"),
-                                     .repeatable = _i < 5 && _i != 3,
-                                     .has_body = _i % 5 == 1 || streams,
-                                     .read = streams ? give : NULL,
-                                     .body = streams ? NULL : "v",
+                                     .repeatable = row->repeatable,
+                                     .has_body = row->body != NO_BODY,
+                                     .read = row->body == STREAMED ? give : NULL,
+                                     .body = row->body == STREAMED ? NULL : "v",
                                      .body_length = 1});
-    if (_i % 5 >= 3 && _i < 5 && of.st)
-        ck_assert_int_eq(of.st, ST_PEER);
+    if (row->may_fail && of.st)
+        ck_row(of.st == ST_PEER);
     else
-        ck_assert_str_eq(of.body, "hello");
+        ck_row(!strcmp(of.body, "hello"));
 }
 END_TEST
 
@@ -612,21 +642,43 @@ START_TEST(many_stale_connections_in_a_row)
 }
 END_TEST
 
+static const struct change_row {
+    const char *method;
+    bool repeatable, has_body;
+} change_rows[] = {
+    {"POST", .repeatable = false, .has_body = false},
+    {"PUT", .repeatable = false, .has_body = false},
+    {"DELETE", .repeatable = false, .has_body = false},
+    {"UNLINK", .repeatable = false, .has_body = false},
+    {"POST", .repeatable = true, .has_body = false},
+    {"PUT", .repeatable = true, .has_body = false},
+    {"DELETE", .repeatable = true, .has_body = false},
+    {"UNLINK", .repeatable = true, .has_body = false},
+    {"POST", .repeatable = false, .has_body = true},
+    {"PUT", .repeatable = false, .has_body = true},
+    {"DELETE", .repeatable = false, .has_body = true},
+    {"UNLINK", .repeatable = false, .has_body = true},
+    {"POST", .repeatable = true, .has_body = true},
+    {"PUT", .repeatable = true, .has_body = true},
+    {"DELETE", .repeatable = true, .has_body = true},
+    {"UNLINK", .repeatable = true, .has_body = true},
+};
+
 /* The server has read the request, so it may have acted on it. */
 START_TEST(a_change_is_repeated_only_if_the_caller_allows_it)
 {
-    static const char *const methods[] = {"POST", "PUT", "DELETE", "UNLINK"};
-    bool repeatable = _i & 4, has_body = _i & 8;
+    const struct change_row *row = &change_rows[_i];
     struct outcome first = {0}, change = {0};
     run(&first, (struct http_call_spec){.method = "GET", .url = url("/once")});
-    run(&change, (struct http_call_spec){.method = methods[_i % 4],
+
+    run(&change, (struct http_call_spec){.method = row->method,
                                          .url = url("/once"),
-                                         .repeatable = repeatable,
-                                         .has_body = has_body,
+                                         .repeatable = row->repeatable,
+                                         .has_body = row->has_body,
                                          .body = "v",
                                          .body_length = 1});
-    ck_assert_int_eq(change.st, repeatable ? ST_OK : ST_PEER);
-    ck_assert_int_eq(atomic_load(&connections), repeatable ? 2 : 1);
+    ck_assert_int_eq(change.st, row->repeatable ? ST_OK : ST_PEER);
+    ck_assert_int_eq(atomic_load(&connections), row->repeatable ? 2 : 1);
 }
 END_TEST
 
@@ -761,8 +813,9 @@ int main(void)
                                   NULL};
     Suite *suite = suite_create("http_client");
     TCase *tcase = suite_case(suite, "http_client", tests);
-    tcase_add_loop_test(tcase, a_stale_connection_is_no_failure, 0, 15);
-    tcase_add_loop_test(tcase, a_change_is_repeated_only_if_the_caller_allows_it, 0, 16);
+    tcase_add_loop_test(tcase, a_stale_connection_is_no_failure, 0, ROW_COUNT(stale_rows));
+    tcase_add_loop_test(tcase, a_change_is_repeated_only_if_the_caller_allows_it, 0,
+                        ROW_COUNT(change_rows));
     tcase_add_loop_test(tcase, server_gives_up_while_the_body_is_paused, 0, 3);
     tcase_add_checked_fixture(tcase, start, end);
     return suite_run(suite);
