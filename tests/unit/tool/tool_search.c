@@ -49,6 +49,7 @@ START_TEST(names_match_in_any_spelling)
         {"a pattern as plain text", "photo [1].jpg", "2030/Photo [1].jpg", true},
         {"a final backslash", "*\\", "a\\", true},
     };
+
     FOR_EACH (row, rows)
         ck_row(finds(row->text, row->key) == row->is_found);
 }
@@ -68,6 +69,7 @@ START_TEST(a_hint_keeps_the_matches_of_a_name_and_of_a_glob)
         {"a glob with an escape", "a\\b", "x/ab", true},
         {"neither", "c*", "a/c/d.jpg", false},
     };
+
     FOR_EACH (row, rows) {
         struct name_hint hint;
         name_hint_init(&hint, row->text);
@@ -138,6 +140,7 @@ START_TEST(a_glob_matches_the_last_components)
         {"a folder with its slash", "m?y/", "may/", true},
         {"no path", "a", "", false},
     };
+
     FOR_EACH (row, rows) {
         struct name_filter filter;
         name_filter_init(&filter, row->glob);
