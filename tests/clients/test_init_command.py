@@ -129,3 +129,15 @@ class ConfigSet(JobsTest):
                 says 'applies only to this machine' larder config set scrub-days 7
                 says 'other machines adopt it' larder config set cors https://app.example"""),
             on("store1", "await 'larder config cors | grep app.example'; await intact"))
+
+    def test_failover_gets_no_line(self):
+        join = f"ssh store1 larder token | larder join {DIRS}"
+        self.check(
+            self.initialized(), *(self.installed(host, 2) + on(host, join) for host in ("store2", "store3")),
+            on("store2", f"""
+                cp {CONF} ~/conf
+                refuses 'Only one machine will serve' larder config set failover off
+                killed 'after stop' larder config set --yes failover off
+                says 'failover is off.*Failover is turned off' larder config set --yes failover off
+                says {FAILOVER} larder config set failover on
+                cmp {CONF} ~/conf; intact"""))

@@ -46,8 +46,9 @@ def await_failover(host):
     return await_status(host, "if any one machine fails")
 
 
-def switch_failover(host, option):
-    return runbook(host, "Turn failover on or off", **{"--failover": option})
+def switch_failover(state):
+    """Restarts store2, because store1 is sure to keep the sole master only if it stays up."""
+    return on("store2", f"larder config set --yes failover {state}")
 
 
 class ProductionTest(MachinesTest):
@@ -135,12 +136,12 @@ class ProductionTest(MachinesTest):
             + on("store1", STORE_FILES)  # These are newer than the backup.
             + on("store3", ADD_READER) + on("store1", SHARE_HELLO)
             # A store with failover fetches a lost index from another machine instead.
-            + switch_failover("store1", "--no-failover")
+            + switch_failover("off")
             + await_status("store1", "Failover is turned off")
             + restore_index("store1", "store2") + on("store1", COMPARE_FILES)
             + on("store1", "larder rebuild --yes; larder verify")
             + on("store2", "run_night --no-deletion")  # A rebuild makes the copy withhold deletions.
-            + switch_failover("store1", "--failover") + await_failover("store1")
+            + switch_failover("on") + await_failover("store1")
             + by_hand.replace_disk(self, "store2", "/mnt/disk2")
             + by_hand.replace_disk(self, "store1", "/mnt/disk1")
             + await_failover("store1") + self.replace("store3")

@@ -15,6 +15,7 @@
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/options/given.h"
 #include "tools/larder/server/options/shared_options.h"
+#include "tools/larder/server/processes/child.h"
 #include "tools/larder/server/settings/report.h"
 #include "tools/larder/service/conf_edit.h"
 #include "tools/larder/terminal/commands.h"
@@ -211,6 +212,71 @@ static bool judge(const struct job *job)
     return ok;
 }
 
+/* --- Failover, which gets no line, because every start would undo a later change --- */
+
+static bool has_chosen_failover(const struct job *job)
+{
+    const struct new_settings *settings = job->options.details;
+    const struct roster *roster = job->store.roster;
+    if (!roster)
+        return !job->survey.members->roster;
+    if (new_setting_is_on(&settings->items[0]))
+        return roster->failover == FAILOVER_ON;
+    return roster->failover == FAILOVER_OFF && roster->mode == ROSTER_SINGLE;
+}
+
+/* Has `larder server --setup-only` record the choice, which the next start gives to the store. */
+static bool record_failover(struct job *job, bool is_on)
+{
+    SCOPED_BUF banner = BUF_INIT;
+    struct child setup = {0};
+    if (!service_stop(&job->service))
+        return false;
+
+    service_begin_setup(&job->service, &setup);
+    child_add(&setup, "%s", is_on ? "--failover" : "--no-failover");
+    return service_run(&job->service, &setup, NULL, &banner);
+}
+
+static bool set_failover(struct job *job, const struct new_setting *setting)
+{
+    if (!job_require_store(job) || !job_check_temporary(job) || !job_check_other_disks(job, false))
+        return false;
+
+    struct settings_report report;
+    open_report(job, &report);
+    bool has_line = *find_row(&report, setting).place != 0;
+    bool is_harmless = has_line || announce(job, &report);
+    settings_report_close(&report);
+
+    if (has_line) {
+        output_error("%s has a line for failover, which every start applies. Delete it, restart "
+                     "the service, and run the command again",
+                     buf_text(&job->service.conf_path));
+        return false;
+    }
+    if (!is_harmless && !confirm(job))
+        return false;
+
+    job_examine_others(job);
+    if (!job_announce_restart(job))
+        return false;
+    if (job_end_if_dry_run(job))
+        return true;
+
+    bool is_on = new_setting_is_on(setting);
+    if (!record_failover(job, is_on) || !service_start(&job->service))
+        return false;
+    if (!job_await_disks(job) ||
+        !job_await(job, has_chosen_failover, "the store has the setting") ||
+        !job_await_failover(job))
+        return false;
+
+    say("Done: failover is %s.\n", is_on ? "on" : "off");
+    job_say_state(job);
+    return true;
+}
+
 /* --- The job --- */
 
 /* Only writes the lines. A start could create a store, or undo what the operator has stopped the
@@ -271,6 +337,8 @@ static bool set(struct job *job)
     const struct new_settings *settings = job->options.details;
     if (!service_lock(&job->service) || !server_conf_check(&job->service) || !job_reload(job))
         return false;
+    if (settings->items[0].spec->rule == RULE_FAILOVER)
+        return set_failover(job, &settings->items[0]);
 
     for (size_t i = 0; i < settings->count; i++) {
         const struct new_setting *setting = &settings->items[i];

@@ -26,7 +26,6 @@ static const struct remark other_jobs[] = {
     {"machines|token", "Add a machine with 'larder join', and remove it with 'larder retire'"},
     {"secret|previous-secret", "Use 'larder secrets replace', or see larder-secrets(7)"},
     {"sole-master", "Use 'larder take-over'"},
-    {"failover", "See larder-failover(7), 'Turn failover on or off'"},
     {"state-file", "The service sets it itself"},
 };
 
@@ -75,6 +74,11 @@ bool new_setting_names_file(const struct new_setting *setting)
     return setting->value.len && has_placeholder(setting->spec, "FILE");
 }
 
+bool new_setting_is_on(const struct new_setting *setting)
+{
+    return text_is_one_of("true|yes|on|1", buf_text(&setting->value));
+}
+
 unsigned new_setting_replicas(const struct new_setting *setting)
 {
     uint64_t number;
@@ -90,6 +94,10 @@ const char *new_setting_risk(const struct new_setting *setting, unsigned replica
     unsigned wanted = new_setting_replicas(setting);
     if (wanted && wanted < replicas)
         return "The store will delete replicas of every object, and will survive fewer failures.";
+
+    if (spec->rule == RULE_FAILOVER && !new_setting_is_on(setting))
+        return "Only one machine will serve clients, and the store will stop if that machine "
+               "fails.";
 
     bool links_machines = spec->links_machines || text_is_one_of("port|volume-port", spec->name);
     if (links_machines && has_other_machines)
@@ -224,6 +232,11 @@ bool new_settings_check(const struct new_settings *settings)
     SCOPED_BUF lines = BUF_INIT;
     for (size_t i = 0; i < settings->count; i++) {
         const struct new_setting *setting = &settings->items[i];
+        if (setting->spec->rule == RULE_FAILOVER && settings->count > 1) {
+            output_error(
+                "failover cannot be set together with other settings. Run a separate command");
+            return false;
+        }
         if (!check_type(setting))
             return false;
         conf_edit_put(&lines, setting->spec->name, buf_text(&setting->value));

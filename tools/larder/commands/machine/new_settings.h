@@ -26,6 +26,8 @@ void new_settings_free(struct new_settings *settings);
 
 /* Returns whether the value is a file that the service must read. It prints nothing. */
 bool new_setting_names_file(const struct new_setting *setting) MUST_CHECK;
+/* Returns whether a switch is turned on. It prints nothing. */
+bool new_setting_is_on(const struct new_setting *setting) MUST_CHECK;
 /* Returns the number of replicas that the setting fixes, or 0. */
 unsigned new_setting_replicas(const struct new_setting *setting);
 /* Describes the harm that the change may do to a store that keeps this many replicas. Returns NULL
