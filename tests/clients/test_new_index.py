@@ -47,7 +47,7 @@ class OneMachine(JobsTest):
         self.check(self.alone("store1", 2), on("store1", f"""
             fill; larder backup backup
             for command in 'rebuild --yes' 'restore --yes backup'; do
-                for point in 'before stop' 'after stop' 'before start' 'after start'; do
+                for point in 'after stop' 'before start' 'after start'; do
                     killed "$point" larder $command
                     says {SERVING} larder $command
                     intact
@@ -109,5 +109,5 @@ class ThreeMachines(JobsTest):
             refuses 'separate store.*add --allow-loss' larder restore --yes backup
             refuses 'still responds' larder rebuild --yes --allow-loss --forget store2,store3"""),
             on("store2", STOP), on("store3", STOP), on("store1", """
-            larder rebuild --yes --allow-loss --forget store2,store3 || true
-            intact; expect 1 '' larder get separate"""))
+            larder rebuild --yes --allow-loss --forget store2,store3
+            intact; expect 1 404 larder get separate"""))

@@ -201,6 +201,14 @@ bool new_index_may_be_separate(const struct owner *home, const struct owner *oth
     return strcmp(other->epoch.id, home->epoch.id) != 0 && !address_has_host(other->master, host);
 }
 
+static bool is_on_seated_machine(const struct roster *roster, const struct member_volume *volume)
+{
+    for (size_t i = 0; roster && i < roster->count; i++)
+        if (roster_has_volume(&roster->machines[i], volume->name))
+            return roster_has_seat(roster, roster->machines[i].id);
+    return false;
+}
+
 static bool is_in_doubt(const struct job *job, const struct index_plan *plan,
                         const struct member_volume *volume, const char *owner_line)
 {
@@ -208,6 +216,10 @@ static bool is_in_doubt(const struct job *job, const struct index_plan *plan,
     const struct listed_volume *entry = volume_list_by_name(&job->store.volumes, volume->name);
     if (entry && entry->stale)
         return true;
+
+    /* A cluster's disks end in different epochs if its machines stop one after another. */
+    if (plan->is_under_way || (plan->takes_over && is_on_seated_machine(members->roster, volume)))
+        return false;
 
     struct owner owner;
     bool has_had_failover = members->roster && members->roster->remembers_options;
@@ -228,8 +240,8 @@ static bool check_volume(const struct job *job, const struct index_plan *plan,
 
     bool is_forgotten = new_index_forgets_volume(plan, job->survey.members, volume);
     if (responds && is_forgotten) {
-        output_error("%s still responds, so it is not given up. Leave it out of --forget, or "
-                     "unmount its disk and restart its machine's service first",
+        output_error("%s still responds, so it is not given up. Leave it out of --forget, or stop "
+                     "that volume server first",
                      volume->address);
         return false;
     }
@@ -258,9 +270,9 @@ static bool check_other_machines(struct job *job, const struct index_plan *plan)
     if (!ok || !is_doubtful)
         return ok;
 
-    output_error("if such a disk has run in a separate store, the new index would get that store's "
-                 "writes and deletions in place of yours. In that case, stop its machine, and run "
-                 "'larder rebuild --forget MACHINE'. If the disk was only down, you can continue");
+    output_error("that is harmless, unless those machines have run as a separate store after a "
+                 "takeover. The new index would then get their writes and deletions in place of "
+                 "yours. Only in that case, stop them, and run 'larder rebuild --forget MACHINES'");
     return job_accept_loss(job);
 }
 
