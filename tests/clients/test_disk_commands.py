@@ -168,11 +168,12 @@ class Interruptions(JobsTest):
         self.check(self.alone("store1", 3), on("store1", f"""
             fill; plug new /mnt/disk2; touch said
             larder disk replace /mnt/disk2 2>said &
-            job=$!; await 'grep "Waiting until every" said'
-            volume=$(pgrep -P $(cat /run/larder-server.pid) -f /mnt/disk3/larder/volume)
-            kill -STOP $volume; await "grep under-replicated said || ! kill -0 $job"; kill -CONT $volume
+            job=$!; repair=$(until pgrep -P $job -f 'repair --wait'; do sleep 0.02; done); kill -STOP $repair
+            volume=$(pgrep -P $(cat /run/larder-server.pid) -f /mnt/disk3/larder/volume); kill -STOP $volume
+            await 'grep ":3003 *down" <(larder status)'; kill -CONT $repair
+            await 'grep under-replicated said'; kill -CONT $volume
 
-            wait $job; cat said; {VERIFY}"""))
+            wait $job; grep 'has paused' said; {VERIFY}"""))
 
     def test_a_removal_is_called_off(self):
         """The test takes the service's lock, so that the job cannot get past its drain."""

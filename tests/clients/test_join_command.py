@@ -112,12 +112,12 @@ class Grown(JobsTest):
             larder join --dry-run {ONE} <token 2>&1 | expect 1 '' grep etcd-server
 
             for program in $(type -Pa etcd); do mount --bind /dev/null $program; done
-            harmless 0 'not help with failover.*apt install etcd-server' larder join --dry-run {ONE} <token"""))
+            harmless 0 'no.* failover.*apt install etcd-server' larder join --dry-run {ONE} <token"""))
 
     def test_a_retired_machine_with_a_file_that_the_index_lacks_must_be_kept(self):
         self.check(self.first("replicas=1"), self.joined("store2"), on("store2", f"""
             larder rebalance; cd {ONE}
-            file=$(find volume -name .larder -prune -o -type f -print | sed -n 1p); cp -a $file ~/file
+            file=$(find volume -name "$(printf /objec | base64)*" | sed -n 1p); cp -a $file ~/file
             key=$(basename $file | cut -d. -f1 | base64 -d); larder rm $key; await "test ! -e $file"
             larder repair --wait; install -d -o larder $(dirname $file); cp -a ~/file $file; cd
 

@@ -16,8 +16,9 @@ FILES = """files() {
 
 def read_advice(source):
     """Returns a script that waits for the advice in a command's output, and sets `advice` to it."""
-    search = f"{{ {source} || true; }} | tr -s \"\\n \" \" \" | grep -o \"larder disk replace /[a-z0-9/]*\""
-    return f"await '{search}'; advice=$({search} | sed -n 1p)"
+    words = f"{{ {source} || true; }} | tr -s '\\n ' ' '"
+    search = f"{words} | grep -o 'larder disk replace /[a-z0-9/]*' | sed -n 1p"
+    return f"until advice=$({search}); do sleep 0.2; done"
 
 
 class Refused(JobsTest):
@@ -30,8 +31,8 @@ class Refused(JobsTest):
 
     def given_up(self):
         """Returns a script in which store2 returns with the only replicas of some objects."""
-        return (self.first("replicas=1") + self.joined("store2", ONE, TWO)
-                + on("store2", f"larder rebalance; {STOP}")
+        return (self.alone("store1", 1, "replicas=1", "listen=0.0.0.0") + self.joined("store2", ONE, TWO)
+                + on("store2", f"fill; {STOP}")
                 + on("store1", """
                     larder remove-volume --lost --yes store2
                     await 'echo short-lived | larder put later'; larder rm later""")
@@ -41,6 +42,7 @@ class Refused(JobsTest):
         self.check(self.given_up(), on("store2", f"""
             {FILES}; files volume >before
             {read_advice(JOURNAL)}
+            grep "does not use.*'$advice'" <(larder status 2>&1)
             refuses 'refuses the volumes.*{ONE}.*{TWO}.*Nothing will be deleted.*--yes' $advice
             harmless 0 'will be renamed.*--dry-run' $advice --dry-run
             ssh store1 larder token | harmless 0 'will be renamed.*--dry-run' larder join --dry-run
@@ -78,7 +80,7 @@ class Refused(JobsTest):
     def test_the_only_disk_is_put_back_after_its_replacement(self):
         self.check(self.first(), self.joined("store2", ONE), on("store2", f"""
             larder repair --wait; {STOP}; plug new /mnt/disk1
-            says "old machine has the store's secrets.*larder secrets replace" larder disk replace {ONE}
+            says "old disk also has the store's secrets.*larder secrets replace" larder disk replace {ONE}
             {STOP}; plug boot2-1 /mnt/disk1; {START}
             {read_advice(JOURNAL)}
             ssh store1 larder token | refuses 'has replaced this disk.*--yes' larder join
@@ -97,7 +99,7 @@ class Refused(JobsTest):
                        for i in {{1..20}}; do await "echo $i | larder put later/$i"; done"""),
                    on("store1", f"""
                        {START}; {read_advice("larder status")}
-                       says 'never received.*unknown +/abandoned.*'{FAILOVER}".*Keep.*'larder recover {ONE}'" \\
-                           answers y "$advice"
+                       says 'never received.*unknown +/abandoned.*'{FAILOVER} answers y "$advice" | tee said
+                       grep "use 'larder recover {ONE}'" said
                        says 'You may erase' larder recover --unknown abandoned {ONE}
                        says '^abandoned$' larder get abandoned -; {VERIFY}"""))

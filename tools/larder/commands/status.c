@@ -2,6 +2,7 @@
  * This file implements `larder status`. It fetches the master's /admin/status and /admin/volumes,
  * chooses a layout for them, and decides the exit status.
  */
+#include <fcntl.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
@@ -14,6 +15,8 @@
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/report.h"
 #include "tools/larder/commands/machine/secrets.h"
+#include "tools/larder/server/disks/inspection.h"
+#include "tools/larder/server/disks/membership.h"
 #include "tools/larder/server/settings/report.h"
 #include "tools/larder/status/layouts.h"
 #include "tools/larder/terminal/arguments.h"
@@ -98,6 +101,30 @@ static unsigned terminal_columns(void)
     return ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col ? size.ws_col : 80;
 }
 
+/* Names the disks of this machine that have left the store. The master lists no such volume, so the
+ * status of a machine that has returned would otherwise show no problem. */
+static void name_former_disks(const struct volume_list *volumes)
+{
+    SCOPED_BUF path = BUF_INIT, text = BUF_INIT;
+    if (!local_config_is_service() || !local_config_disk() || !volumes->count)
+        return;
+    buf_addf(&path, "%s/" RECORD_FILE, local_config_disk());
+    if (durable_read(AT_FDCWD, buf_text(&path), &text))
+        return;
+
+    char self[IDENTITY_SIZE + 1];
+    const char *why;
+    struct membership *members = membership_parse(buf_text(&text), text.len, self, &why);
+    for (size_t i = 0; members && i < members->disk_count; i++) {
+        const struct disk *disk = &members->disks[i];
+        if (disk->name[0] && !disk->replaces && !volume_list_by_name(volumes, disk->name))
+            output_error("the store does not use %s, because that disk was given up or retired. To "
+                         "refill it, and to recover what only it has, run 'larder disk replace %s'",
+                         disk->path, disk->path);
+    }
+    membership_free(members);
+}
+
 /* Prints the two responses and returns the exit status. Without --json, the exit status shows
  * whether the store is healthy, so that scripts need not parse the table. With --json, it shows
  * only whether there is a valid document. */
@@ -122,6 +149,8 @@ static int print_status(const struct buf *master, const struct buf *volumes,
             layout_for_terminal(&status, &list, terminal_columns(), options->verbose);
         else
             layout_for_pipe(&status, &list);
+        if (output_flush())
+            name_former_disks(&list);
         result = is_healthy(&status, &list) ? EXIT_OK : EXIT_FAILED;
     }
 

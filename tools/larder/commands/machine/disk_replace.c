@@ -161,7 +161,7 @@ static bool replace_lost_disks(struct job *job)
         rebuilds |= job_has_only_index(job, disk) && disk_survey_lacks_index(&job->survey, disk);
     }
 
-    if (needs_plan && !plan(job, rebuilds))
+    if ((needs_plan || rebuilds) && !plan(job, rebuilds))
         return false;
     if (job->options.dry_run)
         return true;

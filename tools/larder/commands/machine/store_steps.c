@@ -27,7 +27,7 @@
 
 enum { POLL_MS = 250, READY_MS = 15 * 1000, HINT_MS = 30 * 1000, WAIT_MS = 120 * 1000 };
 /* A volume that is down for less than PAUSE_MS has paused. A wait survives PAUSES_MAX pauses. */
-enum { PAUSE_MS = 15 * 1000, PAUSES_MAX = 5 };
+enum { PAUSE_MS = 30 * 1000, PAUSES_MAX = 5 };
 
 /* --- Asking --- */
 
@@ -606,9 +606,14 @@ void job_say_keep(const struct job *job, bool is_machine)
         "erase it.\n");
 
     const struct membership *members = job->survey.members;
-    if (members && members->secured && (is_machine || !members->secrets_at[0]))
-        say("The old %s has the store's secrets, which grant full access. If it leaves your "
-            "control "
-            "before\nyou have erased it, run 'larder secrets replace FILE'.\n",
-            is_machine ? "machine" : "disk");
+    if (!members || !members->secured)
+        return;
+
+    bool is_on_disks = !members->secrets_at[0];
+    if (is_on_disks)
+        say("An old disk also has the store's secrets, which grant full access.\n");
+    if (is_machine)
+        say("If you have replaced the whole machine, its system disk has the store's secrets.\n");
+    if (is_on_disks || is_machine)
+        say("If such a disk leaves your control unerased, run 'larder secrets replace FILE'.\n");
 }

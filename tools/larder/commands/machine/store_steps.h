@@ -63,7 +63,7 @@ void job_say_state(const struct job *job);
  */
 bool job_say_set_aside(const char *path);
 /* Says that the disks that were given up must be kept, how to check them, and whether they have the
- * secrets. `is_machine` says that a whole machine was given up. */
+ * secrets. `is_machine` says that the whole machine may have been replaced. */
 void job_say_keep(const struct job *job, bool is_machine);
 
 #endif

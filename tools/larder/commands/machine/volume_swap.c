@@ -213,7 +213,7 @@ bool volume_swap_apply(struct job *job)
     return false;
 }
 
-bool volume_swap_start(struct job *job)
+static bool start(struct job *job)
 {
     if (!service_start(&job->service) || !job_await_decision(job))
         return false;
@@ -223,6 +223,30 @@ bool volume_swap_start(struct job *job)
             return false;
     }
     return job_await_disks(job);
+}
+
+/* Returns whether the job gives up a disk, and does not only set volumes aside. */
+static bool has_old_disks(const struct job *job)
+{
+    for (size_t i = 0; i < job->count; i++)
+        if (job_is_unfinished(job, "replace", job->paths[i]) &&
+            !volume_swap_has_set_aside(job, job->paths[i]))
+            return true;
+    return false;
+}
+
+static bool replaces_machine(const struct job *job)
+{
+    return conf_edit_count_comments(&job->conf.saved, JOB_REPLACES) > 0;
+}
+
+bool volume_swap_start(struct job *job)
+{
+    if (start(job))
+        return true;
+    if (has_old_disks(job))
+        job_say_keep(job, replaces_machine(job));
+    return false;
 }
 
 /* --- The old machine --- */
@@ -255,7 +279,7 @@ static bool is_in_roster(const struct job *job)
 static bool give_up_old_volumes(struct job *job)
 {
     SCOPED_BUF responses = BUF_INIT;
-    if (!conf_edit_count_comments(&job->conf.saved, JOB_REPLACES))
+    if (!replaces_machine(job))
         return true;
 
     if (!job_await(job, is_in_roster, "the other machines know this machine"))
@@ -281,12 +305,20 @@ static bool give_up_old_volumes(struct job *job)
 
 /* --- The verdict --- */
 
-/* The command `larder recover DIR...`, for the job's disks that have volumes set aside. */
+/* A run of `larder recover` for the job's disks that have volumes set aside. */
 struct recovery {
-    const char *words[DISKS_MAX + 2];
+    const char *disks[DISKS_MAX];
     size_t disk_count;
     bool may_erase; /* The command has run, and has said so. */
 };
+
+static bool run_recover(const struct job *job, const struct recovery *recovery)
+{
+    const char *words[DISKS_MAX + 3] = {"recover", "--scratch=" SERVICE_STATE_DIR};
+    for (size_t i = 0; i < recovery->disk_count; i++)
+        words[2 + i] = recovery->disks[i];
+    return job_run_command(job, words, NULL);
+}
 
 /* The recovery comes before the wait, because the refill may need files from the old volumes. */
 static bool fill_disks(struct job *job, struct recovery *recovery)
@@ -295,7 +327,7 @@ static bool fill_disks(struct job *job, struct recovery *recovery)
         return false;
 
     if (recovery->disk_count)
-        recovery->may_erase = job_run_command(job, recovery->words, NULL);
+        recovery->may_erase = run_recover(job, recovery);
     if (!refill_await(job))
         return false;
     return job_finish(job);
@@ -304,24 +336,22 @@ static bool fill_disks(struct job *job, struct recovery *recovery)
 static void say_keep_set_aside(const struct recovery *recovery)
 {
     SCOPED_BUF command = BUF_INIT;
-    for (const char *const *word = recovery->words; *word; word++)
-        buf_addf(&command, strchr(*word, ' ') ? " \"%s\"" : " %s", *word);
+    for (size_t i = 0; i < recovery->disk_count; i++)
+        buf_addf(&command, strchr(recovery->disks[i], ' ') ? " \"%s\"" : " %s", recovery->disks[i]);
     say("Keep the directories volume.old-TIME. To follow the advice of the check above, or to "
-        "repeat\nthat check, use 'larder%s'.\n",
+        "repeat\nthat check, use 'larder recover%s'.\n",
         buf_text(&command));
 }
 
 bool volume_swap_finish(struct job *job)
 {
-    struct recovery recovery = {.words = {"recover"}};
-    bool has_old_disks = false;
+    struct recovery recovery = {0};
     for (size_t i = 0; i < job->count; i++)
         if (volume_swap_has_set_aside(job, job->paths[i]))
-            recovery.words[++recovery.disk_count] = job->paths[i];
-        else
-            has_old_disks |= job_is_unfinished(job, "replace", job->paths[i]);
+            recovery.disks[recovery.disk_count++] = job->paths[i];
 
-    bool replaces_machine = conf_edit_count_comments(&job->conf.saved, JOB_REPLACES) > 0;
+    /* The end of the job removes the comments on which these depend. */
+    bool gives_up_disks = has_old_disks(job), is_machine = replaces_machine(job);
     bool is_filled = fill_disks(job, &recovery);
     if (is_filled) {
         job_await_availability(job);
@@ -331,7 +361,7 @@ bool volume_swap_finish(struct job *job)
 
     if (recovery.disk_count && !recovery.may_erase)
         say_keep_set_aside(&recovery);
-    if (has_old_disks)
-        job_say_keep(job, replaces_machine);
+    if (gives_up_disks)
+        job_say_keep(job, is_machine);
     return is_filled;
 }
