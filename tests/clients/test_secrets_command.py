@@ -81,7 +81,8 @@ class OneMachine(StoreTest):
         self.check(
             self.first_machine(),
             on("store1", f"""
-                echo larder-new-ca:$(openssl rand -hex 32) >secret; install -g larder -m 640 secret /etc/larder
+                echo larder-new-ca:$(openssl rand -hex 32) >secret
+                install -g larder -m 640 secret /etc/larder
                 echo secret=/etc/larder/secret >>{CONF}; systemctl restart larder-server
                 await "grep {KEYS_WORK} <(larder status)"
 
