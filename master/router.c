@@ -182,7 +182,8 @@ static const struct route routes[] = {
      ON_ADMIN("key generation fingerprint missing corrupt tombstone extra written label "
               "arrival code files md5 size time revival ")},
     {POST, PERMIT_ADMIN, ROUTE_ACKNOWLEDGE_LOSS, losses_acknowledge, ON_ADMIN("key ")},
-    {POST, PERMIT_ADMIN, ROUTE_RECONCILE, reconcile_start, ON_ADMIN("begin? end? renew? leave? ")},
+    {POST, PERMIT_ADMIN, ROUTE_RECONCILE, reconcile_start,
+     ON_ADMIN("begin? end? renew? leave? verified ")},
     {POST, PERMIT_ADMIN, ROUTE_SETTINGS, settings_rpc_change, ON_ADMIN("hops clear? ")},
     {POST, PERMIT_ADMIN, ROUTE_SETTINGS_COPIES, .start = settings_rpc_copies},
     {POST, PERMIT_ADMIN, ROUTE_TAKE, .start = admin_take},

@@ -37,12 +37,14 @@
  *   replaced_seen      The last value of `replaced` that this index acted on.
  *   left_behind        true from when this index goes on without the volume, until it claims the
  *                      volume again (master/volumes/owners/stale.h).
+ *   unverified         true from when a takeover finds the volume down, until `larder verify
+ *                      --repair` has read it, or it is replaced.
  *   disks              An object with a field for each disk that was ever replaced.
  *
- * Each shard has its own `drained`, `replaced_seen`, `left_behind` and `disks`, and the other
- * fields are the same in all shards. The volume server's own directory, DIR, counts as a disk whose
- * name is the empty string. If DIR is replaced, all the volume's disks count as replaced. A disk in
- * `disks` has these fields, which master/volumes/disks.h explains further:
+ * Each shard has its own `drained`, `replaced_seen`, `left_behind`, `unverified` and `disks`, and
+ * the other fields are the same in all shards. The volume server's own directory, DIR, counts as a
+ * disk whose name is the empty string. If DIR is replaced, all the volume's disks count as
+ * replaced. A disk in `disks` has these fields, which master/volumes/disks.h explains further:
  *
  *   replacements  How often the disk has been replaced.
  *   mark          A hexadecimal string derived from the new disk's ID.

@@ -130,6 +130,7 @@ static void wire_volume(struct wire *wire, struct listed_volume *volume)
     wire_uint_if_any(wire, "read_age_ms", &volume->read_age_ms);
     wire_flag(wire, "stale", &volume->stale);
     wire_flag(wire, "displaced", &volume->displaced);
+    wire_flag(wire, "unverified", &volume->unverified);
     if (wire_optional(wire, "unswept", &volume->has_unswept))
         wire_bool(wire, "unswept", &volume->unswept);
     wire_text(wire, "why", &volume->why);

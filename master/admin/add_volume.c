@@ -260,6 +260,7 @@ static enum status decide_new(void *arg, bool known, struct volume_facts *facts)
 
     facts->removed = facts->draining = false;
     facts->fresh = true;
+    facts->local.unverified = false;
     facts->added_ms = loop_wall_ms();
     memcpy(facts->address, join->address, sizeof facts->address);
     memcpy(facts->id, join->id, sizeof facts->id);
@@ -277,6 +278,7 @@ static enum status decide_replaced(void *arg, bool known UNUSED, struct volume_f
     memcpy(facts->address, join->address, sizeof facts->address);
     facts->id[0] = 0; /* The next health check records the new identity. */
     facts->fresh = false;
+    facts->local.unverified = false;
     facts->replaced_ms = loop_wall_ms(); /* None of its replicas can be assumed to exist. */
     apply_zoning(join, facts);
     facts->forgets_id = true;

@@ -12,6 +12,8 @@
  * - ?end clears the mark. If this master is a shard, it first drops the entries of other shards'
  *   keys, in batches, and responds with 202 if the request must be repeated.
  * - ?renew and ?leave extend and release the lease that is described below.
+ * - ?verified=VOLUME clears the volume's fact `unverified`. It needs no restored index and no
+ * lease.
  *
  * Client writes that started before ?begin may still be in progress afterwards. They have finished
  * when `queues.locked_keys` and `queues.commits` in the status are both 0. A body gets 204, 400 or
@@ -297,6 +299,38 @@ static void set_given_up(struct reconcile *reconcile, const char *volume, const 
         reconcile_finish(reconcile, ST_OK, NULL);
 }
 
+/* --- Volumes that have returned --- */
+
+static enum status decide_verified(void *arg UNUSED, bool known, struct volume_facts *facts)
+{
+    facts->local.unverified = false;
+    return known ? ST_OK : ST_NOT_FOUND;
+}
+
+static void verified_committed(void *reconcile, enum status st)
+{
+    reconcile_finish(reconcile, st, NULL);
+}
+
+static void set_verified(struct worker *worker, struct http_request *req)
+{
+    SCOPED_BUF volume = BUF_INIT;
+    struct reconcile *reconcile = reconcile_new(worker, req);
+    if (!reconcile)
+        return;
+
+    struct registry_change *change = &reconcile->volume_change;
+    *change = (struct registry_change){.decide = decide_verified,
+                                       .done = verified_committed,
+                                       .arg = reconcile,
+                                       .loop = worker->loop};
+    if (!input_text(req, "verified", &volume) &&
+        volumes_find(worker->master->volumes, buf_text(&volume), change->name))
+        registry_submit(worker->master->registry, change);
+    else
+        reconcile_finish(reconcile, ST_BAD_REQUEST, "verified= must name a volume of the store");
+}
+
 /* --- Storing records --- */
 
 /* Stores the percent-encoded metadata if the index has none for the version, or if "reread" says
@@ -448,6 +482,8 @@ void reconcile_start(struct worker *worker, struct http_request *req)
     if (http_request_has(req, "leave")) {
         release_lease(req);
         http_reply(req, 204, NULL, 0);
+    } else if (http_request_has(req, "verified")) {
+        set_verified(worker, req);
     } else if (!begins && !trust_needs_reconciling(worker->master)) {
         http_reply_status(req, ST_CONFLICT, "this index is not marked as restored");
     } else if (!acquire_lease(req)) {

@@ -150,6 +150,9 @@ struct local_facts {
     uint64_t replaced_ms;
     bool drained;     /* The volume was empty when this index removed it. */
     bool left_behind; /* This index has gone on without the volume (stale.h). */
+    /* The volume was down during a takeover, and `larder verify --repair` has not read it since. It
+     * may have tombstones that this index never received. */
+    bool unverified;
     struct disk_facts disks[VOLUME_DISKS];
 };
 

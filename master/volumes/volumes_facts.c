@@ -48,6 +48,8 @@ void volumes_describe(struct buf *out, const char *name, const struct volume_fac
         json_put_bool(out, "drained", true);
     if (facts->local.left_behind)
         json_put_bool(out, "left_behind", true);
+    if (facts->local.unverified)
+        json_put_bool(out, "unverified", true);
     disks_describe_local(out, facts);
     json_close_object(out);
 }
@@ -74,6 +76,7 @@ void volumes_read(struct volume_facts *facts, const char *text)
     facts->removed = json_bool(json_member(json, "removed"), false);
     facts->local.drained = json_bool(json_member(json, "drained"), false);
     facts->local.left_behind = json_bool(json_member(json, "left_behind"), false);
+    facts->local.unverified = json_bool(json_member(json, "unverified"), false);
     facts->fresh = json_bool(json_member(json, "fresh"), false);
     zoning_read(&facts->zoning, json);
     disks_read(facts, json);

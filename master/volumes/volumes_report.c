@@ -116,6 +116,7 @@ static struct listed_volume list_volume(const struct volume *volume, unsigned su
             volume->read_age_ms ? volume->read_age_ms + (loop_now_ms() - volume->reported_ms) : 0,
         .stale = volume->stale,
         .displaced = volume->displaced,
+        .unverified = volume->facts.local.unverified,
         .has_unswept = true,
         .unswept = disks_await_sweep(volume),
         .why = volume->why};

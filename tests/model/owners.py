@@ -9,7 +9,9 @@ may be claimed; see judge.c. The volume servers are modelled on volume/disk/owne
 An acknowledged object must never be lost, unless a client has deleted or replaced it.
 
 With Play.quorum, a master claims nothing until most disks have responded (master/volumes/owners/votes.c). An
-index that is too old for most disks at its start must then never get a disk.
+index that is too old for most disks at its start must then never get a disk. After a takeover, the disks that
+an index has left behind do not vote until it has claimed them again. Its master must
+reach a quorum without them.
 """
 import ctypes
 from collections import deque
@@ -53,7 +55,9 @@ class Index(NamedTuple):
     restored: int  # 0: not restored; 1: counts as restored; 2: owners were noted; 3: files were read
     fresh: bool  # The index has never claimed its volumes.
     held: bool = False  # The master has no quorum yet.
-    outdated: bool = False  # At its start, most disks knew of a newer copy of the index.
+    outdated: bool = False  # At its start, most of its disks knew of a newer copy of the index.
+    skipped: frozenset[int] = frozenset()  # The disks that a takeover has left behind, and that are not back.
+    marked: frozenset[int] = frozenset()  # The disks for which the index records that.
 
 
 class Message(NamedTuple):
@@ -123,6 +127,11 @@ def change(items: tuple[T, ...], at: int, item: T) -> tuple[T, ...]:
     return (*items[:at], item, *items[at + 1:])
 
 
+def subsets(items: list[int]) -> Iterator[set[int]]:
+    for size in range(len(items) + 1):
+        yield from map(set, combinations(items, size))
+
+
 class Model:
     """`without` names a part of the rule that is left out, to show that the part is needed."""
 
@@ -145,6 +154,17 @@ class Model:
         return self.judge((disk.store, disk.turn, disk.number, disk.place, disk.gone), store, place,
                           index.turn, last, index.fresh and self.without != "fresh volumes",
                           index.restored > 0 and self.without != "restored indexes")
+
+    def is_quorum(self, world: World, index: Index, heard: set[int]) -> bool:
+        """Follows count_votes() and reaches_quorum() in votes.c."""
+        if self.without == "the quorum":
+            return bool(heard)
+        voters = set(range(len(world.disks)))
+        if self.without != "skipped disks":
+            voters -= index.marked
+        if self.without == "claims before votes":
+            voters |= heard
+        return 2 * len(heard & voters) > len(voters)
 
     # --- Steps ---
 
@@ -178,8 +198,8 @@ class Model:
         new = index._replace(turn=turn, ends=tuple(sorted(ends.items())), sequence=sequence, synced=sequence,
                              up=True, closed=False)
         if self.play.quorum:
-            older = sum(self.owned(new, at, disk) == OLDER for at, disk in enumerate(world.disks))
-            new = new._replace(held=True, outdated=2 * older > len(world.disks))
+            owned = [self.owned(new, at, disk) for at, disk in enumerate(world.disks) if at not in new.skipped]
+            new = new._replace(held=True, outdated=2 * owned.count(OLDER) > len(owned))
         return world._replace(indexes=change(world.indexes, i, new), starts=world.starts + 1, turns=turn)
 
     def running(self, world: World, i: int, index: Index) -> Iterator[Step]:
@@ -203,10 +223,9 @@ class Model:
         room = len(world.messages) < self.play.messages
         owned = [self.owned(index, at, d) for at, d in enumerate(world.disks)]
         if index.held:
-            enough = 1 if self.without == "the quorum" else len(owned) // 2 + 1
-            for voters in combinations(range(len(owned)), enough):
-                if all(owned[at] != OLDER for at in voters):
-                    yield f"hears from the disks {voters}", become(index._replace(held=False))
+            for heard in subsets([at for at, verdict in enumerate(owned) if verdict != OLDER]):
+                if self.is_quorum(world, index, heard):
+                    yield f"hears from the disks {sorted(heard)}", become(index._replace(held=False))
         for at, disk in enumerate(world.disks):
             if at in mine and disk.number < told:
                 yield f"tells V{at} its number", world._replace(
@@ -215,6 +234,10 @@ class Model:
                 yield f"claims V{at}", send(Message(
                     "claim", at, index.store, index.turn, told, saw=(disk.turn, disk.number),
                     empty=owned[at] == EMPTY))
+            if owned[at] == OURS and at in index.skipped:
+                marked = index.marked if self.without == "votes of returned disks" else index.marked - {at}
+                yield f"notes that V{at} is back", become(index._replace(
+                    skipped=index.skipped - {at}, marked=marked))
             if owned[at] == OURS and index.fresh:
                 yield f"notes that V{at} is its own", become(index._replace(fresh=False))
         if index.restored:
@@ -376,6 +399,8 @@ class Model:
         for index in world.indexes:
             if index.outdated and any(disk.turn == index.turn for disk in world.disks):
                 return "an outdated index has taken a disk from the newer one"
+            if index.held and not self.is_quorum(world, index, set(range(len(world.disks))) - index.skipped):
+                return "a survivor waits for the disks that it has left behind"
         # An index that was never copied always keeps its disks, whatever a power loss has discarded.
         for index in world.indexes if self.play.indexes == 1 else ():
             ends = {**dict(index.ends), index.turn: index.synced}
@@ -418,3 +443,9 @@ def begin(disks: int = 1, slots: int = 2, second: bool = False, owned: bool = Tr
     return World(tuple(indexes), tuple(
         Disk(turn, turn, number, False, number, False, at, (0 if at else 1, *[0] * (slots - 1)), frozenset())
         for at in range(disks)))
+
+
+def after_takeover() -> World:
+    """Returns a world in which index A has gone on with the first of three disks, and the others may return."""
+    world, skipped = begin(disks=3, slots=1), frozenset({1, 2})
+    return world._replace(indexes=(world.indexes[0]._replace(skipped=skipped, marked=skipped),))

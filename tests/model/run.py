@@ -7,7 +7,7 @@ them is left out. The last line of the output is "model: N passed, N failed".
 import sys
 import time
 
-from owners import Model, Play, World, begin, load
+from owners import Model, Play, World, after_takeover, begin, load
 
 CASES: list[tuple[str, World, Play, list[str]]] = [
     ("a copy of the index", begin(), Play(messages=2),
@@ -31,6 +31,9 @@ CASES: list[tuple[str, World, Play, list[str]]] = [
      Play(in_put=True, calm=True, events=1), ["numbers after a change"]),
     ("an older copy, and a disk that missed the newer one", begin(disks=3, slots=1),
      Play(values=1, quorum=True), ["the quorum"]),
+    ("restarts after a takeover, and disks that return", after_takeover(),
+     Play(values=1, quorum=True, kills=False),
+     ["skipped disks", "claims before votes", "votes of returned disks"]),
 ]
 
 

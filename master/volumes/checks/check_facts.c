@@ -59,6 +59,12 @@ static enum status decide_left_behind(void *arg, bool known, struct volume_facts
     return known && !facts->removed ? ST_OK : ST_CONFLICT;
 }
 
+static enum status decide_unverified(void *arg UNUSED, bool known, struct volume_facts *facts)
+{
+    facts->local.unverified = facts->local.left_behind = true;
+    return known && !facts->removed ? ST_OK : ST_CONFLICT;
+}
+
 static void submit_change(struct check *check, const char *name,
                           enum status (*decide)(void *arg, bool known, struct volume_facts *facts))
 {
@@ -162,6 +168,19 @@ static void save_left_behind(struct check *check, const char *name,
     submit_change(check, name, decide_left_behind);
 }
 
+/* Sets the fact `unverified` for a volume that the reconciliation of a takeover cannot read.
+ * `larder verify --repair` clears it (admin/reconcile.c). The same change sets `left_behind`,
+ * because the takeover may end before the next check. */
+static void save_unverified(struct check *check, const char *name, const struct volume_facts *facts,
+                            const struct volume_report *report)
+{
+    struct master *master = check_master(check);
+    bool is_skipped = index_is_takeover(master->index) && (!report->responded || report->foreign);
+    if (is_skipped && !facts->local.unverified && !check->saving && !facts->removed &&
+        !facts->fresh && master_may_write(master) && !index_health(master->index))
+        submit_change(check, name, decide_unverified);
+}
+
 /* Saves whatever the check has changed. `ours` is true if the volume belongs to this store. One
  * change is saved at a time, and later checks save the others. */
 void check_save_facts(struct check *check, const struct volume_report *report, bool ours)
@@ -176,6 +195,7 @@ void check_save_facts(struct check *check, const struct volume_report *report, b
         save_identity(check, name, report->id);
         save_zoning(check, name, &facts, report);
     }
+    save_unverified(check, name, &facts, report);
     save_left_behind(check, name, &facts, report, ours);
     save_disks(check, name, &facts);
 }

@@ -18,6 +18,10 @@
  * volumes they have. A newer copy of such an index comes only from a forced takeover, after most
  * machines were lost.
  *
+ * The volumes that such a takeover has skipped are not counted until the sole master has claimed
+ * them again. A mere response must not suffice, because those volumes could then give an outdated
+ * copy a majority that shares no volume with the survivor's (tests/model).
+ *
  * An empty index may belong to a new store, or to a store whose index was lost. In the second case,
  * the volumes have objects that the index does not know. These rules therefore apply:
  *
@@ -131,7 +135,8 @@ static struct vote_count count_votes(struct votes *votes)
         }
 
         bool lost = vote == VOTE_NO_RESPONSE && !volumes_keeps(volumes, name);
-        if (lost || (facts.fresh && !all_count))
+        bool skipped = facts.local.left_behind && facts.local.unverified && !votes->master->cluster;
+        if (lost || skipped || (facts.fresh && !all_count))
             continue;
         counts.voters++;
         counts.unchecked += vote == VOTE_UNCHECKED;
