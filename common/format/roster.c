@@ -248,7 +248,8 @@ static bool read_machine(struct roster *roster, const struct json *json)
                  json_copy_text(json, "release", m.release, sizeof m.release) &&
                  json_copy_text(json, "etcd", m.etcd, sizeof m.etcd) &&
                  json_copy_text(json, "no_master", m.no_master, sizeof m.no_master) &&
-                 json_copy_text(json, "no_etcd", m.no_etcd, sizeof m.no_etcd);
+                 json_copy_text(json, "no_etcd", m.no_etcd, sizeof m.no_etcd) &&
+                 json_copy_text(json, "set_aside", m.set_aside, sizeof m.set_aside);
     if (!valid)
         return false;
 
@@ -361,6 +362,7 @@ static void add_machine(struct buf *out, const struct roster_machine *machine)
     add_text(out, "etcd", machine->etcd);
     add_text(out, "no_master", machine->no_master);
     add_text(out, "no_etcd", machine->no_etcd);
+    add_text(out, "set_aside", machine->set_aside);
     if (machine->stopped)
         json_put_bool(out, "stopped", true);
     json_close_object(out);

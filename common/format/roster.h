@@ -75,6 +75,8 @@ struct roster_machine {
     char release[ROSTER_VERSION_SIZE], etcd[ROSTER_VERSION_SIZE]; /* `etcd` is "" if unknown. */
     /* Why the machine cannot run a master, or etcd, and what to do. They are "" if it can. */
     char no_master[ROSTER_REASON_SIZE], no_etcd[ROSTER_REASON_SIZE];
+    /* Shell patterns for the volumes that the machine has set aside, separated by spaces, or "". */
+    char set_aside[ROSTER_REASON_SIZE];
     bool stopped;  /* While the cluster dissolves, the machine has stopped its master. */
     char *volumes; /* The names of its volumes, separated by commas. The roster owns the string. */
 };

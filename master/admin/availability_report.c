@@ -145,8 +145,8 @@ static void note_single(const struct availability *availability, struct store_st
              roster->failure);
     else if (list_machines(availability, is_offline, " and ", names))
         note(status,
-             "A cluster forms when three machines with etcd are up. Start %s, or give up their "
-             "volumes if they are lost.",
+             "A cluster forms when three machines with etcd are up. Start %s, or replace a lost "
+             "machine with 'larder join'.",
              names);
     else
         note(status, "A cluster forms when three machines with etcd are up.");

@@ -393,6 +393,7 @@ static void reply_status(const struct page_request *request, const struct shard_
         health_of_replicas(master->volumes, &census, config->replicas, &health);
     }
 
+    health_of_returns(master, request->input.roster, &health);
     status.room.exact = census.exact;
     health_fill_status(&health, part && status.has_shard, &status);
     survival_fill_status(&survival, &census, config, &status);

@@ -220,6 +220,12 @@ static void check_shard(struct master *master, const struct shard_view *view, st
     "If you still have a newer index, restart the master with it. Otherwise, run "                 \
     "'larder verify --repair' to reconcile the index with the volumes"
 
+#define TAKEOVER_ADVICE                                                                            \
+    "A takeover is unfinished. If all machines can be started, start them, and run 'larder "       \
+    "verify "                                                                                      \
+    "--repair'. Otherwise, run 'larder take-over' on this master's machine; see "                  \
+    "larder-failover(7)"
+
 static void check_restored(struct master *master, struct health *health)
 {
     if (!trust_needs_reconciling(master))
@@ -227,7 +233,9 @@ static void check_restored(struct master *master, struct health *health)
 
     const char *advice = RESTORED_ADVICE;
     if (index_is_takeover(master->index))
-        advice = RESTORED_ADVICE ". If machines are lost for good, add '--without MACHINE,...'";
+        advice = health_has_roster() ? TAKEOVER_ADVICE
+                                     : RESTORED_ADVICE
+                     ". If machines are lost for good, add '--without MACHINE,...'";
 
     if (shards_are_unknown(master->shards))
         health_add(health, HEALTH_ALL, SHARDS_UNKNOWN_ADVICE, SHARDS_UNKNOWN);
@@ -281,11 +289,11 @@ bool health_has_roster(void)
     return has_roster;
 }
 
-/* The advice also reaches clients during a short outage, so it must not invite --sole-master. */
+/* The advice also reaches clients during a short outage, so it must not invite a takeover. */
 #define NO_QUORUM_ADVICE                                                                           \
     "Bring a second machine with etcd back, or check the network. If machines have new "           \
     "addresses, give them the old ones back. Only if two of the three are "                        \
-    "wiped or lost for good, continue with 'larder server --sole-master'; see larder-failover(7)"
+    "wiped or lost for good, run 'larder take-over' on the third; see larder-failover(7)"
 
 /* Reports that etcd has lost its data or cannot be reached. With a roster, etcd and its
  * certificates are on the index disk, and disappear with it. */
@@ -299,7 +307,7 @@ static void report_lost_etcd(struct master *master, enum health_effect effect,
         health_add(health, effect,
                    has_roster
                        ? "Restart 'larder server' on this machine. If no machine serves then, "
-                         "use 'larder server --sole-master'; see larder-failover(7)"
+                         "run 'larder take-over' on one of them; see larder-failover(7)"
                        : ETCD_EMPTIED_ADVICE,
                    ETCD_EMPTIED);
     else if (has_roster && access(index_path(master->index), F_OK) != 0)
@@ -892,6 +900,9 @@ static void check_volumes(struct master *master, struct health *health)
     if (held)
         check_trust(master, HEALTH_WRITES, health);
 
+    /* The volumes that are held look read-only, but nothing is wrong with their disks. */
+    if (held)
+        summary.volumes[VOLUME_READ_ONLY] = (struct group){0};
     report_availability(&summary, replicas, master->config->min_replicas, health);
     health_of_draining(master, health);
     for (size_t i = 0; i < summary.note_count; i++)

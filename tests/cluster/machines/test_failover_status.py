@@ -51,6 +51,6 @@ class FailoverStatus(NetworkTest):
 
         second.stop(signal.SIGKILL)
         text = self.says(third, "writes and reads are refused: ", "Bring a second machine",
-                         "'larder server --sole-master'", "it reaches no quorum", f"  {b} is down.")
+                         "'larder take-over'", "it reaches no quorum", f"  {b} is down.")
         self.assertNotRegex(text, "etcdctl|--cluster|--session-ttl")
         third.larder("status", status=1)

@@ -137,8 +137,8 @@ START_TEST(a_dead_machine)
     store.restored = true;
     check(store, "10.0.0.2 has been down since 10:41 UTC or earlier.|It is not known whether every "
                  "object has a replica; the store is serving, but it cannot lose another machine.|"
-                 "Start 10.0.0.2, or see step 2 of 'Continue after losing two machines' in "
-                 "larder-failover(7).");
+                 "Start 10.0.0.2, or run 'larder verify --repair --without MACHINE,...' to "
+                 "continue without those disks.");
 }
 END_TEST
 
@@ -148,8 +148,21 @@ START_TEST(two_dead_machines_after_a_takeover)
                           .volumes = {[2] = "down", "down", "down", "down"}, .sole_master = true};
     check(store, "store2 and store3 have been down since 10:41 UTC.|" SAFE
                  ", but it stops if store1 fails.|Start store2 and store3, or run 'larder join' on "
-                 "a replacement; see 'Replace a machine' in larder-disks(7). To continue without "
-                 "them, see step 3 of 'Continue after losing two machines' in larder-failover(7).");
+                 "a replacement; see 'Replace a machine' in larder-disks(7). To do without them "
+                 "for good, see 'Give up a dead machine' there.");
+}
+END_TEST
+
+START_TEST(disks_that_the_master_holds_back_are_not_blamed)
+{
+    struct store store = {
+        PROBLEM("volumes-silent", "writes", "") "," VOLUMES, .masters = {NULL, "down", "down"},
+        .volumes = {"read-only", "read-only", "down", "down", "down", "down"}, .sole_master = true};
+    check(store, "store2 and store3 have been down since 10:41 UTC.|Your data is safe, but the "
+                 "store refuses writes. No data is lost if a disk fails now.|Start store2 and "
+                 "store3, or run 'larder join' on "
+                 "a replacement; see 'Replace a machine' in larder-disks(7). To do without them "
+                 "for good, see 'Give up a dead machine' there.");
 }
 END_TEST
 
@@ -229,8 +242,9 @@ START_TEST(a_lost_quorum)
                          .volumes = {[2] = "down", "down", "down", "down"}},
           "store2 and store3 have been down since 10:41 UTC, so store1 has no quorum.|Until the "
           "quorum is back, this master refuses requests, and cannot tell the state of your "
-          "data.|Start store2 and store3, or check the network. Only if two are lost for good, see "
-          "'Continue after losing two machines' in larder-failover(7).");
+          "data.|Start store2 and store3, or check the network. Only if two are lost for good or "
+          "wiped, run "
+          "'larder take-over' on a machine that is left; see larder-failover(7).");
     check((struct store){.problems = PROBLEM("no-quorum", "writes", "")},
           "No-quorum.|Until the quorum is back, this master refuses writes, and cannot tell the "
           "state of your data.|See the log of 'larder server' on each machine, and check that they "
@@ -315,6 +329,7 @@ int main(void)
                                   a_sick_leader,
                                   a_lost_quorum,
                                   two_dead_machines_after_a_takeover,
+                                  disks_that_the_master_holds_back_are_not_blamed,
                                   independent_problems_remain,
                                   coded_objects_may_need_the_old_disks,
                                   data_is_called_safe_only_if_it_is,

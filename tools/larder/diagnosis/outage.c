@@ -167,6 +167,13 @@ static struct cause *cause_at(const struct outage *outage, enum cause_kind kind,
 
 /* --- Causes among the volumes --- */
 
+/* Returns true if the master claims no disk, because too few volumes have responded to it. It then
+ * shows even healthy disks as read-only. */
+static bool is_held(const struct outage *outage)
+{
+    return problems_find(&outage->status->problems, PROBLEM_CODE_VOLUMES_SILENT) != NULL;
+}
+
 /* Adds a cause if `state` is that of a disk that cannot be used, and returns true if so. */
 static bool add_disk_cause(struct outage *outage, struct cause cause, enum shown_kind state)
 {
@@ -178,6 +185,8 @@ static bool add_disk_cause(struct outage *outage, struct cause cause, enum shown
         cause.kind = CAUSE_DISK_STALLED;
         break;
     case SHOWN_READ_ONLY:
+        if (is_held(outage))
+            return false;
         cause.kind = CAUSE_DISK_READ_ONLY;
         break;
     case SHOWN_FULL:
@@ -317,7 +326,8 @@ static bool has_other_volume(const struct outage *outage, const struct status_pr
     for (size_t i = 0; !found && i < outage->volumes->count; i++) {
         const struct listed_volume *volume = &outage->volumes->items[i];
         bool is_named =
-            volume->now.state == VOLUME_FOREIGN || volume->now.state == VOLUME_READ_ONLY ||
+            volume->now.state == VOLUME_FOREIGN ||
+            (volume->now.state == VOLUME_READ_ONLY && !is_held(outage)) ||
             volume->now.state == VOLUME_FULL ||
             (volume->now.state == VOLUME_DRAINING && problem->refuses != HEALTH_WARNING);
         found = is_named && !is_cause(outage, volume);

@@ -248,11 +248,13 @@ static void tell_no_quorum(struct story_item *item, const struct writer *writer)
     } else if (down) {
         buf_adds(&item->advice, "Start ");
         add_list(&item->advice, writer, CAUSE_MACHINE_DOWN, add_machine);
-        buf_adds(&item->advice, ", or check the network. Only if two are lost for good, see "
-                                "'Continue after losing two machines' in larder-failover(7)");
+        buf_adds(&item->advice,
+                 ", or check the network. Only if two are lost for good or wiped, run "
+                 "'larder take-over' on a machine that is left; see larder-failover(7)");
     } else if (has_emptied_volume(&writer->outage)) {
-        buf_adds(&item->advice, "Mount the disks of the foreign volumes, or see 'Refill two wiped "
-                                "machines' in larder-failover(7)");
+        buf_adds(&item->advice,
+                 "Mount the disks of the foreign volumes. Only if two machines are wiped, run "
+                 "'larder take-over' on a machine that is left; see larder-failover(7)");
     } else {
         buf_adds(&item->advice, "See the log of 'larder server' on each machine, and check that "
                                 "they can reach the two ports below the master's");
@@ -266,9 +268,13 @@ static void tell_machine_down(struct story_item *item, const struct writer *writ
     add_list(&item->advice, writer, CAUSE_MACHINE_DOWN, add_machine);
     /* Give other advice for a restored index, because no machine can be replaced until that index
      * has been reconciled. */
-    if (writer->outage.status->restored)
-        buf_adds(&item->advice, ", or see step 2 of 'Continue after losing two machines' in "
-                                "larder-failover(7)");
+    if (writer->outage.status->takeover && writer->supervised)
+        buf_adds(
+            &item->advice,
+            ", or run 'larder take-over' on the master's machine to continue without those disks");
+    else if (writer->outage.status->restored)
+        buf_adds(&item->advice, ", or run 'larder verify --repair --without MACHINE,...' to "
+                                "continue without those disks");
     else if (writer->supervised)
         buf_adds(&item->advice, ", or run 'larder join' on a replacement; see "
                                 "'Replace a machine' in larder-disks(7)");
@@ -280,8 +286,8 @@ static void tell_machine_down(struct story_item *item, const struct writer *writ
     bool is_reconciled_sole_master =
         writer->supervised && !status->has_cluster && !status->restored;
     if (is_reconciled_sole_master && outage_count(&writer->outage, CAUSE_MACHINE_DOWN) > 1)
-        buf_adds(&item->advice, ". To continue without them, see step 3 of 'Continue after losing "
-                                "two machines' in larder-failover(7)");
+        buf_adds(&item->advice,
+                 ". To do without them for good, see 'Give up a dead machine' there");
 }
 
 static void tell_server_down(struct story_item *item, const struct writer *writer)

@@ -140,6 +140,8 @@ struct machine {
     char unset[SETTING_NAME_SIZE]; /* The request that this start has found (unset.h), or "". */
     const struct setting_spec *dropped; /* Its setting if this start drops it, or NULL. */
 
+    unsigned lowered_minimum; /* The --min-replicas after a takeover (sole_master.h), or 0. */
+
     enum absence absence;      /* returning.c resets it when it has acted on it. */
     bool has_met_other_store;  /* A master has sent the roster of another store (rival.h). */
     bool has_met_older_log;    /* A master that was asked for its roster is outranked. */

@@ -13,6 +13,7 @@
 #include "tools/larder/server/failover/etcd_program.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/failover/roster_client.h"
+#include "tools/larder/server/failover/sole_master.h"
 #include "tools/larder/server/machine.h"
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/network/master_client.h"
@@ -93,7 +94,7 @@ static void check_others(const struct membership *members, struct roster *next,
  * says whether its master process exists. Returns false if memory runs out.
  */
 static bool registration_propose(const struct machine *machine, bool has_master,
-                                 struct roster *next)
+                                 const char *set_aside, struct roster *next)
 {
     const struct membership *members = machine->members;
     SCOPED_BUF names = BUF_INIT;
@@ -108,6 +109,7 @@ static bool registration_propose(const struct machine *machine, bool has_master,
     memcpy(self.address, machine->own, sizeof self.address);
     memcpy(self.etcd, machine->etcd.version, sizeof self.etcd);
     memcpy(self.no_master, machine->no_master, sizeof self.no_master);
+    memcpy(self.set_aside, set_aside, sizeof self.set_aside);
 
     (void)snprintf(self.no_etcd, sizeof self.no_etcd, "%s",
                    machine->etcd.problem[0] ? machine->etcd.problem : machine->no_etcd);
@@ -146,8 +148,11 @@ static bool change_roster(struct failover *failover, bool is_accepted)
     failover->is_leader = planner_is_leader(machine, status);
     failover->is_follower = !failover->is_leader && status && status->ready;
 
+    set_aside_update(&failover->set_aside, machine->members);
     struct roster *next = roster_copy(roster);
-    bool ok = next && registration_propose(machine, master->wanted || master->child.pid, next) &&
+    bool ok = next &&
+              registration_propose(machine, master->wanted || master->child.pid,
+                                   failover->set_aside.patterns, next) &&
               shared_options_propose(machine, is_accepted, next);
     if (!ok) {
         roster_free(next);
@@ -230,5 +235,6 @@ bool failover_check(struct failover *failover, const struct observation *seen)
                      failover->is_follower || (is_current && role_of(members) == ROLE_VOLUMES));
 
     returning_check_volumes(&failover->returning);
+    sole_master_restore_minimum(machine, seen->usable);
     return services_apply(failover->services);
 }

@@ -9,6 +9,7 @@
 #include "tools/larder/server/failover/announcer.h"
 #include "tools/larder/server/failover/planner.h"
 #include "tools/larder/server/failover/returning.h"
+#include "tools/larder/server/failover/set_aside.h"
 #include "tools/larder/server/monitor.h"
 #include "tools/larder/server/processes/services.h"
 
@@ -17,6 +18,7 @@ struct failover {
     struct services *services;
     struct planner planner;
     struct returning returning;
+    struct set_aside set_aside;
     struct announcer *announcer;
     bool is_follower; /* This machine's master was ready in the last round, but did not lead. */
     bool is_leader;   /* This machine had the sole master or the leader in the last round. */

@@ -1,10 +1,14 @@
 /* Prepares the index and the roster for a sole master. */
 #include "tools/larder/server/failover/sole_master.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "common/base/text.h"
 #include "common/format/index_keys.h"
 #include "common/format/leveldb/ldb.h"
 #include "common/protocol/routes.h"
@@ -18,6 +22,8 @@
 #include "tools/larder/server/security/client_conf.h"
 #include "tools/larder/server/security/security.h"
 #include "tools/larder/terminal/output.h"
+
+#define MINIMUM_FILE "min-replicas"
 
 enum index_kind {
     INDEX_UNUSABLE, /* It is missing or empty, or belongs to an earlier log. */
@@ -144,10 +150,9 @@ static void warn(const struct membership *members, enum index_kind kind)
         say("Its index may lack the latest writes, so the store is read-only for now. Once it "
             "runs:\n"
             "  1. Reconcile the index: larder verify --repair --without LOST-VOLUME,...\n"
-            "  2. Give up each disk that will not return: larder remove-volume --lost VOLUME\n"
-            "     Do not give up a machine that was only wiped; see larder-failover(7).\n"
-            "  3. Repeat recent revocations of access keys, and recent deletions.\n"
-            "Writes that reached only the lost disks are gone.\n");
+            "  2. Repeat recent revocations of access keys, and recent deletions.\n"
+            "Writes that reached only the lost disks are gone. See larder-by-hand(7), 'Take "
+            "over'.\n");
 
     say("Never start the other machines where they cannot reach this one. Two of them would\n"
         "serve their old state as a separate store.\n\n");
@@ -220,4 +225,52 @@ bool sole_master_begin(struct machine *machine)
     client_conf_write(machine);
     warn(members, kind);
     return true;
+}
+
+/* --- A lowered --min-replicas --- */
+
+bool sole_master_lower_minimum(const struct disk *home, unsigned minimum)
+{
+    SCOPED_BUF text = BUF_INIT;
+    struct disk opened = *home;
+    opened.fd = open(home->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (opened.fd < 0) {
+        files_report_directory("cannot open the directory", home->path, errno);
+        return false;
+    }
+
+    buf_addf(&text, "%u\n", minimum);
+    bool ok = files_write(&opened, MINIMUM_FILE, &text, FILE_PUBLIC);
+    (void)close(opened.fd);
+    return ok;
+}
+
+void sole_master_load_minimum(struct machine *machine)
+{
+    SCOPED_BUF text = BUF_INIT;
+    uint64_t minimum = 0;
+    if (!files_read(directories_home(machine), MINIMUM_FILE, &text))
+        return;
+
+    /* The file is left over if the takeover has failed, or the store now keeps fewer replicas. */
+    buf_truncate(&text, strcspn(buf_text(&text), "\n"));
+    if (role_of(machine->members) == ROLE_SOLE && decimal_parse(buf_text(&text), &minimum) &&
+        minimum < machine->members->replicas)
+        machine->lowered_minimum = (unsigned)minimum;
+    else
+        (void)unlinkat(directories_home(machine)->fd, MINIMUM_FILE, 0);
+}
+
+void sole_master_restore_minimum(struct machine *machine, size_t usable)
+{
+    bool is_short = role_of(machine->members) == ROLE_SOLE && usable < machine->members->replicas;
+    if (!machine->lowered_minimum || is_short)
+        return;
+
+    const struct disk *home = directories_home(machine);
+    (void)unlinkat(home->fd, MINIMUM_FILE, 0);
+    (void)fsync(home->fd);
+    machine->lowered_minimum = 0;
+    machine->reported_revision = 0; /* `larder config` must show the change. */
+    output_note("The store has enough disks again, so a write needs its usual replicas.");
 }

@@ -16,4 +16,16 @@ bool sole_master_begin(struct machine *machine) MUST_CHECK;
 bool sole_master_check_index(const struct machine *machine,
                              const struct roster *announced) MUST_CHECK;
 
+/*
+ * If too few disks survive for a write, `larder take-over` lowers --min-replicas with a file beside
+ * the index. That lasts until the store has a disk for each replica, or a cluster.
+ */
+
+/* Writes that file. The disk need not be open. */
+bool sole_master_lower_minimum(const struct disk *home, unsigned minimum) MUST_CHECK;
+/* Sets `machine->lowered_minimum` from the file. Call it before the master starts. */
+void sole_master_load_minimum(struct machine *machine);
+/* Ends the lowering if that is due. `usable` is the number of volumes that are up. */
+void sole_master_restore_minimum(struct machine *machine, size_t usable);
+
 #endif

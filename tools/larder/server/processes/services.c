@@ -12,6 +12,7 @@
 #include "tools/larder/server/failover/index_state.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/failover/roster_client.h"
+#include "tools/larder/server/failover/sole_master.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/processes/programs.h"
 #include "tools/larder/server/settings/value.h"
@@ -234,6 +235,8 @@ static bool keep_master(struct services *services)
     if (process->wanted && roster && roster->mode == ROSTER_DISSOLVING)
         return false;
 
+    if (!process->wanted)
+        sole_master_load_minimum(services->machine);
     programs_master(machine, &process->child);
     bool has_changed = !buf_equal(&process->child.arguments, &services->master_options);
     uint64_t log = role_cluster_log(machine->members);

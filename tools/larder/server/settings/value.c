@@ -134,6 +134,13 @@ static void recall_shared(struct query *query, enum roster_option option)
         follow_store(query, members->roster->options[option]);
     else
         follow_store(query, setting_shared_value(query->machine, option));
+
+    /* The roster never gets this value, so the store's own returns afterwards. */
+    if (option == SHARED_MIN_REPLICAS && query->machine->lowered_minimum) {
+        buf_add_number(query->scratch, query->machine->lowered_minimum);
+        query->value.text = buf_text(query->scratch);
+        query->value.origin = FROM_DISK;
+    }
 }
 
 /* Replaces the choice with the value in the membership record, as the start has completed it. */
