@@ -1,14 +1,11 @@
-"""Follows the procedures of larder-disks(7), larder-failover(7) and larder-recovery(7) on simulated machines.
+"""Follows the procedures of larder-disks(7) and larder-failover(7) on simulated machines.
 
 That includes the steps of larder-by-hand(7). test_production.py follows the procedures that are not here.
 """
 import by_hand
-from machines import (COMPARE_FILES, HOSTS, PRODUCTION, START, STOP, STORE_FILES, MachinesTest, on, runbook,
-                      section)
-from transcript import fenced
+from machines import COMPARE_FILES, HOSTS, START, STORE_FILES, MachinesTest, on, runbook
 
 CONF = "/etc/larder/server.conf"
-MOVE_INDEX, TAKE_OVER, TWO_LOST = "Move the index away", "Take over", "Continue after losing two machines"
 GROW = "Grow from one machine to three"
 ANNOUNCE_FAR_COPY = "curl -fsS -X PUT 'http://127.0.0.1:3000/admin/offsite?name=far&schedule=nightly'"
 
@@ -25,14 +22,10 @@ def await_down(host, machine):
 class DisksPageTest(MachinesTest):
     SCRIPT_SECONDS = 480
 
-    def install(self, host):
-        return self.boot([host]) + self.blocks(section(PRODUCTION, "Step 2"), [host])
-
     def store(self, change="true"):
         """Returns a script that starts three machines, each after the command `change`, and stores files."""
-        return ("".join(self.install(host) + on(host, change) for host in HOSTS)
-                + self.blocks(section(PRODUCTION, "Step 3"), HOSTS) + await_status("store1")
-                + on("store1", STORE_FILES))
+        return (self.boot(HOSTS) + by_hand.prepare(HOSTS) + "".join(on(host, change) for host in HOSTS)
+                + by_hand.found() + await_status("store1") + on("store1", STORE_FILES))
 
     def test_disks_and_machines_come_and_go(self):
         said = self.apart(
@@ -87,26 +80,13 @@ class DisksPageTest(MachinesTest):
             self.assertIn(text, rest)
             rest = rest.partition(text)[2]
 
-    def test_indexes_and_machines_are_lost(self):
-        old = "/mnt/disk2/larder"
-        (_, replicas), *_ = fenced(section("tools/manual/larder-failover.7.md", TWO_LOST))
+    def test_two_lost_machines_are_given_up(self):
         said = self.apart(
-            self.store() + on("store1", "set_up_copy")
-            + runbook("store3", MOVE_INDEX) + on("store3", START) + await_status("store3")
-            + on("store3", "larder verify --masters")
-            + "".join(on(host, STOP) for host in HOSTS)
-            + "".join(on(host, "rm -r /mnt/disk1/larder/index") for host in HOSTS)
-            + "".join(on(host, START) for host in HOSTS)
-            + runbook("store1", MOVE_INDEX) + runbook("store1", TAKE_OVER) + await_status("store1")
-            + on("store1", "larder verify")
-            + runbook("store2", "A disk returns too late", DIR=old + "/volume", DISK=old)
-            + on("store2", "larder status")
-            + runbook("store2", "Before you erase an old disk", DIRS=old + "/volume.old-*")
-            + await_status("store1") + self.unplug("store2") + self.unplug("store3")
-            + on("store1", f"{STOP}; echo '{replicas.strip()}' >>{CONF}") + runbook("store1", TAKE_OVER)
-            + runbook("store1", TWO_LOST, [2], MACHINES="store2,store3")
-            + "".join(runbook("store1", TWO_LOST, [3], MACHINE=host) for host in HOSTS[1:])
-            + runbook("store1", TWO_LOST, [6]) + on("store1", "larder status; " + COMPARE_FILES)
+            self.store() + on("store1", "set_up_copy") + self.unplug("store2") + self.unplug("store3")
+            + runbook("store1", "Take over", **{"take-over": "take-over --yes"})
+            + on("store1", "larder config set --yes replicas 2")
+            + on("store1", "larder remove-volume --lost store2")
+            + runbook("store1", "Give up a dead machine", MACHINE="store3")
+            + on("store1", "larder status; " + COMPARE_FILES)
             + on("store1", "run_night --no-deletion"))  # A takeover makes the copy withhold deletions.
-        self.assertRegex(said, r"(?s)\nall 3 masters have the same index\n.*; all is well\n")
         self.assertRegex(said.rpartition("The index is reconciled")[2], r"(?s)\nready\n.*with 2 replicas")
