@@ -133,6 +133,9 @@ class SecuredTest(BucketCommandTest):
                      "Condition": {"Bool": {"aws:SecureTransport": False}}}
         self.document(self.bucket, json.dumps({"Id": "mine", "Statement": statement}), policy="")
         before = self.settings(self.name)
+
+        # The command mentions the other rules, and a second run replaces its own rules instead of adding
+        # more.
         for days in ("8", "9"):
             said = self.run_bucket(self.name, "--expire", days, "--cors", "http://a, *", "--public", "yes")
         for others in ("other lifecycle rules", "other CORS rules", "Deny statements"):
@@ -140,6 +143,9 @@ class SecuredTest(BucketCommandTest):
         during = self.settings(self.name)
         self.assertEqual((during["lifecycle"].count("<Rule>"), during["cors"].count("<AllowedOrigin>"),
                           len(json.loads(during["policy"])["Statement"])), (2, 3, 2))
+
+        # Turning the settings off restores what was there. The exit status is 1, because a CORS rule still
+        # applies.
         self.assertIn("allows GET from http://b",
                       self.run_bucket(self.name, "--expire", "off", "--cors", "off", "--public", "off",
                                       status=1))
@@ -256,6 +262,8 @@ class ShardTest(BucketCommandTest, ShardsTest):
         names = ["many", "many-a", *(f"many{n:03d}" for n in range(999))]
         for name in names:
             self.expect(store.put(f"/{name}/x", "1"), 201)
+
+        # Tags and settings can be changed through either shard.
         tags = b"<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
         for number, shard in enumerate(store.shards, 1):
             key = store.key_of(shard, self.bucket + "/key")
@@ -264,8 +272,11 @@ class ShardTest(BucketCommandTest, ShardsTest):
             self.assertIn(b"<Value>b<", self.ok(self.s3.get(key, tagging="")).body)
             self.run_bucket(self.bucket, "-m", shard.url, "--expire", str(number))
             self.assertIn(f"<Days>{number}<".encode(), self.ok(self.s3.get(self.bucket, lifecycle="")).body)
+
+        # The listing includes all of the 1,002 buckets.
         self.assertEqual([(name, bucket["bytes"]) for name, bucket in self.listing().items()],
                          [(self.bucket[1:], 6), *((name, 1) for name in names)])
+
         self.assertIn("open to everyone", self.run_bucket(self.bucket, "--public", "off", status=1))
 
 
@@ -300,8 +311,12 @@ class OldMasterTest(BucketCommandTest):
             server.argv = from_release(earlier, server.argv)
             server.start()
         self.cluster.wait_master_ready()
+
+        # The bucket command gives the reason.
         for args in ((), ("photos", "--create", "--versioning", "on")):
             self.assertIn("master is too old", self.run_bucket(*args, status=1))
+
+        # So do the other commands that need a newer master, and the key stays unlinked.
         self.expect(self.cluster.put("/photos/a", "data"), 201)
         self.cluster.larder("unlink", "photos/a").check_returncode()
         for command in ("undo photos/a", "undo -r photos", "share photos/a"):

@@ -48,8 +48,12 @@ class OneMaster(SettingsTest):
 
     def test_documents(self):
         self.assertEqual(self.tags(), 404)
+
+        # A document may be encoded in UTF-16.
         body = '<?xml version="1.0" encoding="UTF-16"?>\r\n' + tagging({"größe": "1"}).decode()
         self.expect(self.s3.put(self.bucket, body.encode("utf-16"), tagging=""), 204)
+
+        # An invalid document is refused and changes nothing.
         wrong_md5 = {"Content-MD5": b64(hashlib.md5(b"other").digest())}
         for body, headers, code in (
                 (b"", None, "MalformedXML"), (b"<Tagging>", None, "MalformedXML"),
@@ -63,6 +67,7 @@ class OneMaster(SettingsTest):
                 (tagging({"a": "1"}), {"x-amz-checksum-crc32": "AAAAAA=="}, "BadDigest")):
             self.refused(self.s3.put(self.bucket, body, headers, tagging=""), 400, code)
         self.assertEqual(self.tags(), {"größe": "1"})
+
         self.refused(self.s3.put(self.bucket + "x", tagging({}), tagging=""), 404, "NoSuchBucket")
 
     def test_largest_tag_set(self):
@@ -71,15 +76,20 @@ class OneMaster(SettingsTest):
         self.assertEqual(self.tags(), tags)
 
     def test_settings_begin_and_end_with_the_bucket(self):
+        # Creating a bucket again keeps its settings, and cannot replace them.
         self.set_tags({"a": "1"})
         self.ok(self.s3.put(self.bucket, b""))
         self.assertEqual(self.tags(), {"a": "1"})
         body = b"<CreateBucketConfiguration><Tags>%s</Tags></CreateBucketConfiguration>"
         initial = body % tag_elements({"b": "2"}).encode()
         self.refused(self.s3.put(self.bucket, initial), 409, "BucketAlreadyOwnedByYou")
+
+        # A new bucket does not inherit the settings of a deleted bucket.
         self.expect(self.s3.delete(self.bucket), 204)
         self.ok(self.s3.put(self.bucket, b""))
         self.assertEqual(self.tags(), 404)
+
+        # Invalid initial tags create no bucket, and a request with valid ones can be repeated.
         self.expect(self.s3.delete(self.bucket), 204)
         self.refused(self.s3.put(self.bucket, body % tag_elements({"": "2"}).encode()), 400, "InvalidTag")
         self.expect(self.s3.head(self.bucket), 404)
@@ -110,6 +120,8 @@ class Recovery(SettingsTest, BackupTest):
         self.ok(self.s3.put(lost, b""))
         self.set_tags({"b": "1"}, bucket=lost)
         c.settle()
+
+        # The rebuild reports the settings that it cannot read.
         c.master.stop()
         shutil.rmtree(c.path("index"))
         stored = {}
@@ -119,6 +131,8 @@ class Recovery(SettingsTest, BackupTest):
         done = self.run_tool(c, 1, "rebuild", "--db", c.path("index"), "--replicas", "2", "--subvolumes", "2",
                              "--volumes", ",".join(c.names()))
         self.assertIn(b"/admin/s3/c%s: the bucket's settings cannot be read" % lost.encode(), done.stdout)
+
+        # A bucket whose settings are unreadable responds with 503, but other buckets work.
         for path in stored:
             os.remove(path)
         with racing():  # Requests must be refused from the first moment.
@@ -127,8 +141,12 @@ class Recovery(SettingsTest, BackupTest):
         self.refused(self.s3.put(self.bucket + "/k", b"v"), 503, "ServiceUnavailable")
         self.ok(self.s3.put(self.bucket + "-other", b""))
         self.assertEqual(self.tags(bucket=lost), 503)
+
+        # An administrator can give up the lost settings.
         self.expect(fetch("DELETE", c.master.url + "/admin/stored/admin/s3/c" + lost), 200)
         self.assertEqual(self.tags(bucket=lost), 404)
+
+        # When the files return, the newest settings apply and can be changed.
         for path, hidden in stored.items():
             shutil.move(hidden, path)
         self.wait_tags({"a": "new"})
@@ -182,11 +200,15 @@ class Sharded(SettingsTest, ShardsTest):
         self.set_tags({"a": "1"}, bucket=bucket)
         key = store.key_of(second, bucket + "/k")
         self.ok(self.s3.put(key, b"v"))
+
+        # The rebuilt shard responds with 503 while the shard that stores the settings is down.
         self.rebuild(store, second, store.master)
         store.master.stop()
         with racing():  # Requests must be refused from the first moment.
             second.start()
         self.expect(endpoint_of(second).get(key), 503)
+
+        # It serves the bucket once it has the settings.
         store.master.start()
         self.assertEqual(self.patiently(lambda: endpoint_of(second).get(key), 200).body, b"v")
         self.assertEqual(self.tags(endpoint_of(second), bucket), {"a": "1"})
@@ -199,9 +221,12 @@ class Sharded(SettingsTest, ShardsTest):
         self.set_tags({"a": "1"}, bucket=bucket)
         poll("the bucket's first, empty settings to be removed", 30 * SLOW,
              lambda: len(files_of(store, "/admin/s3/c" + bucket)) == 1)
+
         self.rebuild(store, second, store.master)
         store.master.stop()
         second.start()
+
+        # The first shard cannot read the settings after its rebuild, so the second shard keeps refusing.
         [path] = files_of(store, "/admin/s3/c" + bucket)
         spoil(path, store.path("hidden"))
         self.rebuild(store, store.master, second, status=1)
@@ -209,6 +234,8 @@ class Sharded(SettingsTest, ShardsTest):
         with racing():  # Requests must also be refused while the shards reconnect.
             store.master.start()
         self.assert_keeps_refusing(lambda: endpoint_of(second).get(bucket, tagging=""))
+
+        # The second shard gets the settings when their file returns.
         shutil.move(store.path("hidden"), path)
         self.wait_tags({"a": "1"}, endpoint_of(second), bucket)
 
@@ -252,9 +279,13 @@ class Followers(SettingsTest, MastersTest):
         c.start_master()
         leader, follower = c.writer(), c.followers()[0]
         self.enter(leader)
+
+        # Both masters have a change at once, whichever master received it.
         for i, master in enumerate((leader, follower)):
             self.set_tags({"n": str(i)}, endpoint_of(master))
             self.assertEqual([self.tags(endpoint_of(each)) for each in c.masters], [{"n": str(i)}] * 2)
+
+        # A follower catches up on a change that it missed.
         follower.stop()
         self.set_tags({"n": "2"})
         follower.start()

@@ -322,14 +322,19 @@ class Sharded(CreationTest, ShardsTest):
         second.stop()
         second.argv[0] = f"{build_release('bcd1197c')}/larder-master"
         second.start()
+
+        # The old shard is the one that stores this bucket's settings.
         bucket = next(name for name in map("/old-{}".format, range(999))
                       if owner("/admin/s3/c" + name, [1, 2]) == 2)
         poll("both shards to serve", 20 * SLOW, lambda: self.s3.put(bucket).status == 200)
         poll("the policy to be stored", 20 * SLOW,
              lambda: self.s3.put(bucket, policy(bucket), policy="").status == 204)
+
         # That shard cannot honour a condition.
         self.expect(self.s3.request("PUT", bucket, policy(bucket, "a"), {"If-Match": "*"}, policy=""), 503)
         self.assertEqual(self.s3.get(bucket, policy="").body, policy(bucket))
+
+        # The policy ends with the bucket.
         self.expect(self.s3.delete(bucket), 204)
         self.ok(self.s3.put(bucket))
         self.assert_private(bucket)

@@ -153,6 +153,8 @@ class FailedDeletionTest(S3Test, ShardsTest):
         settings = self.protect(bucket)
         self.expect(fetch("PUT", store.master.url + "/other/source", b"value", follow=True), 201)
         uploads = {key: self.upload(key, [b"part"]) for key in self.keys(bucket)}
+
+        # While the deletion is in progress, every write is refused and the settings remain.
         with self.paused_deletion(store, gate, bucket) as deletion:
             for key, upload in uploads.items():
                 for response in (self.s3.put(key, b"value"), self.s3.copy("/other/source", key),
@@ -162,6 +164,8 @@ class FailedDeletionTest(S3Test, ShardsTest):
                 self.expect(fetch("PUT", store.master.url + key, b"value", follow=True), 503)
             self.refused(self.s3.delete(bucket), 503, "SlowDown")
             self.assertEqual(self.settings(bucket), settings)
+
+        # After the deletion has failed, the default retention still applies to the uploads.
         self.expect(deletion.result(), 503)
         self.assertEqual(self.settings(bucket), settings)
         for key, upload in uploads.items():

@@ -122,6 +122,8 @@ class ForeignRuleTest(S3Test):
         whole = self.allow("GetBucketLocation ListBucket"), self.allow("GetObject", "/*")
         folder = (self.allow("GetBucketLocation"), self.allow("GetObject", "/pub*"),
                   self.allow("ListBucket", Condition={"StringEquals": {"s3:prefix": ["pub"]}}))
+
+        # The command and the console both remove public access, and keep the restricted statements.
         for statements, state in (whole, "on"), (folder, "partly"):
             for close in lambda: self.run_bucket("--public", "off"), lambda: self.save("public", "off"):
                 self.policy(named, *statements, local)
@@ -129,6 +131,8 @@ class ForeignRuleTest(S3Test):
                 close()
                 self.assertEqual((self.anonymous(), self.shown("public")), ([403] * 3, "off"))
                 self.assertEqual(json.loads(self.stored("policy"))["Statement"], [named, local])
+
+        # Making a public bucket public leaves its policy unchanged.
         self.policy(*whole)
         before = self.stored("policy")
         self.assertIn("s3:ListBucket", self.run_bucket("--public", "on"))
@@ -270,11 +274,17 @@ class ForeignRuleTest(S3Test):
         self.store("cors", "<CORSConfiguration><CORSRule><AllowedOrigin>http://a</AllowedOrigin>"
                            f"<AllowedOrigin>http://b</AllowedOrigin>{EVERYTHING}<MaxAgeSeconds>9"
                            f"</MaxAgeSeconds></CORSRule>{narrow}</CORSConfiguration>")
+
+        # The setting shows the origins that may do everything, and the page mentions the narrower rule.
         self.assertEqual(self.shown("cors"), "http://a,http://b")
         self.assertIn('"fonts" allows GET from http://c', text_of(self.page()))
+
+        # Changing the origins keeps the rest of their rule.
         self.save("cors", "http://b,http://d")
         self.assertEqual([self.preflight("http://" + host, "PUT") for host in "abcd"], [403, 200, 403, 200])
         self.assertIn("<MaxAgeSeconds>9", self.stored("cors"))
+
+        # Turning CORS off keeps the narrower rule and reports it. The other change is still made.
         self.run_bucket("--public", "on")
         self.assertIn('"fonts" allows GET', self.run_bucket("--cors", "off", "--public", "off", status=1))
         self.assertEqual([self.preflight("http://" + host, "GET") for host in "abcd"], [403, 403, 200, 403])

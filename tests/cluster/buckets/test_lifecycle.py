@@ -25,6 +25,7 @@ class OneMaster(LifecycleTest):
                             tagging=""))
         uploads = {name: self.upload(self.bucket + "/" + name, [b"part"])
                    for name in ("age/u", "old/u", "up/u")}
+
         self.set_rules(
             rule(days(1), "age/"), rule(PAST, "date/"), rule(PAST.replace("2020", "2999"), "future/"),
             rule(PAST, "off/", status="Disabled"), rule(days(99999) + abort(99999), "old/"),
@@ -33,10 +34,14 @@ class OneMaster(LifecycleTest):
                                 "<ObjectSizeLessThan>4</ObjectSizeLessThan>"))
         self.ok(self.s3.get(self.bucket, lifecycle="",
                             withUpdatedAt="true"))  # This is how mc reads the rules.
+
+        # Only the objects and uploads that match an enabled rule, and are old enough, are removed.
         self.wait_listed(["future/1", "off/1", "old/1", "size/2", "size/4", "tag/plain", "tag/removed"])
         poll("the parts to be deleted", 20 * SLOW, lambda: not files_of(c, "/admin/s3/p%s/up/" % self.bucket))
         self.assertEqual(texts(self.s3.get(self.bucket, uploads=""), "Upload/UploadId"),
                          [uploads["age/u"], uploads["old/u"]])
+
+        # The rules also apply to an object that is written later.
         self.put("age/2")
         poll("a later pass", 20 * SLOW, lambda: self.s3.head(self.bucket + "/age/2").status == 404)
 
@@ -54,9 +59,12 @@ class OneMaster(LifecycleTest):
         hidden = self.put("marker/needed")
         for name in ("marker/needed", "marker/lone"):
             self.expect(self.s3.delete(self.bucket + "/" + name), 204)
+
         expiring = days(1) + noncurrent(NoncurrentDays=1)
         self.set_rules(rule(expiring, "all"), rule(expiring, "held"), rule(MARKERS, "marker/"),
                        rule(noncurrent(NoncurrentDays=1, NewerNoncurrentVersions=2), "kept"))
+
+        # A version on hold, the newest versions and the delete markers that still hide a version remain.
         self.wait_listed([held, *kept[:1:-1], hidden], "Version/VersionId")
         self.wait_listed(["held", "marker/needed"], "DeleteMarker/Key")
         self.wait_log(c.master, "expired=0 noncurrent=0 markers=0 uploads=0 locked=1 protected=0 failed=0")
@@ -69,6 +77,7 @@ class Recovery(LifecycleTest, BackupTest):
             self.put(name, headers=TAGGED)
         self.put("c-plain")
         self.set_rules(rule(days(1), terms=TAG))
+
         c.master.stop()
         shutil.rmtree(c.path("index"))
         [path] = files_of(c, self.bucket + "/a-lost")
@@ -76,6 +85,9 @@ class Recovery(LifecycleTest, BackupTest):
         self.run_tool(c, 1, "rebuild", "--db", c.path("index"), "--replicas", "1", "--subvolumes", "2",
                       "--volumes", ",".join(c.names()))
         os.remove(path)
+
+        # After the rebuild, the rule still finds the tagged object. The object with unknown tags counts as a
+        # failure.
         c.master.argv += SHORT_DAY
         c.start_master()
         self.wait_log(c.master, "expired=1 .* failed=1")
@@ -124,8 +136,12 @@ class Clustered(LifecycleTest, MastersTest):
         self.enter(follower)
         self.put("k")
         self.set_rules(rule(PAST, "k"), rule(days(1) + abort(1)))
+
+        # The follower's responses reflect the rules.
         self.assertIn("x-amz-expiration", self.ok(self.s3.put(self.bucket + "/new", b"v")).headers)
         self.assertIn("x-amz-abort-date", self.ok(self.s3.post(self.bucket + "/new", uploads="")).headers)
+
+        # Only the leader deletes the expired object.
         self.wait_log(leader, "expired=1 ")
         self.expect(endpoint_of(follower).head(self.bucket + "/k"), 404)
         self.assertNotIn("expired=", follower.log_text())

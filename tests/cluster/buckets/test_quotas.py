@@ -70,6 +70,8 @@ class Enforcement(QuotaTest):
         self.ok(self.s3.put(self.object_key, b"x" * 60))
         self.limit(self.master, 100, used=60)
         upload = self.upload(new)
+
+        # Only 40 bytes are left, so both APIs refuse 41.
         for request in (lambda: self.s3.put(new, b"x" * 41), lambda: self.s3.copy(self.object_key, new),
                         lambda: self.s3.put(new, b"x" * 41, uploadId=upload, partNumber=1),
                         lambda: self.s3.copy(self.object_key, new, uploadId=upload, partNumber=1),
@@ -81,12 +83,18 @@ class Enforcement(QuotaTest):
             self.assertRegex(self.expect(response, 403).body.decode(),
                              "quota of the bucket '%s', which is 100 bytes.*holds 60 bytes.*Delete"
                              % self.bucket[1:])
+
+        # The refusal comes before the body is sent.
         with self.s3.begin("PUT", new, b"x" * 41, {"Expect": "100-continue"}) as connection:
             self.full(connection.answer())
         self.assertIn("alone is larger", text(self.s3.put(new, b"x" * 101), "Message"))
+
+        # Nothing was stored, and an object that fits exactly is accepted.
         self.assertEqual(c.list(self.bucket + "/")["keys"], [self.object_key])
         self.expect(c.curl(new, "-T", "-", data=b"x" * 40), 201)
         self.assertEqual(self.usage(self.master), 100)
+
+        # The quota does not affect other buckets.
         self.ok(self.s3.put(self.bucket + "-other"))
         self.ok(self.s3.copy(self.object_key, self.bucket + "-other/k"))
 
@@ -94,8 +102,12 @@ class Enforcement(QuotaTest):
         for name in "abc":
             self.ok(self.s3.put(self.bucket + "/" + name, b"x" * 50))
         self.limit(self.master, 100, used=150)
+
+        # A new object and a larger replacement are refused.
         self.full(self.s3.put(self.object_key, b"x"))
         self.full(self.s3.put(self.bucket + "/a", b"x" * 51))
+
+        # Changes that add no bytes are accepted. An unlinked object still counts.
         for _ in range(5):
             self.ok(self.s3.put(self.bucket + "/a", b"y" * 50))
         self.ok(self.s3.put(self.bucket + "/empty", b""))
@@ -104,10 +116,14 @@ class Enforcement(QuotaTest):
         self.expect(self.s3.put(self.bucket, tags, tagging=""), 204)
         self.expect(self.cluster.request("UNLINK", self.bucket + "/c"), 204)
         self.assertEqual(self.usage(self.master), 150)
+
+        # Deletes make space for new objects, up to the quota.
         self.soon(lambda: self.cluster.delete(self.bucket + "/c"), 204)
         self.ok(self.s3.post(self.bucket, delete_document(["a", "empty"]), delete=""))
         self.ok(self.s3.put(self.object_key, b"x" * 50))
         self.full(self.s3.put(self.bucket + "/more", b"x"))
+
+        # Removing the quota lifts the limit.
         self.expect(self.s3.delete(self.bucket, quota=""), 204)
         self.ok(self.s3.put(self.bucket + "/more", b"x"))
 
@@ -141,15 +157,21 @@ class Enforcement(QuotaTest):
         self.ok(self.s3.put(self.bucket, VERSIONING % b"Enabled", versioning=""))
         self.ok(self.s3.put(self.object_key, b"x" * 30))
         self.limit(self.master, 100, used=40)
+
+        # Neither a new version nor a delete marker frees any space, and the message says what does.
         version = self.ok(self.s3.put(self.object_key, b"x" * 60)).headers["x-amz-version-id"]
         self.full(self.s3.put(self.object_key, b"x"))
         marker = self.expect(self.s3.delete(self.object_key), 204).headers["x-amz-version-id"]
         self.full(self.s3.put(self.object_key, b"x"))
         self.assertRegex(text(self.s3.put(self.object_key, b"x"), "Message"),
                          "'larder rm -r --old-versions %s/', or ask .* SIZE'" % self.bucket[1:])
+
+        # Deleting a version frees its bytes.
         for doomed, left in ((marker, 100), (version, 40), ("null", 30)):
             self.expect(self.s3.delete(self.object_key, versionId=doomed), 204)
             self.assertEqual(self.usage(self.master), left)
+
+        # While versioning is suspended, a write replaces the null version, which therefore counts only once.
         self.ok(self.s3.put(self.bucket, VERSIONING % b"Suspended", versioning=""))
         self.full(self.s3.put(self.object_key, b"x" * 71))
         for _ in range(2):
@@ -205,6 +227,9 @@ class Permissions(QuotaTest):
             "Resource": ["arn:aws:s3:::" + self.bucket[1:] + tail for tail in ("", "/*")]}]}
         self.expect(self.s3.put(self.bucket, json.dumps(policy).encode(), policy=""), 204)
         upload = self.upload(self.bucket + "/k")
+
+        # Even a policy that allows everything lets other clients only read the quota, and not delete the
+        # bucket.
         for account in (OWNER, APP, None):
             s3 = endpoint_of(c.master, account=account)
             self.assertEqual(text(self.ok(s3.get(self.bucket, quota="")), "Bytes"), "100")
@@ -216,10 +241,14 @@ class Permissions(QuotaTest):
         self.ok(self.s3.get(self.bucket + "/k", uploadId=upload))
         self.expect(fetch("PUT", c.master.url + "/admin/settings" + self.bucket, b'{"quota":""}',
                           basic("owner:owner-secret")), 403)
+
+        # The bucket's owner cannot lock the administrator out with a policy.
         policy["Statement"][0].update(Effect="Deny", Action="s3:Get*")
         owner = endpoint_of(c.master, account=OWNER)
         self.expect(owner.put(self.bucket, json.dumps(policy).encode(), policy=""), 204)
         self.ok(self.s3.put(self.bucket, quota(50), quota=""))
+
+        # The quota ends with the bucket.
         self.expect(self.s3.delete(self.bucket), 204)
         self.ok(self.s3.put(self.bucket))
         self.ok(self.s3.put(self.bucket + "/k", b"x" * 101))
@@ -256,10 +285,14 @@ class Followers(QuotaTest, MastersTest):
         c.start_master()
         leader, follower = c.writer(), c.followers()[0]
         self.enter(leader)
+
+        # The follower learns the usage.
         self.limit(follower, 100)
         for size in (70, 90):
             self.ok(self.s3.put(self.bucket + "/k", b"x" * size))
         self.wait_usage(follower, 90)
+
+        # It enforces the quota when it becomes the leader.
         leader.stop()
         self.assertIs(c.writer(), follower)
         self.full(self.patiently(lambda: endpoint_of(follower).put(self.bucket + "/more", b"x" * 11), 403))

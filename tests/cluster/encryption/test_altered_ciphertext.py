@@ -112,6 +112,8 @@ class Altered(CiphertextTest):
                                [(number, part[::-1]) for number, part in value])
                 earlier[case] = self.segments(case)
             values[case] = self.put_keyed(f"{self.bucket}/{case}", value)
+
+        # The files are altered offline, and the checksums and the index are made to match them.
         c.settle()
         c.wait_idle()
         c.master.stop()
@@ -127,6 +129,7 @@ class Altered(CiphertextTest):
         shutil.rmtree(c.volumes[0].dir + "/.larder/checksums")
         c.volumes[0].start()
         self.rebuild(c)
+
         self.assertTrue(self.verify(c)["ok"])  # Only the encryption can notice the changes.
         for case, value in values.items():
             with self.subTest(case):

@@ -61,6 +61,8 @@ class CiphertextTest(S3Test):
         other, _ = self.back_up(b"other")
         stored, fields = self.back_up(b"plain")
         marker = fields[LABEL] + " " + "0" * 64
+
+        # Each refusal gives its reason, and leaves the object as it was.
         for client, name, body, sent, status, why in [
                 (self.root, "a", stored, fields, 403, "lacks the permission"),
                 (self.s3, "b", stored, fields, 400, "original bucket and name"),
@@ -75,9 +77,14 @@ class CiphertextTest(S3Test):
                 response = self.expect(client.put("/files/" + name, body, sent), status)
                 self.assertIn(why, text(response, "Message"))
                 self.assertEqual(self.root.get("/files/a", keyed()).body, b"plain")
+
+        # An object that only begins like ciphertext is an ordinary object.
         self.ok(self.s3.put("/files/similar", stored[:8] + bytes(len(stored) - 8)))
+
+        # A bucket that blocks SSE-C refuses a restore.
         self.ok(self.root.put("/files", blocking(b"SSE-C"), encryption=""))
         self.refused(self.s3.put("/files/a", stored, fields), 403, "AccessDenied")
+
         self.start()
         self.refused(self.s3.put("/files/a", stored, fields), 501, "NotImplemented")
 

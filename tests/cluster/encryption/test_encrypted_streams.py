@@ -107,6 +107,8 @@ class Streams(CiphertextTest):
     def test_memory_does_not_grow_with_the_object(self):
         if SANITIZED:
             self.skipTest("runs in builds without sanitizers, which hold on to freed memory")
+
+        # An object that is 16 times larger barely raises the master's peak memory.
         peaks = []
         for value in (PART, PART * 16):
             self.put_keyed(self.object_key, value)
@@ -116,6 +118,8 @@ class Streams(CiphertextTest):
             self.same(slow.answer().body, value)
             peaks.append(self.cluster.master.peak_memory())
         self.assertLess(peaks[1] - peaks[0], 16 * MIB)
+
+        # The decrypt command handles the large object with only 16 MiB of memory.
         self.cluster.settle()
         done = larder_decrypt(files_of(self.cluster, self.object_key)[0].path,
                               preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_DATA, (16 * MIB,) * 2))

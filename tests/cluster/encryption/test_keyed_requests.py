@@ -102,22 +102,30 @@ class OneMaster(KeyedTest, LifecycleTest):
     def test_reads(self):
         s3, k = self.s3, self.object_key
         self.refused(s3.get(k, {**keyed(), "Range": "bytes=0-"}), 416, "InvalidRange")
+
+        # Digests are verified against the plaintext, but the ETag does not reveal its MD5.
         digests = {"Content-MD5": b64(hashlib.md5(BODY).digest()), CRC: crc32(BODY)}
         stored = self.confirmed(s3.put(k, BODY, {**keyed(), **digests})).headers
         self.assertEqual(stored[CRC], crc32(BODY))
         self.assertNotEqual(stored["etag"], etag(BODY))
         for name, value in digests.items():
             self.refused(s3.put(k, b"other", {**keyed(), name: value}), 400, "BadDigest")
+
+        # HEAD reports the size of the plaintext, and no internal header.
         head = self.confirmed(s3.head(k, {**keyed(), "Origin": ORIGIN})).headers
         self.assertEqual((head["etag"], int(head["content-length"])), (stored["etag"], len(BODY)))
         self.assertIn(KEY_MD5, head["access-control-expose-headers"].lower())
         self.assertNotIn("larder-encrypted", head)
+
+        # Ranges refer to the plaintext, even across frames.
         for asked, first in (f"{FRAME_TEXT - 1}-", FRAME_TEXT - 1), ("-1", len(BODY) - 1):
             response = self.confirmed(s3.get(k, {**keyed(), "Range": "bytes=" + asked}), status=206)
             self.assertEqual(response.headers["content-range"], f"bytes {first}-{len(BODY) - 1}/{len(BODY)}")
             self.assertTrue(response.body == BODY[first:])
         beyond = self.expect(s3.get(k, {**keyed(), "Range": f"bytes={len(BODY)}-"}), 416)
         self.assertEqual(text(beyond, "ActualObjectSize"), str(len(BODY)))
+
+        # Part numbers, conditions and tagging work as they do for other objects.
         self.assertTrue(s3.get(k, keyed(), partNumber=1).body == BODY)
         self.expect(s3.get(k, {**keyed(), "If-None-Match": stored["etag"]}), 304)
         self.ok(s3.put(k, b"<Tagging><TagSet/></Tagging>", tagging=""))
@@ -127,12 +135,15 @@ class OneMaster(KeyedTest, LifecycleTest):
         s3, k = self.s3, self.object_key
         for stored, sent, *error in ((KEY, None, 400, "InvalidRequest"), (None, KEY, 400, "InvalidRequest"),
                                      (KEY, OTHER_KEY, 403, "AccessDenied")):
+            # Reads and copies fail if the encryption key is missing, unexpected or wrong.
             self.ok(s3.put(k, b"v", sending(stored)))
             self.refused(s3.get(k, sending(sent)), *error)
             self.confirmed(s3.head(k, {**sending(sent), "If-None-Match": "*"}), None, error[0])
             self.refused(s3.get(k, {**sending(sent), "x-amz-object-attributes": "ETag"}, attributes=""),
                          *error)
             self.refused(s3.copy(k, k + "2", sending(sent, source=True)), *error)
+
+            # So do the requests of a multipart upload.
             upload = self.create(k, stored)
             self.refused(s3.put(k, b"v", sending(sent), uploadId=upload, partNumber=1), 400, "InvalidRequest")
             self.ok(s3.put(k, b"v", sending(stored), uploadId=upload, partNumber=1))
@@ -146,6 +157,9 @@ class OneMaster(KeyedTest, LifecycleTest):
     def test_multipart_uploads(self):
         s3, k, parts = self.s3, self.object_key, [PART, b"end"]
         whole = {"x-amz-checksum-algorithm": "CRC32", "x-amz-checksum-type": "FULL_OBJECT"}
+
+        # Parts are listed with their plaintext sizes. Checksums are shown and verified only with the
+        # encryption key.
         for choice, last in ({}, {}), (whole, {}), (whole, {**keyed(), CRC: crc32(PART + b"end")}):
             upload = self.create(k, headers=choice)
             self.send_parts(k, upload, parts)
@@ -158,6 +172,8 @@ class OneMaster(KeyedTest, LifecycleTest):
                 self.refused(self.complete(k, upload, {**last, CRC: crc32(PART)}), 400, "BadDigest")
             self.assertEqual(text(self.ok(self.complete(k, upload, last)), "ChecksumCRC32"), last.get(CRC))
             self.reads(k, PART + b"end")
+
+        # The completed object still knows its parts.
         second = self.confirmed(s3.get(k, keyed(), partNumber=2), status=206)
         self.assertEqual((second.body, second.headers["x-amz-mp-parts-count"]), (b"end", "2"))
         shown = s3.get(k, {**keyed(), "x-amz-object-attributes": "ObjectSize,ObjectParts"}, attributes="")
@@ -287,21 +303,28 @@ class Follower(KeyedTest, DepositTest):
         self.await_deposits()
         self.await_keys(self.object_key)
         self.ok(self.s3.put(self.bucket, document(rule("app")), notification=""))
+
+        # The follower deposits an encrypted object, and verifies its digests.
         with self.counting(adopted=1):
             digests = {"Content-MD5": b64(hashlib.md5(BODY).digest()), CRC: crc32(BODY)}
             self.confirmed(self.s3.put(self.object_key, BODY, {**keyed(), **digests}))
         self.refused(self.s3.put(self.object_key, BODY, {**keyed(), "Content-MD5": b64(bytes(16))}), 400,
                      "BadDigest")
         self.reads(self.object_key, BODY)
+
+        # It also deposits encrypted parts.
         upload = self.create(self.object_key + "2")
         with self.counting(adopted=2):
             self.send_parts(self.object_key + "2", upload, [PART, BODY])
         self.ok(self.complete(self.object_key + "2", upload))
         self.reads(self.object_key + "2", PART + BODY)
+
+        # No replica contains plaintext, and the events report the sizes of the plaintext.
         for key in self.object_key, self.object_key + "2":
             self.assertEqual({BODY[:32] in pathlib.Path(file).read_bytes()
                               for file in files_of(self.cluster, key)}, {False})
         self.assertEqual([event.object["size"] for event in receiver.wait(2)], [len(BODY), len(PART + BODY)])
+
         self.check_writes(self.object_key, self.object_key + "2")
 
     def test_with_tls(self):

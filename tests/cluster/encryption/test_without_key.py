@@ -113,11 +113,15 @@ class WithoutKey(S3Test):
 
     def test_console(self):
         user, query = User(self.enterContext(Console(self.cluster))), "?key=" + self.key
+
+        # The object's page explains the encryption and offers no link to share, but its tags can be edited.
         page = self.ok(user.get("/object" + query))
         self.assertIn(WHY.decode(), text_of(page))
         self.assertNotIn(b"/share", page.body)
         self.expect(user.post("/tags" + query, name0="a", value0="b"), 303)
         self.assert_intact()
+
+        # Downloading, previewing, sharing and restoring are refused with the same explanation.
         refusals = [user.get("/download" + query), user.get("/preview" + query),
                     user.get(f"/zip?prefix={self.bucket}/"), user.post("/share" + query, seconds=900)]
         self.ok(self.s3.put(self.bucket, VERSIONING, versioning=""))
@@ -159,6 +163,9 @@ class OtherStores(ImportTest):
             self.ok(self.s3.put(key, value, keyed()))
             if value != TEXT:
                 coding.convert(c, key, "2+1")
+
+            # The native API and the commands get no content, but `stat` shows the size and S3 can read the
+            # object.
             location = fetch("GET", c.url + key, follow=False).headers["location"]
             self.assertIn(WHY, self.expect(fetch("GET", location, None, {"Larder-Internal": "1"}), 400).body)
             self.assertIn(WHY, c.larder("get", key).stderr)
@@ -182,14 +189,19 @@ class OtherStores(ImportTest):
         self.give(self.bucket + "/replaced", b"plain")
         self.ok(self.s3.put(self.bucket + "/own", TEXT, keyed()))
         self.run_import("--delete", copied=1, deleted=0)
+
         encrypted = {"/replaced": TEXT, "/new": TEXT, "/empty": b""}
         for name, value in encrypted.items():
             self.give(self.bucket + name, value, keyed())
         self.give(self.bucket + "/plain", b"plain")
+
+        # The import names each encrypted object and fails, but still copies the plain one.
         for option in "--dry-run", "--delete":
             output = self.run_import(option, status=1, deleted=0)
             for name in encrypted:
                 self.assertRegex(output, name + ".*" + WHY.decode())
         self.assertRegex(output, r"copied:? +1\b")
+
+        # --delete removes neither the earlier copy nor the store's own encrypted object.
         self.has(self.bucket + "/replaced", b"plain")
         self.ok(self.s3.get(self.bucket + "/own", keyed()))

@@ -51,15 +51,21 @@ class ShardTest(ConversionTest):
     def test_rolling_restarts_set_change_and_forget_the_code(self):
         c = self.sharded_store()
         shard = c.join(["--grace", "0"])
+
+        # A shard that runs an earlier release holds up the conversion.
         self.restart_with(c, "--erasure", "2+1")
         self.restart_shard(c, shard, build_release(EARLIER))
         self.assertIn("shard 2", c.request("REBALANCE", KEYS[0]).headers["larder-unconverted"])
         self.reads(c, KEYS[1], content(KEYS[1]))
+
+        # The code is set and then changed. It stays in force when the option is omitted.
         for options, code in (["--erasure", "2+1"], "2+1"), (["--erasure", "3+1"], "3+1"), ([], "3+1"):
             self.restart_with(c, *options)
             self.restart_shard(c, shard, BIN)
             self.assertEqual("--erasure" in c.report(shard)["settings"], bool(options))
             self.have(c, labels_of(code))
+
+        # The remembered code also survives a repair and the removal of a shard.
         os.remove(files_of(c, KEYS[1])[0].path)
         c.catch_up()
         c.larder("scrub", "--wait")

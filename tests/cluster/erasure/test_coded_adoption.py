@@ -20,9 +20,12 @@ class AdoptionTest(ConversionTest):
         self.stop_at(c, PROVE, "/deleted")
         late = save(file for file in files_of(c, "/deleted") if file.label != "replica")
         self.assertEqual(len(late), 3)
+
         self.expect(c.delete("/deleted"), 204)
         self.release_all()
         poll("the deletion has left no trace", 60 * SLOW, lambda: not c.record("/deleted"))
+
+        # The fragments appear after the delete, and a rebuild finds them. The key stays deleted.
         self.lose_index(c)
         put_back(late)
         self.run_tool(c, 0, "rebuild", "--db", c.path("index"), "--subvolumes", "1",

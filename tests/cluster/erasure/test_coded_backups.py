@@ -12,6 +12,8 @@ class Restore(Recovery):
         c = self.begin()
         self.write_coded("/decoded???", "/same", "/deleted", "/reused")
         backup = self.earlier_index()
+
+        # After the backup, one key is deleted, one is reused and one is converted back to replicas.
         self.forget("/deleted")
         self.forget("/reused")
         self.write("/reused", "again")
@@ -19,6 +21,8 @@ class Restore(Recovery):
         self.switch("off")
         self.expect(c.request("REBALANCE", "/decoded???"), 204)
         wait_labels(c, "/decoded???", REPLICAS)
+
+        # Recovery follows the disks.
         self.assertRegex(self.recover(backup), "moved +2 ")
         self.assertEqual(labels_in_record(c, "/decoded???"), REPLICAS)
         self.expect(c.get("/deleted"), 404)
@@ -28,12 +32,17 @@ class Restore(Recovery):
         c = self.begin()
         self.write_coded("/same", "/reused")
         backup = self.earlier_index()
+
+        # One key is reused for an object of the same size, and the fragments of both keys lose their
+        # attributes.
         similar = self.values["/reused"][:-3] + b"new"
         self.forget("/reused")
         self.expect(c.put("/reused", similar), 201)
         self.encode("/reused")
         c.master.stop()
         strip(*[file.path for key in ("/same", "/reused") for file in files_of(c, key)])
+
+        # The unchanged object is recovered. The other is reported as lost, and its fragments are left intact.
         self.assertRegex(self.recover(backup, status=1), "lost objects +1 ")
         c.larder("scrub", "--wait", "--patience", "1s")
         self.reads(c, "/same", self.values["/same"])

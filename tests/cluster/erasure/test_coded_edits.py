@@ -49,6 +49,8 @@ class Edits(CodedTest):
         c = self.coded_store()
         key, copy, part, native, moved = (f"{self.bucket}/{n}" for n in range(5))
         value = self.put_coded(c, key, **HEADERS)
+
+        # The object is copied in full, copied as a part, copied through the native API, and moved.
         self.ok(self.s3.copy(key, copy))
         upload = self.upload(part)
         self.ok(self.s3.copy(key, part, {"x-amz-copy-source-range": f"bytes=7-{LARGE - 2}"},
@@ -57,6 +59,8 @@ class Edits(CodedTest):
         self.expect(c.request("PUT", native, b"", query="from=" + key), 201)
         run(self, c, 0, "mv", key, moved)
         wait_files(c, key, [])
+
+        # Every copy has the right content, and the complete copies have the headers too.
         self.has(part, value[7:-1])
         for name in copy, native, moved:
             self.has(name, value, HEADERS)
@@ -88,10 +92,14 @@ class Versions(CodedTest, HistoryTest, ShardedS3Test):
         newer = [self.write_coded(c, key, 3), self.write(key, None)]
         wait_files(c, key, FRAGMENTS * 3 + REPLICAS)
         self.assert_histories()
+
+        # Deleting the newer versions makes an older coded version current again.
         for version in newer:
             self.expect(self.s3.delete(key, versionId=version), 204)
             del self.histories[key][version]
         self.reads(c, key, content(2))
+
+        # Replacing the null version removes only that version's fragments.
         self.set_versioning("Suspended")
         self.write(key, b"another null version")
         wait_files(c, key, FRAGMENTS + REPLICAS)

@@ -59,6 +59,8 @@ class Life(CodedTest):
         self.ok(self.s3.put(key, content(2)))
         poll("all versions are converted", 60 * SLOW,
              lambda: labels_on_disks(c, key) == sorted(3 * labels_of("2+1")), every=0.1)
+
+        # One volume is lost and another is drained.
         lost, drained, last = c.volumes
         for _ in range(2):
             self.tool(c, "add-volume", c.new_volume().address)
@@ -66,6 +68,8 @@ class Life(CodedTest):
         self.tool(c, "remove-volume", "--lost", lost.address)
         self.tool(c, "drain", "--wait", drained.address)
         self.tool(c, "repair", "--wait")
+
+        # The two new volumes are enough to read the old versions.
         drained.kill()
         last.kill()
         for seed, version in enumerate(("null", second)):

@@ -21,20 +21,28 @@ class Rebuild(Recovery):
         backup = self.earlier_index()
         self.write("/few", "again")
         fragments, bare = self.encode("/few"), self.encode("/bare")
+
+        # One object keeps a single fragment beside outdated replicas. The other loses its attributes.
         c.master.stop()
         remove(files_of(c, "/few")[1:])
         put_back(older)
         strip(*[file.path for file in files_of(c, "/bare")])
+
+        # Recovery reports both as lost, with the reasons.
         said = self.recover(backup, status=1)
         self.assertRegex(said, "lost objects +2 ")
         self.assertIn("/few: cannot be read, because too few", said)
         self.assertIn("/bare: cannot be read, because its fragments lack", said)
+
+        # Reads fail, but the scrub removes none of the remaining files.
         c.larder("scrub", "--wait", "--patience", "1s")
         for key in self.values:
             self.expect(c.get(key), 503)
         self.assertEqual(labels_on_disks(c, "/few"), CODED[:1] + REPLICAS)
         self.assertEqual(labels_on_disks(c, "/bare"), CODED)
         self.assertRegex(self.check(1), "few +/few.*too few intact fragments")
+
+        # Both objects can be recovered when the fragments return.
         put_back(fragments[1:] + bare)
         self.recover(backup)
         self.is_intact()
@@ -48,15 +56,21 @@ class Rebuild(Recovery):
         fragments = self.encode("/all", "/most") + ([] if backup else self.encode("/early"))
         c.master.stop()
         unseal(files_of(c, "/all") + files_of(c, "/early") + files_of(c, "/most")[1:])
+
+        # An object is lost only if neither a fragment nor the backup has its manifest.
         said = self.recover(backup, status=1)
         self.assertRegex(said, "lost objects +%d " % (1 if backup else 2))
         self.assertIn("/all: cannot be read, because its fragments lack", said)
+
+        # The scrub restores the manifests of the other objects, and keeps the fragments of the lost one.
         c.larder("scrub", "--wait", "--patience", "1s")
         for key in ["/most", "/early"] if backup else ["/most"]:
             poll("the seals are restored", 60 * SLOW, lambda key=key: not c.record(key).get("missing"))
             self.reads(c, key, self.values[key])
         self.expect(c.get("/all"), 503)
         self.assertEqual(labels_on_disks(c, "/all"), CODED)
+
+        # It can be recovered when its manifests return.
         put_back(fragments)
         self.recover(backup)
         self.is_intact()

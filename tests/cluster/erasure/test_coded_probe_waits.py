@@ -27,15 +27,21 @@ class CodedProbeWaits(CodedPodsTest):
     def test_a_machine_needs_both_disks(self):
         self.DISKS = "ab"
         first, second, third = self.install_coded("4+2", 2, "--down-after=2s")
+
+        # A machine that starts without one of its disks is not ready.
         third.stop()
         os.rename(third / "b", third / "unmounted")
         self.launch(third)
         self.assert_held_up(third)
+
+        # Waiting and restarting do not change that, and the other machines stay ready.
         first.until("--down-after has passed", lambda: any(
             status(pod).get("repair", {}).get("queue") for pod in self.pods))
         self.restart(third)
         self.assert_held_up(third)
         self.await_probe(first, second)
+
+        # Once the disk is back, the store can lose another machine.
         os.rename(third / "unmounted", third / "b")
         self.await_probe(*self.pods)
         first.stop()

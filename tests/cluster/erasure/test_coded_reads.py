@@ -135,16 +135,22 @@ class Reads(ReadTest):
     def test_stat_ls_and_the_console(self):
         c = self.coded_store()
         value = self.put_coded(c, "/k")
+
+        # `stat` lists the fragments.
         shown = run(self, c, 0, "stat", "/k")
         self.assertIn("fragments:  3\n", shown)
         self.assertIn(f"there, fragment 2of2+1, {LARGE // 2} bytes\n", shown)
         self.assertNotIn("wanted", shown)
+
+        # `ls` and the console show the MD5 and the size of the object, and not of a fragment.
         self.assertEqual(run(self, c, 0, "ls", "-l", "/k").split(), ["live", "0", md5(value), "2", "/k"])
         listed, = json.loads(run(self, c, 0, "ls", "--json", "/k"))["keys"]
         self.assertEqual((listed["labels"], listed["size"], listed["few"]), (labels_of("2+1"), LARGE, False))
         with Console(c) as console:
             self.assertIn(md5(value), console.text("/object?key=/k"))
             self.assertEqual(md5(self.ok(console.get("/download?key=/k")).body), md5(value))
+
+        # `stat` names a missing fragment and fails.
         os.remove(files_of(c, "/k")[1].path)
         files = json.loads(run(self, c, 1, "stat", "--json", "/k"))["replicas"]
         self.assertEqual({file["label"]: file["state"] for file in files},
@@ -228,11 +234,15 @@ class Indexes(ReadTest, BackupTest):
         self.patiently(lambda: versioning(self.s3, self.bucket), 200)
         self.ok(self.s3.put(replaced := self.bucket + "/" + long, b"old"))
         path, _ = self.backup(c)
+
+        # After the backup, one object is unlinked, one is replaced and one is only converted.
         self.soon(lambda: c.request("UNLINK", "/unlinked"), 204)
         self.ok(self.s3.put(replaced, content(2)))
         for key in "/converted", replaced:
             convert(c, key, self.code)
         c.wait_idle()
+
+        # The restored index serves the unchanged objects, and responds with 503 for the others.
         self.lose_index(c)
         self.start_restored(c, path)
         for key, value in kept.items():

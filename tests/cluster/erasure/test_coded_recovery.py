@@ -103,11 +103,15 @@ class Sharded(Recovery, ShardsTest):
             poll("only fragments are left", 60 * SLOW, every=0.2, condition=lambda key=key:
                  c.at(c.owner(key), "REBALANCE", key) and labels_on_disks(c, key) == CODED)
         before, second = self.records(c), c.shards[1]
+
+        # The second shard rebuilds its own index.
         c.lose_index(second)
         self.run_tool(c, 0, "rebuild", "--db", second.argv[second.argv.index("--db") + 1], "--join", c.url)
         second.start()
         c.settle()
         self.is_intact()
+
+        # A rebuild of the whole store puts the records of both shards into one index.
         second.stop()
         self.recover(None)
         self.assertEqual(self.records(c), before)

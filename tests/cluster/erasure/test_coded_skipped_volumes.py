@@ -12,11 +12,15 @@ class Rebuild(Recovery):
         self.write("/deleted")
         backup = self.earlier_index()
         self.encode("/kept", "/deleted")
+
+        # The volume misses the delete, and the recovery leaves it out.
         skipped = files_of(c, "/deleted")[0].volume
         skipped.stop()
         wait_state(c, skipped, "down")
         self.expect(c.delete("/deleted"), 204)
         self.recover(backup, skipped)
+
+        # When it returns, only the deleted key's fragment is removed.
         self.start_volumes(c, [skipped])
         c.wait_idle()
         self.assertEqual(files_of(c, "/deleted"), [])

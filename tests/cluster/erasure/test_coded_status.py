@@ -144,6 +144,8 @@ class Failures(ConversionTest):
         follower = c.add_master(options=["--erasure", "2+1", *PAUSED])
         follower.start()
         c.settle()
+
+        # A failed proof and an unreachable volume each appear in the status of both masters.
         unreachable = (b"HTTP/1.1 502 Bad Gateway\r\nLarder-Unreachable: %s\r\nContent-Length: 0\r\n"
                        b"Connection: close\r\n\r\n" % c.volumes[0].address.encode())
         for key, request, action, warning in [("/wrong", PARITY_DATA, "flip", "failed the proof"),
@@ -192,18 +194,24 @@ class Departures(StatusTest):
     def test_giving_up_does_not_trust_the_index(self):
         c = self.coded_store()
         value = self.put_coded(c, "/coded")
+
+        # A fragment that is needed is corrupted without the index knowing.
         leaving, corrupt, _ = files_of(c, "/coded")
         with open(corrupt.path, "r+b") as file:
             before = os.stat(corrupt.path)
             file.write(b"rot")
         os.utime(corrupt.path, ns=(before.st_atime_ns, before.st_mtime_ns))
         self.await_status(c, census={"coded": 1})
+
+        # The volume is given up only after that fragment has been repaired.
         command = ["remove-volume", "--lost", leaving.volume.address]
         first = c.larder(*command)
         if first.returncode:  # Otherwise, repair must have replaced the fragment meanwhile.
             self.assertIn(b"could not confirm enough other fragments of /coded", first.stderr)
             self.says(c, ["verify", "--deep", "--repair"], 0)
             self.says(c, command, 0, "its fragments cannot be restored")
+
+        # The object is still readable, but too few volumes are left to repair it.
         leaving.volume.kill()
         self.reads(c, "/coded", value)
         self.says(c, ["repair", "--wait", "--patience", "1s"], 1)

@@ -42,10 +42,14 @@ class EarlierMasters(CodedTest):
         poll("the status gives the reason", 60 * SLOW, every=0.2,
              condition=lambda: "not every master" in str(c.admin("/admin/status")["erasure"])
              and len(c.state(c.master)["members"]) == 2)
+
+        # Stopping the old master does not allow the conversion.
         old.stop()
         self.expect(c.put("/large", content(1)), 201)
         self.assertIn("not every master", c.request("REBALANCE", "/large").headers["larder-unconverted"])
         self.assertEqual(labels_on_disks(c, "/large"), ["replica"] * 3)
+
+        # Upgrading it does.
         old.argv = from_release(BIN, old.argv)
         old.start()
         convert(c, "/large", "2+1")

@@ -22,10 +22,14 @@ class Verify(Recovery):
         remove(files_of(c, "/missing")[:1])
         os.removexattr(files_of(c, "/unsealed")[1].path, MANIFEST)
         flip_in_file(files_of(c, "/flipped")[2].path, 7)
+
+        # Each fault is reported with its fragment.
         findings = json.loads(self.check(1, "--deep", "--json"))["findings"]
         self.assertEqual(sorted((f["key"], f["problem"], f["label"]) for f in findings),
                          [("/extra", "extra", CODED[0]), ("/flipped", "md5", CODED[2]),
                           ("/missing", "missing", CODED[0]), ("/unsealed", "missing", CODED[1])])
+
+        # No file has to come from elsewhere, and --repair fixes all faults.
         self.assertEqual(self.check(0, "--missing-files"), "")
         self.check(0, "--deep", "--repair")
         self.is_intact()
@@ -46,6 +50,8 @@ class Verify(Recovery):
         replicas = self.write("/replica???")
         self.encode("/replica???")
         self.write_coded("/one-left", "/" + "long" * 100, "/none-left", "/deleted", "/hopeless")
+
+        # The files of two volumes are moved to an old disk, which the store does not know.
         survivor, *stale = c.volumes
         old = c.path("old")
         c.client.close()
@@ -60,9 +66,13 @@ class Verify(Recovery):
                 os.unlink(os.path.join(volume.dir, path))
         c.start_master()
         self.forget("/deleted")
+
+        # `verify` lists the files that the unreadable objects lack.
         missing = self.check(1, "--missing-files").split()
         self.assertEqual(len(missing), 4 * 3 + 4)
         self.assertFalse(set(missing) & set(c.files(survivor)))
+
+        # The manual's procedure brings those files back, but not the files of the deleted key.
         procedures.run(c, *RSYNC_STEPS,
                        {"OLD": old, "DIR": survivor.dir, "ASIDE": c.path("aside")}, findings=True)
         self.assertEqual(files_of(c, "/deleted"), [])

@@ -43,10 +43,13 @@ class InterruptedTest(ConversionTest):
         """The disks' owner files would reveal the older index, so they go back in time with it."""
         c = self.relayed_store(*EAGER_AUDIT)
         self.stop_after_each_step(c)
+
         c.master.pause()
         shutil.copytree(c.path("index"), c.path("saved"))
         owners = {path: path.read_bytes() for path in pathlib.Path(c.dir).glob("volume*/.larder/owner")}
         c.master.resume()
+
+        # The older index and the older owner files return after the conversions have finished.
         self.finish_and_lose_index(c)
         shutil.move(c.path("saved"), c.path("index"))
         for volume in c.volumes:
@@ -55,6 +58,8 @@ class InterruptedTest(ConversionTest):
             path.write_bytes(text)
         start_together(c.volumes)
         c.start_master()
+
+        # The master does not notice, and still loses nothing.
         self.assertFalse(c.admin("/admin/status")["restored"])
         c.wait_idle()  # The janitor takes back the fragments of the intents, and the audit the others.
         self.assert_nothing_lost(c)
@@ -67,12 +72,15 @@ class InterruptedTest(ConversionTest):
         successor.argv[successor.argv.index("--s3") + 1] = str(free_port())
         successor.start()
         c.settle()
+
+        # The leader stalls in the middle of its conversions, and continues them after it has been replaced.
         self.stop_after_each_step(c)
         deposed.pause()
         poll("the follower leads", 60 * SLOW, lambda: (c.state(successor) or {}).get("role") == "writer")
         self.release_all()
         deposed.resume()
         self.pool.shutdown()
+
         c.url, self.s3 = successor.url, endpoint_of(successor)
         c.settle()
         self.assert_nothing_lost(c)

@@ -13,6 +13,8 @@ class YieldTest(ConversionTest):
 
     def test_edits_do_not_wait(self):
         c = self.relayed_store("--overwrite")
+
+        # At each step, a DELETE or PUT succeeds and the conversion fails with 409.
         for n, step in enumerate([CUT, ENCODE, PROVE, SEAL]):
             for method, body, status in ("DELETE", None, 204), ("PUT", b"new", 201):
                 key = "/%s/%d" % (method, n)
@@ -20,6 +22,8 @@ class YieldTest(ConversionTest):
                 rebalance = self.stop_at(c, step, key, "hold response")
                 self.expect(c.request(method, key, body), status)
                 self.expect(rebalance.result(), 409)
+
+        # The abandoned conversions leave no fragments.
         self.release_all()
         c.wait_idle()
         for n in range(4):
@@ -38,9 +42,13 @@ class YieldTest(ConversionTest):
             self.restart_with(c, "--erasure", "2+1", *IMMEDIATE)
         for trap in traps:
             trap.wait()
+
+        # Conversions in progress hold up neither the delete of a version nor the master's shutdown.
         self.expect(self.s3.delete(self.object_key, versionId=version), 204)
         c.master.stop()
         self.assertNotIn("requests-cut-off", c.master.log_text())
+
+        # The interrupted conversion finishes after the restart.
         self.release_all()
         c.start_master()
         wait_labels(c, self.object_key, REPLICAS)
@@ -61,11 +69,15 @@ class YieldTest(ConversionTest):
         for key in "/deleted", "/reused":
             self.put_coded(c, key)
         self.restart_with(c, "--erasure", "off")
+
+        # Both keys are deleted while their decoding is held, and one key is reused.
         for key in "/deleted", "/reused":
             self.stop_at(c, DECODE, key)
             self.expect(c.delete(key), 204)
         c.wait_idle()
         self.expect(c.put("/reused", b"new"), 201)
+
+        # The late requests neither bring back the deleted object nor overwrite the new one.
         self.release_all()
         poll("the late pulls fail", 60 * SLOW,
              lambda: sum(volume.log_text().count("?gather=") for volume in c.volumes) >= 2)
@@ -92,6 +104,8 @@ class ProofTest(ConversionTest):
         c = self.relayed_store()
         for count, (key, transfer) in enumerate([("/parity", PARITY_DATA), ("/data", FIRST_DATA)], 1):
             self.expect(c.put(key, content(key)), 201)
+
+            # The failed proof is reported, and the replicas remain.
             trap = self.trap(transfer, key, "flip")
             done = self.run_tool(c, 1, "rebalance")
             self.assertRegex(done.stderr.decode(), "cannot convert %s: .*MD5" % key)
@@ -100,6 +114,8 @@ class ProofTest(ConversionTest):
             self.assertIn(key, c.larder("status").stdout.decode())
             c.wait_idle()
             self.assertEqual((labels_in_record(c, key), labels_on_disks(c, key)), (REPLICAS, REPLICAS))
+
+            # The next attempt succeeds and clears the report.
             trap.release()
             convert(c, key, "2+1")
             self.reads(c, key, content(key))

@@ -30,6 +30,8 @@ class LostAttributes(CodedTest):
         paths = [file.path for key in (*values, "/unlinked") for file in files_of(c, key)]
         kept = ("manifest", "fields", "unlinked")
         before = [[attributes(path).get(name) for name in kept] for path in paths]
+
+        # `cp -rp` drops the extended attributes.
         for server in (c.master, *c.volumes):
             server.stop()
         for folder in (c.path("index"), *(volume.dir for volume in c.volumes)):
@@ -40,9 +42,13 @@ class LostAttributes(CodedTest):
         for volume in c.volumes:
             volume.start()
         c.start_master()
+
+        # The objects are readable at once, with their headers.
         for key, value in values.items():
             self.reads(c, key, value)
             self.assertEqual(c.get(key).headers["cache-control"], "no-cache")
+
+        # The scrub restores the attributes.
         done = c.larder("scrub", "--wait")
         self.assertEqual(done.returncode, 0, done)
         self.assertEqual([[attributes(path).get(name) for name in kept] for path in paths], before)
@@ -126,6 +132,8 @@ class LargeAttributes(CodedTest):
         self.ok(self.s3.put(key, value, headers))
         convert(c, key, self.code)
         wait_labels(c, key, labels_of(self.code))
+
+        # After one fragment has been lost and repaired, every fragment has all headers.
         os.unlink(files_of(c, key)[0].path)
         c.request("REBALANCE", key)
         wait_labels(c, key, labels_of(self.code))

@@ -267,17 +267,23 @@ class Disks(FragmentTest):
         earlier, index = build_release(EARLIER), self.cluster.path("rebuilt")
         self.expect(self.cut(1, RESTORING), 201)
         self.cluster.master.stop()
+
+        # The earlier release cannot rebuild an index from this volume.
         rebuild = subprocess.run([earlier + "/larder", "rebuild", "--db", index, "--replicas", "1",
                                   "--subvolumes", "1", "--volumes", self.volume.address],
                                  capture_output=True, text=True, timeout=120 * SLOW)
         self.assertNotEqual(rebuild.returncode, 0)
         self.assertIn("412", rebuild.stderr)
         self.assertFalse(os.path.exists(index + "/CURRENT"))
+
+        # Its volume server refuses to start on the directory.
         self.volume.stop()
         server = subprocess.run(from_release(earlier, self.volume.argv), capture_output=True, text=True,
                                 timeout=60 * SLOW)
         self.assertEqual(server.returncode, 1)
         self.assertIn(".larder/id", server.stderr)
+
+        # The fragment is unharmed.
         self.volume.start()
         self.has_seal(1, SEAL)
 
@@ -290,9 +296,13 @@ class Disks(FragmentTest):
         self.addCleanup(subprocess.run, ["umount", "-l", folder], check=True)
         self.volume = self.cluster.new_volume(directory=folder,
                                               options=["--master", self.cluster.url, "--reserve=16M"])
+
+        # All of the free space is within the reserve, so a repair and an ordinary copy are refused.
         self.expect(self.cut(1, RESTORING), 507)
         self.expect(self.pull(self.name, "%s %s" % (md5(OBJECT), self.replica),
                               {**CONVERTING, "Larder-Copy-Range": "0-9"}), 507)
+
+        # A conversion is accepted, but it leaves half of the reserve free.
         self.expect(self.cut(1), 201)
         self.expect(self.seal(1), 204)
         self.soon(lambda: self.cut(1), 507)

@@ -52,8 +52,12 @@ class FragmentRemoval(CodedTest, ToolTest):
         for key in values:
             convert(c, key, "2+1")
             wait_labels(c, key, FRAGMENTS)
+
+        # The older index lists replicas that no longer exist.
         self.put_index_back(c)
         self.assertEqual(labels_in_record(c, "/plain"), ["replica"] * 3)
+
+        # The scrub adopts the fragments instead of removing them as orphans.
         self.scrub(c)
         for key, value in values.items():
             wait_labels(c, key, FRAGMENTS)
@@ -112,6 +116,8 @@ class FragmentRemoval(CodedTest, ToolTest):
             for file in files_of(c, key)[:losses]:
                 os.remove(file.path)
             shutil.copy2(saved, replica.path)
+
+        # The fragments win if enough of them are left. Otherwise, the replica that returned wins.
         self.scrub(c)
         for key, (_, labels) in cases.items():
             wait_labels(c, key, labels)

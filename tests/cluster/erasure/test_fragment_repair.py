@@ -92,6 +92,9 @@ class FragmentRepair(CodedTest, ToolTest):
             volume.argv += ["--master", c.url, "--base", volume.url]
             volume.start()
         self.fill(c)
+
+        # Fragments are corrupted, truncated, replaced by another object's, stripped of their manifests and
+        # removed.
         for file in files_of(c, "/coded/0")[1:3]:
             corruption.flip_in_file(file.path, 70000)
         os.truncate(files_of(c, "/coded/1")[0].path, 1000)
@@ -99,6 +102,7 @@ class FragmentRepair(CodedTest, ToolTest):
         for file in files_of(c, "/coded/2"):
             os.removexattr(file.path, MANIFEST)
         os.remove(files_of(c, "/unlinked")[0].path)
+
         c.larder("scrub", "--wait")
         c.settle()
         self.heals(c)
@@ -109,11 +113,15 @@ class FragmentRepair(CodedTest, ToolTest):
         self.fill(c)
         corrupt = files_of(c, "/coded/0")[2]
         corruption.flip_in_file(corrupt.path, 5)
+
+        # No fragment moves while there is no volume to take it.
         c.larder("drain", "--no-wait", corrupt.volume.address)
         wait_state(c, corrupt.volume, "draining")
         c.catch_up()
         for key in self.before:
             self.assertCountEqual([file.volume for file in files_of(c, key)], c.volumes)
+
+        # With a new volume, the drain finishes despite the corrupt fragment.
         self.add_volume(c)
         self.run_tool(c, 0, "drain", corrupt.volume.address)
         self.heals(c)

@@ -213,10 +213,14 @@ class Reading(GatherTest):
             self.place(size)
             connection = http.client.HTTPConnection(source.address, timeout=60)
             self.addCleanup(connection.close)
+
+            # A held response sends only its first byte.
             connection.request("GET", self.name(1), None,
                                {"Larder-Internal": "1", "Larder-Hold": "1", "Range": "bytes=40000-"})
             response = connection.getresponse()
             self.assertEqual(response.peek(MIB), self.fragments[1][40000:40001])
+
+            # Only the right number releases the rest, which arrives although the file has been removed.
             os.unlink(self.file(1))
             for number, status in ("x", 400), (7, 204), (response.headers["larder-hold"], 204):
                 self.expect(fetch("GET", "%s%s?release=%s" % (source.url, self.name(1), number)), status)
@@ -514,9 +518,12 @@ class TroubledSource(GatherTest):
         unresponsive = "127.0.0.1:%d" % others.getsockname()[1]
         self.start(0, members=[address, unresponsive])
         target = self.first_of_two(source, [address, unresponsive + "/sv00", unresponsive + "/sv01"])
+
         began = time.monotonic()
         self.reads_range(target, 0, source.fragment)
         seconds, connections = time.monotonic() - began, 0
+
+        # The number of connections to the unresponsive server is bounded by the duration of the read.
         others.setblocking(False)
         with contextlib.suppress(BlockingIOError):
             while True:

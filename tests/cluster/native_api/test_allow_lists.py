@@ -54,6 +54,8 @@ class AllowListTest(S3Test):
 
     def test_headers_that_would_be_ignored(self):
         s3, k = self.s3, self.object_key
+
+        # Uploads and copies refuse a header that they cannot honour, and name it.
         for name, value in (("x-amz-object-lock-event-hold", "ON"), ("x-amz-invented", "1"),
                             ("x-amz-server-side-encryption", "aws:kms"), ("x-amz-grant-all", "id=1"),
                             ("x-amz-copy-source-range", "bytes=0-1"), ("range", "bytes=0-1"),
@@ -64,12 +66,15 @@ class AllowListTest(S3Test):
             self.unsupported(s3.copy(k, self.bucket + "/copy", {name: value}), name)
         self.unsupported(s3.put(self.bucket + "-new", None, {"x-amz-bucket-object-lock-enabled": "maybe"}),
                          "lock")
+
+        # Incomplete and contradictory requests are refused too.
         self.refused(s3.get(k, {"x-amz-server-side-encryption-customer-key": "k"}), 400, "InvalidArgument")
         self.refused(s3.put(self.bucket + "/copy", b"body", {"x-amz-copy-source": k}), 400, "InvalidRequest")
         self.expect(s3.head(self.bucket + "/copy"), 404)
 
     def test_reads_ignore_unknown_headers(self):
         s3, k = self.s3, self.object_key
+
         # AWS's Java SDK sends the first header with every download.
         for headers in ({"x-amz-checksum-crc32": "AAAAAA==", "x-amz-sdk-checksum-algorithm": "CRC32"},
                         {"x-amz-invented": "1"}, {"x-amz-checksum-invented": "1", "x-amz-trailer": "none"},
@@ -82,6 +87,8 @@ class AllowListTest(S3Test):
             self.assertEqual(text(self.ok(s3.get(self.bucket, headers, list_type=2)), "Contents/Key"),
                              "photo")
         self.assertEqual(self.ok(s3.get(k, expires=60, x_amz_invented="1")).body, b"photo")
+
+        # A read is still refused if it asks for an encryption or a condition that larder does not support.
         for name, value in (("x-amz-server-side-encryption-aws-kms-key-id", "id"),
                             ("x-amz-server-side-encryption", "aws:kms"), ("x-amz-if-match-size", "1")):
             self.unsupported(s3.get(k, {name: value}), name)
@@ -89,17 +96,22 @@ class AllowListTest(S3Test):
 
     def test_reads_ignore_parameters_that_name_no_operation(self):
         s3, k = self.s3, self.object_key
+
+        # An unknown parameter does not change the response.
         for path, query in (("/", {}), (self.bucket, {}), (self.bucket, {"versions": ""}),
                             (self.bucket, {"location": ""}),
                             (k, {"tagging": ""}), (k, {"acl": ""})):
             response = s3.get(path, invented="1", marker="", **query)
             self.assertEqual(self.ok(response).body, s3.get(path, **query).body)
+
+        # A parameter that names an unsupported operation is refused, but only where it has that meaning.
         for path, name, value in (("/", "Action", "ListUsers"), (self.bucket, "events", "s3:ObjectCreated:*"),
                                   (self.bucket, "list-type", "3"), (self.bucket, "replication-metrics", "2"),
                                   (k, "lambdaArn", "arn:minio:s3-object-lambda::redact:webhook")):
             self.refused(s3.get(path, **{name: value}), 501, "NotImplemented")
         for name in ("Action", "events", "list-type"):
             self.assertEqual(self.ok(s3.get(k, **{name: "1"})).body, b"photo")
+
         # The permission for the first setting must not reveal the second.
         for name in ("policy", "acl"):
             self.unsupported(s3.get(self.bucket, location="", **{name: "1"}), name)
@@ -111,13 +123,19 @@ class AllowListTest(S3Test):
                    "x-amz-api-version": "2006-03-01", "x-amzn-trace-id": "Root=1", "x-amz-acl": "public-read",
                    "x-amz-tagging": "a=b", "x-amz-storage-class": "GLACIER", "x-amz-grant-read": "",
                    "x-amz-object-lock-legal-hold": "OFF", "x-amz-bucket-object-lock-enabled": "False"}
+
+        # Writes and listings accept the headers that clients add routinely.
         self.ok(s3.put(self.bucket, None, headers))
         self.ok(s3.put(k, b"new", headers, x_id="PutObject", x_customer="7"))
         self.ok(s3.get(self.bucket, headers, list_type=2, metadata="true"))
+
+        # A download accepts the parameters that websites and browsers append.
         for query in ({"v": "2"}, {"utm": "mail"}, {"1699999999": ""}, {"3fa9c1": ""}, {"download": ""}):
             self.assertEqual(self.ok(s3.get(k, headers, **query)).body, b"new")
         self.ok(s3.get(k, {"User-Agent": "Mozilla/5.0"}, debug=""))
         self.assertEqual(self.ok(s3.get(k, {"User-Agent": "Mozilla/5.0"}, annotation="")).body, b"new")
+
+        # A checksum is verified on a PUT, but is harmless on a DELETE.
         empty = {"x-amz-checksum-crc32": "AAAAAA=="}
         self.refused(s3.put(k, b"other", empty), 400, "BadDigest")
         self.expect(s3.delete(k, {**headers, **empty}, versionId="null"), 204)
@@ -136,18 +154,24 @@ class AllowListTest(S3Test):
 
     def test_native_changes(self):
         c, k = self.cluster, self.object_key
+
+        # A request with an invalid or unknown parameter does not touch the object.
         for method, query, status in (
                 ("DELETE", "versionId=12345", 400), ("GET", "versionId=12345", 400),
                 ("DELETE", "versionId=12345v", 404), ("GET", "versionId=12345v", 404),
                 ("DELETE", "annotation", 501), ("DELETE", "unlnk", 400), ("DELETE", "unlink=false", 400),
                 ("UNLINK", "dry-run", 400), ("REBALANCE", "to=volume", 400)):
             self.expect(c.request(method, k, query=query), status)
+
+        # A PUT that asks for something unsupported stores nothing.
         for headers, query, status in (
                 ({}, "append", 400), ({}, "from=" + k, 400), ({"x-amz-meta-owner": "ann"}, "", 501),
                 ({"x-amz-object-lock-legal-hold": "ON"}, "", 501),
                 ({"x-amz-checksum-crc32": "AAAAAA=="}, "", 501)):
             self.expect(c.request("PUT", k + "2", b"v", headers, query), status)
         self.expect(c.get(k + "2"), 404)
+
+        # A read ignores unknown parameters, and a delete accepts the harmless ones.
         self.assertEqual(md5(self.ok(c.request("GET", k, query="anything&v=2")).body), md5(b"photo"))
         self.expect(c.request("DELETE", k, query="versionId=null&x-id=DeleteObject"), 204)
 

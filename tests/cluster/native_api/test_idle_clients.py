@@ -31,12 +31,16 @@ class PausesTest(ClusterTest):
         uploads = {"/pause/chunks": ("Transfer-Encoding: chunked",),
                    "/pause/length": ("Content-Length: %d" % len(value),),
                    "/pause/digest": ("Content-Length: %d" % len(value), digest)}
+
+        # Each upload sends half of its body and then pauses.
         connections = {key: Raw(self.cluster.port, 60) for key in uploads}
         for key, lines in uploads.items():
             chunked = key.endswith("chunks")
             connections[key].send(put(key, *lines))
             connections[key].send(chunk(value[:half]) if chunked else value[:half])
         time.sleep(PAUSE)
+
+        # All of them finish, and are stored on two volumes.
         for key, connection in connections.items():
             chunked = key.endswith("chunks")
             connection.send(chunk(value[half:]) + b"0\r\n\r\n" if chunked else value[half:])

@@ -43,9 +43,12 @@ class StalledVolumeDownloadTest(ClusterTest):
                 upload.send(b"PUT %s HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n" % (path, len(body)))
                 upload.send(body)
                 self.expect(upload.answer(), 201)
+
         volume.stop()
         volume.start()  # A new process has no freed memory to reuse, and has verified nothing.
         before = held_memory(volume)
+
+        # The volume server holds less than 1 MiB per stalled download.
         with contextlib.ExitStack() as stack:
             downloads = [stack.enter_context(Raw(volume.port, 60, rcvbuf=64 * 1024, tls=True))
                          for _ in objects]
@@ -60,6 +63,8 @@ class StalledVolumeDownloadTest(ClusterTest):
             if not SANITIZED:
                 poll("the buffers are released", 10 * SLOW,
                      lambda: held_memory(volume) - before < len(objects) * MIB)
+
+            # Every download then continues with the right bytes.
             for download, body in zip(downloads, objects.values()):
                 received = bytearray(download.buffer)
                 while len(received) < len(body) - 77:
@@ -82,6 +87,8 @@ class PausedDownloadTest(S3Test):
         c = self.store(volumes=1)
         data, key = random.Random(1).randbytes(MIB) * 48, self.bucket + "/large"
         self.ok(self.s3.put(key, data))
+
+        # The servers go to sleep whenever the client stops reading.
         before, digest, left = c.master.peak_memory(), hashlib.md5(), len(data)
         with Raw(self.s3.port, 60, rcvbuf=256 * 1024) as download:
             self.assertEqual(download.send(self.s3.request_head("GET", key)).head()[0], 200)
@@ -94,6 +101,8 @@ class PausedDownloadTest(S3Test):
                     self.assertTrue(piece)
                     digest.update(piece)
                     left -= len(piece)
+
+        # The object arrives intact, and the master has buffered little of it.
         self.assertEqual(digest.digest(), hashlib.md5(data).digest())
         if not SANITIZED:  # A sanitizer keeps freed memory for a while.
             self.assertLess(c.master.peak_memory() - before, 8 * MIB)

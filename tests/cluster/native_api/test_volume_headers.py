@@ -42,6 +42,8 @@ class FieldsTest(ClusterTest):
         for size in SIZES:
             value = gzip.compress(os.urandom(size))
             url = self.put("S%d" % size, value, FIELDS)
+
+            # GET, HEAD and a range return the headers. A 304 returns only those that caches need.
             for _ in range(3):  # The object comes from the disk, and later from memory.
                 answer = fetch("GET", url)
                 self.expect_fields(answer, 200)
@@ -50,6 +52,7 @@ class FieldsTest(ClusterTest):
             self.expect_fields(fetch("GET", url, headers={"Range": "bytes=1-9"}), 206)
             tag = answer.headers["etag"]
             self.expect_fields(fetch("GET", url, headers={"If-None-Match": tag}), 304, CACHED)
+
             # The headers belong to the object, so an overwrite replaces them.
             self.put("S%d" % size, value, {"Content-Type": FIELDS["Content-Type"]}, status=204)
             self.expect_fields(fetch("GET", url), 200, {"Content-Type"},

@@ -72,6 +72,8 @@ class OwnersTest(ClusterTest):
         That does not change when the first master stops."""
         cluster = self.new_cluster(master_options=FAST)
         values = self.fill(cluster)
+
+        # While the first master runs, the second refuses writes and its scrub removes nothing.
         second = self.master_beside(cluster, cluster.path("other"), *FAST)
         store = owner(cluster.volumes[0])[0]
         whys = self.says(second, "belongs to store " + store, "is --db right?", "larder rebuild")
@@ -79,9 +81,12 @@ class OwnersTest(ClusterTest):
         self.expect(fetch("PUT", second.url + "/x/y", b"mine"), 503)
         self.scrub(second)
         self.check(cluster, values)
+
+        # The same holds after the first master has stopped.
         cluster.master.stop()
         self.scrub(second)
         self.expect(fetch("PUT", second.url + "/x/y", b"mine"), 503)
+
         second.stop()
         self.start_again(cluster)
         self.check(cluster, values)
@@ -95,6 +100,8 @@ class OwnersTest(ClusterTest):
         shutil.copytree(cluster.path("index"), cluster.path("copy"))
         self.start_again(cluster)
         values.update(self.fill(cluster, name="after"))
+
+        # The older copy reports that it is outdated and refuses a delete, so nothing is lost.
         for end in (cluster.master.stop, cluster.master.kill):
             end()
             old = self.master_beside(cluster, cluster.path("copy"), *FAST)
@@ -113,10 +120,13 @@ class OwnersTest(ClusterTest):
         cluster.catch_up()
         cluster.master.stop()
         shutil.copytree(cluster.path("index"), cluster.path("copy"))
+
         with racing():  # The master must write and die soon after its start.
             self.start_again(cluster)
         values.update(self.fill(cluster, 30, "after"))
         cluster.master.kill()
+
+        # The older copy replaces the index, and the repair finds the objects that it lacks.
         shutil.rmtree(cluster.path("index"))
         os.rename(cluster.path("copy"), cluster.path("index"))
         cluster.client.close()
@@ -126,6 +136,8 @@ class OwnersTest(ClusterTest):
         self.assertEqual(done.returncode, 0, done.stderr)
         cluster.wait_master_ready()
         self.check(cluster, values)
+
+        # They are still there after a restart.
         cluster.master.stop()
         self.start_again(cluster)
         self.check(cluster, values)
@@ -175,6 +187,8 @@ class OwnersTest(ClusterTest):
         """A master starts with an empty index by mistake, on volumes that an earlier release has filled."""
         cluster = self.new_cluster(master_options=FAST)
         values = self.fill(cluster)
+
+        # An earlier release wrote no owner files.
         cluster.master.stop()
         for volume in cluster.volumes:
             volume.stop()
@@ -182,10 +196,13 @@ class OwnersTest(ClusterTest):
                 if "owner" in names and folder.endswith(".larder"):
                     os.remove(os.path.join(folder, "owner"))
             volume.start()
+
+        # The master with the empty index refuses writes, and its scrub removes nothing.
         empty = self.master_beside(cluster, cluster.path("empty"), *FAST)
         self.says(empty, "has objects but no owner", "larder rebuild")
         self.scrub(empty)
         self.expect(fetch("PUT", empty.url + "/x/y", b"mine"), 503)
+
         empty.stop()
         self.start_again(cluster)
         self.check(cluster, values)
@@ -198,14 +215,20 @@ class OwnersTest(ClusterTest):
         volume = cluster.volumes[0]
         ours = "http://" + cluster.record("/a/b")["volumes"][0] + file_path("/a/b")
         loose = volume.url + "/sv00" + file_path("/by/hand")
+
+        # Files of other clients can be written, but the store's own files cannot be changed.
         self.expect(fetch("PUT", loose, b"by hand"), 201)
         self.expect(fetch("PUT", loose, b"by hand, too"), 204)
         for method in ("PUT", "DELETE", "UNLINK"):
             answer = self.expect(fetch(method, ours, b"other" if method == "PUT" else None), 403)
             self.assertIn(b"belongs to the store", answer.body)
+
+        # The audit leaves both kinds of file alone.
         self.scrub(cluster.master)
         self.assertEqual(fetch("GET", loose).body, b"by hand, too")
         self.assertEqual(cluster.get("/a/b").body, b"value")
+
+        # Both can be deleted once the master has stopped.
         cluster.master.stop()
         self.expect(fetch("DELETE", ours), 204)
         self.expect(fetch("DELETE", loose), 204)
@@ -214,6 +237,8 @@ class OwnersTest(ClusterTest):
         """The audit still removes a file that this store has written and then forgotten."""
         cluster = self.new_cluster(volumes=1, replicas=1, master_options=FAST)
         self.expect(cluster.put("/a/b", b"value"), 201)
+
+        # A copy with the same attributes looks like a file of this store that has no record.
         volume = cluster.volumes[0]
         source = os.path.join(volume.dir, cluster.files(volume)[0])
         orphan = os.path.join(volume.dir, "sv00") + file_path("/lost/one")
@@ -221,6 +246,7 @@ class OwnersTest(ClusterTest):
         shutil.copyfile(source, orphan)
         for name in os.listxattr(source):
             os.setxattr(orphan, name, os.getxattr(source, name))
+
         poll("the disk is claimed", 20 * SLOW, lambda: owner(volume, "sv00"))
         self.scrub(cluster.master)
         poll("the orphan is gone", 20 * SLOW, lambda: not os.path.exists(orphan))
@@ -240,11 +266,15 @@ class OwnersTest(ClusterTest):
                 with open(path, "wb") as f:
                     f.write(value)
         minikeyvalue.write_index(cluster.path("index"), records)
+
+        # The first start finds only two of the three volumes.
         for volume in cluster.volumes[:2]:
             volume.start()
         cluster.start_master(ready=False)
         poll("two volumes are up", 20 * SLOW, lambda: [v["state"] for v in cluster.admin(
             "/admin/volumes")["volumes"]].count("up") == 2)
+
+        # The third volume is still accepted at the next start.
         cluster.master.stop()
         cluster.volumes[2].start()
         self.start_again(cluster)
@@ -255,12 +285,16 @@ class OwnersTest(ClusterTest):
         """A volume that was drained and removed can join another store, unlike a volume with objects."""
         cluster = self.new_cluster(volumes=4, replicas=2, master_options=FAST)
         self.fill(cluster)
+
+        # Removing the volume releases all of its disks.
         leaves = cluster.volumes[0]
         self.assertEqual(cluster.larder("drain", "--wait", leaves.address).returncode, 0)
         poll("it can be removed", 30 * SLOW,
              lambda: cluster.larder("remove-volume", leaves.address).returncode == 0)
         disks = cluster.admin("/admin/health", leaves)["subvolumes"]  # They are released one by one.
         poll("it has no owner", 20 * SLOW, lambda: not any(owner(leaves, disk) for disk in disks))
+
+        # Another store can then claim it.
         port = free_port()
         argv = server_command("larder-master", "--port", str(port), "--db", cluster.path("other"),
                               "--replicas", "1", "--volumes", leaves.address)
@@ -275,6 +309,8 @@ class OwnersTest(ClusterTest):
         """A disk that is mounted in the wrong volume is left alone, and reported."""
         cluster = self.new_cluster(volumes=2, replicas=1, master_options=FAST)
         values = self.fill(cluster)
+
+        # One disk moves from the first volume to the second.
         first, second = cluster.volumes
         for volume in cluster.volumes:
             volume.stop()
@@ -287,6 +323,8 @@ class OwnersTest(ClusterTest):
         count = len(cluster.files(second))
         for volume in cluster.volumes:
             volume.start()
+
+        # The master says where the disk belongs, and the scrub removes none of its files.
         poll("it is said", 20 * SLOW, lambda: any(
             "its location is %s/%s: mount it there" % (first.address, disk) in v["why"]
             for v in cluster.admin("/admin/volumes")["volumes"]))

@@ -124,6 +124,8 @@ class GivenUpSubvolume(HealingTest, BackupTest):
     def test_a_backup_from_before_the_replacement(self):
         c = self.cluster
         backup, _ = self.backup(c, "later")
+
+        # The disk is replaced after the backup, and the new disk gets replicas.
         self.volume.stop()
         os.remove(self.volume.dir + "/.larder/subvolumes/sv01")
         os.mkdir(self.directory)
@@ -132,12 +134,16 @@ class GivenUpSubvolume(HealingTest, BackupTest):
         self.run_tool(c, 0, "rebalance")
         c.settle()
         self.assertTrue(self.disk_files())
+
+        # The backup is restored and repaired while the volume is offline.
         self.lose_index(c)
         self.start_restored(c, backup)
         self.volume.stop()
         c.master.stop()
         c.start_master(ready=False)
         self.repair(c, "--without", self.volume.address)
+
+        # The new disk is used again when the volume returns.
         self.volume.start()
         self.wait_state(c, self.volume, "up")
         self.await_disk("up")

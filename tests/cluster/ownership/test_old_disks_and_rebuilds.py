@@ -115,6 +115,8 @@ class OldDisksTest(HealingTest):
 
     def test_the_tombstones_of_another_index_are_removed(self):
         c = self.cluster
+
+        # A deleted key has a leftover file. Tombstones appear for it, for a live key and for a future key.
         extra = pathlib.Path(self.old.dir + file_path("/heal/1"))
         shutil.copy2(extra, c.path("saved"))
         self.delete("/heal/1")
@@ -124,11 +126,15 @@ class OldDisksTest(HealingTest):
             path = self.tombstone(key)
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text("0\n")
+
+        # The repair keeps the live key despite its tombstone.
         self.assertIn(b"tombstone /heal/0", self.run_tool(c, 1, "verify", "--settle", "1ms").stdout)
         done = self.run_tool(c, 1, "verify", "--repair", "--settle", "1ms")
         self.assertIn(b"/heal/0: kept", done.stderr)
         self.assertIn(b"tombstone /heal/0", done.stdout)
         self.assertIn(b"bytes; 2 problems: 1 extra, 1 tombstone", done.stdout)
+
+        # A rebuild is not misled afterwards.
         self.values["/later"] = b"later"
         self.soon(lambda: c.put("/later", b"later"), 201)
         self.assert_rebuilds()

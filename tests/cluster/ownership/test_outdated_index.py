@@ -72,18 +72,23 @@ class ChangedObjectsTest(IndexTest):
         c.client.close()
         c.start_master()
         self.change(c)
+
+        # The older copy refuses listings, and serves only the objects that are still current.
         self.lose_index(c)
         os.rename(c.path("older"), c.path("index"))
         c.start_master(ready=False)
         self.assert_lists_refused(c, b"outdated copy")
         self.assert_only_current_objects(c)
         self.assertIn(b"/b/deleted", self.run_tool(c, 1, "verify").stdout)
+
+        # Neither a backup nor an interrupted reconciliation makes the master trust the index again.
         self.backup(c)
         self.expect(fetch("POST", c.url + "/admin/reconcile?begin"), 204)
         c.master.stop()
         c.client.close()
         c.start_master(ready=False)
         self.refusal(c.url + "/?list", b"outdated copy")
+
         self.assert_repaired(c)
 
     def test_restored_backup(self):
@@ -105,10 +110,13 @@ class ChangedObjectsTest(IndexTest):
                 self.expect(c.put(key, "old"), 201)
             self.soon(lambda c=c: c.put("/b/k", "old"), 201)
             path, _ = self.backup(c)
+
             self.soon(lambda c=c: c.delete("/b/deleted"), 204)
             self.soon(lambda c=c: c.put("/b/replaced", "new"), 201)
             self.lose_index(c)
             self.start_restored(c, path)
+
+            # The restored index serves the unchanged objects, and responds with 503 for the changed ones.
             for key in keys:
                 self.assertEqual(self.expect(c.get(key), 200).body, b"old")
             for key in "/b/deleted", "/b/replaced":
@@ -121,10 +129,13 @@ class ChangedObjectsTest(IndexTest):
         for key in keys + kept + kept[1:3]:
             self.soon(lambda k=key: c.put(k, "old"), 201)
         path, _ = self.backup(c)
+
         for key in keys:
             self.soon(lambda k=key: c.put(k, "new"), 201)
         self.lose_index(c)
         self.start_restored(c, path)
+
+        # The restored index serves the unchanged keys, and notices every newer version.
         for key in kept:
             self.assertEqual(self.patiently(lambda k=key: c.get(k), 200).body, b"old")
         for key in keys:
@@ -142,6 +153,8 @@ class ChangedObjectsTest(IndexTest):
         c = self.store(volumes=1)
         self.expect(c.put("/b/k", "x"), 201)
         first, first_url, first_port = c.master, c.url, c.port
+
+        # A second master starts on a copy of the index while the first master is paused.
         c.catch_up()
         first.pause()
         shutil.copytree(c.path("index"), c.path("copy"))
@@ -156,6 +169,8 @@ class ChangedObjectsTest(IndexTest):
                  lambda: fetch("PUT", second.url + "/b/new", b"x").status == 201)
         finally:
             first.resume()
+
+        # The first master then refuses reads and listings.
         for url in first_url + "/b/new", first_url + "/?list", self.s3 + "/b/k":
             self.refusal(url, b"newer copy")
 
@@ -227,6 +242,8 @@ class SeededClusterTest(MastersTest):
         c.catch_up()
         master.stop()
         shutil.copytree(master.dir, c.path("older"))
+
+        # One volume misses the newer index's start, so its owner file does not reveal that the copy is older.
         behind = c.volumes[0]
         behind.stop()
         c.start_master()
@@ -234,6 +251,7 @@ class SeededClusterTest(MastersTest):
         master.stop()
         behind.start()
         owner = fetch("GET", behind.url + "/admin/owner").body
+
         shutil.rmtree(master.dir)
         os.rename(c.path("older"), master.dir)
         master.argv += ["--cluster-prefix", "/second"]
@@ -244,6 +262,8 @@ class SeededClusterTest(MastersTest):
                  lambda: all(v["state"] != "unknown" for v in c.admin("/admin/volumes")["volumes"]))
         finally:
             c.etcds[0].resume()
+
+        # The other volumes do reveal it. The master refuses reads, and does not claim that one volume.
         poll("it counts as outdated", 30 * SLOW,
              lambda: json.loads(fetch("GET", master.url + "/admin/status").body)["restored"])
         for path in "/after", "/?list":

@@ -73,9 +73,13 @@ class WrongIndexTest(BackupTest):
         c.start_master(ready=False)
         poll("the blank volume is claimed", 10 * SLOW,
              lambda: sorted(v["state"] for v in c.admin("/admin/volumes")["volumes"]) == ["foreign", "up"])
+
+        # Owning the blank volume does not make the master trust its empty index.
         self.assert_reads_refused(c, "http://127.0.0.1:%d" % port)
         self.expect(fetch("PUT", c.url + "/b/new", b"x"), 503)
         self.assertRegex(fetch("GET", c.url + "/b/k").body, b"is --db right.*remove-volume --lost")
+
+        # Giving up the other volume lets the store start, and leaves that volume's files untouched.
         owner = fetch("GET", used.url + "/admin/owner").body
         self.run_tool(c, 0, "remove-volume", "--lost", used.address)
         c.wait_master_ready()
@@ -93,6 +97,8 @@ class WrongIndexTest(BackupTest):
         other.start_master(ready=False)
         log = pathlib.Path(other.master.log)
         poll("the volume is foreign", 10 * SLOW, lambda: "to=foreign" in log.read_text())
+
+        # The volume stays foreign throughout, even after its own master has stopped.
         owner.client.close()
         owner.master.stop()
         poll("the claim is refused", 30 * SLOW,
@@ -117,11 +123,16 @@ class WrongIndexTest(BackupTest):
         c.catch_up()
         c.master.stop()
         shutil.copytree(c.path("index"), c.path("older"))
+
+        # One volume misses the newer index's start.
         behind, *others = c.volumes
         behind.stop()
         c.client.close()
         c.start_master()
         self.expect(c.put("/after", "x"), 201)
+
+        # The older index starts with only that volume. It refuses to change anything, and does not claim the
+        # volume.
         for server in c.master, *others:
             server.stop()
         behind.start()
@@ -137,6 +148,8 @@ class WrongIndexTest(BackupTest):
         self.assertEqual(json.loads(fetch("GET", c.url + "/?list").body)["keys"], ["/before"])
         c.master.stop()
         self.assertEqual(fetch("GET", behind.url + "/admin/owner").body, owner)
+
+        # The newer index therefore still works.
         shutil.rmtree(c.path("index"))
         os.rename(c.path("newer"), c.path("index"))
         for volume in others:
@@ -152,6 +165,8 @@ class LeftoverShardTest(ShardsTest):
         leftover = store.shards[1]
         key = store.key_of(leftover)
         self.expect(store.at(leftover, "PUT", key, b"x"), 201)
+
+        # The whole store is rebuilt into the first shard's index, and the key is then deleted.
         for server in store.shards:
             server.stop()
         done = store.larder("rebuild", "--db", store.path("index"), "-v", store.names()[0], "-r1", "-s1")
@@ -159,6 +174,8 @@ class LeftoverShardTest(ShardsTest):
         store.client.close()
         store.start_master()
         self.expect(store.delete(key), 204)
+
+        # The leftover shard does not serve its outdated records.
         with racing():  # It must refuse requests from the first moment on.
             leftover.start()
         for method, path in ("GET", key), ("GET", "/?list&own"), ("DELETE", key):
@@ -183,11 +200,17 @@ class RestoredIndexTest(BackupTest):
     def test_a_volume_that_came_after_the_backup(self):
         c = self.grown_store()
         self.start_restored(c, c.path("backup"))
+
+        # The restored index does not claim that the newer key is absent.
         self.expect(c.get("/new"), 503)
         self.assertIn(b"restored", self.run_tool(c, 1, "stat", "/new").stderr)
+
+        # The repair fails while the new volume is offline, and names it.
         c.volumes[1].stop()
         self.assertIn(c.volumes[1].address.encode(), self.run_tool(c, 2, "verify", "--repair").stderr)
         c.volumes[1].start()
+
+        # Once that volume is back, the repair finds every key.
         self.repair(c)
         poll("both volumes are up", 20 * SLOW,
              lambda: [v["state"] for v in c.admin("/admin/volumes")["volumes"]] == ["up", "up"])
@@ -201,11 +224,14 @@ class RestoredIndexTest(BackupTest):
         stays, leaves = c.volumes
         self.expect(c.put("/k", "x"), 201)
         path, _ = self.backup(c)
+
         self.run_tool(c, 0, "drain", "--wait", leaves.address)
         poll("it is removed", 30 * SLOW, lambda: c.larder("remove-volume", leaves.address).returncode == 0)
         poll("the member list omits it", 10 * SLOW, lambda: (
             lambda body: stays.address in body and leaves.address not in body)(
                 fetch("GET", stays.url + "/admin/members").body.decode()))
+
+        # The repair learns that the volume was removed, and keeps a volume that was added after the restore.
         self.lose_index(c)
         self.start_restored(c, path)
         leaves.stop()
@@ -233,9 +259,13 @@ class RestoredIndexTest(BackupTest):
         self.expect(fetch("PUT", url), 200)
         self.expect(fetch("PUT", url + "/k", b"same", {"Content-Type": "a/old", "x-amz-meta-v": "1"}), 200)
         path, _ = self.backup(c)
+
+        # After the backup, the object is written again with the same content and other headers.
         self.expect(fetch("DELETE", url + "/k"), 204)
         c.wait_idle()
         self.expect(fetch("PUT", url + "/k", b"same", {"Content-Type": "a/new", "x-amz-meta-v": "2"}), 200)
+
+        # The repair keeps the newer headers.
         self.lose_index(c)
         self.start_restored(c, path)
         self.repair(c)

@@ -70,12 +70,16 @@ class PlainOwnersTest(ClusterTest):
         c = self.nginx_cluster()
         values = self.fill(c, "v")
         store = owner(c.volumes[0])[0]
+
+        # The second master says whether the first is running, and refuses writes in both cases.
         second = self.master_beside(c, c.path("other"))
         self.says(second, "belongs to store %s (master 127.0.0.1:%d)" % (store, c.port))
         self.expect(fetch("PUT", second.url + "/x/y", b"mine"), 503)
         c.master.stop()
         self.says(second, "belongs to store %s (master stopped)" % store, "remove .larder/owner there")
         self.expect(fetch("PUT", second.url + "/x/y", b"mine"), 503)
+
+        # The volumes still belong to the first store.
         second.stop()
         self.assertEqual(owner(c.volumes[0])[0], store)
         self.start_again(c)
@@ -90,6 +94,8 @@ class PlainOwnersTest(ClusterTest):
         shutil.copytree(c.path("index"), c.path("copy"))
         self.start_again(c)
         values.update(self.fill(c, "after"))
+
+        # In each case, the older copy reports that it is outdated and refuses a delete.
         for end in (lambda: None, c.master.stop, c.master.kill):
             end()
             shutil.rmtree(c.path("old"), ignore_errors=True)
@@ -165,9 +171,11 @@ class PlainOwnersTest(ClusterTest):
             text = f.read()
         with open(conf, "w") as f:
             f.write(text.replace("location / {", "location ~ /\\. { deny all; }\n    location / {"))
+
         c.volumes[0].start()
         c.start_master()
         self.check(c, self.fill(c, "v"))
+
         poll("it is said", 10 * SLOW, lambda: "event=no-owner" in c.master.log_text())
         time.sleep(1)
         self.assertEqual(c.master.log_text().count("event=no-owner"), 1)
@@ -182,6 +190,8 @@ class PlainOwnersTest(ClusterTest):
         argv = server_command("larder-volume", "--port", str(nginx.port), "--dir", nginx.dir)
         larder = Server("larder", argv, nginx.port, "/admin/health", c.path("larder.log"))
         self.addCleanup(larder.kill)
+
+        # The master recognizes each kind of server, and keeps its objects.
         for old, new, kind in ((nginx, larder, "larder"), (larder, nginx, "plain")):
             old.stop()
             new.start()
@@ -191,6 +201,8 @@ class PlainOwnersTest(ClusterTest):
             c.wait_master_ready()
             values.update(self.fill(c, kind))
             self.check(c, values)
+
+        # The volume never counted as foreign.
         self.assertNotIn("foreign", c.master.log_text())
         self.assertNotIn("ERROR", larder.log_text())
 
@@ -206,11 +218,15 @@ class PlainOwnersTest(ClusterTest):
         """The janitor waits for ten seconds after a claim, but a client's DELETE removes files at once."""
         c = self.nginx_cluster(volumes=2)
         self.fill(c, "v", 2)
+
+        # A delete while one volume is down leaves garbage on it.
         c.volumes[0].kill()
         self.expect(c.delete("/v/0"), 204)
         with racing():  # The janitor must not get to the garbage before the stop.
             c.volumes[0].start()
         c.master.stop()
+
+        # After the restart, a new delete takes effect at once, but the garbage stays for ten seconds.
         began = time.monotonic()
         with racing():  # The delete must come just after the claim.
             self.start_again(c)

@@ -66,12 +66,16 @@ class WrongIndexTest(OperatorTest):
         c = self.new_cluster(volumes=2, replicas=1, subvolumes=1, volume_options=["--sync", "none"])
         self.expect(c.put("/kept", "x"), 201)
         c.master.stop()
+
+        # Each of the 400 files on one volume has a tombstone on the other.
         stale, buried = c.volumes
         for i in range(400):
             path = file_path("/%s/%d" % ("k" * 150, i))
             self.expect(c.client.request("PUT", stale.url + path, b"x"), 201)
             self.expect(c.client.request("DELETE", buried.url + path, None,
                                          {"Larder-Tombstone": "1"}), 204)
+
+        # The rebuild brings none of them back.
         shutil.rmtree(c.path("index"))
         self.tool(c, 0, "rebuild", "--db", c.path("index"), "--volumes", ",".join(c.names()),
                   "--replicas", "1", "--subvolumes", "1")

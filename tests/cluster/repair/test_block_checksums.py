@@ -118,8 +118,12 @@ class RangeTest(ChecksumTest):
         key, data = self.bucket + "/large", DATA * 6
         self.ok(self.s3.put(key, data))
         self.path = next(path for path in files_of(c, key) if path.startswith(c.volumes[0].dir + "/"))
+
+        # The first download ends before the corrupt byte.
         flip_in_file(self.path, MIB // 2)
         self.assertLessEqual(len(self.received(c)), MIB // 2)
+
+        # The retry is redirected to another replica at once.
         retry = fetch("GET", self.volume_url(c, self.path), None, {"Range": "bytes=0-99"}, follow=False)
         if retry.status == 206:  # on a stalled machine, the repair may have come first
             with contextlib.suppress(FileNotFoundError):  # It was opened just before the quarantine.

@@ -53,17 +53,22 @@ class RequestTest(LateTest):
         first = Watch(c, "/nothing", read=False)
         since = int(first.fields["larder-sequence"])
         first.close()
+
+        # S3 serves and lists the object while its MD5 is pending.
         key = self.pending(c)
         self.ok(self.s3.put(key + "2", b"later"))
         self.has(key, WHOLE, {"etag": joined_etag(PARTS)})
         self.assertEqual(self.s3.get(key, {"Range": "bytes=-7"}).body, b"the end")
         self.assertEqual(text(self.s3.get(self.bucket), "Contents/ETag"), joined_etag(PARTS))
         self.assert_pending(c, key)
+
+        # A watch reports the real MD5, and keeps the events in order.
         watch = Watch(c, key, since=since)
         self.addCleanup(watch.close)
         poll("both events have arrived", 20 * SLOW, lambda: len(watch.events) == 2)
         self.assertEqual([(data["key"], '"%s"' % data["md5"]) for _, _, data in watch.events],
                          [(key, etag(WHOLE)), (key + "2", etag(b"later"))])
+
         unfinished.close()
         self.assert_finished(c, key)
 
@@ -82,12 +87,15 @@ class RequestTest(LateTest):
     def test_overwrite_and_delete(self):
         c = self.store(volumes=2)
         unfinished = self.postpone_md5s(c)
+
+        # Overwriting or deleting the object cancels its pending MD5.
         key = self.pending(c)
         self.ok(self.s3.put(key, b"small"))
         self.assertNotIn("md5_pending", c.record(key))
         self.pending(c, parts=[PART, PART])
         self.expect(self.s3.delete(key), 204)
         self.assertNotIn("md5_pending", self.work(c, key))
+
         # The object is replaced while its MD5 is being computed.
         self.pending(c, parts=[PART, PART])
         upload = self.upload(key, PARTS)
@@ -95,6 +103,7 @@ class RequestTest(LateTest):
             record = pool.submit(c.record, key)
             self.ok(self.s3.complete(key, upload, PARTS))
             self.assertIn('"%s"' % record.result()["md5"], (etag(PART * 2), etag(WHOLE)))
+
         unfinished.close()
         self.assert_finished(c, key)
 
@@ -104,11 +113,15 @@ class FailureTest(LateTest):
         c = self.store(volumes=2)
         self.postpone_md5s(c)
         key = self.pending(c)
+
+        # The MD5 is still pending after the master has been killed.
         busy = self.keep_busy(c.master)
         c.master.kill()
         with racing():  # The janitor postpones the MD5 only for a limited time.
             c.start_master()
         self.assert_pending(c, key)
+
+        # One replica is enough to compute it, but the work stays recorded until the other volume is back.
         c.volumes[0].kill()
         self.assertEqual(c.record(key)["md5"], MD5)
         self.assertIn("md5_pending", self.work(c, key))
@@ -119,6 +132,8 @@ class FailureTest(LateTest):
     def test_corrupt_and_lost_replicas(self):
         c = self.store(volumes=3, replicas=2)
         unfinished = self.postpone_md5s(c)
+
+        # No MD5 is computed from corrupt replicas, but one intact replica is enough.
         hopeless, corrupt = (self.pending(c, name) for name in ("hopeless", "corrupt"))
         for path in files_of(c, hopeless) + files_of(c, corrupt)[:1]:
             with open(path, "r+b") as file:
@@ -127,12 +142,16 @@ class FailureTest(LateTest):
         self.assertEqual(c.record(hopeless)["md5"], "")
         self.expect(self.s3.delete(hopeless), 204)
         self.assertEqual(c.record(corrupt)["md5"], MD5)
+
+        # The scrub leaves the MD5 of an intact object pending.
         intact = self.pending(c, "intact")
         self.tool(c, "scrub", "--wait")
         self.assert_pending(c, intact)
         unfinished.close()
         self.assert_finished(c, corrupt)
         self.assertEqual(c.record(intact)["md5"], MD5)
+
+        # The MD5 is also completed after a volume with a replica has been given up.
         unfinished = self.postpone_md5s(c, self.bucket + "/unfinished2")
         lost = self.pending(c, "lost")
         volume = c.volume_of(self.work(c, lost)["volumes"][0])
@@ -197,9 +216,12 @@ class FollowerTest(LateTest, MastersTest):
         poll("it accepts writes", 30 * SLOW, lambda: endpoint_of(follower).put("/ready").status == 200)
         leader.start()
         c.wait_master_ready()
+
         self.enter(follower)
         self.postpone_md5s(c)
         key = self.pending(c)
+
+        # A read at the follower gets the MD5 without waiting for the leader's janitor.
         began = time.monotonic()
         self.assertEqual(c.get_at(leader, key, follow=False).headers["content-md5"], MD5)
         self.assertLess(time.monotonic() - began, 12, "the follower did not ask the leader at once")

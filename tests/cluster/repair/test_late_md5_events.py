@@ -22,6 +22,8 @@ class ShardMoveTest(EventTest, ShardsTest):
         busy, moving = self.keep_busy(second), self.keys_of(2)
         uploads = [self.postpone_md5s(c, next(self.keys_of(1)))]
         requested, returning = keys = [self.pending(c, next(moving).rpartition("/")[2]) for _ in range(2)]
+
+        # The MD5s stay pending when the keys move to the new shard.
         second.start()
         c.wait_settled()
         uploads.append(self.postpone_md5s(c, next(moving)))
@@ -29,11 +31,13 @@ class ShardMoveTest(EventTest, ShardsTest):
             self.assertIn(key, c.own_keys(second))
             self.assertNotIn(key, c.own_keys(c.master))
             self.assert_pending_everywhere(c, key)
+
         # The new shard computes one MD5 for a request. The first shard's janitor computes the other.
         self.assertEqual(c.at(c.master, "HEAD", requested, query="relay").headers["content-md5"], MD5)
         c.remove(second)
         self.assertIn(returning, c.own_keys(c.master))
         self.assert_pending_everywhere(c, returning)
+
         busy.set()
         for upload in uploads:
             upload.close()
@@ -60,6 +64,8 @@ class LeaderChangeTest(EventTest, MastersTest):
         self.postpone_md5s(c)
         key = self.pending(c)
         c.catch_up()  # A new leader claims only the subvolumes that its health checks have seen.
+
+        # The leader dies before any replica has the MD5.
         old.kill()
         self.assertEqual(self.stored_md5s(c, key), [None, None])
         c.end_lease(old)
@@ -68,6 +74,7 @@ class LeaderChangeTest(EventTest, MastersTest):
         with racing():
             old.start()
         c.wait_master_ready()
+
         # The janitor of a new leader waits for ten seconds, so a request starts the computation here.
         self.assertEqual(c.get_at(old, key, follow=False).headers["content-md5"], MD5)
         self.assert_intact(c, key)

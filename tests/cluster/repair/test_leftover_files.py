@@ -16,12 +16,15 @@ class LeftoverFiles(RebuildTest):
         key = self.plain_bucket("/plain") + "/k?k?k?"
         name = base64.b64encode(key.encode()).decode()
         self.assertIn("/", name)
+
         self.ok(self.s3.put(key, b"old"))
         path = self.path_at(c, c.record(key)["volumes"][0], key)
         other_path = os.path.join(os.path.dirname(path), name)
         shutil.copy(other_path, c.path("old"))
         self.ok(self.s3.put(key, b"new"))
         c.settle()
+
+        # The old version returns under both names, and a rebuild still chooses the new version.
         for old in (path, other_path):
             os.makedirs(os.path.dirname(old), exist_ok=True)
             shutil.copy(c.path("old"), old)

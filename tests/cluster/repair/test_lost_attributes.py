@@ -75,6 +75,8 @@ class ReplicasTest(AttributesTest):
         c = self.cluster
         spoilers = {"flip": lambda path: flip_in_file(path, 5000), "cut": lambda path: os.truncate(path, 500),
                     "cut-late": lambda path: os.truncate(path, os.path.getsize(path) - 1)}
+
+        # Whichever way a replica is corrupt, a reader gets the right bytes.
         objects = []
         for data in (SMALL, LARGE):
             for how, spoil in spoilers.items():
@@ -85,6 +87,8 @@ class ReplicasTest(AttributesTest):
                     self.expect(response, 200, 206)
                     self.assertTrue(response.body == wanted, key)
                     objects.append((key, data))
+
+        # Every corrupt replica is then repaired.
         for key, data in objects:
             self.wait_repaired(c, key, data)
 
@@ -126,12 +130,16 @@ class SingleReplicaTest(AttributesTest):
                     lambda key: self.s3.copy(key, target), lambda key: self.s3.copy(key, target, **part),
                     lambda key: self.s3.copy(key, target, {"x-amz-copy-source-range": "bytes=0-9999"},
                                              **part))
+
+        # Every way of reading the only replica fails if it is corrupt, and no copy is created.
         for i, request in enumerate(requests):
             key, (path,) = self.stripped(c, "source%d" % i, LARGE)
             flip_in_file(path, 5000)
             response = request(key)
             self.assertTrue(response.status >= 500 or b"<Error>" in response.body[:200], (i, response.status))
         self.expect(self.s3.get(target), 404)
+
+        # An intact replica without attributes is still served.
         self.has(self.stripped(c, "intact", LARGE)[0], LARGE, HEADERS)
 
     def test_a_file_that_cannot_be_changed_is_verified(self):
@@ -191,16 +199,23 @@ class OtherStoresTest(AttributesTest):
                 with open(path, "wb") as file:
                     file.write(SMALL)
         minikeyvalue.write_index(c.path("index"), records)
+
         flip_in_file(paths[b"/corrupt"][0], 5000)
         os.truncate(paths[b"/truncated"][0], 500)
         start(c)
         poll("the master trusts its index", 30 * SLOW, lambda: c.get("/absent").status == 404)
+
+        # Readers get the right bytes, and the corrupt replicas are repaired.
         for key, (path, _) in paths.items():
             url = url_of(c, path).replace("+", "%2B")
             self.assertTrue(self.ok(fetch("GET", url, follow=True)).body == SMALL, key)
             poll("the replica is intact", 60 * SLOW, lambda path=path: holds(path, SMALL))
+
+        # A file gets attributes only if the index knows its MD5.
         self.assertEqual(attributes(paths[b"/a???"][0]), {"md5": md5(SMALL), "size": str(len(SMALL))})
         self.assertEqual(attributes(paths[b"/no-md5"][0]), {})
+
+        # The records remain as minikeyvalue wrote them.
         c.wait_idle()
         c.master.stop()
         self.assertEqual(minikeyvalue.read_index(c.path("index")), records)

@@ -69,11 +69,15 @@ class StaleReplicaTest(BackupTest):
                 self.expect(c.put(key, "old"), 201)
             c.wait_idle()
             path, _ = self.backup(c)
+
+            # One volume misses the delete, and keeps its replica.
             c.volumes[2].stop()
             self.soon(lambda c=c: c.delete("/deleted"), 204)
             self.lose_index(c)
             c.volumes[2].start()
             self.start_restored(c, path)
+
+            # The restored index does not serve that replica, because the other volumes have tombstones.
             self.wait_for_volumes(c, 3)
             self.assertEqual(self.patiently(lambda c=c: c.get("/kept"), 200).body, b"old")
             for query in "", "?relay":

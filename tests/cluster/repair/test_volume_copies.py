@@ -166,12 +166,16 @@ class RemoteTest(CopyTest):
         source, key = self.source(data), self.bucket + "/copy"
         flip_in_file(files_of(c, source)[0], 2 * MIB)
         self.addCleanup(self.end_repairs, c, source)
+
+        # Each range becomes a part with the right MD5, although one replica of the source is corrupt.
         upload, ranges = self.upload(key), [(7, 5 * MIB + 9), (6 * MIB, len(data))]
         for number, (start, end) in enumerate(ranges, 1):
             fields = {"x-amz-copy-source-range": "bytes=%d-%d" % (start, end - 1)}
             answer = self.despite_bad_replicas(c, lambda number=number, fields=fields: self.ok(
                 self.s3.copy(source, key, fields, uploadId=upload, partNumber=number)))
             self.assertEqual(text(answer, "ETag"), etag(data[start:end]))
+
+        # The parts form an object that can itself be copied.
         parts = [data[start:end] for start, end in ranges]
         self.ok(self.s3.complete(key, upload, parts))
         self.has(key, b"".join(parts))

@@ -64,11 +64,14 @@ class Fallbacks(DepositTest):
         c.start_master()
         self.use(c)
         self.await_deposits()
+
         distant = c.volumes[2]
         distant.pause()
         poll("the follower has given up on the zone", 30 * SLOW, lambda: any(
             (volume["name"], volume["state"]) == (distant.address, "down")
             for volume in c.admin("/admin/volumes", self.follower)["volumes"]), every=0.1)
+
+        # The follower makes no deposit, so the object still gets a replica in that zone.
         connection = self.held(self.object_key, BODY)
         distant.resume()
         with self.counting():

@@ -168,6 +168,8 @@ class Uploads(DepositTest):
         def refused(status, code, key=self.object_key, body=BODY, fields=None, s3=self.s3, **query):
             with self.subTest(code), s3.begin("PUT", key, body, fields, **query) as connection:
                 self.refused(connection.answer(), status, code)
+
+        # Each refusal arrives before the body is sent, and leaves the old object in place.
         self.ok(self.s3.put(self.object_key, b"old"))
         with self.counting():
             refused(403, "AccessDenied", s3=endpoint_of(self.follower, account=READER))
@@ -187,8 +189,11 @@ class Uploads(DepositTest):
                 connection = self.held(self.object_key, BODY, fields, **query)
                 meanwhile()
                 self.refused(self.finish(connection), status, code)
+
         upload = self.upload(self.object_key)
         deny = policy(statement("s3:PutObject", f"arn:aws:s3:::{self.bucket[1:]}/*", "Deny", Principal="*"))
+
+        # Each upload is refused because of a change that is made while its body is being sent.
         refused(412, "PreconditionFailed", lambda: self.s3.put(self.object_key, b"first"),
                 {"If-None-Match": "*"})
         refused(404, "NoSuchUpload", lambda: self.s3.delete(self.object_key, uploadId=upload),
@@ -202,16 +207,20 @@ class Uploads(DepositTest):
         """They leave nothing behind, and the next upload is deposited too."""
         body = PART[:MIB]
         with self.counting(adopted=1):
+            # A wrong digest, checksum or signature leaves no temporary file.
             for fields, code in digests(b"other"):
                 self.refused(self.s3.put(self.object_key, body, fields), 400, code)
             self.refused(self.s3.put(self.object_key, *with_trailer(body, crc32(b"other"))), 400, "BadDigest")
             self.refused(put_in_signed_chunks(Session.of(self.s3), self.object_key, body, "another secret"),
                          403, "SignatureDoesNotMatch")
             self.await_no_temporary_files()
+
+            # Neither does an abandoned upload.
             with self.held(self.object_key, body):
                 poll("the upload has begun", 30 * SLOW,
                      lambda: len(temporary_files(self.cluster.volumes)) >= 3)
             self.await_no_temporary_files()
+
             self.ok(self.s3.put(self.bucket + "/next", BODY))
         self.assertEqual((self.cluster.record(self.object_key), files_of(self.cluster, self.object_key)),
                          (None, []))
@@ -248,9 +257,12 @@ class Uploads(DepositTest):
                      *map(": ".join, headers.items()), *("S3-" + line for line in wrapped), "", ""]
             with Raw(self.leader.port, 60) as connection:
                 return connection.send("\r\n".join(lines).encode()).answer()
+
         self.ok(self.s3.put(self.object_key, b"old"))
         unknown = json.dumps({"id": "0" * 32, "age_ms": 0, "length": len(BODY),
                               "locations": self.cluster.record(self.object_key)["volumes"]})
+
+        # Unsigned, malformed, misused and unknown receipts are refused, and the object is unchanged.
         self.assertNotIn("x-amz-request-id", self.expect(send(unknown, signed=False), 401, 403, 404).headers)
         self.assertIn("malformed", text(self.expect(send("{}"), 400), "Message"))
         self.assertIn("only an upload", text(self.expect(send(unknown, method="DELETE"), 400), "Message"))
@@ -287,6 +299,7 @@ class Versions(DepositTest):
         self.patiently(lambda: self.s3.put("/locked", None, WITH_LOCK), 200)
         self.ok(self.s3.put("/locked", document(rule("app")), notification=""))
         fields, versions, events = {**FIELDS, MODE: "COMPLIANCE", UNTIL: EARLY, HOLD: "ON"}, {}, []
+
         # The second version's tags are too large for a file's attributes.
         for body, tags in (BODY, ["small"]), (PART[:MIB + 1], ["v" * 256] * 10):
             framed, framing = with_trailer(body, crc32(body))
@@ -297,8 +310,12 @@ class Versions(DepositTest):
             shown = versions[version] = self.shown(version)
             self.assertEqual(shown, {**shown, **fields, "md5": md5(body), "tags": tags, CRC: crc32(body)})
             events.append(("ObjectCreated:Put", version, len(body), md5(body)))
+
+        # Each deposit causes one event.
         self.assertEqual([(event.name, event.version, event.object["size"], event.object["eTag"])
                           for event in receiver.wait(2)], events)
+
+        # A rebuild recovers the metadata and the locks of both versions.
         self.verify()
         self.rebuild()
         for version, shown in versions.items():

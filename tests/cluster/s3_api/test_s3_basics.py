@@ -66,6 +66,8 @@ class BucketTest(S3Test):
     def test_settings_are_not_taken_for_the_thing(self):
         s3, b, key = self.s3, self.bucket, self.bucket + "/k"
         self.ok(s3.put(key, b"v"))
+
+        # A request for a setting, a range or a part never changes or deletes the object itself.
         for name in ("website", "encryption", "logging", "attributes"):
             for path in (b, key):
                 self.refused(s3.put(path, b"<x/>", **{name: ""}), 501, "NotImplemented")
@@ -76,9 +78,13 @@ class BucketTest(S3Test):
         self.refused(s3.put(key, b"w", partNumber=1), 404, "NoSuchUpload")
         self.refused(s3.delete(key, uploadId=""), 404, "NoSuchUpload")
         self.refused(s3.delete(key, versionId="3"), 400, "InvalidArgument")
+
+        # A request for a bucket's setting gets that setting, and not a listing.
         self.refused(s3.get(b, policy=""), 404, "NoSuchBucketPolicy")
         self.assertIn(b"<LocationConstraint", s3.get(b, location="").body)
         self.assertIn(b"<VersioningConfiguration", s3.get(b, versioning="").body)
+
+        # Setting an ACL does not overwrite the object either.
         for path in (b, key):
             self.ok(s3.put(path, self.ok(s3.get(path, acl="")).body, acl=""))
             self.ok(s3.put(path, None, {"x-amz-acl": "private"}, acl=""))
@@ -146,11 +152,15 @@ class BucketTest(S3Test):
         for name in (" a&b ", "c", "stays"):
             self.ok(s3.put(b + "/" + name, b"v"))
         names = [" a&b ", "c", "c"] + ["%01024d" % i for i in range(997)]
+
+        # A request is refused if it is malformed, has more than 1,000 keys or has a wrong digest.
         for body in (delete_document(["stays", *names]), delete_document(["stays"])[:-1], b"",
                      b"<!DOCTYPE Delete>" + delete_document(["stays"]), delete_document([""])):
             self.refused(s3.post(b, body, delete=""), 400, "MalformedXML")
         self.refused(s3.post(b, delete_document(["stays"]), {"Content-MD5": b64(bytes(16))},
                              delete=""), 400, "BadDigest")
+
+        # Every named key is reported as deleted, except in quiet mode.
         answer = self.ok(s3.post(b, delete_document(names), delete=""))
         self.assertCountEqual(texts(answer, "Deleted/Key"), names)
         answer = s3.post(b, delete_document(["c"], "<Quiet>true</Quiet>"), delete="")
@@ -191,9 +201,13 @@ class ValueTest(S3Test):
         self.refused(s3.get(key), 404, "NoSuchKey")
         self.refused(s3.put(key, b"v", {"If-Match": tag}), 404, "NoSuchKey")
         self.ok(s3.put(key, b"012345", {"If-None-Match": "*"}))
+
+        # A range is served unless it begins after the end.
         for asked, body in (("1-2", b"12"), ("4-", b"45"), ("-1", b"5"), ("0-99", b"012345")):
             self.assertEqual(self.expect(s3.get(key, {"Range": "bytes=" + asked}), 206).body, body)
         self.refused(s3.get(key, {"Range": "bytes=6-"}), 416, "InvalidRange")
+
+        # GET and CopyObject evaluate the same conditions, but a copy fails with 412 instead of 304.
         for name, value, status in (
                 ("Match", tag, 200), ("Match", tag[1:-1], 200), ("Match", "x", 412),
                 ("None-Match", tag, 304), ("None-Match", "x", 200), ("Modified-Since", PAST, 200),
@@ -202,9 +216,13 @@ class ValueTest(S3Test):
             self.expect(s3.get(key, {"If-" + name: value}), status)
             self.expect(s3.copy(key, key + "2", {"x-amz-copy-source-if-" + name: value}),
                         200 if status == 200 else 412)
+
+        # A PUT whose condition fails is refused before its body is sent.
         for fields in ({"If-None-Match": "*"}, {"If-None-Match": tag}, {"If-Match": "x"}):
             with s3.begin("PUT", key, b"v", {"Expect": "100-continue", **fields}) as connection:
                 self.refused(connection.answer(), 412, "PreconditionFailed")
+
+        # PUT and DELETE compare If-Match with the current ETag. An empty object has no valid range.
         self.ok(s3.put(key, b"", {"If-Match": tag}))
         self.refused(s3.get(key, {"Range": "bytes=0-"}), 416, "InvalidRange")
         self.refused(s3.delete(key, {"If-Match": tag}), 412, "PreconditionFailed")
@@ -253,10 +271,14 @@ class ValueTest(S3Test):
                   "x-amz-trailer": name, "x-amz-decoded-content-length": MIB,
                   "Content-Encoding": "gzip, aws-chunked",
                   "Content-MD5": b64(hashlib.md5(value).digest())}
+
+        # A truncated body is refused. A complete body may be wrapped in HTTP chunks as well.
         self.refused(s3.put(key, body[:-99], fields), 400, "IncompleteBody")
         self.ok(s3.put(key, b"%x\r\n%s\r\n0\r\n\r\n" % (len(body), body),
                        {**fields, "Transfer-Encoding": "chunked"}))
         self.has(key, value, {"content-encoding": "gzip", name: None})
+
+        # The checksum is returned on request, but not with a range.
         mode = {"x-amz-checksum-mode": "ENABLED"}
         self.assertEqual(s3.head(key, mode).headers[name], crc)
         self.assertNotIn(name, s3.get(key, {**mode, "Range": "bytes=1-2"}).headers)
@@ -301,6 +323,8 @@ class PauseTest(S3Test):
         values = {self.bucket + "/" + name: PART[:size] for name, size in (
             ("alone", MIB), ("new", MIB), ("small", 9), ("old", MIB))}
         self.ok(self.s3.put(self.bucket + "/old", b"before"))
+
+        # Uploads that have not sent their last byte do not block other writers.
         writers = {key: self.held(key, value, FIELDS) for key, value in values.items()}
         second = self.held(self.bucket + "/old", b"second")
         for key in list(values)[1:]:
@@ -308,9 +332,13 @@ class PauseTest(S3Test):
             self.has(key, b"between")
         self.ok(second.send(b"d").answer())
         self.has(self.bucket + "/old", b"second")
+
+        # They replace the other writers' objects when they finish.
         for key, value in values.items():
             self.assertEqual(self.ok(writers[key].send(value[-1:]).answer()).headers["etag"],
                              etag(value))
+
+        # The headers are those of the last writer, and no extra file remains.
         c.wait_idle()
         for key, value in values.items():
             self.has(key, value, {**FIELDS, "etag": etag(value)})
@@ -322,9 +350,12 @@ class PauseTest(S3Test):
         made, changed, deleted, left = keys = [self.bucket + "/%d" % i for i in range(4)]
         for key in (changed, deleted):
             self.ok(s3.put(key, b"before"))
+
         writers = [(self.held(made, value, {"If-None-Match": "*"}), 412),
                    (self.held(changed, value, {"If-Match": etag(b"before")}), 412),
                    (self.held(deleted, value), 503)]
+
+        # The keys change while the uploads are in progress, so none of the uploads replaces the newer object.
         with self.held(left, value):
             self.expect(s3.delete(deleted), 204)
             for key in keys:

@@ -89,6 +89,8 @@ class ChecksumTest(Checksums):
             wrong = checksum(algorithm, b"wrong")
             complete = functools.partial(self.s3.post, key, uploadId=upload)
             body = document(algorithm, sums)
+
+            # A wrong checksum, part, size or algorithm stores nothing, and keeps the upload.
             self.refused(complete(body, {header(algorithm): wrong}), 400, "BadDigest")
             self.refused(complete(document(algorithm, [sums[0], wrong])), 400, "InvalidPart")
             self.refused(complete(body, {"x-amz-mp-object-size": 7}), 400, "InvalidRequest")
@@ -98,6 +100,8 @@ class ChecksumTest(Checksums):
             listed = self.s3.get(key, uploadId=upload)
             self.assertEqual(texts(listed, "Part/Checksum" + algorithm), sums)
             self.assertEqual(text(listed, "ChecksumType"), kind)
+
+            # The right request can be repeated, but a repetition with a wrong checksum is still refused.
             for _ in range(2):
                 answer = complete(body, {header(algorithm): right,
                                          "x-amz-mp-object-size": len(WHOLE)})
@@ -120,18 +124,26 @@ class ChecksumTest(Checksums):
     def test_copies(self):
         s3, source, key = self.s3, self.bucket + "/source", self.bucket + "/copy"
         self.ok(s3.put(source, b"value", {header("CRC32"): checksum("CRC32", b"value")}))
+
+        # A copy with a wrong checksum is not stored.
         self.refused(s3.copy(source, key, {header("CRC32"): "AAAAAA=="}), 400, "BadDigest")
         self.expect(s3.head(key), 404)
+
+        # A copy keeps the source's checksum, or gets one with the requested algorithm.
         for algorithm, fields in (("CRC32", {}), ("SHA1", {"x-amz-checksum-algorithm": "SHA1"})):
             answer = self.ok(s3.copy(source, key, fields))
             self.assertEqual(text(answer, "Checksum" + algorithm), checksum(algorithm, b"value"))
             self.has_checksum(key, algorithm, checksum(algorithm, b"value"))
+
+        # A copied part gets the checksum of its range.
         upload = self.upload(key, (), {"x-amz-checksum-algorithm": "SHA256"})
         answer = s3.copy(source, key, {"x-amz-copy-source-range": "bytes=1-3"}, uploadId=upload,
                          partNumber=1)
         self.assertEqual(text(self.ok(answer), "ChecksumSHA256"), checksum("SHA256", b"alu"))
         self.ok(s3.complete(key, upload, [b"alu"]))
         self.has_checksum(key, "SHA256", composite("SHA256", [b"alu"]))
+
+        # A copy of a multipart object gets a checksum of its content instead of the composite checksum.
         self.ok(s3.copy(key, source))
         self.has_checksum(source, "SHA256", checksum("SHA256", b"alu"))
 
@@ -139,6 +151,8 @@ class ChecksumTest(Checksums):
         s3, key, source = self.s3, self.bucket + "/k", self.bucket + "/source"
         self.ok(s3.put(source, b"v"))
         upload = self.upload(key, [b"v"])
+
+        # Every kind of write refuses an unknown algorithm, or a trailer that cannot arrive.
         for fields in ({header("XXHASH64"): "AAAAAAAAAAA="}, {"x-amz-checksum-algorithm": "NEW"},
                        {"x-amz-trailer": header("CRC32")}):
             for answer in (s3.put(key, b"v", fields), s3.copy(source, key, fields),
@@ -148,6 +162,8 @@ class ChecksumTest(Checksums):
                            s3.complete(key, upload, [b"v"], fields),
                            s3.post(self.bucket, delete_document(["source"]), fields, delete="")):
                 self.expect(answer, 400)
+
+        # A trailer is verified even if it was not announced.
         unannounced = b"1\r\nv\r\n0\r\nx-amz-checksum-crc32:AAAAAA==\r\n\r\n"
         self.refused(s3.put(key, unannounced, STREAMING), 400, "BadDigest")
         self.assertEqual(texts(s3.get(self.bucket), "Contents/Key"), ["source"])
@@ -174,6 +190,7 @@ class RebuildTest(Checksums):
         c = self.store()
         name, value = header("SHA256"), checksum("SHA256", b"data")
         data, trailer = b"4\r\ndata\r\n", ("0\r\n%s:%s\r\n\r\n" % (name, value)).encode()
+
         uploads = []
         for size in range(10, 500, 40):
             key, stored = "%s/%d" % (self.bucket, size), {"x-amz-meta-pad": "p" * size}
@@ -183,6 +200,8 @@ class RebuildTest(Checksums):
             self.addCleanup(connection.close)
             self.expect(connection.answer(), 100)
             uploads.append((key, stored, connection.send(data)))
+
+        # The trailers arrive later, and both the headers and the checksum are stored intact.
         for key, stored, connection in uploads:
             self.soon(lambda k=key: c.request("UNLINK", k), 404)  # It is 409 until the PUT gives way.
             self.ok(connection.send(trailer).answer("PUT"))
@@ -201,6 +220,8 @@ class RebuildTest(Checksums):
                                             "x-amz-decoded-content-length": len(value),
                                             "x-amz-meta-owner": "ann"}))
             self.has_checksum(key, "CRC32", checksum("CRC32", value))
+
+        # A rebuild recovers the checksums, whatever the size of the object.
         self.rebuild(c)
         for key, value in values.items():
             self.has(key, value, {"x-amz-meta-owner": "ann"})

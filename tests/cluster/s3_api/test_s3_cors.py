@@ -54,16 +54,22 @@ class Rules(CorsTest):
     def test_preflight_requests(self):
         self.ok(self.configure(rule("https://*.test", "PUT", AllowedHeader="x-amz-*", MaxAgeSeconds=30),
                                rule("*", "GET", "HEAD")))
+
+        # A preflight request gets what the matching rule allows.
         self.assertEqual(granted(self.ok(self.preflight(APP, "PUT", "X-Amz-Date, x-amz-acl", Signature="x"))),
                          {"allow-origin": APP, "allow-methods": "PUT", "allow-credentials": "true",
                           "allow-headers": "X-Amz-Date, x-amz-acl", "max-age": "30"})
         self.assertEqual(granted(self.ok(self.preflight("null", "GET"))),
                          {"allow-origin": "*", "allow-methods": "GET, HEAD"})
+
+        # An origin, method or header that no rule allows is refused.
         for request in ((APP + ".other", "PUT"), (APP, "DELETE"), (APP, "PUT", "x-amz-date,range"),
                         (APP, "GET", "range")):
             answer = self.preflight(*request)
             self.refused(answer, 403, "AccessForbidden")
             self.assertEqual(granted(answer), {})
+
+        # A request without an origin or a method is malformed.
         for request in ((None, "GET"), (APP, None)):
             self.refused(self.preflight(*request), 400, "BadRequest")
 

@@ -7,11 +7,15 @@ class RefusalTest(S3Test):
 
     def test_conditional_deletes(self):
         s3, key = self.s3, self.bucket + "/k"
+
+        # DeleteObject fails if the key is absent or its condition is false.
         for tag in ("*", etag(b"v")):
             self.refused(s3.delete(key, {"If-Match": tag}), 404, "NoSuchKey")
         self.ok(s3.put(key, b"v"))
         self.refused(s3.delete(key, {"If-Unmodified-Since": "Sat, 01 Jan 2000 00:00:00 GMT"}), 412,
                      "PreconditionFailed")
+
+        # DeleteObjects reports a failed condition per key, and deletes the key only if the ETag matches.
         tag = "<ETag>%s</ETag>" % etag(b"v")
         for condition, codes in (("<ETag>other</ETag>", ["PreconditionFailed"]),
                                  ("<Size>2</Size>", ["PreconditionFailed"]),

@@ -97,12 +97,17 @@ class Forms(FormTest):
     def test_acls_and_bucket_policies(self):
         anonymous = endpoint_of(self.cluster.master)
         self.bucket += "-open"
+
+        # The bucket's ACL decides whether an unsigned form is accepted, and the form can set the object's
+        # ACL.
         self.ok(self.s3.put(self.bucket, None, {"x-amz-acl": "public-read-write",
                                                 "x-amz-object-ownership": "ObjectWriter"}))
         self.expect(self.submit({"key": "k", "acl": "public-read"}), 204)
         self.ok(self.s3.put(self.bucket, None, {"x-amz-acl": "private"}, acl=""))
         self.refused(self.submit({"key": "k"}), 403, "AccessDenied")
         self.assertEqual(self.ok(anonymous.get(self.bucket + "/k")).body, b"content")
+
+        # A policy can allow an unsigned form, and deny a signed one.
         statements = [{"Effect": effect, "Principal": "*", "Action": "s3:PutObject",
                        "Resource": "arn:aws:s3:::%s/%s/*" % (self.bucket[1:], effect)}
                       for effect in ("Allow", "Deny")]
@@ -232,11 +237,14 @@ class Forwarded(FormTest, ShardsTest):
         follower.argv += ["--s3", str(free_port())]
         follower.start()
         poll("it serves", 30 * SLOW, lambda: endpoint_of(follower).put("/ready").status == 200)
+
         # Until its first heartbeat, it may forward to a follower of shard 1. When it then learns who leads
         # that shard, it fails the requests in progress with 503, as after a change of leader.
         poll("it knows the leader of shard 1", 30 * SLOW, lambda: store.at(
             follower, "GET", store.key_of(leader), follow=False).headers.get("location", "").startswith(
                 leader.url + "/"))
+
+        # The form's redirect, status and size limits apply on both shards.
         self.enter(follower)
         for shard in (1, 2):
             key = next(k for k in map("k{}".format, range(99))

@@ -27,10 +27,14 @@ class PlainTest(S3Test):
         c = self.store(volumes=1)
         self.expect(c.put("/p/a", "value", Content_Type="a/b", Cache_Control="no-cache"), 201)
         self.expect(c.put("/p/empty", ""), 411)
+
+        # A native copy needs an existing source that is not internal, and does not overwrite.
         for key, source, status in (("/p/d/b", "/p/a", 201), ("/p/d/b", "/p/a", 403),
                                     ("/p/c", "/p/none", 404), ("/p/c", "", 400),
                                     ("/p/c", "/admin/s3/b" + self.bucket, 400)):
             self.expect(c.request("PUT", key, query="from=" + source), status)
+
+        # A relayed GET returns the copied headers, and supports conditions and ranges.
         self.expect(c.request("GET", "/p/d/b", follow=False), 302)
         answer = self.ok(c.request("GET", "/p/d/b", query="relay", follow=False))
         self.assertEqual([answer.headers[n] for n in ("content-type", "cache-control")],
@@ -38,6 +42,8 @@ class PlainTest(S3Test):
         self.expect(c.request("GET", "/p/a", None, {"If-None-Match": answer.headers["etag"]},
                               "relay"), 304)
         self.assertEqual(c.request("GET", "/p/a", None, {"Range": "bytes=-2"}, "relay").body, b"ue")
+
+        # A listing with sizes supports pages and folders.
         page = c.list("/p/", "list&sizes", delimiter="/", limit=1)
         self.assertEqual([(v["key"], v["size"], v["md5"]) for v in page["values"]],
                          [("/p/a", 5, md5(b"value"))])
@@ -48,10 +54,15 @@ class PlainTest(S3Test):
         c = self.store("--relay", "--cors", "https://app.example/", "--no-md5sum", volumes=1)
         key = self.bucket + "/k"
         self.expect(c.put(key, "value"), 201)
+
+        # With --relay, a client gets a redirect only if it asks for one.
         self.assertEqual(c.request("GET", key, follow=False).body, b"value")
         self.expect(c.request("GET", key, query="redirect", follow=False), 302)
+
         # The hyphen keeps clients from taking it for an MD5.
         self.assertIn("-", self.s3.head(key).headers["etag"])
+
+        # Both APIs allow only the exact origin of --cors.
         for endpoint in (c, self.s3):
             for origin, allowed in (("https://app.example", True), ("https://app.exam", False)):
                 for method in ("OPTIONS", "GET"):

@@ -21,15 +21,21 @@ class UploadTest(S3Test):
         upload = self.upload(key, [*parts[:2], b"sent again", b"not named"], FIELDS)
         self.ok(s3.put(key, parts[2], uploadId=upload, partNumber=3))
         self.assertEqual(texts(s3.get(self.bucket), "Contents"), [])
+
+        # Concurrent and repeated completions succeed, but only with the same parts.
         with ThreadPoolExecutor(3) as pool:
             answers = list(pool.map(lambda _: s3.complete(key, upload, parts), range(3)))
         self.wait_no_uploads(self.cluster)
         for answer in (*answers, s3.complete(key, upload, parts, {"If-None-Match": "*"})):
             self.assertEqual(text(self.ok(answer), "ETag"), joined_etag(parts))
         self.refused(s3.complete(key, upload, parts[:1]), 404, "NoSuchUpload")
+
+        # The object is complete, and its parts did not pass through the master.
         self.has(key, b"".join(parts), {**FIELDS, "etag": joined_etag(parts)})
         self.assertEqual(text(s3.get(self.bucket), "Contents/ETag"), joined_etag(parts))
         self.assertNotIn("parts-through-master", self.cluster.master.log_text())
+
+        # Each part can be read by its number, and its size is listed.
         for number, part in enumerate(parts, 1):
             answer = self.expect(s3.get(key, partNumber=number), 206)
             self.assertEqual((etag(answer.body), answer.headers["x-amz-mp-parts-count"]),
@@ -39,6 +45,8 @@ class UploadTest(S3Test):
         told = s3.get(key, {"x-amz-object-attributes": "ObjectParts",
                             "x-amz-part-number-marker": 1}, attributes="")
         self.assertEqual(texts(told, "ObjectParts/Part/Size"), [str(len(PART)), "7"])
+
+        # An object from a plain PUT has only part 1.
         self.ok(s3.put(key, b"v", {"If-Match": joined_etag(parts)}))
         self.assertEqual(s3.get(key, partNumber=1).body, b"v")
         self.refused(s3.get(key, partNumber=2), 400, "InvalidPart")
@@ -46,6 +54,8 @@ class UploadTest(S3Test):
     def test_refusals_and_abort(self):
         s3, key = self.s3, self.bucket + "/k"
         upload = self.upload(key, [b"a", b"b"])
+
+        # Invalid parts, a wrong key and a failed condition are refused.
         for parts, code in (([], "MalformedXML"), ([(1, b"x")], "InvalidPart"),
                             ([(3, b"a")], "InvalidPart"),
                             ([(2, b"b"), (1, b"a")], "InvalidPartOrder"),
@@ -58,6 +68,8 @@ class UploadTest(S3Test):
         self.put_in_parts(key, [b""])
         self.refused(s3.complete(key, upload, [b"a"], {"If-None-Match": "*"}), 412,
                      "PreconditionFailed")
+
+        # An abort can be repeated. It ends the upload even for a part that is still arriving.
         late = self.held(key, b"late", uploadId=upload, partNumber=3)
         self.expect(s3.delete(key, uploadId=upload), 204)
         self.wait_no_uploads(self.cluster)
@@ -133,6 +145,8 @@ class FailureTest(S3Test):
     def test_damaged_parts_and_a_volume_down(self):
         c = self.store()
         key = self.bucket + "/k"
+
+        # One intact replica of each part is enough.
         for damaged in (1, 2):
             upload = self.upload(key, PARTS)
             for path in self.part_files(c, key, upload, 2)[:damaged]:
@@ -140,11 +154,15 @@ class FailureTest(S3Test):
             poll("it is completed", 20 * SLOW,
                  lambda u=upload: self.s3.complete(key, u, PARTS).status == 200)
             self.has(key, WHOLE)
+
+        # If all replicas of a part are corrupt, the completion fails and the old object remains.
         upload = self.upload(key, [b"all damaged"])
         for path in self.part_files(c, key, upload, 1):
             damage(path)
         self.refused(self.s3.complete(key, upload, [b"all damaged"]), 400, "InvalidPart")
         self.has(key, WHOLE)
+
+        # An upload can be completed while a volume is down.
         upload = self.upload(key, [b"on two"])
         c.volumes[0].kill()
         self.ok(self.s3.complete(key, upload, [b"on two"]))

@@ -11,6 +11,8 @@ class RightsTest(S3Test):
         c = self.store(*credentials(self), "--s3-domain", "s3.example", account=ROOT, volumes=1)
         key = self.bucket + "/a +ä//../b"
         self.ok(self.s3.put(key, b"v", expires=600))
+
+        # A missing, wrong or expired signature neither reads nor deletes the object.
         for options, expires, code in (
                 ({}, None, "AccessDenied"),
                 ({"account": ("root", "wrong")}, None, "SignatureDoesNotMatch"),
@@ -23,16 +25,22 @@ class RightsTest(S3Test):
                 answer = endpoint_of(c.master, **options).request(method, key, expires=expires)
                 self.refused(answer, 403, code)
         self.has(key, b"v")
+
+        # A signature also works with the bucket in the host name.
         self.ok(endpoint_of(c.master, account=ROOT, host=self.bucket[1:] + ".s3.example").get("/"))
 
     def test_prefixes(self):
         c = self.store(*credentials(self), account=ROOT, volumes=1)
         ann, reader = endpoint_of(c.master, account=ANN), endpoint_of(c.master, account=READER)
         hers, his = "/home/ann/k", "/home/bob/k"
+
+        # Ann cannot create the bucket, but can work in her folder once the bucket exists.
         self.refused(ann.put("/home"), 403, "AccessDenied")
         for answer in (self.s3.put("/home"), self.s3.put(his, b"his"), ann.put("/home"),
                        ann.put(hers, b"hers"), ann.get("/home", prefix="ann/"), reader.get(his)):
             self.ok(answer)
+
+        # No operation reaches beyond her folder, and a reader cannot write.
         upload = self.upload(his, [b"v"])
         for answer in (
                 ann.get(his), ann.get(his, attributes=""), ann.get(his, acl=""), ann.put(his, b""),
@@ -43,9 +51,13 @@ class RightsTest(S3Test):
                 ann.complete(his, upload, [b"v"]), ann.delete(his, uploadId=upload),
                 reader.put(his, b""), reader.post(his, uploads=""), reader.put("/new")):
             self.refused(answer, 403, "AccessDenied")
+
+        # ".." does not leave the folder, and listings show only what she may read.
         self.refused(ann.get("/home/ann/../bob/k"), 404, "NoSuchKey")
         self.assertEqual(texts(ann.get("/"), "Buckets/Bucket/Name"), ["home"])
         self.assertEqual(texts(ann.get("/home", prefix="ann/", marker="b"), "Contents"), [])
+
+        # DeleteObjects checks each key.
         answer = ann.post("/home", delete_document(["bob/k", "ann/k"]), delete="")
         self.assertEqual([texts(answer, e) for e in ("Deleted/Key", "Error/Key", "Error/Code")],
                          [["ann/k"], ["bob/k"], ["AccessDenied"]])
@@ -57,6 +69,8 @@ class RightsTest(S3Test):
         upload = self.upload(key, [b"first"])
         self.ok(s3.put(key, b"w", uploadId=upload, partNumber=1))
         self.put_in_parts(key, [b"v"])
+
+        # S3 can neither overwrite nor delete the object, and cannot exceed --max-value.
         for answer in (s3.put(key, b"w"), s3.post(key, uploads=""), s3.delete(key),
                        s3.complete(key, upload, [b"w"])):
             self.refused(answer, 403, "AccessDenied")
@@ -64,6 +78,8 @@ class RightsTest(S3Test):
         self.assertEqual(text(answer, "Error/Code"), "AccessDenied")
         self.refused(s3.put(key + "2", bytes(1001)), 400, "EntityTooLarge")
         self.has(key, b"v")
+
+        # An upload can still be aborted, and an unlinked object does not keep its bucket from being deleted.
         self.expect(s3.delete(key, uploadId=upload), 204)
         self.wait_no_uploads(c)
         self.soon(lambda: c.request("UNLINK", key), 204)
@@ -80,6 +96,9 @@ class SeveralMastersTest(S3Test, MastersTest):
         for master in c.masters:
             self.enter(master, account=ROOT)
             s3, key = self.s3, self.bucket + "/a +ä//../b"
+
+            # Objects of any size are stored with the largest number of headers, and invalid writes are
+            # refused.
             for value in (b"", b"v", PART):
                 self.assertEqual(self.ok(s3.put(key, value, most)).headers["etag"], etag(value))
                 self.has(key, value, most)
@@ -90,6 +109,8 @@ class SeveralMastersTest(S3Test, MastersTest):
                 answer = connection.answer()
                 self.refused(connection.answer() if answer.status == 100 else answer, 404,
                              "NoSuchBucket")
+
+            # An abandoned upload does not block the key, and the other kinds of write work too.
             self.held(key, PART).close()
             self.ok(s3.put(key, b"1\r\nv\r\n0\r\n\r\n", {"Transfer-Encoding": "chunked"},
                            expires=600))
@@ -99,6 +120,8 @@ class SeveralMastersTest(S3Test, MastersTest):
             self.assertEqual(texts(answer, "Deleted/Key"), ["copy"])
             self.put_in_parts(key, [b"joined"])
             self.expect(s3.delete(key), 204)
+
+        # An upload can be completed after one master has stopped.
         upload = self.upload(key, [b"goes on"])
         c.masters[0].stop()
         poll("the other master writes", 30 * SLOW, every=0.1, condition=lambda: self.expect(

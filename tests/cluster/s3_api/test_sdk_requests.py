@@ -243,10 +243,12 @@ class SdkRequests(S3Test):
             with self.subTest(name):
                 self.bucket = "/" + name
                 bucket = self.bucket + "/" if self.sdk is JAVASCRIPT else self.bucket
+
                 self.send("CreateBucket", "PUT", bucket, b"")
                 self.objects(self.bucket + "/k")
                 self.listings_and_deletes(bucket)
                 self.transfers(self.bucket + "/large")
+
                 presigned = self.presigned_v2 if name.startswith("boto3") else self.presigned_v4
                 presigned("PUT", self.bucket + "/presigned", VALUE)
                 self.assertTrue(presigned("GET", self.bucket + "/presigned").body == VALUE)

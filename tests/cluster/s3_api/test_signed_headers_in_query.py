@@ -27,6 +27,8 @@ class QueryTest(S3Test):
         key = self.bucket + "/k"
         self.ok(self.s3.put(self.bucket, ENABLE_ACLS, ownershipControls=""))
         head = self.presigned(self.s3, key, HEADERS)
+
+        # Changing, removing, repeating or adding a value makes the request fail.
         for old, new in ((b"=public-read", b"=private"), (b"&x-amz-acl=public-read", b""),
                          (b"&x-amz-acl=", b"&x-amz-%61cl="), (b"&x-amz-acl=", b"&X-Amz-Acl="),
                          (b"?", b"?x-amz-acl=private&"), (b"?", b"?x-amz-meta-more=1&"),
@@ -36,6 +38,8 @@ class QueryTest(S3Test):
             self.assertIn(old, head)
             self.expect(self.send(head.replace(old, new)), 400, 403)
         self.expect(self.s3.get(key), 404)
+
+        # The original request sets the metadata and makes the object public.
         self.ok(self.send(head))
         self.has(key, b"", {"x-amz-meta-owner": "Ann B+C"})
         self.ok(S3(self.s3.port).get(key))

@@ -48,12 +48,16 @@ class Requests(LockTest):
             self.upload(self.object_key)
         self.ok(self.s3.put(self.bucket, configuration("<Mode>COMPLIANCE</Mode><Days>1</Days>"),
                             object_lock=""))
+
+        # The upload finishes while DeleteBucket is aborting the multipart uploads.
         writing = self.held(self.object_key, b"value")
         with ThreadPoolExecutor() as pool:
             deletion = pool.submit(endpoint_of(self.cluster.master).delete, self.bucket)
             while not deletion.done() and len(texts(self.s3.get(self.bucket, uploads=""), "Upload")) == 60:
                 pass
             written = writing.send(b"e").answer()
+
+        # Either request may win, but a stored object is always locked.
         if written.status == 200:
             self.refused(deletion.result(), 409, "BucketNotEmpty")
             self.assertEqual(text(self.s3.get(self.bucket, object_lock=""), "ObjectLockEnabled"), "Enabled")
@@ -98,8 +102,12 @@ class Requests(LockTest):
     def test_default_retention(self):
         self.ok(self.s3.put(self.bucket, configuration("<Mode>COMPLIANCE</Mode><Days>2</Days>"),
                             object_lock=""))
+
+        # A request's own lock takes precedence over the default.
         self.put({MODE: "GOVERNANCE", UNTIL: EARLY, HOLD: "ON"})
         self.assertEqual(self.lock_of(self.object_key), ("GOVERNANCE", EARLY, "ON"))
+
+        # Every other kind of write gets the default, and cannot avoid it with an internal header.
         self.ok(self.s3.put(self.object_key + "-s3", b"value"))
         self.ok(self.s3.copy(self.object_key, self.object_key + "-copy"))
         self.put_in_parts(self.object_key + "-parts", [b"part"])
@@ -112,6 +120,8 @@ class Requests(LockTest):
             self.assertEqual((mode, hold), ("COMPLIANCE", None), name)
             self.assertAlmostEqual(seconds_of(until),
                                    time.time() + 2 * 86400, delta=600)
+
+        # A multipart upload can have its own lock, and a delete marker has none.
         self.put_in_parts(self.object_key, [b"part"], {MODE: "GOVERNANCE", UNTIL: LATE, HOLD: "ON"})
         self.assertEqual(self.lock_of(self.object_key), ("GOVERNANCE", LATE, "ON"))
         marker = self.s3.delete(self.object_key).headers["x-amz-version-id"]
@@ -128,16 +138,23 @@ class Stores(LockTest, ShardsTest):
         stamped, changed, unlocked = (self.put({MODE: "GOVERNANCE", UNTIL: EARLY}) for _ in range(3))
         self.ok(self.retain("COMPLIANCE", LATE, BYPASS, versionId=changed))
         self.ok(self.retain(None, None, BYPASS, versionId=unlocked))
+
         c.master.kill()
         shutil.rmtree(c.path("index"))
         done = c.larder("rebuild", "--db", c.path("index"), "--replicas", "1", "--subvolumes", "2",
                         "--volumes", c.names()[0], master=False)
         self.assertEqual(done.returncode, 0, done)
         c.start_master()
+
+        # The rebuilt index knows which versions are locked and which were released.
         self.is_locked(stamped)
         self.expect(self.s3.delete(self.object_key, versionId=unlocked), 204)
+
+        # A lock holds while its volume is offline.
         c.volumes[0].stop()
         self.denied(self.s3.delete(self.object_key, BYPASS, versionId=changed))
+
+        # The changed retention has survived.
         c.volumes[0].start()
         poll("the volume is back", 20 * SLOW, lambda: self.s3.get(self.object_key).status == 200)
         self.assertEqual(self.lock_of(self.object_key), ("COMPLIANCE", LATE, None))
@@ -181,6 +198,8 @@ class Stores(LockTest, ShardsTest):
             versions[self.object_key] = self.put()
             self.ok(self.retain("GOVERNANCE", EARLY))
             self.put()
+
+        # The locks still hold, and can be changed, after a second shard has joined.
         store.join([])
         for self.object_key, version in versions.items():
             self.is_locked(version)

@@ -141,6 +141,8 @@ class Recovery(TagsTest, ShardsTest):
         for key in keys:
             self.ok(self.s3.put(key, b"value"))
             self.tag(key, {"before": key})
+
+        # After a shard has joined, the tags are intact, and can be changed, copied and set by an upload.
         store.join([])
         for key in keys:
             self.has_tags(key, {"before": key})

@@ -81,12 +81,16 @@ class Batches(HistoryTest, NotificationTest):
         self.ok(self.s3.put(self.bucket + "/k", b"<LegalHold><Status>ON</Status></LegalHold>", versionId=held,
                             **{"legal-hold": ""}))
         self.delete("k", [missing])
+
+        # Only the held version and the version with a wrong ETag fail. Missing and repeated versions succeed.
         deleted, errors = self.delete("k", [*versions[::-1], versions[3]],
                                       {changed: md5(b"other"), versions[8]: md5(b"8")})
         self.assertEqual(errors, {held: "AccessDenied", changed: "PreconditionFailed"})
         gone = [version for version in versions if version not in errors]
         self.assertCountEqual(deleted, [*gone, versions[3]])
         self.assert_histories()
+
+        # Each deleted version causes exactly one event.
         self.assertCountEqual([event.version for event in self.all_events(c.master)], gone)
 
     def test_protect_follows_the_order_of_the_request(self):

@@ -121,6 +121,8 @@ class RepairTest(JobTest, LateTest):
         self.tag(keys[0])
         self.set_versioning("Suspended")
         self.write(keys[1], None)
+
+        # One volume is lost, and another is drained.
         lost, drained, *others = c.volumes
         lost.kill()
         self.tool(c, "remove-volume", "--lost", lost.address)
@@ -130,6 +132,8 @@ class RepairTest(JobTest, LateTest):
             "POST", c.url + "/admin/remove-volume", drained.url.encode()).status == 200)
         self.assertEqual(c.files(drained), [])
         drained.stop()
+
+        # The remaining volumes have every version and the tags.
         self.wait_replicas(c, others)
         self.assert_histories()
         self.assert_tagged(keys[0])
@@ -137,6 +141,8 @@ class RepairTest(JobTest, LateTest):
     def test_the_tombstone_of_a_version_spares_the_null_version(self):
         c = self.store(*FAST, volumes=2, replicas=2)
         (key,) = self.fill(1)
+
+        # Deleting versions while a volume is down leaves tombstones.
         c.volumes[0].stop()
         for version in list(self.histories[key])[1:]:
             self.expect(self.s3.delete(key, versionId=version), 204)
@@ -145,6 +151,8 @@ class RepairTest(JobTest, LateTest):
         tombstones = [name for folder, _, names in os.walk(c.volumes[1].dir) for name in names
                       if "/tombstones/" in folder]
         self.assertEqual(len(tombstones), 3)
+
+        # The null version survives the volume's return.
         c.volumes[0].start()
         c.wait_idle()
         self.wait_replicas(c)
@@ -160,8 +168,12 @@ class RepairTest(JobTest, LateTest):
             versions.append(self.note(key, self.put_in_parts(key, PARTS), WHOLE))
             self.assert_pending(c, key)
             self.write(key, b"newer")
+
+        # A request for a noncurrent version gets its MD5.
         response = c.request("GET", keys[0], query="versionId=" + versions[0], follow=False)
         self.assertEqual(response.headers["content-md5"], MD5)
+
+        # The other version's MD5 is completed in the background, on every replica.
         unfinished.close()
         c.wait_idle()
         for path in files_by_version(c, keys[1])[versions[1]]:
@@ -183,10 +195,13 @@ class LeaderTest(JobTest, MastersTest):
         old = c.writer()
         self.enter(old)
         keys = self.fill(2)
+
         old.stop()
         leader = c.writer()
         c.wait_master_ready()
         self.s3 = endpoint_of(leader)
+
+        # The new leader can add a version and remove a delete marker.
         self.write(keys[0], b"from the new leader")
         marker, _ = self.histories[keys[1]].popitem()
         self.expect(self.s3.delete(keys[1], versionId=marker), 204)

@@ -27,6 +27,8 @@ class VolumeTest(ClusterTest):
                                        request("PUT", "/a/2", large), request("PUT", "/a/3", b"")])
         self.assertEqual([(r.status, r.headers["content-md5"]) for r in stored],
                          [(201, md5(b"one")), (201, md5(large)), (201, md5(b""))])
+
+        # Reads in a batch get the same headers and bodies as single requests.
         reads = [("/a/1", {}), ("/a/2", {}), ("/a/3", {}), ("/a/2", {"Range": "bytes=5-9999"}),
                  ("/a/1", {"If-None-Match": f'"{md5(b"one")}"'}), ("/a/4", {})]
         for _ in range(2):  # The second time, the server has restarted and must verify the files.
@@ -38,6 +40,8 @@ class VolumeTest(ClusterTest):
                 self.assertEqual((response.headers, response.body), (alone.headers, alone.body))
             volume.stop()
             volume.start()
+
+        # Deletes in a batch remove only their own files.
         deleted = batches.send(volume, [request("DELETE", f"/a/{n}") for n in (1, 2, 4)])
         self.assertEqual(statuses(deleted), [204, 204, 404])
         self.assertEqual(self.store.files(volume), ["a/3"])
@@ -56,6 +60,8 @@ class VolumeTest(ClusterTest):
             self.expect(fetch("PUT", f"{volume.url}/{name}", bytes(size)), 201)
         volume.stop()
         volume.start()
+
+        # A status of None means that the batch has no response for the request.
         cases = [(request("PUT", "/bad", b"x", {"Content-MD5": md5(b"y")}), 422),
                  (request("PUT", "/../bad", b"x"), 400),
                  (request("PUT", "/bad", b"cut off")[:-1], 400),
@@ -72,6 +78,8 @@ class VolumeTest(ClusterTest):
                  (b"not HTTP\r\n\r\n", 400),
                  (b"GET /unfinished", None),
                  (b"", None)]
+
+        # Each bad request is followed by a good one, and only the good ones store a file.
         requests = []
         for number, (bad, _) in enumerate(cases):
             requests += [bad, request("PUT", f"/good{number}", b"good")]
@@ -127,6 +135,8 @@ class VolumeTest(ClusterTest):
         self.expect(fetch("PUT", volume.url + "/a", b"x"), 201)
         for _ in range(100):  # Each takes 4 MiB of the 64 MiB and must return it.
             self.expect(fetch("POST", volume.url + "/admin/batch", reads), 200)
+
+        # Unfinished batches use up the budget. Further batches then get 503, but single requests still work.
         unfinished = []
         while not unfinished or unfinished[-1].answer().status == 100:
             self.assertLess(len(unfinished), 130)
@@ -135,6 +145,8 @@ class VolumeTest(ClusterTest):
             self.addCleanup(unfinished[-1].close)
         self.expect(fetch("POST", volume.url + "/admin/batch", reads), 503)
         self.expect(fetch("GET", volume.url + "/a"), 200)
+
+        # Closing their connections returns the memory.
         for connection in unfinished:
             connection.close()
         poll("the memory is returned", 20 * SLOW,
@@ -153,6 +165,8 @@ class VolumeTest(ClusterTest):
         volume.start()
         for path in "/sv00/read", "/sv00/old", "/sv01/old":
             self.expect(fetch("PUT", volume.url + path, b"x"), 201)
+
+        # The requests for sv00 get their responses while sv01 hangs. The others follow when it recovers.
         disk.hang()
         requests = [request("PUT", "/sv01/new", b"x"), request("DELETE", "/sv01/old"),
                     request("PUT", "/sv00/new", b"x"), request("DELETE", "/sv00/old"),
@@ -201,14 +215,17 @@ class MasterTest(ClusterTest):
         objects, source = Objects(self, store), store.volumes[0]
         keys = objects.new_keys() + objects.new_keys()
         together(objects.put, keys)
+
         # A master that has just been busy with clients moves only four keys at a time, and then sends
         # many requests singly. A restart makes it forget the clients.
         store.master.stop()
         store.start_master()
+
         moved, before = len(store.files(source)), batched_requests([source])
         self.expect(fetch("POST", store.url + "/admin/drain", source.url.encode()), 200)
         poll("the volume is drained", 60 * SLOW,
              lambda: not store.admin("/admin/volume-keys?volume=" + source.address)["keys"])
+
         # The source has received one HEAD and one GET per key. The DELETEs wait for --grace.
         self.assertGreater(batched_requests([source]) - before, moved)
         together(objects.get, keys)
@@ -245,6 +262,8 @@ class MasterTest(ClusterTest):
             file.write(conf.replace("location / {", f"location /v/ {{ proxy_pass {volume.url}/; }}\n"
                                                     "location / {"))
         self.addCleanup(proxy.start().kill)
+
+        # The store works through the proxy, and sends it no batch.
         store.master = store.new_master(volumes=[proxy.address + "/v"])
         store.start_master()
         Objects(self, store).cycle()

@@ -68,13 +68,19 @@ class SecondAddressTest(ClusterTest):
         c.master = c.new_master(volumes=[elsewhere(v) for v in c.volumes])
         c.start_master()
         c.client.close()
+
+        # The status recognizes the new addresses as second names, and gives the command to run.
         why = poll("it says what they are", 20 * SLOW, lambda: [
             v["why"] for v in c.admin("/admin/volumes")["volumes"] if "second name" in v["why"]])
         self.assertIn("larder add-volume localhost:", why[0])
+
+        # The command moves a volume to its new address, with or without --replace.
         self.tool(c, 0, "add-volume", elsewhere(c.volumes[0]))
         self.assertIn("is now at " + elsewhere(c.volumes[1]),
                       self.tool(c, 0, "add-volume", "--replace", elsewhere(c.volumes[1])))
         self.check(c, values, names)
+
+        # The change survives a restart.
         c.master.stop()
         c.start_master()
         c.client.close()
@@ -85,12 +91,14 @@ class SecondAddressTest(ClusterTest):
         c = self.new_cluster(volumes=2)
         self.fill(c)
         names = c.names()
+
         copy = c.path("copy")
         c.volumes[0].pause()  # Its temporary files could otherwise disappear during the copy.
         shutil.copytree(c.volumes[0].dir, copy)
         c.volumes[0].resume()
         with racing():
             second = c.new_volume(directory=copy)
+
         for options in [], [], ["--replace"]:
             self.assertIn("a copy of a volume's directory cannot be added",
                           self.tool(c, 1, "add-volume", *options, second.address))

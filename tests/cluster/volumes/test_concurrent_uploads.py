@@ -21,9 +21,13 @@ class ManyUploadsTest(ClusterTest):
         for path, connection in zip(paths, connections):
             connection.send(b"PUT %s HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n%s"
                             % (path.encode(), MIB, value[:-1]))
+
+        # Another upload and a download succeed while 250 uploads wait for their last byte.
         other = volume.url + "/sv00/ff/ff/eA=="
         self.expect(fetch("PUT", other, value * 5), 201)
         self.assertEqual(fetch("GET", other).body, value * 5)
+
+        # All of them finish, and the server has not held their 250 MiB in memory.
         for connection in connections:
             connection.send(value[-1:])
         for path, connection in zip(paths, connections):

@@ -16,12 +16,16 @@ class DirectoryWalks(ClusterTest):
         volume.start()
         c.start_master()
         self.expect(c.put("/k", "v"), 201)
+
+        # The scrub fails while an object directory is unreadable.
         for name in ("lost+found", "00"):
             os.mkdir(os.path.join(volume.dir, name), 0)
             self.addCleanup(os.rmdir, os.path.join(volume.dir, name))
         done = c.larder("scrub", "--wait")
         self.assertEqual(done.returncode, 2, done)
         self.assertIn(b"could not read some directories", done.stderr)
+
+        # An unreadable lost+found does not matter.
         os.chmod(volume.dir + "/00", 0o755)
         self.assertEqual(c.larder("scrub", "--wait", "--master-only").returncode, 0)
 

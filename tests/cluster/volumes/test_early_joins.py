@@ -133,6 +133,8 @@ class EarlyJoinTest(VolumeTest):
         self.addCleanup(subprocess.run, ["umount", "-l", disk], check=True)
         self.volume = self.cluster.new_volume(directory=disk, options=["--reserve", "1M"])
         self.addCleanup(self.volume.stop)
+
+        # No temporary file appears while the parts arrive, but the final join succeeds.
         parts = []
         for number, data in enumerate(PARTS, 1):
             parts.append(self.put_part(number, data))

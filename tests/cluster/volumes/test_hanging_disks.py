@@ -46,6 +46,8 @@ class DisksTest(unittest.TestCase):
         """Two subvolumes share the file system. Both report the problem, but it is logged only once."""
         if os.getuid() != 0 or not works("unshare", "-m", "mount", "-t", "ramfs", "none", "/mnt"):
             raise unittest.SkipTest("needs mounts, which are not allowed here")
+
+        # sv00 and sv01 are on ramfs, which has no extended attributes.
         plain = self.dir + "/plain"
         os.makedirs(plain)
         subprocess.check_call(["mount", "-t", "ramfs", "none", plain])
@@ -55,6 +57,7 @@ class DisksTest(unittest.TestCase):
             os.symlink("%s/%s" % (plain, name), "%s/v/%s" % (self.dir, name))
         self.volume.start()
         self.addCleanup(self.volume.kill)
+
         self.assertEqual(self.put("/sv02/aa/bb/first"), 201)
         poll("it is found", 10 * SLOW, lambda: "sv02" in self.states())
         answer = json.loads(fetch("GET", self.volume.url + "/admin/health").body)
@@ -106,9 +109,12 @@ class DisksTest(unittest.TestCase):
         self.volume.start()
         self.addCleanup(self.volume.kill)
         self.assertEqual(self.put("/sv00/aa/bb/first"), 201)
+
         upload = Raw(self.volume.port)
         self.addCleanup(upload.close)
         upload.send(b"PUT /sv00/aa/bb/begun HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\na")
+
+        # While the disk hangs, new uploads and joins are refused.
         disk.hang()
         self.addCleanup(disk.go_on)  # Otherwise, the volume server could not be killed.
         poll("it counts as hanging", 60 * SLOW, lambda: self.states()["sv00"] == "missing")
@@ -117,6 +123,8 @@ class DisksTest(unittest.TestCase):
         join = fetch("POST", self.volume.url + "/sv00/aa/bb/joined", b"/sv00/aa/bb/first\n",
                      {"Larder-Joined": "1"}, timeout=10 * SLOW)
         self.assertEqual(join.status, 503)
+
+        # The upload that had already begun succeeds when the disk recovers.
         disk.go_on()
         self.assertEqual(upload.answer().status, 201)
         poll("the log tells of it", 30 * SLOW, lambda: "event=hung" in self.volume.log_text())
@@ -128,6 +136,8 @@ class DisksTest(unittest.TestCase):
         self.addCleanup(self.volume.kill)
         for n in range(3):
             self.assertEqual(self.put("/sv%02d/aa/bb/first" % n), 201)
+
+        # The server starts although two subvolumes hang, and serves the third.
         self.volume.stop()
         disk.mount_again()
         disk.hang()
@@ -135,6 +145,8 @@ class DisksTest(unittest.TestCase):
         self.volume.start()
         self.assertEqual(self.put("/sv02/aa/bb/second"), 201)
         self.assertEqual(self.put("/sv00/aa/bb/second"), 503)
+
+        # It uses the disk as soon as the disk recovers.
         disk.go_on()
         poll("it is found", 30 * SLOW, lambda: self.put("/sv00/aa/bb/second") in (201, 204))
 

@@ -15,6 +15,8 @@ class HugeUploadTest(ClusterTest):
         volume.start()
         data = random.Random(2).randbytes(9 * MIB + 77)
         paths = [file_path("/%d" % number) for number in range(6)]
+
+        # Six uploads take turns, so that all are in progress at once.
         with contextlib.ExitStack() as stack:
             uploads = [stack.enter_context(Raw(volume.port, 60)) for _ in paths]
             for upload, path in zip(uploads, paths):
@@ -25,5 +27,6 @@ class HugeUploadTest(ClusterTest):
                     upload.send(data[at:at + MIB])
             for upload in uploads:
                 self.expect(upload.answer(), 201)
+
         for path in paths:
             self.assertTrue(Path(volume.dir + path).read_bytes() == data)

@@ -75,6 +75,8 @@ class LetterCase(ClusterTest):
             with open(self.exfat + path, "w") as file:
                 file.write(path)
         volume = self.new_cluster(volumes=0, start=False).new_volume(directory=self.exfat)
+
+        # A name that differs only in case can neither read, delete nor overwrite the file.
         for disk in ("", "/sv00"):
             url = volume.url + disk
             for path, other in files.items():
@@ -83,6 +85,8 @@ class LetterCase(ClusterTest):
                     self.expect(fetch(method, url + other), status)
                 self.expect(fetch("PUT", url + other, b"other"), 409)
                 self.assertEqual(self.expect(fetch("GET", url + path), 200).body, path.encode())
+
+        # The volume's own directory cannot be reached in upper case either.
         self.expect(fetch("GET", volume.url + "/.LARDER/id"), 404)
 
 

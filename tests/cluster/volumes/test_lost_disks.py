@@ -46,11 +46,15 @@ class ReplacedTest(ClusterTest):
         c = self.new_cluster(volumes=3, subvolumes=2)
         objects = replicas.fill(c)
         self.assertEqual(c.larder("backup", c.path("backup")).returncode, 0)
+
+        # The index and a disk are lost at the same time.
         c.master.stop()
         shutil.rmtree(c.path("index"))
         replace_disk(c.volumes[0], "sv00")
         c.volumes[0].start()
         self.assertTrue(replicas.short(c, objects))
+
+        # The restored index notices the new disk, and refills it.
         subprocess.run([BIN + "/larder", "restore", c.path("backup"), "--db", c.path("index")],
                        check=True, capture_output=True)
         c.master.start()
@@ -63,6 +67,8 @@ class ReplacedTest(ClusterTest):
         c = self.new_cluster(volumes=3, subvolumes=2)
         objects = replicas.fill(c)
         count_below(c, 0)
+
+        # The repair cannot refill the new disk, and says so.
         volume = c.volumes[0]
         replace_disk(volume, "sv01")
         volume.argv += ["--reserve", "1000TiB"]
@@ -71,6 +77,9 @@ class ReplacedTest(ClusterTest):
         poll("the master has noticed the new disk", 20, lambda: "event=disk-replaced" in c.master.log_text())
         self.assertEqual(c.larder("repair", "--wait", "--patience", "1s").returncode, 1)
         count_below(c, missing)
+
+        # After a crash of the master, the status, the metrics and the console still count the missing
+        # replicas.
         c.master.kill()
         with racing():  # The status must be right from the first moment.
             c.start_master()
@@ -80,6 +89,8 @@ class ReplacedTest(ClusterTest):
         with Console(c) as console:
             console.shows("%d of %d objects have fewer than 3 available replicas" % (missing, len(objects)))
             self.assertNotIn("is safe", console.text())
+
+        # The repair finishes once the disk has space.
         volume.stop()
         del volume.argv[-2:]
         with racing():  # The command must wait for the repair itself.
@@ -116,11 +127,15 @@ class ReplacedWithShardsTest(ShardsTest):
         second.kill()
         replace_disk(c.volumes[0], "sv00")
         c.volumes[0].start()
+
+        # The first shard repairs its own keys, but the store is not yet healthy.
         own = set(c.own_keys(c.master))
         poll("the first shard has copied its replicas", 30,
              lambda: not own & set(replicas.short(c, objects)), every=0.1)
         self.assertTrue(replicas.short(c, objects))
         self.assertEqual(c.larder("status").returncode, 1)
+
+        # The second shard repairs the rest after its restart.
         with racing():  # The command must wait for the repair itself.
             second.start()
         c.wait_connected()
@@ -135,6 +150,8 @@ class ReplacedWithMastersTest(MastersTest):
         objects = replicas.fill(c)
         leader, follower = c.writer(), c.followers()[0]
         replicas.wait_recorded(c, c.masters)
+
+        # The new disk is too full to be refilled, and both masters count the missing replicas.
         volume = c.volumes[0]
         replace_disk(volume, "sv01")
         volume.argv += ["--reserve", "1000TiB"]
@@ -143,6 +160,8 @@ class ReplacedWithMastersTest(MastersTest):
         for master in (leader, follower):
             poll("%s counts the missing replicas" % master.name, 30,
                  lambda m=master: replicas.metric(m, "larder_keys_below") == missing, every=0.1)
+
+        # The disk gets space only after the leader has stopped.
         leader.stop()
         volume.stop()
         del volume.argv[-2:]
@@ -152,6 +171,8 @@ class ReplacedWithMastersTest(MastersTest):
         c.wait_master_ready()
         poll("the new leader can write to the restarted volume", 30,
              lambda: all(v["state"] == "up" for v in c.admin("/admin/volumes", follower)["volumes"]))
+
+        # The new leader refills it.
         repair = c.larder("repair", "--wait")
         self.assertEqual(repair.returncode, 0, repair.stderr)
         self.assertEqual(replicas.short(c, objects), [])
@@ -180,11 +201,15 @@ class CorruptTest(ClusterTest):
         data = os.urandom(200)
         self.assertEqual(c.put("/object", data).status, 201)
         c.wait_idle()
+
+        # All three replicas are corrupted.
         files = [path for volume in c.volumes for path in glob.glob(volume.dir + "/**/L2*", recursive=True)]
         self.assertEqual(len(files), 3)
         for path in files:
             with open(path, "r+b") as f:
                 f.write(bytes([data[0] ^ 1]))
+
+        # The scrub, the status and the repair report the object as unreadable, and promise no copy.
         self.assertEqual(c.larder("scrub", "--wait", "--patience", "1s").returncode, 1)
         poll("it counts as unreadable", 30,
              lambda: replicas.metric(c.master, "larder_keys_unreadable") == 1, every=0.1)
@@ -223,6 +248,8 @@ class DownTest(ClusterTest):
         volume = c.volumes[0]
         refused = c.larder("remove-volume", "--lost", volume.address + "/sv01")
         self.assertEqual(refused.returncode, 1)
+
+        # The repair and the status count the missing replicas, and advise giving up only the disk.
         os.rename(volume.dir + "/sv01", c.path("failed"))
         missing = len(replicas.short(c, objects))
         count_below(c, missing)
@@ -234,6 +261,8 @@ class DownTest(ClusterTest):
             self.assertIn(sentence, text)
             self.assertIn("remove-volume --lost HOST:PORT/svXX", text)
             self.assertNotIn("--lost HOST:PORT'", text)
+
+        # The command refused the disk while it still worked. It now accepts the disk, but only with --lost.
         self.assertIn(b"unmount it first", refused.stderr)
         self.assertIn(b"--lost", c.larder("remove-volume", volume.address + "/sv01").stderr)
         self.assertIn(b"or add a volume",

@@ -21,12 +21,16 @@ class KeepingTest(ClusterTest):
         os.makedirs(os.path.join(volume.dir, "lost+found"))
         for name in ("README", "lost+found/#12"):
             pathlib.Path(volume.dir, name).write_text("no value")
+
+        # The first store claims the volume despite the unrelated files.
         base = volume.address + "/blobs/one"
         volume.argv += ["--base", base]
         volume.start()
         c.master = c.new_master(volumes=[base])
         c.start_master()
         self.expect(c.put("/a/b", b"value"), 201)
+
+        # A master with a new index cannot claim it.
         c.master.stop()
         os.rename(c.path("index"), c.path("first"))
         c.start_master(ready=False)
@@ -41,10 +45,13 @@ class KeepingTest(ClusterTest):
         lost.stop()
         poll("it is removed", 20 * SLOW,
              lambda: c.larder("remove-volume", "--lost", "--yes", lost.address).returncode == 0)
+
+        # The volume's directory returns under another address.
         back = c.new_volume(directory=lost.dir)
         self.assertEqual(c.larder("add-volume", back.address).returncode, 0)
         poll("it is used", 20 * SLOW, lambda: [
             v["state"] for v in c.admin("/admin/volumes")["volumes"]].count("up") == 2)
+
         for _ in range(2):  # The first audit may have begun without this volume.
             rounds = c.admin("/admin/status")["audit"]["rounds"]
             self.expect(fetch("POST", c.url + "/admin/scrub"), 204)
@@ -60,15 +67,20 @@ class KeepingTest(ClusterTest):
         self.expect(c.put("/a/b", b"value"), 201)
         volume = c.volumes[0]
         c.catch_up()
+
         c.master.stop()
         shutil.copytree(c.path("index"), c.path("copy"))
         owner = next(pathlib.Path(volume.dir).glob("sv*/.larder/owner"))
         before = owner.read_text()
+
+        # The newer index starts once more, but one disk keeps its earlier owner file.
         c.start_master()
         c.master.stop()
         volume.stop()
         owner.write_text(before)  # The disk now looks as if it had been offline.
         volume.start()
+
+        # The older index leaves that file unchanged.
         shutil.rmtree(c.path("index"))
         os.rename(c.path("copy"), c.path("index"))
         c.start_master(ready=False)

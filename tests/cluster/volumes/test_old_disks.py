@@ -78,11 +78,15 @@ class DeletedKeysTest(ClusterTest):
         subprocess.run(["cp", "-a", volume.dir, c.path("copy")], check=True)
         volume.start()
         c.settle()
+
+        # After the copy was made, all objects are deleted and a new one is written.
         for key in objects:
             self.soon(lambda key=key: c.delete(key), 204)
         self.soon(lambda: c.put("/later", "value"), 201)
         c.wait_idle()
         replicas.wait_recorded(c, [c.master])
+
+        # The old copy returns with the files of the deleted objects.
         volume.stop()
         shutil.rmtree(volume.dir)
         shutil.move(c.path("copy"), volume.dir)

@@ -23,6 +23,8 @@ class PackedAttribute(RebuildTest):
             os.removexattr(*files_of(c, lost), INFO)
             self.ok(self.s3.copy(kept, copy))
             objects.update(dict.fromkeys((kept, lost, copy), (value, headers)))
+
+        # The scrub restores the lost attributes, a drain moves the files, and the index is rebuilt from them.
         self.run_tool(c, 0, "scrub", "--wait")
         volume = c.new_volume()
         self.run_tool(c, 0, "add-volume", c.names()[-1])
@@ -30,6 +32,7 @@ class PackedAttribute(RebuildTest):
         self.run_tool(c, 0, "drain", c.names()[0])
         poll("the old replicas are gone", 30 * SLOW, lambda: not c.files(c.volumes[0]))
         self.rebuild(c)
+
         for key, (value, headers) in objects.items():
             with self.subTest(key):
                 self.assertEqual(os.listxattr(*files_of(c, key)), [INFO])

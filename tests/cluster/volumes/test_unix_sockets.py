@@ -172,6 +172,8 @@ class Routes(SocketTest):
         body = os.urandom(24 * MIB)
         self.expect(self.store.put("/slow", body), 201)
         master = self.store.master
+
+        # The volume server queues less than 512 KiB in its socket while the reader is slow.
         with Raw(master.port, 60 * SLOW, rcvbuf=4096, tls=True) as reader:
             reader.send(self.signed(master, "GET", "/slow"))
             self.assertEqual(reader.head()[0], 200)
@@ -180,6 +182,7 @@ class Routes(SocketTest):
                             lambda: max(unsent for _, _, unsent in accepted(self.dir)))
                 self.assertLess(held, 512 * 1024)
                 self.assertTrue(reader._fill(len(reader.buffer) + 3 * MIB))
+
             reader._fill(len(body))
             self.assertTrue(reader.buffer == body)
 
@@ -271,8 +274,12 @@ class Guards(SocketTest):
         listener = self.replace_socket()
         with as_nobody():
             listener.listen(100)  # Clients see the user who has made this call.
+
+        # The master uses TCP instead.
         self.restart_master()
         self.assertEqual(self.round_trip(), "tcp")
+
+        # It has sent nothing to the other user's socket.
         self.store.master.stop()
         listener.setblocking(False)
         received = []

@@ -21,12 +21,15 @@ class UnreadableTest(ClusterTest):
         volume.argv = ["setpriv", "--reuid", str(NOBODY), "--regid", str(NOBODY), "--clear-groups",
                        *volume.argv]
         volume.start()
+
         path = "/sv00" + file_path("/key")
         directory = os.path.dirname(path)
         self.expect(fetch("PUT", volume.url + path, b"value"), 201)
         with open(volume.dir + directory + "/other", "wb") as file:
             file.write(b"0123456")
         os.chmod(file.name, 0o600)
+
+        # Both a direct and a recursive listing show the two files, and mark only the unreadable one.
         for place, below in ((directory, False), (os.path.dirname(directory), True)):
             answer = fetch("GET", volume.url + place + "/?meta&below")
             self.expect(answer, 200)

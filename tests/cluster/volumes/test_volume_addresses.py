@@ -40,6 +40,8 @@ class VolumeTest(ClusterTest):
                 continue
             c = self.new_cluster(volumes=1, nginx=nginx)
             volume = c.volumes[0]
+
+            # A command that is pointed at a volume says so, and stores nothing there.
             for command in (["put", "/k", "-"], ["rm", "/k"], ["status"]):
                 done = c.larder(command[0], "-m", volume.url, *command[1:],
                                 data=b"value" if command[0] == "put" else None)
@@ -47,6 +49,8 @@ class VolumeTest(ClusterTest):
                 self.assertIn(volume.url.encode(), done.stderr)
                 self.assertIn(b"not a larder master" if nginx else b"that is a volume", done.stderr)
             self.assertEqual(c.files(volume), [])
+
+            # A volume in a list of masters is skipped.
             done = c.larder("put", "-m", volume.url + "," + c.url, "/k", "-", data=b"value")
             self.assertEqual((done.returncode, done.stderr), (0, b""))
             self.assertEqual(c.get("/k").body, b"value")

@@ -34,6 +34,8 @@ class CopyTest(SharedVolumeTest):
                                                                  "x-amz-meta-from", "content-md5")],
                                  ["text/plain", "copy", None, md5(data)])
                 self.assertEqual(os.stat(self.volume.dir + to).st_nlink, 1)
+
+        # None of the copies made the server compute checksums again.
         self.assertEqual(self.recomputations(), before)
 
     def test_ranges_from_this_and_another_server(self):
@@ -89,6 +91,8 @@ class LateMd5Test(SharedVolumeTest):
     def test_a_pending_object_is_read_listed_and_completed(self):
         before = self.recomputations()
         path, digest = self.pending()
+
+        # GET and the listing report the MD5 as pending, and do not compute it.
         headers = self.expect_content(path, DATA).headers
         self.assertEqual([headers.get(name) for name in ("larder-md5", "larder-digest", "larder-verified",
                                                          "content-md5")], ["pending", digest, "blocks", None])
@@ -96,16 +100,22 @@ class LateMd5Test(SharedVolumeTest):
         entry, = [entry for entry in listing if entry["name"] == os.path.basename(path)]
         self.assertEqual((entry["pending"], entry["digest"], entry.get("md5")), (True, digest, None))
         self.assertEqual(self.recomputations(), before)
+
+        # Concurrent requests for the MD5 all get it.
         with ThreadPoolExecutor(4) as pool:
             for response in pool.map(self.compute, [path] * 4):
                 self.expect(response, 200)
                 self.assertEqual(response.headers["content-md5"], md5(DATA))
                 self.assertEqual(response.headers["larder-digest"], digest)
+
+        # The MD5 is now stored, and is not computed again.
         before = self.recomputations()
         self.assertEqual(self.expect(self.compute(path), 200).headers["content-md5"], md5(DATA))
         headers = self.expect_content(path, DATA).headers
         self.assertEqual((headers["content-md5"], headers.get("larder-md5")), (md5(DATA), None))
         self.assertEqual(self.recomputations(), before)
+
+        # The parts are unchanged.
         for i, data in enumerate(PARTS):
             self.expect_content(self.path("part%d" % i), data)
 

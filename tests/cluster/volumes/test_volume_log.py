@@ -106,12 +106,15 @@ class LogTest(unittest.TestCase):
             volume = self.start(stderr)
         self.fail_puts(1)
         poll("it is logged", 10 * SLOW, lambda: "File too large" in open(log).read())
+
+        # After the log has been renamed, SIGHUP makes the server write to a new file.
         os.rename(log, log + ".1")
         volume.send_signal(signal.SIGHUP)
         poll("the file is there again", 10 * SLOW, lambda: os.path.exists(log))
         self.fail_puts(1)
         poll("it is logged there", 10 * SLOW, lambda: "File too large" in open(log).read())
         self.assertEqual(open(log + ".1").read().count("File too large"), 1)
+
         # If the new log file cannot be opened, the server continues with the old file.
         os.rename(log, log + ".2")
         os.mkdir(log)
@@ -119,6 +122,7 @@ class LogTest(unittest.TestCase):
         poll("it says so", 10 * SLOW, lambda: "again" in open(log + ".2").read())
         self.fail_puts(1)
         poll("and goes on", 10 * SLOW, lambda: open(log + ".2").read().count("File too large") == 2)
+
         volume.terminate()
         self.assertEqual(volume.wait(20 * SLOW), 0)
 

@@ -75,14 +75,22 @@ class ProceduresTest(ClusterTest):
         kept = [path for path in c.files(volume) if path.startswith("sv00/")]
         os.rename(volume.dir + "/sv01", c.path("failed"))
         poll("the disk is down", 20, lambda: re.search(rb"/sv01 +down", c.larder("status").stdout), every=0.1)
+
+        # Giving up the disk leaves the volume's other disk unchanged.
         self.assertRegex(self.follow(GIVE_UP_DISK), r"/sv01 +given-up")
         self.assertEqual(c.files(volume), kept)
         c.wait_idle()  # Nothing waits for the disk any more.
+
+        # The master remembers it after a restart.
         c.master.stop()
         c.start_master()
         self.assertRegex(c.larder("status").stdout.decode(), r"/sv01 +given-up")
+
+        # The old disk is refused if it returns.
         os.rename(c.path("failed"), volume.dir + "/sv01")
         poll("the old disk is refused", 20, lambda: b"sv01 was given up" in c.larder("status").stdout)
+
+        # A blank disk in its place is used.
         volume.stop()
         os.rename(volume.dir + "/sv01", c.path("failed"))
         os.mkdir(volume.dir + "/sv01")

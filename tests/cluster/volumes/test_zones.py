@@ -209,14 +209,19 @@ class FollowerZones(MastersTest):
     def test_zones_and_weights_reach_a_follower(self):
         c = self.new_masters(masters=2, volumes=4, replicas=2, volume_options=["--zone", "a"])
         follower, names = c.followers()[0], c.names()
+
+        # A weight can be set through the follower, which then has every zone and weight.
         done = c.larder("add-volume", "-m", follower.url, "--weight", "3", names[0])
         self.assertEqual(done.returncode, 0, done)
         expected = {name: ("a", 3 if name == names[0] else 1) for name in names}
         poll("the follower has the zones and weights", 20 * SLOW, lambda: expected == {
             v["name"]: (v["zone"], v["weight"]) for v in c.admin("/admin/volumes", follower)["volumes"]})
+
         for master in c.masters:  # A store is ready before it has claimed more volumes than a write needs.
             poll("all volumes are up", 20 * SLOW, lambda master=master: all(
                 v["state"] == "up" for v in c.admin("/admin/volumes", master)["volumes"]))
+
+        # The follower agrees with the leader on where each key belongs.
         for number in range(20):
             key = "/followed/%d" % number
             self.expect(c.put_at(c.writer(), key, "value"), 201)
