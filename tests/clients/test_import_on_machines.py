@@ -3,7 +3,7 @@ import pathlib
 import shutil
 
 from jobs import JobsTest
-from machines import AWS, HOSTS, on, runbook
+from machines import AWS, HOSTS, on
 from real_minio import ROOT_PASSWORD, ROOT_USER, program
 from timing import real_timeouts
 from transcript import SECRET_KEY
@@ -50,12 +50,12 @@ class ThreeMachines(JobsTest):
 
         coding = on("store1", """
             larder config set erasure 2+1 --yes
-            await 'larder stat old/parts | grep -i fragment'""")
-        rebuild = (runbook("store1", "Turn failover on or off", **{"--failover": "--no-failover"})
-                   + on("store1", "await 'larder status | grep \"Failover is turned off\"'")
-                   + runbook("store1", "Move the index away")
-                   + runbook("store1", "Rebuild the index from the objects")
-                   + on("store1", "await larder verify"))
+            await 'larder rebalance; larder stat old/parts | grep fragment'""")
+
+        lose_index = f"systemctl stop larder-server; rm -r {DISK}/index"
+        rebuild = ("".join(on(host, lose_index) for host in HOSTS)
+                   + "".join(on(host, "systemctl start larder-server") for host in HOSTS)
+                   + on("store1", "await larder rebuild --yes --take-over; await larder verify"))
 
         self.check(AWS, store, move, compare("store1"), failovers, coding, compare("store3"), rebuild,
                    compare("store1"))

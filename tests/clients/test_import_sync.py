@@ -27,7 +27,10 @@ class Moved(ClientTest):
             return self.program(BIN + "/larder", "-m", self.cluster.url, "import", self.minio.url, *arguments)
 
     def sync(self, tool, store, is_upload, *options):
-        """Runs a program between the folder `files` and a store. Returns the keys that it names."""
+        """Runs a program between a store and `files`, a new copy of `start`. Returns the keys it names."""
+        shutil.rmtree(self.home / "files", ignore_errors=True)
+        shutil.copytree(self.home / "start", self.home / "files")
+
         url, user, secret = self.stores[store]
         commands = {
             "aws": (["aws", "--endpoint-url", url, "s3", "sync"], "s3://"),
@@ -43,13 +46,20 @@ class Moved(ClientTest):
                                   *(ends if is_upload else reversed(ends)))
         return {key for key in OBJECTS if re.search(rf"[/ ]{key}\b", output)}
 
-    def change_files(self):
-        """Two files change, but keep their sizes. One is newer than its object, and one is older."""
+    def download_and_change(self, tool):
+        """Fills the folder `start` from MinIO, and then changes two files and deletes one."""
+        start = self.home / "start"
+        shutil.rmtree(start, ignore_errors=True)
+        start.mkdir()
+        self.assertEqual(self.sync(tool, "minio", False), set(OBJECTS), tool)
+        (self.home / "files").replace(start)
+
+        # The files keep their sizes. One is newer than its object, and one is older.
         for name, time in ("dumps/a", JANUARY_2023), ("dumps/b", JANUARY_2018):
-            path = self.home / "files" / name
+            path = start / name
             path.write_bytes(bytes(100))
             os.utime(path, (time, time))
-        (self.home / "files/large").unlink()
+        (start / "large").unlink()
 
     def test_sync_programs_copy_the_same_files(self):
         self.mc_path = self.mc()[0]
@@ -57,16 +67,13 @@ class Moved(ClientTest):
         self.move(BUCKET)
         self.assertEqual(old_objects.differences(self.source, self.cluster.boto3()), [])
 
-        for tool, dry_run in ("aws", "--dryrun"), ("rclone", "--dry-run"), ("mc", "--dry-run"):
-            shutil.rmtree(self.home / "files", ignore_errors=True)
-            (self.home / "files").mkdir()
-            self.assertEqual(self.sync(tool, "minio", False), set(OBJECTS), tool)
-            self.change_files()
-
+        # The dry run of mc names no files, so mc really copies, and must come last.
+        for tool, options in ("aws", ["--dryrun"]), ("rclone", ["--dry-run"]), ("mc", []):
+            self.download_and_change(tool)
             for is_upload in False, True:
                 with self.subTest(tool=tool, is_upload=is_upload):
-                    before = self.sync(tool, "minio", is_upload, dry_run)
-                    self.assertEqual(self.sync(tool, "larder", is_upload, dry_run), before)
+                    before = self.sync(tool, "minio", is_upload, *options)
+                    self.assertEqual(self.sync(tool, "larder", is_upload, *options), before)
                     self.assertTrue(before)
 
     def test_a_rule_that_only_minio_knows_is_named(self):

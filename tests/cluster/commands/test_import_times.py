@@ -67,9 +67,10 @@ class Times(TimesTest):
         self.assertEqual(listed["time"], OLD_MS)
 
         # The native API redirects to a volume server.
-        location = self.expect(self.native("GET", KEY), 302).headers["location"]
-        self.assertEqual(fetch("GET", location).headers["last-modified"], OLD_DATE)
-        self.expect(fetch("GET", location, None, {"If-Modified-Since": OLD_DATE}), 304)
+        headers = self.ok(self.native("GET", KEY)).headers
+        self.assertIn("larder-volume", headers["server"])
+        self.assertEqual(headers["last-modified"], OLD_DATE)
+        self.expect(self.native("GET", KEY, None, {"If-Modified-Since": OLD_DATE}), 304)
 
     def test_a_write_is_judged_by_the_kept_time(self):
         self.run_import(copied=1)

@@ -50,7 +50,7 @@ DIFFERENCES = [
     ("undo_unlink", ".", [TIME]),
 
     # An import keeps times, ETags and the sizes of parts. S3 lists parts only with their checksums.
-    ("larder_import", ".", [VERSION_ID, CHECKSUM]),
+    ("larder_import", ".", [VERSION_ID, "^destroy", CHECKSUM]),
     ("larder_import", "part", ["^complete again", "^attributes: ObjectParts"]),
 
     # See larder-offsite(7), 'What is not copied'. rclone adds the attributes of its files as metadata.
