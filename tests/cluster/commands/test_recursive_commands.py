@@ -112,6 +112,8 @@ class FoldersTest(Tool, ClusterTest):
 
     def test_files_into_a_folder(self):
         top, p = self.folder({**FILES, "d/empty": b""}), self.key("/")
+
+        # Files get their base names in the folder. Ambiguous or impossible uploads store nothing.
         self.tool("put", top / "a.JPG", top / "empty", p)
         self.tool("put", top / "d/e/f.html", p)
         self.assertIn("same key", self.tool("put", top / "empty", top / "d/empty", p, status=2))
@@ -119,9 +121,15 @@ class FoldersTest(Tool, ClusterTest):
         self.assertIn("put -r", self.tool("put", top / "d", p, status=1))
         self.assertIn("reserved", self.tool("put", top / "-r", "admin/", status=1))
         self.assertEqual(self.values(p), {"a.JPG": b"picture", "empty": b"", "f.html": b"<p>"})
+
+        # With --raw, the folder's own name is a key.
         self.tool("put", "--raw", p, top / "a.JPG")
         self.tool("put", "--raw", p, top / "a.JPG", status=1)
+
+        # An empty file is refused.
         self.tool("put", p + "none", top / "empty", status=1)
+
+        # The type comes from -t or from the file's name, and a copy keeps it.
         self.tool("put", "-t", "a/b", p + "b.png", top / "a.JPG")
         self.tool("cp", p + "f.html", p + "g")
         for name, kind in {"": "image/jpeg", "g": "text/html", "b.png": "a/b"}.items():

@@ -43,6 +43,7 @@ class RedirectsTest(ClusterTest):
             self.addCleanup(server.shutdown)
             servers.append(server)
         servers[0].other, servers[1].other = servers[1].url, servers[0].url
+
         done = c.larder("rm", "-m", servers[0].url, "/a/key", timeout=60 * SLOW)
         self.assertEqual(done.returncode, 1, done)
         self.assertIn(b"/a/key", done.stderr)

@@ -83,19 +83,26 @@ class SharedStoreTest(FolderTest):
         self.larder("rm", "-r", self.bucket + "/d", self.bucket + "/d2")
         self.write("d/live", b"old")
         self.write("d/live", b"new")
+
+        # A dry run names the deleted and unlinked keys, and changes nothing.
         before = self.versions()
         self.assertEqual(sorted(self.larder("undo", "-rn", "--raw", self.bucket + "/d").splitlines()),
                          sorted(f"{self.bucket}/d/{name}" for name in NAMES + ["hidden"]))
         self.assertEqual(self.versions(), before)
+
+        # A second run finds nothing left to restore.
         self.assertIn("5 restored", self.on_terminal("undo", "-r", "s3:/" + self.bucket + "/d"))
         after = self.versions()
         self.assertIn("Nothing had to be restored", self.larder("undo", "-r", self.bucket + "/d/"))
         self.assertEqual(self.versions(), after)
+
+        # Live objects and the neighbouring folder are unaffected.
         for name in NAMES:
             self.has(f"{self.bucket}/d/{name}", b"d/" + name.encode())
         self.has(self.bucket + "/d/live", b"new")
         self.has(self.bucket + "/d/hidden", b"hidden")
         self.expect(self.s3.get(self.bucket + "/d2/a"), 404)
+
         self.assertIn("no key begins", self.larder("undo", "-r", self.bucket + "/typo", status=1))
 
     def test_a_point_in_time(self):
@@ -105,15 +112,20 @@ class SharedStoreTest(FolderTest):
             self.write(name, b"then", {"Content-Type": "text/then"})
         self.larder("rm", self.bucket + "/gone")
         then = self.moment()
+
         for name in ("overwritten", "both", "new"):
             self.write(name, b"late", {"Content-Type": "text/then"})
         self.write("retyped", b"then", {"Content-Type": "text/late"})
         self.larder("rm", self.bucket + "/deleted", self.bucket + "/both")
         objects = {v["version"] + v["key"] for v in self.versions() if not v["marker"]}
+
+        # A single key returns to its state at that time, unless it did not exist yet.
         self.assertIn("was copied", self.larder("undo", self.bucket + "/both", "--at", then))
         self.assertIn("already as it was", self.larder("undo", self.bucket + "/both", "--at", then))
         self.assertIn("no version from that time",
                       self.larder("undo", self.bucket + "/new", "--at", then, status=1))
+
+        # A folder does too. The newer object is kept, no version is destroyed, and repeating it adds no copy.
         for _ in range(3):
             self.assertIn("Kept 1 object without", self.larder("undo", "-r", self.bucket, "--at", then))
             for name in names:
@@ -184,14 +196,19 @@ class SharedStoreTest(FolderTest):
         for name in ("a", "a", "a\x01", "ab"):
             self.write(name, b"four")
         self.larder("rm", self.bucket + "/a")
+
+        # Nothing is destroyed without a terminal, in a dry run, or without a yes.
         before, args = self.versions(), ["rm", "--versions", self.bucket + "/a"]
         self.assertRegex(self.larder(*args, status=2), r"3 versions \(12B\) and 1 delete marker .*\n.*--yes")
         self.assertIn(f"null {self.bucket}/a\n", self.larder(*args, "--dry-run"))
         self.assertIn("nothing was destroyed", self.on_terminal(*args, answer=b"\n", status=1))
         self.assertEqual(self.versions(), before)
+
+        # A yes destroys only what the question counted, and not a version that was written meanwhile.
         self.assertIn("4 destroyed (12B)", self.on_terminal(
             *args, answer=b"Yes\n", at_prompt=lambda: (self.moment(), self.write("a", b"not counted"))))
         self.assertEqual(sorted(v["size"] for v in self.versions()), [4, 4, 11])
+
         self.assertIn("needs -r", self.larder("rm", "-y", "--versions", self.bucket, status=1))
 
     def test_destroying_a_folder(self):
@@ -253,10 +270,14 @@ class UnlinkedTest(FolderTest, RebuildTest):
             self.write(name, body, {"x-amz-meta-a": "b", "Content-Type": "text/css"})
         self.ok(self.s3.put(self.bucket + "/small", tagging("v"), tagging=""))
         self.larder("unlink", "-r", self.bucket)
+
+        # A restore that fails leaves the object unlinked.
         c.volumes[0].stop()
         key = self.bucket + "/small"
         self.assertGreaterEqual(fetch("PUT", f"{c.url}{key}?from={key}&unlinked", b"").status, 502)
         self.expect(self.s3.get(key), 404)
+
+        # A later restore keeps the content, headers and tags, even through a rebuild.
         self.start_volumes(c, c.volumes[:1])
         c.settle()
         self.larder("undo", "-r", self.bucket)
@@ -274,6 +295,8 @@ class AccessTest(FolderTest):
                                       volumes=1)
         os.environ["LARDER_CREDENTIALS"] = accounts
         self.addCleanup(os.environ.pop, "LARDER_CREDENTIALS")
+
+        # Restoring an unlinked key needs both the read and the write permission.
         key = self.bucket + "/a"
         self.assertEqual(c.larder("put", key, "--no-md5", data=b"then").returncode, 0)
         self.larder("unlink", key)
@@ -281,6 +304,8 @@ class AccessTest(FolderTest):
             self.expect(c.curl(key, "-X", "PUT", "-d", "", "-u", name + ":secret",
                                query=f"from={key}&unlinked"), 403)
         self.larder("undo", key)
+
+        # A version without an MD5 is restored only once.
         self.versioning()
         self.assertEqual(c.larder("put", key + "2", "--no-md5", data=b"then").returncode, 0)
         then = self.moment()
@@ -288,6 +313,8 @@ class AccessTest(FolderTest):
         for _ in range(2):
             self.larder("undo", "-r", self.bucket, "--at", then)
             self.assertEqual([v["md5"] for v in self.versions("a2")], [md5(b"then"), md5(b"late"), ""])
+
+        # A command that is refused again and again gives up after ten failures.
         for number in range(12):
             self.write(str(number), b"data")
         self.assertRegex(self.larder("rm", "-ry", "--versions", "--jobs", "1", self.bucket, "--credentials",
@@ -306,9 +333,13 @@ class ShardTest(FolderTest, ShardsTest):
         self.larder("unlink", *hidden)
         self.versioning()
         self.larder("rm", *deleted)
+
+        # One command restores the unlinked and the deleted keys of both shards.
         self.larder("undo", "-r", self.bucket)
         for key in hidden + deleted:
             self.has(key, b"data")
             self.assertEqual(fetch("GET", self.larder("share", key).split()[0]).body, b"data")
+
+        # One command also destroys all of their versions.
         self.larder("rm", "-ry", "--versions", self.bucket)
         self.assertEqual(self.versions(), [])

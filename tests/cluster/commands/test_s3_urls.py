@@ -80,6 +80,8 @@ class S3Urls(ClusterTest):
 
     def test_every_command(self):
         self.store("/all2/other")
+
+        # The commands that write accept URLs.
         self.tool("put", "s3://all/a", "file")
         self.tool("put", "file", "S3://all/b")
         self.tool("put", "-", "s3://all/c", data="piped")
@@ -92,17 +94,22 @@ class S3Urls(ClusterTest):
         self.tool("cp", "s3://all/a", "all2/a")
         names = ["a", "b", "c", "e", "f", "file", "p/f", "q/f"]
         self.assertEqual(self.tool("ls", "s3://all").split(), ["/all/" + name for name in names])
+
+        # So do the commands that read.
         self.assertEqual(self.tool("get", "s3://all/c"), "piped")
         self.assertIn("/all/a\n", self.tool("stat", "s3://all/a"))
         self.assertEqual(self.tool("du", "s3://all"), self.tool("du", "all"))
         self.assertIn("put /all/a ", self.tool("watch", "--since", "0", "-n", "1", "s3://all"))
         self.tool("get", "-r", "s3://all/q", "out")
         self.assertEqual((self.home / "out/f").read_text(), "inner")
+
+        # The commands that delete leave the bucket with a similar name alone.
         self.tool("unlink", "s3://all/a")
         self.assertEqual(self.tool("ls", "-u", "s3://all/"), "/all/a\n")
         self.tool("rm", "s3://all/a", "s3://all/b")
         self.tool("rm", "-r", "s3://all")
         self.assertEqual(self.keys("/all"), ["/all2/a", "/all2/other"])
+
         self.tool("bench", "--op", "put", "--keys", "1", "--prefix", "s3://bench")
         self.assertEqual(self.keys("/bench"), ["/bench/0000000000"])
 
@@ -121,15 +128,21 @@ class S3Urls(ClusterTest):
 
     def test_the_literal_key_wins(self):
         self.store("/s3://lit/k", "/lit/k", "/lit/only", "/s3://lit/5%", "/lit/5%")
+
+        # A key that really begins with "s3://" takes precedence for reads.
         self.assertEqual(self.tool("get", "s3://lit/k"), "/s3://lit/k")
         self.assertEqual(self.tool("get", "s3://lit/5%"), "/s3://lit/5%")
         self.assertEqual(self.tool("get", "s3://lit/only"), "/lit/only")
         self.tool("get", "--raw", "s3://lit/only", status=1)
+
+        # Writes go to the literal keys too.
         self.tool("put", "s3://lit/k", "file")
         self.assertEqual(self.read("/s3://lit/k"), "local")
         self.tool("sync", "dir", "s3://lit")
         self.assertEqual(self.tool("ls", "s3://lit/"), self.tool("ls", "/s3://lit/"))
         self.assertEqual(self.read("/s3://lit/f"), "inner")
+
+        # So do deletes, and the bucket is untouched.
         self.tool("unlink", "s3://lit/k")
         self.tool("rm", "s3://lit/k")
         self.assertEqual(self.tool("ls", "-u", "/s3://lit/"), "")
@@ -141,6 +154,8 @@ class S3Urls(ClusterTest):
     def test_local_paths_never_become_keys(self):
         self.store("/slip/k")
         before = self.keys("/")
+
+        # Each mix-up of a path and a URL gets the command that was probably meant.
         for line, advice in (("cp file s3://slip/x", "larder put"), ("mv -r dir s3://slip/", "larder put -r"),
                              ("cp s3://slip/k new", "larder get"), ("cp s3://slip/k .", "larder get"),
                              ("mv s3://slip/k dir/new", "larder get"), ("cp s3://slip/k -", "larder get"),
@@ -153,6 +168,8 @@ class S3Urls(ClusterTest):
                              ("get -r dir s3://slip/", "larder put")):
             with self.subTest(line):
                 self.assertIn(advice, self.tool(*line.split(), status=2))
+
+        # Neither the store nor the local directory has changed.
         self.assertEqual(self.keys("/"), before)
         self.assertEqual(sorted(os.listdir(self.home)), ["dir", "file"])
 

@@ -56,6 +56,8 @@ class MasterTest(ClusterTest):
         c.volumes[0].pause()
         self.addCleanup(c.volumes[0].resume)
         file = c.path("got")
+
+        # Each signal ends the command, which leaves no partial file.
         for number in (signal.SIGTERM, signal.SIGINT):
             tool = subprocess.Popen([BIN + "/larder", "get", "-m", c.url, "/k", file],
                                     stderr=subprocess.PIPE)

@@ -59,12 +59,16 @@ class CommandTest(VersionCommandTest):
         self.write(key, b"zero", {"Content-Type": "text/zero"})
         self.versioning()
         one, marker, two = self.write(key, b"one"), self.remove(key), self.write(key, b"second")
+
+        # `ls` lists all versions, beginning with the newest.
         self.assertEqual(self.states(key),
                          [(two, "current"), (marker, "marker"), (one, "old"), ("null", "old")])
         listed = json.loads(self.larder("ls", "--versions", "--json", "s3:/" + key))["versions"]
         self.assertEqual([(v["key"], v["size"], v["latest"]) for v in listed[:3]],
                          [(key, 6, True), (key, 0, False), (key, 3, False)])
         self.assertIn(hashlib.md5(b"one").hexdigest(), self.larder("ls", "--versions", "-l", key))
+
+        # `get` and `stat` read the named version.
         objects = [(two, "second", "current"), (one, "one", "old"), ("null", "zero", "old")]
         for version, body, state in objects:
             self.assertEqual(self.larder("get", key, "--version-id", version), body)
@@ -72,16 +76,24 @@ class CommandTest(VersionCommandTest):
             self.assertIn(f"key:        {key}\n", shown)
             self.assertIn(f"there, {len(body)} bytes", shown)
             self.assertIn(f"{version} ({state})", shown)
+
+        # `du` counts old versions only on request.
         self.assertEqual(self.larder("du", "-b", self.bucket).split(), ["6", "1", "key", self.bucket + "/"])
         self.assertEqual(self.larder("du", "-b", "--versions", self.bucket).split(),
                          ["13", "3", "versions", self.bucket + "/"])
+
+        # A delete marker can be shown, but not downloaded.
         self.assertTrue(json.loads(self.larder("stat", "-j", key, "--version-id", marker))["marker"])
         self.assertIn("(delete marker)", self.larder("stat", key, "--version-id", marker))
         self.assertIn("delete marker", self.larder("get", key, "--version-id", marker, status=1))
+
+        # `cp` copies the named version with its headers.
         for _ in range(2):
             self.larder("cp", "--version-id", "null", key, self.bucket + "/copy")
         copy = self.ok(self.s3.get(self.bucket + "/copy"))
         self.assertEqual((copy.body, copy.headers["content-type"]), (b"zero", "text/zero"))
+
+        # `rm` destroys only the named version, and every command then reports it as missing.
         self.larder("rm", "--version-id", one, key)
         self.assertEqual([version for version, _ in self.states(key)], [two, marker, "null"])
         for args in (["get", key], ["stat", key], ["rm", key], ["undo", key],
@@ -106,12 +118,18 @@ class CommandTest(VersionCommandTest):
         for neighbour in ("\x01", "b"):
             self.write(key + neighbour, b"other")
         one, two = self.write(key, b"one"), self.write(key, b"two")
+
+        # The first undo reverses the deletes.
         self.remove(key)
         self.remove(key)
         self.assertEqual(self.larder("undo", "s3:/" + key), f"{key}: version {two} is current\n")
         self.assertEqual(self.content(key), b"two")
+
+        # The second undo copies the previous version.
         self.assertIn(f"version {one} was copied", self.larder("undo", key))
         self.assertEqual(self.content(key), b"one")
+
+        # A named version can be restored too, and no version is lost.
         self.remove(key)
         self.larder("undo", key, "--version-id", two)
         self.assertEqual(self.content(key), b"two")
@@ -121,13 +139,19 @@ class CommandTest(VersionCommandTest):
         self.versioning()
         key = self.bucket + "/a"
         self.write(key, b"one")
+
+        # While versioning is suspended, a delete can still be undone.
         self.versioning("Suspended")
         self.assertEqual(self.remove(key), "null")
         self.larder("undo", key)
         self.assertEqual(self.content(key), b"one")
+
+        # An overwrite cannot, because the copy would replace the null version.
         self.write(key, b"only copy")
         self.assertIn("versioning is suspended", self.larder("undo", key, status=1))
         self.assertEqual(self.content(key), b"only copy")
+
+        # With versioning enabled again, the undo keeps the null version.
         self.versioning()
         self.larder("undo", key)
         self.assertEqual(self.content(key), b"one")
@@ -233,12 +257,16 @@ class CommandTest(VersionCommandTest):
         self.document(key, "<LegalHold><Status>ON</Status></LegalHold>", legal_hold="")
         self.document(key, f"<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>{until}Z</RetainUntilDate>"
                            "</Retention>", retention="")
+
+        # The lock and the tags belong to one version, and not to the key.
         lines = (f"\nretention:  GOVERNANCE until {until}.000Z\nlegal hold: ON\n"
                  "tag:        empty=\ntag:        team=a b\ncopies:")
         self.assertIn(lines, self.larder("stat", key))
         self.write(key, b"two")
         self.assertIn("(current)\ncopies:", self.larder("stat", key))
         self.assertIn(lines, self.larder("stat", key, "--version-id", old))
+
+        # The JSON has the same details.
         shown = json.loads(self.larder("stat", "--json", key, "--version-id", old))
         self.assertEqual({(replica["state"], replica["size"]) for replica in shown.pop("replicas")},
                          {("there", 3)})
@@ -246,9 +274,13 @@ class CommandTest(VersionCommandTest):
             "key": key, "state": "live", "generation": int(old[:-1]), "md5": hashlib.md5(b"one").hexdigest(),
             "version": old, "marker": False, "retention": {"mode": "GOVERNANCE", "until": until + ".000Z"},
             "legal_hold": "ON", "tags": {"empty": "", "team": "a b"}})
+
+        # Control characters and an "=" in a tag's name are escaped.
         self.write(key, b"three", {"x-amz-tagging": "a=b%3Dc&a%3Db=c&z=%C2%85%C2%9B%E2%80%AE"})
         self.assertIn("tag:        a=b=c\ntag:        a%3Db=c\ntag:        z=%C2%85%C2%9B%E2%80%AE\n",
                       self.larder("stat", key))
+
+        # `stat` mentions a delete marker only if one hides the key.
         self.remove(key)
         self.assertIn("a delete marker hides", self.larder("stat", key, status=1))
         self.assertNotIn("delete marker", self.larder("stat", key + "-absent", status=1))
@@ -258,16 +290,21 @@ class CommandTest(VersionCommandTest):
         self.versioning()
         self.document(self.bucket, "<Tagging><TagSet><Tag><Key>team</Key><Value>a b</Value></Tag>"
                               "</TagSet></Tagging>", tagging="")
+
+        # `stat` prints no lock or tags for an object that has none.
         shown = self.larder("bucket", "s3:/" + self.bucket)
         for key in (self.bucket + "/", self.bucket + "/plain", self.bucket + "-No_Bucket/a"):
             self.expect(self.cluster.put(key, "x"), 201)
             self.assertRegex(self.larder("stat", key), r"md5: +\w+\n(version:.*\n)?copies:")
+
+        # `bucket` shows the settings as an outline, or as the original documents in JSON.
         self.assertIn("ACL:\n  private\n", shown)
         self.assertIn("Versioning:\n  Status: Enabled\n", shown)
         self.assertIn("Tags:\n  TagSet\n    Tag\n      Key: team\n      Value: a b\n", shown)
         settings = json.loads(self.larder("bucket", "--json", self.bucket + "/"))["settings"]
         self.assertEqual(settings["tagging"].encode(), self.ok(self.s3.get(self.bucket, tagging="")).body)
         self.assertIsNone(settings["cors"])
+
         self.assertIn("bucket does not exist", self.larder("bucket", "missing", status=1))
         self.assertIn("not the name of a bucket", self.larder("bucket", self.bucket + "/key", status=2))
 
@@ -280,21 +317,29 @@ class CommandTest(VersionCommandTest):
                               "<AllowedOrigin>*</AllowedOrigin></CORSRule></CORSConfiguration>", cors="")
         console = self.enterContext(Console(self.cluster))
         user = User(console)
+
+        # The console warns that a delete frees no space, and offers each version for download.
         self.assertIn("no space is freed", text_of(user.get("/delete?key=" + quote(key))))
         page, = console.links(f"/keys?prefix={self.bucket}/folder/", "/object")
         self.assertEqual([user.get(link).body for link in console.links(page, "/download")],
                          [b"two", b"two", b"one"])
+
+        # A restore is refused with a wrong token, an invalid version or an outdated page.
         page = page.replace("/object", "/versions", 1)
         self.assertEqual(user.post("/restore", key=key, version=one, token="0" * 64).status, 403)
         self.assertEqual(user.post("/restore", key=key, version="one").status, 400)
         marker = self.remove(key)
         self.assertEqual(user.post("/restore", key=key, version=one, newest=two).status, 409)
         self.assertEqual(self.states(self.bucket)[0], (marker, "deleted"))
+
+        # Markup in keys and settings is escaped.
         deleted, = console.links(f"/deleted?prefix={self.bucket}/", "/deleted")
         for path, text in ((page, MARKUP), (deleted, MARKUP), (f"/bucket?prefix={self.bucket}/", "ID: <b>x")):
             body = user.get(path).body.decode()
             self.assertNotIn(text, body)
             self.assertIn(text, unescape(body))
+
+        # A restore from a current page succeeds.
         self.assertEqual(user.post("/restore", key=key, version=one, newest=marker).status, 303)
         self.assertEqual(self.content(key), b"one")
 
@@ -322,11 +367,15 @@ class PermissionTest(VersionCommandTest):
         statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject",
                      "Resource": f"arn:aws:s3:::{self.bucket[1:]}/public/*"}
         self.document(self.bucket, json.dumps({"Version": "2012-10-17", "Statement": [statement]}), policy="")
+
+        # Only the administrator sees the policy, and an access key for another bucket sees nothing.
         self.assertIn("/public/*", self.larder(*root, "bucket", self.bucket))
         self.assertIn("Policy: this access key may not read it\n",
                       self.larder(*reader, "bucket", self.bucket))
         self.assertNotIn("policy", json.loads(self.larder(*reader, "bucket", "-j", self.bucket))["settings"])
         self.larder(*other, "bucket", self.bucket, status=1)
+
+        # A reader can download an old version, but can neither run `stat` nor restore it.
         self.assertEqual(self.larder(*reader, "get", key, "--version-id", one), "one")
         for account in (reader, cdn):
             refusal = self.larder(*account, "stat", key, "--version-id", one, status=1)
@@ -335,6 +384,8 @@ class PermissionTest(VersionCommandTest):
         self.assertIn("403", self.larder(*reader, "undo", key, status=1))
         self.larder(*root, "undo", key)
         self.assertEqual(self.content(key), b"one")
+
+        # The administrative route needs credentials, and `stat` says if a policy hides the tags.
         self.expect(fetch("GET", f"{self.cluster.url}/admin/buckets{key}?tagging"), 403)
         statement.update(Effect="Deny", Action="s3:GetObjectTagging", Resource=f"arn:aws:s3:::{key[1:]}")
         self.document(self.bucket, json.dumps({"Version": "2012-10-17", "Statement": [statement]}), policy="")
@@ -348,6 +399,7 @@ class ShardTest(VersionCommandTest, ShardsTest):
         self.cluster.join([])
         self.enter(self.cluster.master)
         self.versioning()
+
         for shard in self.cluster.shards:
             key = self.cluster.key_of(shard, self.bucket + "/key")
             one = self.write(key, b"one", {"x-amz-tagging": "n=1"})

@@ -59,9 +59,13 @@ class OneMaster(Fence, Recovery):
         key, larder = self.bucket + "/k", earlier() + "/larder"
         self.ok(self.s3.put(key, TEXT, keyed()))
         backup = self.backup(c)[0]
+
+        # The earlier release can neither repair the store, restore its backup, nor open its index.
         self.fails([larder, "verify", "--repair", "-m", c.url], "412")
         self.fails([larder, "restore", backup, "--db", c.path("other")], "version 5")
         self.refuses_downgrade(c.master, "corrupt")
+
+        # It cannot rebuild the index either, nor open an index that this release has restored or rebuilt.
         self.lose_index(c)
         self.fails([larder, *self.rebuild_options()], "412")
         self.restore(c, backup)
@@ -69,17 +73,24 @@ class OneMaster(Fence, Recovery):
         self.lose_index(c)
         self.run_tool(c, 0, *self.rebuild_options())
         self.refuses_downgrade(c.master, "corrupt")
+
+        # Without --client-keys, this release still reads encrypted objects, but stores no new one.
         c.master.argv.remove("--client-keys")
         c.start_master()
         self.assertEqual(self.ok(self.s3.get(key, keyed())).body, TEXT)
         self.assertIn(b"--client-keys", self.expect(self.s3.put(key, TEXT, keyed()), 501).body)
+
         self.refuses_downgrade(c.volumes[0], ".larder/id")
 
     def test_an_earlier_volume_receives_no_encrypted_object(self):
         c = self.store("--client-keys", volumes=3)
         old, key = c.volumes[0], self.bucket + "/k"
+
+        # Encryption is refused while an earlier volume server is running.
         switch(old, earlier())
         self.await_refusal(b"too old for encrypted objects")
+
+        # If that server was offline during the write, it becomes read-only on its return and gets no replica.
         old.stop()
         c.master.stop()
         c.start_master(ready=False)
@@ -88,10 +99,14 @@ class OneMaster(Fence, Recovery):
         poll("the volume is read-only", 30 * SLOW, lambda: "too old" in str(c.admin("/admin/volumes")))
         c.request("REBALANCE", key)
         self.assertEqual(len(files_of(c, key)), 2)
+
+        # Another earlier volume server cannot be added.
         late = c.new_volume(start=False)
         late.argv = command_of(earlier(), late)
         late.start()
         self.assertIn(b"uses SSE-C", self.run_tool(c, 1, "add-volume", late.address).stderr)
+
+        # After its upgrade, the volume gets the replica and can no longer be downgraded.
         switch(old, BIN)
         poll("the upgraded volume has a replica", 60 * SLOW, lambda: len(files_of(c, key)) == 3)
         self.refuses_downgrade(old, ".larder/id")
@@ -141,12 +156,16 @@ class Sharded(Fence, ShardedS3Test):
         store = self.sharded(1, "--client-keys")
         second = store.join(["--client-keys", "--s3", str(free_port())])
         key, target = (store.key_of(shard, self.bucket + "/k") for shard in (store.master, second))
+
+        # Encryption works only once the second shard has been upgraded.
         switch(second, earlier())
         self.await_refusal(b"NotImplemented")
         switch(second, BIN)
         self.await_stored(key)
         store.wait_connected()
         self.ok(endpoint_of(second).copy(key, target, keyed(source=True)))
+
+        # After a downgrade, that shard serves its plain copy, but cannot copy or read the encrypted object.
         switch(second, earlier())
         old = endpoint_of(second)
         poll("the earlier release serves", 60 * SLOW, lambda: old.get(target).body == TEXT)

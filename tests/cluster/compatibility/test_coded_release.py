@@ -84,9 +84,13 @@ class CodedStore(Recovery):
             fetch("GET", url_of(c, file.path), None, {"Larder-Internal": "1"})
         poll("the files are in the quarantine", 30 * SLOW,
              lambda: not any(os.path.exists(file.path) for file in files))
+
+        # The earlier release cannot repair the two objects.
         c.start_master()
         poll("the earlier release gives up", 60 * SLOW,
              lambda: c.admin("/admin/status")["repair"]["unrepairable"] == 2)
+
+        # This release restores them from the quarantined files.
         self.run_release(BIN)
         poll("the files are back", 60 * SLOW, lambda: all(os.path.exists(file.path) for file in files))
         self.is_intact()

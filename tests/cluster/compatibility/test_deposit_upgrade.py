@@ -28,6 +28,7 @@ class MixedReleases(DepositTest):
             server.argv = argv
         self.start(c)
         first, second = c.volumes
+
         # First only the leader is old, and then only one volume server.
         for steps in ([(first, self.new), (second, self.new), (self.follower, self.new)],
                       [(second, self.old), (self.leader, self.new)]):
@@ -38,6 +39,8 @@ class MixedReleases(DepositTest):
                 self.ok(self.s3.put(self.object_key, BODY))
                 keys.append(self.object_key)
                 self.assertEqual([count([first], end) for end in (None, "adopted", "discarded")], [0, 0, 0])
+
+        # Deposits begin once every server is upgraded, and the earlier objects are intact.
         self.switch(second, self.new)
         self.await_deposits()
         for key in keys:

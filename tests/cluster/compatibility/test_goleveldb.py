@@ -29,8 +29,12 @@ class GoleveldbTest(ClusterTest):
     def test_one_at_a_time(self):
         c = self.new_cluster(volumes=1, replicas=1)
         index = c.path("index")
+
+        # goleveldb cannot open the index while the master runs.
         refused = subprocess.run([self.program, "dump", index], stderr=subprocess.PIPE, check=False)
         self.assertEqual(refused.returncode, 1, refused)
+
+        # Neither the master nor a rebuild can open it while goleveldb has it.
         c.master.stop()
         theirs = self.hold(index)
         master = subprocess.run(c.master.argv, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
@@ -41,6 +45,7 @@ class GoleveldbTest(ClusterTest):
                                   c.names()[0]], stderr=subprocess.PIPE, timeout=60, check=False)
         self.assertNotEqual(rebuild.returncode, 0)
         self.assertIn(b"is in use", rebuild.stderr)
+
         theirs.communicate()
         c.start_master()
 

@@ -112,6 +112,8 @@ class BackTest(ClusterTest):
             self.expect(c.request("UNLINK", key), 204)
             self.soon(lambda key=key: c.put(key, "value of " + key), 201)
             self.assertEqual(self.expect(c.get(key), 200).body.decode(), "value of " + key)
+
+        # minikeyvalue finds the newest objects with larder's index.
         c.wait_idle()
         c.master.stop()
         theirs = minikeyvalue.Master(c.names(), replicas=2,
@@ -120,4 +122,5 @@ class BackTest(ClusterTest):
             answer = theirs.get(key.encode())
             self.assertEqual(getattr(answer, "status", answer), 200, key)
             self.assertEqual(answer.body.decode(), "value of " + key)
+
         c.start_master()

@@ -56,6 +56,7 @@ class NginxLimitsTest(ClusterTest):
                 if done.returncode:
                     self.skipTest("no mount here: %s" % done.stderr.decode())
                 self.addCleanup(subprocess.run, ["umount", "-l", disk], check=True)
+
                 c.new_volume(nginx=True, start=False)
                 c.master = c.new_master()
                 self.start(c)

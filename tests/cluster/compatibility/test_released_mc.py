@@ -49,6 +49,8 @@ class ReleasedMcTest(ServerTest):
                         "admin user add store user hidden-key", "admin policy set store readonly user=user"):
             self.mc(command)
         self.fill(self.store, {"/site/secret": b"x", "/site/open": b"x"})
+
+        # Concurrent commands lose no policy, and failed commands attach none.
         self.simultaneously([f"admin policy attach store {names} --user user"
                              for names in ("denial", "readwrite", "writeonly readonly", "readwrite")])
         self.mc("admin policy attach store consoleAdmin absent --user user", status=1)
@@ -56,6 +58,8 @@ class ReleasedMcTest(ServerTest):
         info = self.store.s3().request("GET", "/minio/admin/v3/user-info", accessKey="user")
         self.assertCountEqual(json.loads(info.body)["policyName"].split(","),
                               ["denial", "readonly", "readwrite", "writeonly"])
+
+        # The Deny is among the policies in force.
         user = Endpoint(self.url, ("user", "hidden-key"))
         self.expect(user.request("GET", "/site/open"), 200)
         self.expect(user.request("GET", "/site/secret"), 403)

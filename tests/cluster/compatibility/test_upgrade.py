@@ -333,12 +333,15 @@ class FailoverUpgradeTest(VersionedUpgradeTest):
         self.expect(fetch("POST", store.url + "/admin/scrub"), 204)
         # "running" is already true while the pass is only requested.
         poll("the pass begins", 20 * SLOW, lambda: store.admin("/admin/status")["audit"]["forced"])
+
+        # The earlier release is stopped in the middle of the audit.
         store.master.ask_to_end()
         # The master closes its port and interrupts the audit in one step, later than it logs "stopping".
         poll("the master closes its port", 20 * SLOW, lambda: is_closed(store.master.port))
         store.volumes[0].resume()
         store.master.stop()
         self.assertIn("event=interrupted", store.master.log_text())
+
         self.start(store, BIN)
         self.assert_whole(store)
         if os.environ.get("SOAK"):

@@ -54,14 +54,20 @@ class ClusterOptionsTest(MastersTest):
         founder, joiner = c.masters
         joiner.argv += ["--cluster-join", "--s3-domain", "example.com", "--protect"]
         start_together(c.volumes)
+
+        # On its own, the joining master waits and refuses requests.
         joiner.start()
         poll("it waits", 30 * SLOW, lambda: "waiting-for-log" in joiner.log_text())
         for query in ("", "stale"):
             self.assertIn(b"--cluster-join", self.expect(c.get_at(joiner, "/key", query), 503).body)
         self.assertNotIn("store-published", joiner.log_text())
+
+        # It joins as soon as the founder has started.
         founder.start()
         c.put_soon(founder, "/key", "value", seconds=60)
         poll("it has joined", 60 * SLOW, lambda: c.get_at(joiner, "/key").body == b"value")
+
+        # The founder reports only the options that differ, and only while the other master runs.
         said = poll("the difference is reported", 60 * SLOW,
                     lambda: c.state(founder).get("options_differ"), every=0.5)
         for option in ("--protect", "--s3-domain=example.com"):

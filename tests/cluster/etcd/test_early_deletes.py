@@ -38,12 +38,15 @@ class EarlyDeletes(MastersTest):
 
     def test_the_key_is_completely_gone_after_the_response(self):
         for _ in range(5):
+            # Right after a DELETE, no record, pending work or tombstone is visible.
             self.put_and_delete()
             self.expect(self.send("GET", "/k?record"), 404)
             self.put_and_delete()
             self.assertEqual(json.loads(self.send("GET", "/admin/keys?work").body)["records"], [])
             self.put_and_delete()
             self.assertNotIn(b"tombstone", self.send("GET", "/admin/checkpoint").body)
+
+            # Later writes find the key absent, and a new object begins at generation 0.
             self.put_and_delete()
             self.expect(self.send("DELETE", "/k"), 404)
             self.put_and_delete()

@@ -29,6 +29,8 @@ class ElectionTest(MastersTest):
         c.start_master()
         poll("there is a bucket", 30 * SLOW,
              lambda: endpoint_of(c.master).put("/bucket").status in (200, 409))
+
+        # Writes through both APIs arrive just after the leader has died or stalled.
         for fault in ("kill", "pause"):
             leader = c.writer()
             others = [m for m in c.masters if m is not leader]
@@ -43,6 +45,7 @@ class ElectionTest(MastersTest):
                 self.assertTrue(status in (200, 201) or seconds > 1.5, (fault, results))
                 speed_limit("seconds for a write during an election",
                             seconds if status in (200, 201) else 60, 10)
+
             (leader.start if fault == "kill" else leader.resume)()
             c.wait_master_ready()
 
@@ -55,10 +58,14 @@ class ElectionTest(MastersTest):
             for connection in (reader, deleter, shard):
                 connection.send(b"HEAD /admin/health HTTP/1.1\r\nHost: a\r\n\r\n")
                 self.assertEqual(connection.answer("HEAD").status, 200)
+
+            # The leader is paused and replaced, although its own clock says that its lease is valid.
             self.expect(c.get_at(leader, "/new"), 404)
             leader.pause()
             self.assertEqual(c.etcd("lease/revoke", ID=lease)[0], 200)
             c.put_soon(other, "/new", "value", seconds=60, timeout=15)
+
+            # Requests about the new key await it when it resumes, and none of them gets a 404.
             shard.send(b"DELETE /admin/stored/new HTTP/1.1\r\nHost: a\r\n\r\n")
             reader.send(b"GET /new HTTP/1.1\r\nHost: a\r\n\r\n")
             deleter.send(b"DELETE /new HTTP/1.1\r\nHost: a\r\n\r\n")  # A 404 would need no append.
@@ -77,14 +84,19 @@ class ElectionTest(MastersTest):
         endpoint = endpoint_of(leader)
         poll("there is a bucket", 30 * SLOW, lambda: endpoint.put("/bucket").status in (200, 409))
         lease = c.etcd("kv/range", key=base64_of(b"/larder/writer"))[1]["kvs"][0]["lease"]
+
         with Raw(endpoint.port) as connection:
             connection.send(endpoint.request_head("HEAD", "/bucket"))
             self.assertEqual(connection.answer("HEAD").status, 200)
+
+            # The leader is paused and replaced, and its successor stores an object.
             leader.pause()
             self.assertEqual(c.etcd("lease/revoke", ID=lease)[0], 200)
             poll("there is a new leader", 60 * SLOW, lambda: c.state(other)["role"] == "writer")
             poll("it has stored an object", 60 * SLOW,
                  lambda: endpoint_of(other).put("/bucket/new", b"value").status == 200)
+
+            # The former leader may refuse the delete, but may report success only if the object is gone.
             connection.send(endpoint.request_head("DELETE", "/bucket/new"))
             leader.resume()
             if self.expect(connection.answer(), 204, 503).status == 204:

@@ -20,16 +20,22 @@ class FullEtcdTest(MastersTest):
     def test_a_stalled_append_does_not_cost_the_leader_its_place(self):
         c = self.new_full("--session-ttl", "10m", masters=1)
         poll("writes get 507", 30 * SLOW, lambda: c.put_at(c.master, "/during", "value").status == 507)
+
+        # etcd stalls during an append.
         c.etcds[0].pause()
         stalled = threading.Thread(target=c.put_at, args=(c.master, "/stalled", "value"))
         stalled.start()
         poll("the append stalls", 30 * SLOW, lambda: "append-unanswered" in c.master.log_text())
         c.etcds[0].resume()
         stalled.join()
+
+        # The master remains the leader, and serves reads.
         poll("the term is suspended", 30 * SLOW, lambda: "term-suspended" in c.master.log_text())
         self.assertEqual(c.state(c.master)["role"], "writer")
         self.expect(c.put_at(c.master, "/during", "value"), 507)
         poll("reads work", 30 * SLOW, lambda: c.get_at(c.master, "/before").status == 200)
+
+        # Writes work again once etcd has space.
         revision = self.delete(c, b"/filler/", b"/filler0")
         c.etcd("kv/compaction", revision=revision, physical=True)
         self.end_alarm(c)

@@ -54,6 +54,8 @@ class ConfigFileTest(masters.MastersTest):
         c = self.new_masters(masters=1)
         (master,), (etcd,) = c.masters, c.etcds
         self.expect(c.put_at(master, "/before", "value"), 201)
+
+        # Without etcd's gateway, both the responses and the log name the setting.
         advice = "enable-grpc-gateway: true"
         etcd.kill()
         c.write(c.etcd_argv, "enable-grpc-gateway: false\n")
@@ -62,6 +64,8 @@ class ConfigFileTest(masters.MastersTest):
         poll("a refusal says what to do", 20 * SLOW,
              lambda: advice in fetch("GET", master.url + "/before").body.decode())
         poll("so does the log", 20 * SLOW, lambda: advice in master.log_text())
+
+        # The master recovers without a restart once the gateway is enabled.
         etcd.kill()
         c.write(c.etcd_argv, "enable-grpc-gateway: true\n")
         etcd.start()

@@ -153,6 +153,8 @@ class ReadsBesideCommitsTest(MastersTest):
         tags = b"<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
         versioning = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
         self.expect(endpoint.put("/versioned"), 200)
+
+        # A change of a bucket's settings concerns every read.
         earlier = self.needed_by_other()
         poll("versioning is on", 30 * SLOW,
              lambda: endpoint.put("/versioned", versioning, versioning="").status == 200)
@@ -160,6 +162,8 @@ class ReadsBesideCommitsTest(MastersTest):
         self.cluster.settle()
         before = self.needed_by_other()
         self.assertGreater(before, earlier)
+
+        # No kind of write to an object does.
         for key in ("/bucket/key", "/versioned/key"):
             self.expect(endpoint.put(key, b"value"), 200)
             self.expect(endpoint.put(key, tags, tagging=""), 200)

@@ -38,6 +38,8 @@ class ReadsThatRace(MastersTest):
         poll("there is a bucket", 30 * SLOW,
              lambda: endpoint_of(c.master).put("/bucket").status in (200, 409))
         leader, follower = endpoint_of(c.writer()), endpoint_of(c.followers()[0])
+
+        # The relay deletes the key just as the follower asks for its file.
         for _ in range(10):  # The follower sometimes learns of the deletion in time anyway.
             self.expect(leader.put("/bucket/k", b"value" * 9000), 200)
             relay.changes.append(lambda: leader.delete("/bucket/k"))

@@ -34,17 +34,22 @@ class SoleMasterTest(ClusterTest):
             # Threads cannot share c.put(), whose one connection would mix up their responses.
             statuses = pool.map(lambda key: fetch("PUT", c.key_url(key), b"value").status, keys)
             self.assertEqual(set(statuses), {201})
+
             c.master.stop()
             disk = SlowIndex(c.path("slow"))
             disk.govern(c.master)
             c.start_master()
             c.settle()
+
+            # A read from the index hangs, so the master reports that it is sick.
             disk.delay(FOREVER_MS)
             try:
                 read = pool.submit(fetch, "GET", c.key_url(keys[300]), timeout=300 * SLOW)
                 await_refusal(c.master, b"this master is sick: it has stopped handling some of its")
             finally:
                 disk.delay(0)
+
+            # The read and the master recover when the disk does.
             self.expect(read.result(), 200)
         c.wait_master_ready()
 
@@ -60,10 +65,14 @@ class FullLeaderTest(MastersTest):
         for server in *c.volumes, first:
             server.start()
         self.assertIs(c.writer(), first)
+
+        # A second master with a full disk does not take over.
         second.start()
         await_refusal(second, b"is sick: its index disk is full")
         self.expect(c.put_at(second, "/key", "value"), 507)
         self.assertNotIn('reason="its index disk is full"', first.log_text() + second.log_text())
+
+        # A master with free space does, and writes then work through every master.
         third.start()
         for master in c.masters:
             c.put_soon(master, "/" + master.name, "value", seconds=60)

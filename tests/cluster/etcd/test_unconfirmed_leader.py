@@ -44,12 +44,16 @@ class UnconfirmedLeaderTest(MastersTest):
         self.wait_same(c)
         old.stop()
         successor.stop()
+
+        # One master becomes the leader, but the relay cuts it off from etcd before its first commit.
         relay = EtcdRelay(self, c.etcds[0].url)
         old.argv[old.argv.index("--cluster") + 1] = "http://" + relay.address
         with racing():  # Its term is never confirmed.
             old.start()
         self.addCleanup(old.kill)  # It would keep retrying the append until its lease ends.
         poll("the term has begun", 30 * SLOW, lambda: relay.refuses)
+
+        # Its successor stores a key, which the former leader must not report as absent.
         lease = c.etcd("kv/range", key=base64_of(b"/larder/writer"))[1]["kvs"][0]["lease"]
         self.assertEqual(c.etcd("lease/revoke", ID=lease)[0], 200)
         with racing():  # The old leader can never learn of this one.

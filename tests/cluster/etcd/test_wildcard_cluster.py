@@ -16,6 +16,8 @@ class WildcardTest(NetworkTest):
             file.write("127.0.0.1 localhost\n127.0.1.1 known\n10.9.0.77 elsewhere\n")
         master = c.masters[0]
         argv = master.argv
+
+        # The master publishes its host name if that name leads to this machine, and otherwise an address.
         for listen, name, expected in (("*", "known", "known"), ("0.0.0.0", "elsewhere", "127.0.0.1"),
                                        ("::0", "known", "known")):
             former = ("[%s]:%d" if ":" in listen else "%s:%d") % (listen, master.port)
@@ -26,6 +28,7 @@ class WildcardTest(NetworkTest):
                            f'hostname {name}; mount --bind {hosts} /etc/hosts; exec "$@"', "sh",
                            *argv, "--listen", listen]
             master.start()
+
             self.assertEqual(c.state(master)["address"], f"{expected}:{master.port}")
             poll("the former position is gone", 30 * SLOW,
                  lambda key=key: "kvs" not in c.etcd("kv/range", key=key)[1])

@@ -28,12 +28,17 @@ class OneMaster(NotificationTest, BackupTest):
             self.put(name)
         path, _ = self.backup(c)
         self.put("after-the-backup")
+
+        # The restored index sends nothing before it has been reconciled.
         self.lose_index(c)
         receiver = Receiver(self)
         write_targets(self.targets, app=receiver)
         self.start_restored(c, path)
         time.sleep(1)  # A sender that was running would post in this time.
         self.assertEqual(receiver.posts, [])
+
+        # It then sends the backup's queue and the new event. The event after the backup is lost with the
+        # index.
         self.repair(c)
         c.wait_master_ready()
         self.has(self.bucket + "/after-the-backup", b"v")
@@ -52,6 +57,8 @@ class SeveralMasters(NotificationTest, MastersTest):
         self.enter(c.writer())
         self.notify(rule("app"))
         writers = Writers(self, c.masters, seed(2))
+
+        # The leader twice loses its process and its index while clients write.
         for _ in range(2):
             leader = c.writer()
             writers.more(100)
@@ -62,6 +69,8 @@ class SeveralMasters(NotificationTest, MastersTest):
                 leader.start()
             c.wait_master_ready()
         writers.more(20)
+
+        # No event is lost, and the followers show no waiting event.
         writers.check(c.writer())
         for follower in c.followers():
             wait_queue(follower, "app", oldest_seconds=0, backlog=None)

@@ -76,14 +76,19 @@ class Sequencers(SequencerTest):
         self.cluster.client.close()
         self.cluster.start_master()
         self.cluster.wait_connected()
+
         self.write()
         for key in KEYS:
             self.expect(self.cluster.delete(key), 204)
+
+        # The new shard's clock is ten minutes slow.
         shard = self.cluster.new_shard()
         self.clock(-600).govern(shard)
         shard.start()
         self.cluster.wait_settled()
         self.write()
+
+        # The sequencers still put each key's write, delete and second write in order.
         events = sorted(self.receiver.wait(3 * len(KEYS)), key=lambda event: event.sequencer)
         for key in KEYS:
             self.assertEqual([e.object.get("size") for e in events if e.key == key], [1, None, 2])

@@ -102,11 +102,15 @@ class Targets(NotificationTest, ShardsTest):
         c = self.notifying_store("--webhook-backlog", str(limit), *UNSYNCED, volume_options=UNSYNCED)
         write_targets(self.targets)
         self.wait_log(c.master, "(?s)webhooks-read.*webhooks-read")
+
+        # While the target is not configured, the queue stops growing at its limit.
         keys = ["%s/%04d" % (self.bucket, number) for number in range(limit + excess)]
         for key in keys:
             self.expect(c.put(key, "v"), 201)
         wait_queue(c.master, "app", backlog=limit, dropped=excess)
         self.assert_dropped(c.master, excess, "--webhook-backlog")
+
+        # When the target returns, it receives the newest events.
         c.master.stop()
         write_targets(self.targets, app=self.receiver)
         c.start_master()

@@ -77,6 +77,8 @@ class SmallDisk(NetworkTest):
         (store / "disk").mkdir()
         self.inside(store, "mount", "-t", "tmpfs", "-o", "size=64m", "none", store / "disk")
         store.start("disk", "--listen", "0.0.0.0")
+
+        # Uploads fill the disk until they get 507, which leaves space for the index.
         keys = []
         for size in (8 << 20, 1 << 20):
             while (status := store.request("PUT", "/%d" % len(keys), os.urandom(size)).status) == 201:
@@ -84,6 +86,8 @@ class SmallDisk(NetworkTest):
             self.assertEqual(status, 507)
         disk = os.statvfs(store.seen(store / "disk"))
         self.assertGreater(disk.f_bavail * disk.f_frsize, 16 << 20)
+
+        # Deletes still work, and make space for uploads.
         for key in keys:
             self.expect(store.request("DELETE", key), 204)
         store.until("uploads work again", lambda: store.request("PUT", "/again", b"value").status == 201)

@@ -57,6 +57,7 @@ class ReadyTest(ClusterTest):
                    for i in range(4)]
         for writer in writers:
             writer.start()
+
         try:
             for number in range(ROUNDS):
                 restart(self, c, number)
@@ -64,6 +65,7 @@ class ReadyTest(ClusterTest):
             ending.set()
             for writer in writers:
                 writer.join()
+
         self.assertEqual(wrong, [])
 
 

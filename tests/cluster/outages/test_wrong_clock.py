@@ -81,11 +81,17 @@ class OneMaster(LockTest, LifecycleTest):
         self.ok(self.s3.put(self.bucket, configuration("<Mode>COMPLIANCE</Mode><Days>1</Days>"),
                             object_lock=""))
         short, long = self.put(), self.locked_version()
+
+        # Two days of downtime are plausible, so the one-day retention has ended.
         self.restart(2 * DAY)
         self.assertEqual(self.warning(), "")
         self.expect(self.s3.delete(self.object_key, versionId=short), 204)
+
+        # Two years are not, so the other version stays locked.
         self.restart(2 * YEAR)
         self.is_kept(long)
+
+        # The manual's procedure confirms the time, and the confirmation survives a crash.
         procedures.run(self.cluster, "tools/manual/larder-recovery.7.md",
                        "The master does not trust its clock")
         self.assertEqual(self.cluster.larder("status").returncode, 0)

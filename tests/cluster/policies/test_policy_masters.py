@@ -46,6 +46,8 @@ class Followers(PolicyTest, MastersTest):
         key = self.bucket + "/k"
         self.expect_address_decides(follower, [key])
         self.ok(self.s3.put(key, b"v"))
+
+        # Each change of the policy applies at the follower at once.
         for _ in range(3):
             self.expect(self.put_policy("Allow", "s3:GetObject"), 204)
             self.ok(endpoint_of(follower).get(key))
@@ -101,11 +103,14 @@ class OneMaster(PolicyTest, BackupTest):
         c = self.store(*options, account=ROOT, volumes=1)
         everything = c.master.url + "/?list"
         self.expect(curl(everything), 200)
+
+        # A bucket that blocks public access ends anonymous listings of the whole store.
         self.ok(self.s3.put(self.bucket, b"<PublicAccessBlockConfiguration><RestrictPublicBuckets>true"
                             b"</RestrictPublicBuckets></PublicAccessBlockConfiguration>",
                             publicAccessBlock=""))
         self.expect(curl(everything), 401)
         self.expect(curl(*ADMIN, everything), 200)
+
         # The settings that the master cannot read might contain a Deny.
         c.settle()
         c.master.stop()

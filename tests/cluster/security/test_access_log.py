@@ -108,6 +108,8 @@ class AccessLog(LifecycleTest, ShardsTest):
         self.enter(store.master, account=ROOT)
         key = store.key_of(store.join([*shared, *options, "--s3", str(free_port())]), self.bucket + "/k")
         sender = {"access_key": "root", "object": key.rpartition("/")[2]}
+
+        # The client sends every request to the first shard, but the key belongs to the second.
         self.ok(self.s3.put(key, b"1234"))
         self.ok(self.s3.get(key))
         self.ok(fetch("GET", store.master.url + key, None, basic(ROOT)))
@@ -115,6 +117,8 @@ class AccessLog(LifecycleTest, ShardsTest):
         self.expect(fetch("DELETE", store.master.url + key + "?larder-ticket=for.ann&versionId=null", None,
                           basic(ROOT)), 204)
         self.ok(self.s3.post(self.bucket, delete_document([sender["object"]]), delete=""))
+
+        # Both logs attribute the requests to that client.
         client = await_line(first_log, "changes", operation="PutObject", **sender)["client"]
         self.assertIn("via", await_line(log, "changes", operation="PutObject", client=client, **sender))
         await_line(first_log, "other", operation="GetObject", status=200, bytes=4, **sender)
@@ -178,6 +182,8 @@ class AccessLog(LifecycleTest, ShardsTest):
         log, options = self.logging()
         self.store(*options, volumes=1)
         await_line(log, "changes", operation="CreateBucket")
+
+        # The manual's command forwards a long line to a local listener without truncating it.
         with socket.create_server(("127.0.0.1", 0)) as server:
             server.settimeout(60 * SLOW)
             recipe = re.findall(r"```sh\n(.*?)```", PAGE.read_text(), re.S)[-1]

@@ -54,13 +54,19 @@ class ClaimPolicies(WebIdentityTest):
 
     def test_groups(self):
         self.store(statement("*", "*"))
+
+        # A session does not carry the groups that no policy mentions.
         earlier = self.session(groups=["home", "staff"])
         token = text(self.exchange(self.token(groups=["home", "staff"])), "*/Credentials/SessionToken")
         self.assertNotIn(b"staff", base64.b64decode(token))
+
+        # An earlier session must therefore sign in again once a policy mentions groups.
         self.assertNotIn("WARNING", self.store(
             statement("*", "*", Condition=in_group("staff")),
             statement("PutObject", "*", "Deny", Condition=in_group("guests"))))
         self.assertIn(b"sign in again", self.expect(earlier.get(self.object), 403).body)
+
+        # New sessions obey the conditions, even with 500 groups and a long session policy.
         many = [f"department-{number}" for number in range(500)]
         long_policy = json.dumps({"Statement": statement("*", "*", Sid="a" * 1900)})
         for groups, abilities in (([], ""), (["staff"], "rw"), (["staff", "guests"], "r"), (many, ""),

@@ -77,6 +77,7 @@ class StoreTest(ClusterTest):
         return key
 
     def test_rights(self):
+        # Each case has the access key ("-" for none), the method, the target and the expected status.
         for line in """
                 app PUT /app/a 201, root PUT /other 201, writer PUT /public/a 201,
                 app PUT /apple 403, reader PUT /b 403, - PUT /public/b 401, nobody GET /public/a 403,
@@ -96,6 +97,8 @@ class StoreTest(ClusterTest):
             body = b"value" if method == "PUT" and "?" not in target else None
             with self.subTest(line.strip()):
                 self.expect(ask(self.cluster, who.strip("-"), method, target, body), int(status))
+
+        # The start parameter cannot move a listing out of the permitted prefix.
         for query in ("list&start=/", "list&start=/other", "list&sizes&start=/o"):
             self.assertNotIn(b"/other", ask(self.cluster, "app", "GET", "/app/?" + query).body)
 
@@ -141,10 +144,14 @@ class StoreTest(ClusterTest):
         bare, _, ticket = url.partition("?")
         self.assertEqual(fetch("GET", url).body, b"value")
         self.expect(fetch("HEAD", url), 200)
+
+        # The ticket allows no other method, query, path or server.
         for method, wrong in (("DELETE", url), ("PUT", url), ("GET", bare + "?meta&" + ticket),
                               ("GET", location(c, other).partition("?")[0] + "?" + ticket),
                               ("GET", c.url + file_path(key) + "?" + ticket)):
             self.expect(fetch(method, wrong), 403)
+
+        # It expires, and no altered ticket is accepted.
         old = SECRET.proof("volume", "GET", file_path(key), life=-5)
         self.assertIn(b"expired", self.expect(fetch("GET", bare + "?larder-ticket=" + old), 403).body)
         rng = random.Random(1)
@@ -242,9 +249,13 @@ class SetUpTest(ClusterTest):
         path = file_with(ACCOUNTS)
         c = self.new_cluster(volumes=1, master_options=["--credentials", path])
         self.expect(ask(c, "root", "PUT", "/a", b"value"), 201)
+
+        # Without a cluster secret, a volume can still be added.
         volume = c.new_volume(options=["--master", c.url])
         wait_log(volume, "same --secret")
         tool(c, "root", "add-volume", volume.url)
+
+        # SIGHUP keeps the old credentials if the file is invalid, and replaces them if it is valid.
         for text, event, good, bad in (("new pw", "bad-credentials", "root", "new"),
                                        ("new pw read", "credentials-read", "new", "root")):
             with open(path, "w") as f:
@@ -254,6 +265,8 @@ class SetUpTest(ClusterTest):
                 poll(event, 30 * SLOW, lambda e=event, n=count: c.master.log_text().count(e) >= n)
             self.expect(ask(c, good, "GET", "/a"), 200)
             self.expect(ask(c, bad, "GET", "/a"), 403)
+
+        # The master warns about the unprotected volumes only once.
         self.assertEqual(c.master.log_text().count("event=open-volumes"), 1)
 
     def test_lines_that_would_mean_something_else(self):

@@ -32,8 +32,12 @@ class Names(WebIdentityTest):
         policies = {"readwrite": READING, "all": EVERYTHING, "odd": UNENFORCEABLE,
                     "consoleAdmin": UNENFORCEABLE, "no writes": NO_WRITES, "odd/too": UNENFORCEABLE}
         before, path = self.accounts(), export(policies=policies, **users(ann="readwrite"))
+
+        # A dry run changes nothing.
         self.run_import(path, "--dry-run", status=1)
         self.assertEqual(self.accounts(), before)
+
+        # A name whose policy cannot be enforced denies everything, even after a second import.
         for _ in range(2):
             output = self.run_import(path, status=1)
             expected = {("readwrite",): "r", ("all",): "rw", ("all", "odd"): "", ("consoleAdmin",): "",
@@ -41,6 +45,8 @@ class Names(WebIdentityTest):
             self.assertEqual({names: self.token_may(*names) for names in expected}, expected)
             self.assertRegex(output, "'odd'.*this name denies everything")
             self.assertEqual(self.user_may("ann"), "r")
+
+        # Importing a corrected policy lifts the denial.
         self.run_import(export(policies={"odd": NO_WRITES}))
         self.assertEqual(self.token_may("all", "odd"), "r")
 

@@ -69,6 +69,8 @@ class OneMaster(Case, ClusterTest):
                       "expired": service("fay", expiration="2020-01-31T12:00:00.5+01:00"),
                       "claimed": service("fay", expiration="1970-01-01T00:00:00Z", claims={"exp": 99}),
                       "undated": service("fay", expiration="soon")})
+
+        # An account whose policies cannot all be enforced is imported without permissions.
         output = self.run_import(path, status=1)
         self.assert_rights(ann="r", bob="r", cat="r", dan="", eve="", fay="rw", gus="", of_minio="r",
                            renamed="", odd="", empty="", blank="rw", expired="")
@@ -77,12 +79,16 @@ class OneMaster(Case, ClusterTest):
         stored = self.accounts()
         names = {account["access_key"] for account in stored["accounts"]}
         self.assertLessEqual({"dan", "odd", "expired"}, names)
+
+        # Accounts that cannot be imported are named, and do not appear in the store.
         for name in ("taken", "root", "anonymous", "policy#x", "uid=x", "of_taken", "of_root", "orphan",
                      "ldap", "claimed", "undated"):
             self.assertRegex(output, f"cannot import [a-z ]*'{name}'")
             self.assertEqual(name in names, name in ("taken", "root"), name)
         self.assertRegex(output, "'uid=x'.* from LDAP and OpenID are not imported")
         self.assertRegex(output, "'ldap'.* such users are not imported")
+
+        # A second import changes nothing.
         self.assertEqual(self.run_import(path, status=1).count(": 0 added"), 3)
         self.assertEqual({**self.accounts(), "revision": stored["revision"]}, stored)
 

@@ -119,11 +119,15 @@ class KeyCommandTest(unittest.TestCase):
 
     def test_mistakes_change_nothing(self):
         self.file.write_text("root hush admin\napp hush read\n")
+
+        # The name must be valid, and must be new or known as the command requires.
         self.refused(1, "already has the access key", "add", "app")
         for args in (["remove", "ap"], ["add", "ap", "--rotate"], ["add", "ap", "--update", "--bucket", "b"]):
             self.refused(1, "has no access key 'ap'", *args)
         for name in ("", "a b", "a\nb - admin", "#a", "a:b", "a" * 129):
             self.refused(2, "a name must have", "add", name)
+
+        # Invalid options, secret keys and arguments are refused.
         for option, value, message in (
                 ("--prefix", "", "is empty"), ("--bucket", ",", "is empty"),
                 ("--bucket", "/", "not a valid"),
@@ -136,6 +140,8 @@ class KeyCommandTest(unittest.TestCase):
         self.refused(2, "too many arguments", "add", "new", "hush")
         self.refused(2, "what becomes public", "add", "anonymous")
         self.refused(2, "only to 'add'", "remove", "app", "--bucket", "b")
+
+        # A file with a syntax error is not edited.
         self.file.write_text("root hush admin\napp hush\n")
         self.refused(1, "line 2", "add", "new")
 

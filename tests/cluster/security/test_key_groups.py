@@ -98,6 +98,8 @@ class OneMaster(GroupTest, BackupTest):
         staff = {"group": "staff", "status": "enabled", "members": ["ann"],
                  "policies": ["readwrite", "hidden"]}
         self.key("add bob --policy none")
+
+        # Mistakes are explained, and a member cannot edit the group.
         for command, status, message in (("group add staff bob job", 1, "'job': only an access key with"),
                                          ("group add staf --update", 1, "no group 'staf'"),
                                          ("group add staf --status disabled", 1, "no group 'staf'"),
@@ -111,13 +113,18 @@ class OneMaster(GroupTest, BackupTest):
                                          ("add eve --group staff --bucket docs", 1, "with policies")):
             self.assertIn(message, self.key(command, status=status))
         self.assertIn("403", self.key("group remove staff ann", status=1, user=("ann", SECRET)))
+
+        # The group is unchanged, and the listings show no internal name.
         self.assertEqual(json.loads(self.key("group list --json")), [staff])
         self.assertEqual(json.loads(self.key("group show staff --json")), staff)
         self.assertRegex(self.key("group list"), "staff +enabled +1  readwrite,hidden\n")
         self.assertIn("(policies: none; groups: staff)", self.key("list"))
         self.assertIn("no policy 'a,b'", self.key("policy show a,b", status=1))
         self.assertNotIn("#", self.key("list") + self.key("policy list"))
+
         self.check_changes([self.master])
+
+        # A group can be disabled, and can be removed once it is empty.
         self.key("group add staff --status disabled")
         self.assertIn("'staff' is disabled", self.key("list"))
         self.key("add ann --update --group none")
@@ -127,6 +134,8 @@ class OneMaster(GroupTest, BackupTest):
     def test_restore_rebuild_and_rotation(self):
         c = self.secured()
         users = self.users(c.master)
+
+        # The group's policies apply after a restore.
         self.run_tool(c, 0, "backup", c.path("backup"), *self.secret)
         self.lose_index(c)
         self.restore(c, c.path("backup"))
@@ -136,12 +145,16 @@ class OneMaster(GroupTest, BackupTest):
         self.repair(c, *self.secret)
         poll("the access keys are back", 30 * SLOW, lambda: users[0].get(PATHS[0]).status == 200)
         self.check(users, 200, 403)
+
+        # They also apply after a rebuild.
         c.master.stop()
         shutil.rmtree(c.path("index"))
         self.run_tool(c, 0, "rebuild", "--db", c.path("index"), "--replicas", "1", "--subvolumes", "2",
                       "--volumes", ",".join(c.names()), *self.secret)
         c.start_master()
         self.check(users, 200, 403)
+
+        # A rotation gives new secret keys only to the members, which keep their permissions.
         self.key("rotate-all " + c.path("rotated"))
         rotated = dict(line.split() for line in pathlib.Path(c.path("rotated")).read_text().splitlines()
                        if not line.startswith("#"))
@@ -156,6 +169,8 @@ class OneMaster(GroupTest, BackupTest):
         self.expect(self.root.put("/docs", policy(grant).encode(), policy=""), 204)
         users, current = self.users(c.master), c.master.argv
         before = self.key("list --json"), self.key("group list --json")
+
+        # An earlier release denies the members everything, whatever is edited there, and serves other users.
         for release in (RELEASE_1_4, RELEASE_1_3, RELEASE_1_2):
             c.master.stop()
             c.master.argv = from_release(build_release(release), current)
@@ -170,6 +185,8 @@ class OneMaster(GroupTest, BackupTest):
                 self.expect(user.get("/docs/hidden"), 400, 403)
             self.check([endpoint_of(c.master, account=("plain", SECRET))], 200, 200)
             self.assertIn("upgrade all masters", self.key("group list", status=1))
+
+        # The groups are intact after the return to this release.
         c.master.stop()
         c.master.argv = current
         c.start_master()
@@ -182,6 +199,9 @@ class OneMaster(GroupTest, BackupTest):
         self.key("policy set readwrite -", only_open)
         self.key("group add staff --policy readwrite")
         users, current = self.users(c.master), c.master.argv
+
+        # Removing the policy under release 1.4 locks the members out, instead of giving them the built-in
+        # policy.
         for argv, command in ((from_release(build_release(RELEASE_1_4), current), "policy remove readwrite"),
                               (current, "group show staff")):
             c.master.stop()
@@ -192,6 +212,8 @@ class OneMaster(GroupTest, BackupTest):
             self.expect(user.get("/docs/hidden"), 400, 403)
         for said in c.master.log_text(), self.key("group add staff --policy readwrite", status=1):
             self.assertIn("the group 'staff' is locked out", said)
+
+        # Setting the policy again lets them back in.
         self.key("policy set readwrite -", only_open)
         self.check(users, 200, 403)
 
@@ -212,6 +234,8 @@ class Files(ServerTest):
         store.larder("key", "group", "add", "staff", "ann", "--policy", "readonly", "--status", "disabled")
         lines = [line for line in mirror.read_text().splitlines() if "#+groups" in line]
         self.assertEqual(len(lines), 2)
+
+        # The lines about groups survive when either release rewrites the mirror.
         for name, program in (("earlier", build_release(RELEASE_1_4) + "/larder"), ("later", current)):
             store.stop()
             store.program = program

@@ -138,6 +138,8 @@ class OneMaster(PolicyTest, S3Test):
         self.secured()
         document = policy(statement(["s3:ListBucket", "s3:GetObject", "s3:PutObject"], ARN + "home/*"),
                           {"Effect": "Allow", "Action": "admin:*"})
+
+        # The same document allows more in MinIO's dialect than in larder's.
         for dialect, status in (({"dialect": "minio"}, 200), ({}, 403)):
             stored = self.post(action="update", policy="home", document=document, **dialect)
             self.key("policy", "set", "home", "-", text=document)  # An edit keeps the dialect.
@@ -147,8 +149,12 @@ class OneMaster(PolicyTest, S3Test):
                              self.ann.put("/home/tagged", b"value", {"x-amz-tagging": "a=b"}),
                              self.ann.put("/home/copy", b"", {"x-amz-copy-source": "/home/tagged"})):
                 self.expect(response, status)
+
+        # s3:ListAllMyBuckets shows every bucket.
         self.key("policy", "set", "home", "-", text=policy(statement("s3:ListAllMyBuckets", ARN + "*")))
         self.assertEqual(texts(self.ann.get("/"), "Buckets/Bucket/Name"), ["home", "public"])
+
+        # An invalid document is refused both by a check and by an update.
         self.post(action="check", document=document)
         for bad in ("", "{", policy(statement("s3:GetObjekt", "*")), HOME.ljust(20481),
                     policy(statement("s3:*", ARN + "${ldap:user}/*", "Deny"))):
@@ -158,6 +164,8 @@ class OneMaster(PolicyTest, S3Test):
     def test_service_accounts(self):
         self.secured()
         job, rooted = self.add("job", "--parent", "ann"), self.add("rooted", "--parent", ROOT[0])
+
+        # A service account has at most its parent's permissions, is no admin, and can be limited further.
         self.expect(self.native("rooted", "GET", "/admin/accounts"), 403)
         for name, user in (("job", job), ("rooted", rooted)):
             self.ok(user.put("/home/ann/b", b"value"))
@@ -165,6 +173,8 @@ class OneMaster(PolicyTest, S3Test):
             self.expect(user.put("/home/ann/b", b"value"), 403)
             self.expect(user.get("/home/bob/a"), 403 if user is job else 200)
             self.expect(self.native(name, "GET", "/admin/status"), 403)
+
+        # The account and its sessions follow every change to the parent.
         session = Session.of(job)
         self.expect(session.put("/home/ann/b", b"value"), 403)
         for member, off, on in (("status", "disabled", "enabled"), ("expires", "2001-01-01", "never"),
@@ -173,9 +183,13 @@ class OneMaster(PolicyTest, S3Test):
                 self.post(action="update", access_key="ann", **{member: value})
                 for user in (self.ann, job, session):
                     self.expect(user.get("/home/ann/a"), *statuses)
+
+        # It cannot be a parent, change its parent, or get permissions of its own.
         self.post(412, action="add", access_key="nested", parent="job")
         self.post(412, action="update", access_key="job", parent=ROOT[0])
         self.post(412, action="update", access_key="job", permissions=["admin"], prefixes=["/"])
+
+        # It does not return when a new access key gets its parent's name.
         self.key("remove", "ann")
         self.add("ann", "--policy", "home")
         self.expect(job.get("/home/ann/a"), 403)
@@ -185,22 +199,30 @@ class OneMaster(PolicyTest, S3Test):
         self.assertEqual(json.loads(self.key("policy", "show", "home")), json.loads(HOME))
         self.assertRegex(self.key("policy", "list"), "hidden +larder\nreadwrite +built in")
         self.assertRegex(self.key("list"), r"ann +policy +\(policies: home,hidden\)")
+
+        # Mistakes are explained.
         for command, status, message in (("policy remove home", 1, "'ann' has the policy"),
                                          ("policy remove readonly", 1, "built in"),
                                          ("add bob --policy hom", 1, "no policy 'hom'"),
                                          ("add bob --policy home --bucket b", 2, "either"),
                                          ("add ann --update --permissions read", 1, "give both")):
             self.assertIn(message, self.key(*command.split(), status=status))
+
+        # A rotation keeps the policies, and plain permissions replace them.
         self.assertEqual(json.loads(self.key("add", "ann", "--rotate", "--json"))["policies"],
                          ["home", "hidden"])
         self.ok(self.add("ann", "--update", "--permissions", "read", "--bucket", "home").get("/home/bob/a"))
         self.key("policy", "remove", "home")
+
+        # Adding a policy again succeeds only with an equivalent document.
         for document, status in ((HOME, 200), (HOME + " ", 200), (HIDDEN, 412)):
             self.post(status, action="add", policy="home", document=document, force=True)
 
     def test_the_console(self):
         with Console(self.secured(), "--login") as console:
             admin, ann = User(console, *ROOT), User(console, "ann", SECRET)
+
+            # A user sees and changes only what the policies allow.
             self.assertIn("home/ann/", text_of(ann.get("/keys")))
             self.assertIn("hidden/", text_of(ann.get("/keys?prefix=/home/ann/")))
             self.assertLess(ann.upload("/home/ann/new", b"value").status, 300)
@@ -208,6 +230,8 @@ class OneMaster(PolicyTest, S3Test):
             for response in (ann.upload("/home/bob/b", b"value"),
                              ann.post("/policy?replace", name="hidden", document=HOME)):
                 self.expect(response, 403)
+
+            # An administrator sees a user's policies, and can add a policy, but not overwrite it by accident.
             self.assertIn("policies: home,hidden", text_of(admin.get("/access-keys")))
             for ticked in (b"value='home' checked", b"value='hidden' checked"):
                 self.assertIn(ticked, admin.get("/access-keys?edit=ann").body)
@@ -215,10 +239,14 @@ class OneMaster(PolicyTest, S3Test):
             for status in (303, 409):
                 self.expect(admin.post("/policy", name="bob", document=document), status)
             self.assertIn("home/bob/*", text_of(admin.get("/policy?name=bob")))
+
+            # Edits of an access key take effect at once.
             for policies, state, status in (("home, bob", "enabled", 200), ("bob", "disabled", 403),
                                             ("", "enabled", 403)):
                 self.expect(admin.post("/edit-access-key", name="ann", policies=policies, status=state), 303)
                 self.expect(self.ann.get("/home/bob/a"), status)
+
+            # A policy can be removed, and a new access key can have policies.
             self.expect(admin.post("/policy?remove", name="bob"), 303)
             self.ok(admin.post("/add-access-key", name="eve", permissions="read,write", policies="home"))
             self.assertRegex(self.key("list"), r"eve .*policies: home\)")
@@ -261,9 +289,13 @@ class Mirror(ServerTest):
         store.larder("key", "add", "ann", "--policy", "home")
         store.larder("key", "add", "job", "--parent", "ann")
         store.until("the mirror has the keys", lambda: "\njob " in mirror.read_text())
+
+        # This release refuses to remove a parent from the file.
         refused = subprocess.run([BIN + "/larder", "key", "remove", "ann", "--file", mirror],
                                  capture_output=True, timeout=60 * SLOW)
         self.assertIn(b"remove the service account first", refused.stderr)
+
+        # An earlier release does remove it, and the store then removes the service account too.
         for programs, *args in ((BIN, "add", "bob", "--policy", "home"),
                                 (build_release("48906a19"), "remove", "ann")):
             subprocess.run([programs + "/larder", "key", *args, "--file", mirror], check=True,

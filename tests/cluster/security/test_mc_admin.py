@@ -133,6 +133,7 @@ class OneMaster(AdminTest):
     def test_bad_requests_change_no_group(self):
         self.admin("PUT", "add-user", NEW_USER, accessKey="ann")
         self.admin(*membership())
+
         for request, status in ((membership("ann", isRemove="true"), 400), (membership("ann", 1), 400),
                                 (membership(members="ann"), 400), (membership(group=""), 400),
                                 (membership("ann", group="two words"), 400), (membership("ann", "root"), 403),
@@ -141,9 +142,12 @@ class OneMaster(AdminTest):
         self.expect(call(self.s3, "PUT", "set-group-status", group="staff", status="closed"), 400)
         both = {"user": "ann", "group": "staff", "policies": ["readonly"]}
         self.expect(call(self.s3, "POST", ATTACH, both), 400)
+
+        # A policy's name cannot be used to overwrite or remove the group.
         document = json.dumps(policy(("Allow", "*", "*"))).encode()
         self.expect(call(self.s3, "PUT", "add-canned-policy", document, name="group#staff"), 400)
         self.admin("DELETE", "remove-canned-policy", name="group#staff")
+
         self.assertEqual(json.loads(self.admin("GET", "groups")), ["staff"])
         self.assertEqual(json.loads(self.admin("GET", "group", group="staff")),
                          {"name": "staff", "status": "enabled", "members": [], "policy": ""})

@@ -113,16 +113,23 @@ class SeveralMachines(FailoverTest):
         self.found(first, "--no-tls")
         self.join(second, first)
         second.stop()
+
+        # The first machine gets a cluster secret while the second is offline. The second reports the
+        # difference.
         write_secret(first, second)
         first.stop()
         first.launch("a", *SECRET)
         second.launch("a")
         second.await_output("have different cluster secrets")
+
+        # With the new secret, it works again.
         second.restart("a", *SECRET)
         first.await_banner()
         first.settle()
         first.larder("put", "greeting", data=b"hello")
         self.assertEqual(second.larder("get", "greeting"), "hello")
+
+        # It cannot go back to the former secret.
         second.stop()
         self.assert_refused(second, ["a", "--token", "token", "--secret", ""], "a former secret", 2)
 

@@ -26,11 +26,15 @@ class PresignedTest(LockTest):
     def test_a_selector_cannot_be_appended(self):
         self.ok(self.send("PUT", self.object_key, "", "", b"value"))
         self.ok(self.hold("ON"))
+
+        # A URL for an upload can change neither the legal hold nor the retention.
         off = b"<LegalHold><Status>OFF</Status></LegalHold>"
         self.denied(self.send("PUT", self.object_key, "", "legal-hold", off))
         retention = "<Retention><Mode>COMPLIANCE</Mode><RetainUntilDate>%s</RetainUntilDate></Retention>"
         self.denied(self.send("PUT", self.object_key, "", "retention", (retention % LATE).encode()))
         self.assertEqual(self.lock_of(self.object_key), (None, None, "ON"))
+
+        # No other selector can be appended either, but a signed selector works.
         for path, methods, selectors in (
                 (self.object_key, "GET PUT", "acl tagging legal-hold retention"),
                 (self.object_key, "GET", "attributes"),

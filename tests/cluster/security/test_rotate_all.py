@@ -275,8 +275,12 @@ class Release14(SeparateMasters, MastersTest, ShardsTest):
         current, released = c.leader_and_follower(ROOT)
         self.run_release(released)
         old = self.add(current, "app")
+
+        # As a follower, the earlier release obeys a rotation.
         new = self.rotate(current, c.path("keys"))
         self.check_redirect(released, "/a", old, new)
+
+        # As the leader, it makes a rotation fail and leaves the secret keys as they were.
         current.stop()
         poll("the earlier release leads", 60 * SLOW,
              lambda: fetch("DELETE", released.url + "/k", None, basic(new), follow=False).status == 404)

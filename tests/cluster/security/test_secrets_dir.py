@@ -64,18 +64,24 @@ class SecretsDir(ServerTest):
         store = self.new_store()
         (store / "link").symlink_to("b")
         (store / "file").write_text("secrets-dir = keys")
+
+        # The secrets need a directory of their own, outside the data directories.
         self.assert_refused(store, ["a", "b", "--config", "file"], "relative path", 2)
         for options, message in ((["a/keys"], "is in the data directory"),
                                  (["link"], "is in the data directory"),
                                  (["file/keys"], "not a directory"),
                                  (["keys", "--secret", "a/security/secret"], "Put it on the system disk")):
             self.assert_refused(store, ["a", "b", "--secrets-dir", *options], message, 2)
+
+        # A directory with outdated secrets, or one that belongs to another store, is refused.
         shutil.copytree(store / "a/security", store / "outdated/security")
         (store / "a/security/secret").write_text("a secret that was changed in place")
         store.run("a", "b", "--secrets-dir", "keys", "--setup-only")
         self.assert_refused(store, ["a", "b", "--secrets-dir", "outdated"], "cluster secret differs", 2)
         self.assert_refused(store, ["c", "--secrets-dir", "keys"], "secrets of another store", 2)
         self.assert_refused(store, ["c", "--secrets-dir", "b"], "a data directory of a store", 2)
+
+        # So is a move that would delete the file of --secret.
         self.assert_refused(store, ["a", "b", "--secrets-dir", "", "--secret", "keys/security/secret"],
                             "would delete", 2)
 

@@ -143,6 +143,8 @@ class OneMaster(SessionTest):
         creator = Session.of(self.s3, Policy=policy(statement(["s3:PutObject", "s3:CreateBucket"], "*")))
         tags = (b"<CreateBucketConfiguration><Tags><Tag><Key>k</Key><Value>v</Value></Tag></Tags>"
                 b"</CreateBucketConfiguration>")
+
+        # A session cannot share an object that it may not read, or use a header that needs another action.
         for case, answer in enumerate((
                 writer.put(path, None, public, acl=""),
                 tagged.put(self.bucket + "/closed", None, public, acl=""),
@@ -152,6 +154,8 @@ class OneMaster(SessionTest):
             with self.subTest(case):
                 self.refused(answer, 403, "AccessDenied")
                 self.assertIn("policy of this temporary access key", text(answer, "Message"))
+
+        # It can make an object private, and can share an object that it may read.
         self.ok(writer.put(path, None, {"x-amz-acl": "private"}, acl=""))
         self.expect(endpoint_of(c.master).get(path), 403)
         self.ok(tagged.put(path, None, public, acl=""))
@@ -164,6 +168,7 @@ class OneMaster(SessionTest):
         tagged = Session.of(self.s3, Policy=policy(writing, statement(
             "s3:GetObject", "*", Condition={"StringEquals": {"s3:ExistingObjectTag/open": "yes"}})))
         self.ok(tagged.get(path))
+
         c.master.stop()
         shutil.rmtree(c.path("index"))
         os.truncate(*files_of(c, path), 0)  # The rebuild then records no metadata for it.
@@ -172,10 +177,14 @@ class OneMaster(SessionTest):
         self.assertEqual(done.returncode, 1, done)
         c.start_master()
         self.ok(self.s3.put(self.bucket + "/other", b"x"))
+
+        # A policy that depends on tags gets 503 while the tags cannot be read.
         c.volumes[0].stop()
         for case, answer in enumerate((tagged.get(path), tagged.copy(path, self.bucket + "/copy"))):
             with self.subTest(case):
                 self.expect(answer, 503)
+
+        # A policy that does not depend on them is still decided.
         writer = Session.of(self.s3, Policy=policy(writing))
         self.expect(writer.get(path), 403)
         self.expect(writer.copy(path, self.bucket + "/copy"), 403)
@@ -195,9 +204,13 @@ class OneMaster(SessionTest):
     def test_errors_name_the_token(self):
         self.secured()
         session, other = Session.of(self.s3), Session.of(self.s3, DurationSeconds=900)
+
+        # A request without its token is told which variable is missing.
         missing = S3(session.port, session.account).get(self.bucket)
         self.refused(missing, 403, "InvalidAccessKeyId")
         self.assertIn("AWS_SESSION_TOKEN", text(missing, "Message"))
+
+        # A wrong token gets the same advice, and the message does not reveal whether the parent exists.
         messages = set()
         for token in (session.token[:7], other.token, b64(b"1 4000000000 ann\n"), b64(b"1 4000000000 bob\n")):
             bad = session.but(token=token)

@@ -135,6 +135,8 @@ class SetupTest(ClusterTest):
         (cert, key), (old, old_key) = CA.issue(), CA.issue(days=0)
         openssl("pkey", "-in", key, "-aes128", "-passout", "pass:secret", "-out", key + ".locked")
         openssl("x509", "-in", cert, "-outform", "DER", "-out", cert + ".der")
+
+        # Both servers refuse to start, and name the cause.
         for options, cause in (
                 (["--tls-cert", cert, "--tls-key", old_key], "does not match"),
                 (["--tls-cert", cert, "--tls-key", key + ".locked"], "is encrypted"),
@@ -167,6 +169,7 @@ class SetupTest(ClusterTest):
         stranger = c.new_volume(options=Authority().options())
         misnamed = c.new_volume(options=CA.options(names="DNS:other.test"), start=False)
         misnamed.start(wait=False)
+
         for options, causes in (
                 (TLS, {plain.address: "without TLS", stranger.address: "unknown CA",
                        self.expired_server(): "has expired"}),
@@ -184,6 +187,8 @@ class SetupTest(ClusterTest):
     def test_turned_on_by_a_restart(self):
         c = self.new_cluster(volumes=1, subvolumes=1)
         self.expect(c.put("/old", "value"), 201)
+
+        # Existing objects stay readable when the servers restart with TLS.
         for server in c.servers():
             server.stop()
             server.argv += TLS
@@ -192,6 +197,8 @@ class SetupTest(ClusterTest):
         c.volumes[0].start()
         c.start_master()
         self.assertEqual(tool(c, "get", "/old"), b"value")
+
+        # The master's rebuild and rebalance commands work with TLS too.
         c.master.stop()
         for command in ("rebuild", "rebalance"):
             done = program("larder-master", *c.master.argv[1:], command)

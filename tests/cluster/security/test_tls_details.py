@@ -45,12 +45,16 @@ class TlsDetailsTest(ClusterTest):
                 except ssl.SSLWantReadError:
                     connection.sendall(to_send.read())
                     received.write(connection.recv(65536))
+
+            # The request and the close_notify alert are sent together.
             tls.write(b"PUT /a HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\nvalue")
             with suppress(ssl.SSLWantReadError):
                 tls.unwrap()
             connection.sendall(to_send.read())
             while data := connection.recv(65536):  # The server closes first.
                 received.write(data)
+
+        # The server still stores the object and responds.
         self.assertIn(b" 201 ", tls.read(65536))
         self.assertEqual(c.get("/a").body, b"value")
 

@@ -48,6 +48,8 @@ class Tokens(WebIdentityTest):
         for key in self.issuer.keys:
             good = self.token(key, groups=["readonly"])
             self.ok(self.exchange(good))
+
+            # A change to any of the token's three parts invalidates it, and so does a missing signature.
             header, payload, signature = good.split(".")
             changed = ("B" if signature[0] == "A" else "A") + signature[1:]
             zeros, other_header = "A" * len(signature), encode({"alg": key.alg})
@@ -94,11 +96,15 @@ class Tokens(WebIdentityTest):
     def test_parameters(self):
         self.serve(*GRANTS)
         token, everything = self.token(), policy(statement("s3:*", "*"))
+
+        # The token must be present, and must not exceed its maximum size.
         self.ok(self.exchange(self.token_of_size(TOKEN_MAX), Policy=everything.ljust(2048)))
         self.sts_refused(self.exchange(self.token_of_size(TOKEN_MAX + 1)), 400, "InvalidArgument", "20")
         self.expect(self.exchange("x" * 200000), 400)
         for missing in (None, ""):
             self.sts_refused(self.exchange(missing), 400, "InvalidArgument", "WebIdentityToken")
+
+        # A session lasts one hour by default, and at most twelve hours.
         for asked, seconds in ((None, 3600), (900, 900), (86400, 43200)):
             before = time.time()
             response = self.ok(self.exchange(token, DurationSeconds=asked, RoleArn="any",
@@ -106,6 +112,8 @@ class Tokens(WebIdentityTest):
             self.assertTrue(before - 2 <= expiration(response) - seconds <= time.time() + 2, response)
         self.assertEqual(text(response, "AssumeRoleWithWebIdentityResult/SubjectFromWebIdentityToken"),
                          "id-of-ann")
+
+        # Invalid, unsupported and repeated parameters are refused.
         for seconds in (899, 366 * 86400, "1h"):
             self.sts_refused(self.exchange(token, DurationSeconds=seconds), 400, "InvalidArgument",
                              "Duration")
@@ -113,6 +121,8 @@ class Tokens(WebIdentityTest):
         self.sts_refused(self.exchange(token, **{"PolicyArns.member.1.arn": "x"}), 400, "InvalidArgument")
         twice = f"Action=AssumeRoleWithWebIdentity&WebIdentityToken={token}&WebIdentityToken={token}"
         self.sts_refused(S3(self.s3.port).post("/", twice.encode(), FORM), 400, "InvalidArgument")
+
+        # A token does not replace the signature of AssumeRole.
         unsigned = f"Action=AssumeRole&WebIdentityToken={token}"
         self.expect(S3(self.s3.port).post("/", unsigned.encode(), FORM), 400, 403)
 

@@ -75,8 +75,12 @@ class Grants(WebIdentityTest):
 
     def test_a_session_administers_nothing(self):
         self.serve("--oidc-policies", "*", "--oidc-admin", "operators")
+
+        # The value of --oidc-admin grants nothing through STS.
         self.unmatched(self.token(groups=["operators"]))
         self.assertEqual(self.abilities(self.session(groups=["operators", "readonly"])), "r")
+
+        # Even with consoleAdmin, a session can neither create sessions nor use MinIO's admin API.
         session = self.session(groups=["operators", "consoleAdmin"])
         self.assertEqual(self.abilities(session), "rw")
         for action in ("AssumeRole", "GetSessionToken"):
@@ -87,6 +91,8 @@ class Grants(WebIdentityTest):
             with self.subTest(command):
                 self.expect(call(session, method, command, EVERYTHING.encode() * (method == "PUT"), **query),
                             403)
+
+        # It cannot use the native API either.
         native = session.but(port=self.master.port)
         for path in (self.object, "/admin/status", "/admin/metrics", "/admin/accounts", "/admin/oidc"):
             self.expect(native.get(path), 403)
@@ -97,6 +103,8 @@ class Grants(WebIdentityTest):
         self.serve("--oidc-policies", "readonly,writeonly", "--oidc-subject", "id-of-bob=readwrite")
         session = self.session(groups=["readonly"], policy=READING)
         other = self.session(groups=["writeonly"])
+
+        # Any edit of the session token invalidates it.
         content = base64.b64decode(session.token)
         edits = [content.replace(b"readonly", b"writeonly"), content.replace(b"id-of-ann", b"id-of-bob"),
                  content.replace(READING.encode(), EVERYTHING.encode()),
@@ -106,6 +114,8 @@ class Grants(WebIdentityTest):
                   for at in range(content.index(b"{"))]
         for edited in edits:
             self.expect(session.but(token=b64(edited)).get(self.object), 403)
+
+        # So does mixing two sessions, omitting the token or forging it. The real session still works.
         for bad in (session.but(token=other.token), session.but(key=other.key),
                     S3(session.port, session.account),
                     forge(session.port, "", content.decode()),
@@ -116,11 +126,15 @@ class Grants(WebIdentityTest):
     def test_end_sessions(self):
         self.serve(*GRANTS)
         session = self.session()
+
+        # A session survives a restart, and only an administrator can end it.
         self.restart(*self.issuer.options(*GRANTS))
         self.key("add", "app", "--import-secret", "-", data="the-secret-of-app")
         for headers, status in (({}, 401), (basic("app:the-secret-of-app"), 403)):
             self.expect(fetch("POST", self.master.url + "/admin/end-sessions", None, headers), status)
         self.assertEqual(self.abilities(session), "rw")
+
+        # It stays ended after a restart, and later sessions and ordinary access keys are unaffected.
         self.key("end-sessions")
         self.ended(session)
         later = self.session()
@@ -165,11 +179,15 @@ class Grants(WebIdentityTest):
     def test_presigned_urls_and_multipart_uploads(self):
         self.serve(*GRANTS)
         session, reader, path = self.session(), self.session(groups=["readonly"]), self.bucket + "/new"
+
+        # Presigned URLs and signed chunks work within the session's permissions.
         self.ok(session.put(path, b"presigned", expires=600))
         self.assertEqual(self.ok(reader.get(path, expires=600)).body, b"presigned")
         self.refused(reader.put(path, b"other", expires=600), 403, "AccessDenied")
         self.ok(put_in_signed_chunks(session, path, b"chunks"))
         self.has(path, b"chunks")
+
+        # A renewed session can finish an upload, but a reader cannot add a part.
         upload = text(self.ok(session.post(path, uploads="")), "UploadId")
         self.ok(session.put(path, PART, uploadId=upload, partNumber=1))
         self.refused(reader.put(path, b"end", uploadId=upload, partNumber=2), 403, "AccessDenied")
@@ -186,6 +204,8 @@ class Grants(WebIdentityTest):
         c.volumes[0].start()
         c.start_master()
         self.furnish(c.master)
+
+        # The access log names the person, and escapes special characters.
         for claims, name in (({}, "oidc:id-of-ann"), ({"preferred_username": "ann"}, "oidc:id-of-ann/ann"),
                              ({"email": "ann@mail.example"}, "oidc:id-of-ann/ann@mail.example"),
                              ({"sub": "a/b\n", "preferred_username": "c d"}, "oidc:a%2Fb%0A/c%20d")):
@@ -195,6 +215,8 @@ class Grants(WebIdentityTest):
                                    session=session.key)
             access_logs.await_line(directory, "other", operation="AssumeRoleWithWebIdentity", access_key=name,
                                    session=session.key)
+
+        # A session of 900 seconds expires, but a longer one continues.
         token = self.token()
         short = assume(self.s3.port, token, DurationSeconds=900)
         self.assertEqual(self.abilities(short), "rw")
@@ -203,6 +225,8 @@ class Grants(WebIdentityTest):
         poll("the session expires", 20 * SLOW, lambda: short.get(self.object).status != 200)
         self.refused(short.get(self.object), 400, "ExpiredToken")
         self.ok(session.get(self.object))
+
+        # No secret appears in the status or in a log.
         status = self.larder("status", "--json").stdout
         c.master.stop()
         written = status + c.master.log_text() + "".join(p.read_text()

@@ -47,6 +47,7 @@ class Discovery(IssuerTest):
     def test_unacceptable_documents(self):
         self.serve(*GRANTS)
         self.ok(self.exchange(self.token()))
+
         other = self.new_issuer()
         padded = b'{"keys": [], "pad": "%s"}' % (b"x" * (8 << 20))
         for discovery, responses, word in (
@@ -63,6 +64,8 @@ class Discovery(IssuerTest):
                 self.issuer.discovery, self.issuer.responses = discovery, responses
                 self.restart(*self.issuer.options(*GRANTS))
                 self.unavailable(word)
+
+        # The master has never contacted the other issuer.
         self.assertEqual(other.requests, {})
 
     def test_issuers_with_a_path(self):
@@ -83,6 +86,8 @@ class Rotation(IssuerTest):
         old, session = self.token(), self.session()
         for _ in range(20):
             self.ok(self.exchange(old))
+
+        # The issuer rotates its key while tokens with unknown keys keep arriving.
         flood = [self.token(ec_key("unpublished"), header={"kid": str(n)}) for n in range(10)]
         self.issuer.rotate(ec_key("next"))
         new = self.token()
@@ -93,8 +98,12 @@ class Rotation(IssuerTest):
             poll("the master accepts the new key", 60 * SLOW, is_accepted, every=0.25)
             for _ in range(3):
                 self.assertTrue(is_accepted())
+
+        # The flood causes at most one fetch per interval.
         for path in (DISCOVERY, "/jwks"):
             self.assertLessEqual(self.issuer.requests[path], 1 + (time.monotonic() - began) / FETCH_INTERVAL)
+
+        # The old key is no longer accepted, but its session continues.
         self.invalid(old, "signature")
         self.assertEqual(self.abilities(session), "rw")
 
@@ -112,6 +121,7 @@ class Outages(IssuerTest):
     def test_a_hanging_issuer(self):
         self.serve(*GRANTS)
         session, cached, unknown = self.session(), self.token(), self.token(ec_key("next"))
+
         self.issuer.hang()
         with ThreadPoolExecutor(40) as pool:
             def others_overtake():
@@ -125,8 +135,12 @@ class Outages(IssuerTest):
                 self.key("list")
                 return not all(request.done() for request in waiting)
             poll("other requests overtake those that wait", 60 * SLOW, others_overtake, every=1)
+
+            # The status reports the outage, and tokens with a known key still work.
             poll("larder status reports the issuer", 60 * SLOW, self.is_reported, every=1)
             self.ok(self.exchange(cached))
+
+            # When the issuer recovers, its new key is accepted and the warning ends.
             self.issuer.rotate(ec_key("next"))
             self.issuer.resume()
         self.await_accepted(unknown)

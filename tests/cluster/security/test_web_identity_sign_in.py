@@ -56,6 +56,8 @@ class SignIn(WebIdentityTest):
         person = self.console.sign_in()
         self.expect(person.get(self.object), 200, 302)
         self.expect(person.get("/admin/status"), 403)
+
+        # A member of the group is an administrator, but can create neither access keys nor sessions.
         self.issuer.person["groups"] = ["operators"]
         admin = self.console.sign_in()
         self.ok(admin.get("/admin/status"))
@@ -63,9 +65,13 @@ class SignIn(WebIdentityTest):
         request = {"action": "add", "access_key": "mine", "permissions": "read"}
         self.expect(admin.post("/admin/accounts", json.dumps(request).encode()), 403)
         self.sts_refused(ask(admin.but(port=self.s3.port)), 403, "AccessDenied")
+
+        # That permission ends when the option no longer names the group.
         for options in (("--oidc-admin", "others"), ()):
             self.restart(*self.issuer.options(*GRANTS, *options))
             self.expect(admin.get("/admin/status"), 403)
+
+        # An ordinary session continues until all sessions are ended.
         self.expect(person.get(self.object), 200, 302)
         self.key("end-sessions")
         self.expect(person.get(self.object), 403)

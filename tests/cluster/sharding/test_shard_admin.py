@@ -91,12 +91,15 @@ class Keys(Operated):
         there.mkdir()
         for key in KEYS:
             (there / key[1:]).write_text(key)
+
+        # Every command is sent to the second shard, and acts on the keys of both.
         new = store.new_volume()
         for command in (("put", "-r", there, "a/"), ("sync", there, "a/"), ("cp", "-r", "a/", "b/"),
                         ("mv", "-r", "b/", "c/"), ("rm", "-r", "a/"), ("add-volume", new.url)):
             self.tool(store, second, *command)
         poll("the second shard has claimed the new volume", 30 * SLOW, lambda: all(
             volume["state"] == "up" for volume in store.admin("/admin/volumes?own", second)["volumes"]))
+
         self.tool(store, second, "rebalance")
         self.tool(store, second, "get", "-r", "c/", back)
         self.assertEqual(sorted(file.read_text() for file in back.iterdir()), KEYS)
@@ -144,18 +147,24 @@ class Status(Operated):
         store = self.filled(volumes=3, subvolumes=1)
         alone = self.counted(store, store.master)
         second = store.join()
+
+        # The second shard reports the whole store, with the same fields as a single master.
         status = self.status(store, second, lambda s: s["census"]["whole"])
         self.assertEqual(status["census"]["copies"], [0, 0, 0, 30])
         self.assertEqual(status["room"]["values_estimate"], 150)
         self.assertEqual(set(status) - set(alone), {"shard", "shards", "partial"})
         for group in "repair", "sweep", "audit":
             self.assertEqual(*[{name: type(v) for name, v in s[group].items()} for s in (alone, status)])
+
+        # Its own keys are shown separately, and the console reaches them.
         own = sum(owner(key, [1, 2]) == 2 for key in KEYS)
         self.assertEqual(store.admin("/admin/status?own", second)["census"]["keys"], own)
         self.assertRegex(self.tool(store, second, "status"), r"\n2 +up +%d +%s\n" % (own, second.address))
         with Console(store) as console:
             self.assertIn(second.address.encode(), console.get().body)
             self.assertEqual(console.get("/download?key=" + store.own_keys(second)[0]).body, b"12345")
+
+        # A failed volume is reported once for the store, and not once per shard.
         store.volumes[0].kill()
         self.status(store, second,
                     lambda s: len(s["problems"]) == 2 and "30 of 30 objects" in str(s["problems"]))
@@ -222,15 +231,21 @@ class Removal(Operated):
     def test_by_any_name_at_any_master(self):
         store = self.filled(shards=3, **SMALL)
         first, second, third = store.shards
+
+        # A name that is not a shard is refused, and so is the removal of a store's only shard.
         stranger = self.new_store(**SMALL).master
         for name in "0", "4", "", stranger.url, store.volumes[0].url, "127.0.0.1:%d" % free_port():
             self.assertRegex(self.tool(store, first, "remove-shard", name, status=1), "no shard|not a shard")
         self.assertIn("only shard", self.tool(store, stranger, "remove-shard", stranger.url, status=1))
+
+        # A shard can be named by URL, address or number, and the command can be repeated.
         for name in "HTTP://LocalHost:%d/" % first.port, first.address, "1":
             self.assertIn("You can stop its master", self.tool(store, first, "remove-shard", name))
         self.assert_ready(first, 200, "was removed")
         self.counted(store, first)
         self.tool(store, first, "status")
+
+        # The last shard ends up with all keys.
         first.kill()
         with racing():  # The shard may be killed as soon as the command returns.
             self.tool(store, second, "remove-shard", third.url)
@@ -241,6 +256,8 @@ class Removal(Operated):
         store = self.filled(shards=3, **SMALL)
         first, second, third = store.shards
         own = self.counted(store, first)["shards"][1]["keys"]
+
+        # The removal waits until all shards are up.
         third.kill()
         self.assert_ready(first, 200, "shard 3")
         with self.holding_up(store, second):
@@ -248,6 +265,8 @@ class Removal(Operated):
             says("all shards must be up")
             with racing():  # The test acts during the move.
                 third.start()
+
+            # During the move, the status shows the progress, a volume cannot be removed, and a scrub waits.
             self.status(store, first, lambda s: s.get("move", {}).get("moved") == own)
             self.assertRegex(self.tool(store, third, "status"),
                              rf"shard 2 is leaving: {own} of about \d+ keys moved")
@@ -256,6 +275,8 @@ class Removal(Operated):
                           self.tool(store, third, "remove-volume", store.names()[0], status=1))
             _, scrub_says = self.begin(store, first, "scrub", "--master-only", "--wait")
             scrub_says("keys are moving")
+
+            # The command names a shard that fails, and says what to do if it is interrupted.
             third.kill()
             says("waiting: shard 3")
             self.status(store, first, lambda s: "waiting for shard 3" in str(s["problems"]))
@@ -264,6 +285,8 @@ class Removal(Operated):
             says("keep its master running")
             with racing():  # The test acts during the move.
                 third.start()
+
+        # Running it again finishes the removal, and the scrub then covers all keys.
         self.tool(store, first, "remove-shard", second.url)
         scrub_says("30 keys compared, 0 with a missing or wrong replica; 30 files")
 
@@ -273,12 +296,18 @@ class Volumes(Operated):
         store = self.filled(shards=3, **SMALL)
         _, second, third = store.shards
         old, new = store.volumes[0], store.new_volume()
+
+        # A volume that is added at one shard is known to the others.
         with racing():  # The command itself must wait for all shards.
             self.tool(store, second, "add-volume", new.url)
         self.assertIn(new.address, str(store.admin("/admin/volumes", third)))
+
+        # A drain moves the replicas of all shards.
         self.assertIn("30 keys still", self.tool(store, second, "remove-volume", old.url, status=1))
         self.assertIn("no key has a replica", self.tool(store, third, "drain", "--wait", old.url))
         self.assertEqual((len(store.files(old)), len(store.files(new))), (0, 30))
+
+        # The volume can be removed only while all shards are up.
         third.kill()
         self.assertIn(b"shard 3", self.expect(
             fetch("POST", store.url + "/admin/remove-volume?own", old.url.encode()), 503).body)

@@ -193,6 +193,7 @@ class Watches(Asking):
     def test_while_shards_come_and_go(self):
         store = self.new_store()
         watch, events = Watch(self, store.master, "/k?watch"), []
+
         with meanwhile(lambda: self.write(store.master)):
             store.join()
             third = store.join()
@@ -201,9 +202,13 @@ class Watches(Asking):
             store.remove(third)
             store.remove(store.master)
             fourth = store.join()
+
+        # The watch's ID follows the shards that remain.
         self.write(fourth)
         events += watch.take(sum(self.sizes.values()) - len(events))
         self.assertRegex(watch.id, r"^2\.\d+-4\.\d+$")
+
+        # The watch ends with its master, and can be resumed at another shard without losing an event.
         store.master.stop()
         self.assertEqual(watch.take(1), [])
         self.ask(fourth, "PUT", "/other", b"x", 201)
@@ -218,18 +223,26 @@ class Watches(Asking):
             self.write(store.master)
             store.join()
         self.write(store.master)
+
+        # The watch is resumed at another shard after every ten events.
         events = []
         for master in store.shards * 4:
             events += Watch(self, master, "/?watch&since=0", {"Last-Event-ID": since}).take(10)
             since = events[-1]["sequence"]
         self.assert_all(events)
+
+        # The commands see the whole store too.
         line = store.larder("watch", "--since", events[-2]["sequence"], "-n", "1").stdout.decode()
         self.assertEqual(line.split()[1:3], ["overwrite", events[-1]["key"]])
         self.assertEqual(len(store.larder("ls").stdout.split()), 24)
         self.assertIn(b"24", store.larder("du").stdout)
+
+        # A malformed ID gets 400, and an ID that does not fit the shards gets 410.
         self.ask(store.master, "GET", "/?watch&since=1.", status=400)
         for wrong in since + "-4.0", since + "000", since.split("-", 1)[1]:
             self.ask(store.master, "GET", "/?watch&since=" + wrong, status=410)
+
+        # If a shard has left, the command suggests an ID that continues without it.
         store.remove(store.shards[2])
         self.assertRegex(store.larder("watch", "--since", first).stderr, rb"--since 1\.\d+-2\.\d+-3\.left")
 
@@ -251,12 +264,16 @@ class Watches(Asking):
         accounts = file_with("anonymous - admin\napp pw read /k\nreader pw read\n")
         store = self.new_store(shards=2, volume_options=secret.options,
                                options=[*secret.options, "--credentials", accounts])
+
+        # A watch and a listing cover the permitted prefix on both shards.
         watch = Watch(self, store.master, "/k?watch", app)
         self.write(store.master)
         self.assert_all(watch.take(24))
         for prefix, count in ("/k1", 11), ("/", 0):  # The parameter can only narrow the path.
             page = fetch("GET", f"{store.url}/k1?list&sizes&prefix={prefix}&hidden", None, app)
             self.assertEqual(len(json.loads(page.body)["values"]), count)
+
+        # Clients cannot use the requests that shards send to each other.
         for target in "/admin/catalog?prefix=/&hidden", "/admin/events?prefix=/":
             self.expect(fetch("GET", store.url + target, None, basic("reader:pw")), 403)
         # Every account may list what anonymous users may list, so they must lose that permission first.

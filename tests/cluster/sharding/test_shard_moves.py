@@ -87,11 +87,15 @@ class Moves(Filled):
             upload.sendall(b"PUT %s HTTP/1.1\r\nHost: x\r\nContent-Length: 4\r\n\r\n/k" % slow.encode())
             poll("the key is locked", 10 * SLOW,
                  lambda: store.admin("/admin/status")["queues"]["locked_keys"])
+
+            # The move stops at the key that is being uploaded, but other keys can be written.
             with racing():  # The test acts during the move.
                 second = store.new_shard().start()
             poll("the move has come to it", 30 * SLOW, lambda: store.map(store.master)["given"] == slow)
             self.fill(store, [before, behind])
             self.assertEqual(store.own_keys(second), [before])
+
+            # It finishes after the upload.
             upload.sendall(slow[2:].encode())
             self.assertIn(b" 201 ", upload.recv(4096))
         store.wait_settled()
@@ -131,12 +135,16 @@ class Absences(Filled):
         second.stop()
         shutil.copytree(second.dir, store.path("copy"))
         second.start()
+
+        # A third shard joins, and the second then returns with its index from before the move.
         store.join()
         store.lose_index(second)
         store.volumes[0].kill()  # The volume would also reveal that the index is outdated.
         shutil.move(store.path("copy"), second.dir)
         with racing():  # This index can never catch up.
             second.start()
+
+        # It refuses every key, and says how to recover.
         poll("it finds out", 20 * SLOW, lambda: store.report(second)["astray"])
         for key in keys:
             self.assertIn(b"verify --repair", self.expect(store.at(second, "GET", key), 503).body)
@@ -154,12 +162,16 @@ class Joining(Filled):
         store = self.new_store(volumes=2, subvolumes=3, master_options=["--overwrite", "--protect"])
         second = store.join(options=[])
         key, settings = store.key_of(second), store.report(store.master)["settings"]
+
+        # The second shard restarts on its own, without options.
         store.master.stop()
         second.stop()
         del second.argv[-2:]  # --join URL
         with racing():  # It must have the settings from the first moment on.
             second.start()
         self.assertEqual(store.report(second)["settings"], settings)
+
+        # The first shard's --overwrite, --protect and replica count apply to it.
         store.wait_ready(second)
         for value in b"1", b"2":
             self.expect(store.at(second, "PUT", key, value), 201)

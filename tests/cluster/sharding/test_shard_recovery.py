@@ -122,6 +122,8 @@ class Backups(Recovery):
         store = self.begin(3)
         self.write(LONG, "more than a pipe holds")
         self.assertRegex(self.backup(), "230 keys.* 3 shards")
+
+        # A restore needs the number of a shard in the backup, and refuses a truncated backup.
         data = store.larder("backup", "-").stdout
         restore = ["restore", "-", "--db", store.path("new")]
         for wrong in [], ["--shard", "4"]:
@@ -130,6 +132,8 @@ class Backups(Recovery):
             self.tool(*restore, "--shard", "3", data=data[:cut], status=1)
         self.assertIn("has %d keys" % len(store.own_keys(store.shards[2])),
                       self.tool(*restore, "--shard", "3", data=data))
+
+        # No backup is made of only part of the store.
         self.expect(fetch("GET", store.url + "/admin/checkpoint"), 409)
         os.remove(store.path("backup"))
         store.shards[2].kill()
@@ -257,6 +261,8 @@ class Rebuild(Recovery):
         self.go_on()
         self.tool("drain", store.volumes[2].address)
         settings = store.report(store.master)["settings"]
+
+        # A rebuilt shard gets the store's settings, and knows about the drain.
         for old, args in (store.shards[1], []), (store.master, ["--shard", store.url]):
             old.kill()
             new = store.new_shard([], via=self.any())
@@ -265,6 +271,8 @@ class Rebuild(Recovery):
                 self.assertEqual(store.report(new.start())["settings"], settings)
             self.assert_well()
             self.assertIn(b"draining", fetch("GET", new.url + "/admin/checkpoint?own").body)
+
+        # A replaced index notices that it is outdated.
         with racing():  # This index can never catch up.
             poll("the old index finds out", 20 * SLOW, lambda old=old.start(): store.report(old)["astray"])
 
@@ -340,6 +348,8 @@ class Rebuild(Recovery):
                 self.tool("put", key, data=b"x")
             second = store.new_shard().start()
             poll("it has joined", 30 * SLOW, lambda: "number=2" in second.log_text())
+
+            # Backup, rebuild, restore and repair all work with TLS and credentials.
             self.backup()
             store.lose_index(second)
             self.rebuild(second, *secret)
@@ -367,6 +377,8 @@ class Rebuild(Recovery):
         self.backup()
         self.go_on()
         group = store.joined[:]
+
+        # A shard's master cluster is lost, and a new one is founded from a rebuilt or restored index.
         for way in "rebuilt", "restored":
             for server in group:
                 store.lose_index(server)
@@ -378,6 +390,7 @@ class Rebuild(Recovery):
             else:
                 self.restore(group[0], 2)
             poll("it writes", 30 * SLOW, lambda seed=group[0]: store.report(seed)["writes"])
+
             group[1].start()
             store.wait_settled()
             if way == "restored":

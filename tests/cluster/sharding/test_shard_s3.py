@@ -30,12 +30,17 @@ class AtRest(ShardedS3Test):
         store = self.new_store(Guarded, **with_endpoint(
             *options, "--s3-domain", "s3.example", volumes=1, volume_options=options[:2]))
         second = store.join(options)
+
         self.enter(store.master, account=ROOT)
         self.use_all([1, 2])
         self.ok(self.s3.put(self.bucket))
+
+        # A presigned request with the bucket in its host name is forwarded to the other shard.
         key = next(self.keys_at(2, [1, 2]))
         hosted = endpoint_of(store.master, account=ROOT, host=self.bucket[1:] + ".s3.example")
         self.ok(hosted.put(key[len(self.bucket):], b"v", expires=600))
+
+        # Neither forwarding nor the internal routes let a client exceed its permissions.
         self.s3 = endpoint_of(store.master, account=READER)
         self.refused(self.s3.delete(key), 403, "AccessDenied")
         self.expect(store.at(second, "DELETE", "/admin/stored" + key, headers=basic(READER)), 403)
@@ -51,10 +56,14 @@ class AtRest(ShardedS3Test):
         keys = [next(self.keys_at(name, names)) for name in names]
         for key in keys:
             self.ok(self.s3.put(key, b"v"))
+
+        # The third shard has the record of the upload.
         upload = next(u for u in map(self.upload, itertools.repeat(keys[0]))
                       if owner("/admin/s3/u%s\1%s" % (keys[0], u), names) == 3)
         for number in range(1, 21):
             self.ok(self.s3.put(keys[0], b"part", uploadId=upload, partNumber=number))
+
+        # While it is down, only its own keys and that upload are unavailable.
         store.shards[2].kill()
         store.master.stop()
         store.start_master()  # At its start, it searches for parts without an upload.
@@ -64,6 +73,8 @@ class AtRest(ShardedS3Test):
         for key in keys[:2]:
             self.ok(self.s3.put(key, b"new"))
             self.has(key, b"new")
+
+        # No part was removed meanwhile.
         poll("it has run for a while", 20 * SLOW, lambda: store.admin("/admin/status")["uptime"] >= 1)
         store.shards[2].start()
         poll("it is back", 20 * SLOW, lambda: self.s3.get(keys[0], uploadId=upload).status == 200)
@@ -77,10 +88,14 @@ class AtRest(ShardedS3Test):
         shutil.copytree(second.dir, store.path("copy"))
         second.start()
         poll("it writes", 20 * SLOW, lambda: self.s3.put(next(self.keys_at(2, [1, 2])), b"v").status == 200)
+
+        # The second shard records an upload after its index has been copied.
         upload = next(u for u in map(self.upload, itertools.repeat(key))
                       if owner("/admin/s3/u%s\1%s" % (key, u), [1, 2]) == 2)
         for number in range(1, 21):
             self.ok(self.s3.put(key, b"part", uploadId=upload, partNumber=number))
+
+        # It then starts with the copy, while no volume can reveal that the copy is outdated.
         for server in second, store.volumes[0]:
             server.stop()
         second.argv[second.argv.index("--db") + 1] = store.path("copy")

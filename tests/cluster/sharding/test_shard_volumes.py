@@ -73,6 +73,8 @@ class PlayedMastersTest(ClusterTest):
     def test_each_shard_has_its_turn(self):
         v = self.volume()
         one, two = self.owners(v, 1, 2)
+
+        # Each shard has its own owner file and term, and they survive a crash.
         self.assertEqual(owner_files(v, "sv00"), ["owner", "owner.2"])
         self.assertEqual([two.put(Term=900), one.put(Term=5), two.put(Term=1)], [204] * 3)
         v.kill()
@@ -80,11 +82,15 @@ class PlayedMastersTest(ClusterTest):
         health = two.health()
         self.assertEqual(health["shards"], [1, 2])
         self.assertIn(two.turn, health["subvolumes"]["sv00"]["owner"])
+
+        # A new claim for shard 2 succeeds only when the old owner is inactive, and does not affect shard 1.
         again = Turn(v, 2)
         self.assertEqual([again.claim(), again.put()], [409, 503])
         poll("shard 2 is silent", 20 * SLOW,
              lambda: one.put() == 204 and again.claim(Saw=two.turn) == 200)
         self.assertEqual([two.ask("PUT", "/aa/bb/y", b"late"), one.put()], [503, 204])
+
+        # The files stay protected until both owners have left.
         for turn, status in ((one, 403), (two, 204)):
             self.assertEqual(turn.ask("POST", "/admin/owner", Owner="gone"), 200)
             self.expect(fetch("DELETE", v.url + "/sv00/aa/bb/x"), status)
@@ -201,6 +207,8 @@ class SharedVolumesTest(ShardsTest):
         first, second = c.shards
         self.writes(c, first)
         self.writes(c, second)
+
+        # One shard's restart does not interrupt the other's writes.
         second.kill()
         with racing():  # The first shard must accept writes while the second claims the volume.
             second.start()
@@ -209,6 +217,8 @@ class SharedVolumesTest(ShardsTest):
              and fetch("GET", second.url + "/admin/ready").status == 200)
         self.writes(c, second)
         self.lists(c.volumes[0], 1, 2)
+
+        # A shard that leaves disappears from the volume's list and from its owner files.
         c.remove(second)
         self.lists(c.volumes[0], 1)
         poll("its owner is gone", 20 * SLOW, lambda: owner_files(c.volumes[0]) == ["owner"])
@@ -234,14 +244,19 @@ class SharedVolumesTest(ShardsTest):
         c.master.stop()
         shutil.copytree(c.path("index"), c.path("copy"))
         c.start_master()
+
         second = c.join()
         c.remove(c.master)
         self.writes(c, second)
         self.lists(c.volumes[0], 2)
         second.stop()
+
+        # An empty index is told that the volume belongs to a store.
         c.lose_index(c.master)
         c.master.start()
         self.says(c, c.master, "belongs to store")
+
+        # The old index refuses every request, and advises joining the store.
         c.lose_index(c.master)
         os.rename(c.path("copy"), c.path("index"))
         c.master.start()
@@ -253,6 +268,8 @@ class SharedVolumesTest(ShardsTest):
         self.assertIn(b"--join URL", self.expect(fetch("POST", c.url + "/admin/reconcile?begin"), 409).body)
         self.assertIn("--join URL", c.admin("/admin/status")["problems"][0]["advice"])
         self.expect(fetch("PUT", c.url + "/x", b"value"), 503)
+
+        # The real shard is unaffected.
         self.writes(c, second.start())
 
     def test_removed_volume_has_no_owner(self):
@@ -280,6 +297,8 @@ class SharedVolumesTest(ShardsTest):
         old, volume = c.shards[1], c.volumes[0]
         keys = [self.writes(c, server) for server in c.shards]
         self.lists(volume, 1, 2)
+
+        # After a rebuild into one index, the former second shard owns nothing and is refused.
         for server in c.shards:
             server.stop()
         shutil.rmtree(c.path("index"))
@@ -290,6 +309,8 @@ class SharedVolumesTest(ShardsTest):
         poll("it is the only owner", 20 * SLOW, lambda: owner_files(volume) == ["owner"])
         self.says(c, old.start(), "does not know this master as shard 2")
         old.stop()
+
+        # A new shard can join, and all objects are intact.
         keys.append(self.writes(c, c.join()))
         for key in keys:
             self.assertEqual(self.expect(fetch("GET", c.url + key), 200).body, b"value")

@@ -161,12 +161,18 @@ class FileSystemTest(CauseTest):
 class CommandTest(CauseTest):
     def test_a_running_master_is_not_to_be_started(self):
         self.cluster.master = self.cluster.new_master(CA.options()).start()
+
+        # A TLS problem is not reported as a stopped master.
         for url, cause in ((self.cluster.master.url, "unknown CA"), (self.cluster.url, "speaks TLS only")):
             said = self.fails("larder", "ls", "-m", url)
             self.assertIn(cause, said)
             self.assertNotRegex(said, "Start it|no connection|no master responds")
+
+        # Only a master that is really stopped gets that advice.
         self.cluster.master.stop()
         self.assertIn("Start it", self.fails("larder", "ls", "-m", self.cluster.url))
+
+        # A wrong scheme, cluster secret or secret key is named as the cause too.
         self.cluster.master = self.cluster.new_master([*Secret().options, "--credentials",
                                                        file_with("me pw admin")]).start()
         for args, cause in ((["-m", "https://" + self.cluster.master.address], "without TLS"),
@@ -201,6 +207,8 @@ class ReloadTest(ClusterTest):
         secret, credentials, tls = Secret(), file_with("me pw admin"), CA.options()
         c = self.new_cluster(volumes=1, volume_options=tls + secret.options,
                              master_options=[*tls, *secret.options, "--credentials", credentials])
+
+        # Each server reports the bad file when it reloads, until the file is corrected.
         for path, text, cause, servers in ((credentials, "me pw", "line 1", [c.master]),
                                            (tls[1], "nonsense", "no certificate", c.servers()),
                                            (secret.path, "short", "16 characters", c.servers()),

@@ -51,11 +51,16 @@ class EmptyIndexTest(ClusterTest):
     def test_backup_and_repair_refuse_a_wrong_index(self):
         c = self.new_cluster(volumes=1)
         backup = pathlib.Path(c.path("backup"))
+
+        # A store that is really empty can be backed up and repaired.
         self.assertIn("0 keys", run(self, c, 0, "backup", str(backup)))
         run(self, c, 0, "repair", "--wait")
+
         self.expect(c.put("/key", b"value"), 201)
         run(self, c, 0, "backup", str(backup))
         good = backup.read_bytes()
+
+        # With a lost index, both commands fail, and the good backup is not overwritten.
         c.master.stop()
         shutil.rmtree(c.path("index"))
         c.start_master(ready=False)

@@ -57,6 +57,8 @@ class VerifyTest(Checks, ClusterTest):
         c = self.cluster
         self.file(0).unlink()
         flip(self.file(1))
+
+        # The status, the metrics and the console show what `verify` has found.
         first = self.run_tool(c, 1, "verify", "--deep")
         status = self.run_tool(c, 1, "status")
         self.assertIn("2 of 5 objects have fewer than 3 available replicas", status)
@@ -65,6 +67,8 @@ class VerifyTest(Checks, ClusterTest):
         self.assertEqual(replicas.metric(c.master, "larder_keys_below"), 2)
         with Console(c) as console:
             console.shows("2 of 5 objects have fewer than 3 available replicas")
+
+        # The findings survive a crash of the master.
         c.master.kill()
         c.start_master()
         poll("the master still knows them", 30, lambda: self.below(c) == 2)
@@ -72,6 +76,8 @@ class VerifyTest(Checks, ClusterTest):
         again = self.run_tool(c, 1, "verify")
         self.assertEqual(sorted(again.splitlines()[:2]), sorted(first.splitlines()[:2]))
         self.assertEqual(len(replicas.short(c, self.objects)), 2)
+
+        # Only the repair removes them.
         self.run_tool(c, 0, "repair", "--wait")
         replicas.confirm(c, self.objects)
 
@@ -83,13 +89,19 @@ class VerifyTest(Checks, ClusterTest):
         flip(self.file(2))
         self.run_tool(c, 1, "verify", "--deep")
         self.assertEqual(self.below(c), 3)
+
+        # A check that skips the volume keeps its findings.
         self.run_tool(c, 0, "verify", "--without", c.volumes[0].address)
         self.assertEqual(self.below(c), 3)
+
+        # A finding ends when the replica is intact again, or when the object is deleted.
         flip(restored)
         self.expect(c.delete("/object/1"), 204)
         del self.objects["/object/1"]
         self.run_tool(c, 1, "verify")
         self.assertEqual(self.below(c), 1)
+
+        # A repair ends the last finding.
         with racing():  # The command must wait for the repair itself.
             self.run_tool(c, 0, "verify", "--repair")
         replicas.confirm(c, self.objects)
@@ -131,13 +143,19 @@ class VerifyTest(Checks, ClusterTest):
         last = self.file(0, 2)
         flip(last)
         self.run_tool(c, 1, "verify")
+
+        # The repair gives up at once, despite its patience.
         repair = self.run_tool(c, 1, "repair", "--wait", "--patience", "1h")
         self.assertIn("no intact replica", repair)
         self.assertIn("1 of 5 objects have no available replica", repair)
+
+        # The master still knows about the loss after a crash.
         c.master.kill()
         c.start_master()
         self.wait_unreadable(c.master)
         self.assertNotIn("is copying", self.run_tool(c, 1, "status"))
+
+        # The object is repaired if the replica becomes intact again.
         flip(last)
         poll("the replica is good again, and is copied", 30,
              lambda: c.larder("repair", "--wait").returncode == 0)

@@ -13,6 +13,8 @@ class ForeignScrubTest(ClusterTest):
         c.larder("add-volume", address)
         poll("the volume to be foreign", 20 * SLOW, lambda: any(
             v["state"] == "foreign" for v in c.admin("/admin/volumes")["volumes"]))
+
+        # The indented lines below the foreign volume's row say nothing about a scrub.
         for _ in range(3):
             text = subprocess.run([BIN + "/larder", "status", "-m", c.url],
                                   capture_output=True, text=True, check=False).stdout

@@ -20,15 +20,21 @@ class CopyTest(S3Test):
         source = {"Content-Type": "a/b", "Cache-Control": "public", "x-amz-meta-a": "1", "x-amz-meta-b": "2"}
         others = [{**source, name: "c/d"} for name in (*source, "x-amz-meta-c")] + [{"Content-Type": "a/b"}]
         self.ok(self.s3.put(key, b"same", source))
+
+        # `cp` and `mv` fail if the target has the same content but other headers, and the source remains.
         for number, headers in enumerate(others):
             self.ok(self.s3.put(key + str(number), b"same", headers))
             for command in ("cp", "mv"):
                 self.assertIn("different headers", run(self, c, 1, command, key, key + str(number)))
         self.has(key, b"same")
+
+        # `put` fails if only the type differs.
         with open(c.path("source"), "wb") as file:
             file.write(b"same")
         run(self, c, 0, "put", "-t", "a/b", file.name, self.bucket + "/")
         self.assertIn("different type", run(self, c, 1, "put", "-t", "c/d", file.name, self.bucket + "/"))
+
+        # The order of the headers does not matter.
         self.ok(self.s3.put(key + "-equal", b"same", dict(reversed(source.items()))))
         run(self, c, 0, "cp", key, key + "-equal")
         run(self, c, 0, "mv", key, key + "-equal")
@@ -53,11 +59,15 @@ class UnavailableTest(ClusterTest):
         short = {key for key in keys if victim in map(c.volume_of, c.places_with(key))}
         victim.kill()
         poll("status counts them", 30, lambda: c.admin("/admin/status")["census"]["below"] == len(short))
+
+        # Listings mark the under-replicated keys.
         rows = [line.split() for line in run(self, c, 0, "ls", "-l").splitlines()]
         self.assertEqual({row[4]: row[3] for row in rows},
                          {key: "1!" if key in short else "2" for key in keys})
         listed = json.loads(run(self, c, 0, "ls", "--json"))["keys"]
         self.assertEqual({entry["key"] for entry in listed if entry["few"]}, short)
+
+        # `rebalance` and `scrub` fail, and say what they could not do.
         for options in ((), ("--all",)):
             self.assertIn(" %d left" % len(short), run(self, c, 1, "rebalance", *options))
         for options in (("--wait", "--master-only"), ("--no-wait",)):
@@ -122,6 +132,8 @@ class LostReplicasTest(S3Test):
         c = self.store(volumes=2)
         key, parts = self.bucket + "/joined", [os.urandom(5 << 20), b"the second part"]
         upload = self.upload(key, parts)
+
+        # A missing or corrupt part is named, and the client can upload it again.
         for spoil in (os.unlink, damage):
             for path in files_of(c, "/admin/s3/p/"):
                 if os.path.getsize(path) == len(parts[1]):
@@ -132,5 +144,6 @@ class LostReplicasTest(S3Test):
             self.ok(self.s3.put(key, parts[1], uploadId=upload, partNumber=2))
             poll("the janitor is done with the parts", 60 * SLOW,
                  lambda: all(record["key"] == key for record in c.work_left()))
+
         self.ok(self.s3.complete(key, upload, parts))
         self.has(key, b"".join(parts))

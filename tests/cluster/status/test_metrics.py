@@ -75,6 +75,8 @@ class BrowserTest(ClusterTest):
         credentials = pathlib.Path(c.path("credentials"))
         credentials.touch(0o600)
         credentials.write_text("tester only-for-this-test admin\n")
+
+        # A browser gets the page with or without credentials, but only for a plain GET of "/".
         for options, refusal in (([], 400), (["--credentials", str(credentials)], 401)):
             c.master.argv += options
             c.master.start()

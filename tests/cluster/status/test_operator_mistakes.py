@@ -20,9 +20,12 @@ class WrongAddressTest(OperatorTest):
         """A master is refused as a volume, both by add-volume and on the command line."""
         c = self.new_cluster(volumes=2, replicas=1)
         own = "127.0.0.1:%d" % c.port
+
         for options in [], ["--replace"]:
             self.assertIn("the server at %s is a master" % own, self.tool(c, 1, "add-volume", *options, own))
         self.assertIsNone(self.volume(c, own))
+
+        # With the master in --volumes, the store reports the mistake and works with the real volumes.
         c.master.stop()
         c.master = c.new_master(volumes=c.names() + [own])
         c.start_master()
@@ -121,10 +124,14 @@ class MovingTest(OperatorTest):
         volume.start()
         wait_state(c, volume, "up")
         moved = c.new_volume(directory=copy)
+
+        # The move is refused while the old address hangs.
         volume.pause()
         answer = fetch("POST", c.url + "/admin/add-volume", moved.address.encode(), timeout=30 * SLOW)
         self.expect(answer, 503)
         self.assertIn(b"may still be running at", answer.body)
+
+        # It is accepted once the volume counts as down.
         wait_state(c, volume, "down")
         self.assertIn("is now at " + moved.address, self.tool(c, 0, "add-volume", moved.address))
         volume.kill()

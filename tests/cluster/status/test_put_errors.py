@@ -15,6 +15,7 @@ class ReasonsTest(ClusterTest):
         """The error names the volumes both before and after the master has noticed that they are down."""
         c = self.new_cluster(volumes=3)
         self.expect(c.put("/k", "1"), 201)
+
         with Raw(c.port) as upload:
             # The master chooses the volumes first. Otherwise it might notice that one is down, and try
             # only the other.
@@ -23,9 +24,12 @@ class ReasonsTest(ClusterTest):
             for volume in c.volumes[1:]:
                 volume.kill()
             self.names_the_dead(c, self.expect(upload.send(b"2").answer(), 503).body)
+
         body = poll("the master has noticed it", 10 * SLOW, lambda: next(
             (a.body for a in [c.put("/new", "2")] if b"are down" in a.body), None))
         self.names_the_dead(c, body)
+
+        # Writes work again when the volumes return.
         for volume in c.volumes[1:]:
             volume.start()
         poll("a value is taken", 10 * SLOW, lambda: c.put("/new", "2").status == 201)

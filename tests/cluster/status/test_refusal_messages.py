@@ -40,6 +40,8 @@ class RefusalMessages(RebuildTest):
         self.store(*credentials(self), account=ROOT, volumes=1)
         admin, mc = "/minio/admin/v3/", {"User-Agent": "MinIO (linux; amd64) madmin-go/3.0.70 mc/RELEASE"}
         self.ok(self.s3.put("/minio"))
+
+        # Each unsupported request of mc is told what larder offers instead.
         for response, advice in ((self.s3.get(admin + "storageinfo", mc), "larder status"),
                                  (self.s3.get(admin + "temporary-account-info", mc), "larder key"),
                                  (self.s3.put(admin + "set-remote-target", b"x", mc, bucket="b"),
@@ -49,6 +51,7 @@ class RefusalMessages(RebuildTest):
                                  (self.s3.get(admin + "tier", mc), "larder-migration(7)")):
             self.refused(response, 501, "NotImplemented")
             self.assertIn(advice, response.body.decode())
+
         # For other clients, these paths name objects.
         self.refused(self.s3.get(admin + "add-user"), 404, "NoSuchKey")
 

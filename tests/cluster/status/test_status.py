@@ -51,12 +51,16 @@ class VerdictTest(ClusterTest):
     def test_volumes_that_are_down(self):
         c = self.new_cluster()
         self.assertEqual(self.verdict(c, 0)[0], "ready")
+
+        # With one volume down, the status warns, but writes work.
         c.volumes[0].kill()
         wait_state(c, c.volumes[0], "down")
         first, rest = self.verdict(c, 1)
         self.assertRegex(first, r"^ready, but 1 volume is down \(%s\)" % c.names()[0])
         self.assertIn("Start the volume server", rest)
         self.expect(c.put("/k", "x"), 201)
+
+        # With two down, the status and a refused write give the same reason.
         c.volumes[1].kill()
         wait_state(c, c.volumes[1], "down")
         self.wait_refused(c, 503)
@@ -64,6 +68,8 @@ class VerdictTest(ClusterTest):
         self.assertRegex(first, "^writes are refused: 2 volumes are down .*needs 2 available volumes$")
         self.assertIn(first, c.put("/other", "x").body.decode())
         self.assertIn("remove-volume", rest)
+
+        # With all three down, reads are refused too.
         c.volumes[2].kill()
         wait_state(c, c.volumes[2], "down")
         self.assertRegex(self.verdict(c, 1)[0], "^writes and reads are refused: ")
@@ -136,6 +142,8 @@ class VerdictTest(ClusterTest):
             c.master = c.new_master()
             c.start_master()
             self.assertEqual(self.verdict(c, 0)[0], "ready")
+
+            # Other files fill both disks. Writes get 507, and the status says what to do.
             for i, volume in enumerate(c.volumes):
                 with open(volume.dir + "/other", "wb") as other:  # This file does not belong to the store.
                     other.write(b"x" * (3 << 20))
@@ -143,6 +151,8 @@ class VerdictTest(ClusterTest):
             self.wait_said(c, "writes are refused: ", " 2 volumes are full ")
             _, rest = self.verdict(c, 1)
             self.assertRegex(rest, "'Add a disk' in larder-disks.*'larder uploads'")
+
+            # Writes work again when those files are removed.
             for volume in c.volumes:
                 os.unlink(volume.dir + "/other")
             c.wait_master_ready()
@@ -193,12 +203,16 @@ class CensusTest(ClusterTest):
         self.expect(c.request("UNLINK", "/k/0"), 204)
         for i in range(1, 20):
             self.expect(c.put("/k/%d" % i, b"x" * 5000), 201)
+
+        # The census and the estimate of the used space leave out the unlinked key.
         census = self.wait_copies(c, 0, 0, 0, 19)
         room = c.admin("/admin/status")["room"]
         self.assertEqual((room["values_estimate"], room["at_most"]), (19 * 5000, False))
         self.assertGreater(room["total"], room["free"])
         self.assertEqual((census["keys"], census["unlinked"], census["below"]), (19, 1, 0))
         self.assertEqual(c.larder("status").returncode, 0)
+
+        # Each failed volume lowers every key's count by one.
         for i, left in enumerate(((0, 0, 19, 0), (0, 19, 0, 0), (19, 0, 0, 0))):
             c.volumes[i].kill()
             wait_state(c, c.volumes[i], "down")
@@ -208,6 +222,8 @@ class CensusTest(ClusterTest):
         self.assertIn("also: 19 of 19 objects have no available replica", text)
         self.assertIn("\nlarder_keys_unreadable 19\n",
                       fetch("GET", c.url + "/admin/metrics").body.decode())
+
+        # The counts recover with the volumes.
         for volume in c.volumes:
             volume.start()
         self.wait_copies(c, 0, 0, 0, 19)

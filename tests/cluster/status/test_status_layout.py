@@ -149,12 +149,17 @@ class LayoutTest(ClusterTest):
             self.expect(cluster.put("/k", "x"), 201)
         address = other.names()[0]
         c.larder("add-volume", address)
+
+        # The status explains the foreign volume once, and the console does not repeat the explanation in a
+        # list.
         screen = self.shows(c, address + " foreign", "added by mistake")
         self.assertEqual(words(screen).count("belongs to store"), 1, screen)
         with Console(c) as console:
             console.shows(address + " foreign")
             card = re.search(rb"(?s)>foreign<.*?</details>", console.get().body)[0]
             self.assertNotIn(b"<li>", card)
+
+        # The suggested command removes it, and leaves the other store intact.
         command = re.search(r"added by mistake, run\s+'larder (.*)'", screen)[1]
         self.assertEqual(c.larder(*command.split()).returncode, 0)
         self.assertNotIn(address, on_terminal(c))

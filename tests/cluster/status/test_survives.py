@@ -140,6 +140,7 @@ class SurvivesTest(ShardsTest):
         second = store.join()
         survives = self.wait_text(store, "any two zones")
         self.assertIn("A shard with a single master", survives["notes"][-1])
+
         # The only key is on the second shard, and loses a replica.
         key = store.key_of(second)
         self.soon(lambda: store.put(key, "x"), 201)
@@ -149,6 +150,8 @@ class SurvivesTest(ShardsTest):
         self.assertEqual(store.larder("verify").returncode, 1)
         self.wait_text(store, "any one zone")
         self.assertEqual(store.admin("/admin/status?own")["survives"]["text"], "any two zones")
+
+        # Nothing is promised while a shard is down.
         second.kill()
         survives = self.wait_text(store, "not known: a shard does not respond")
         self.assertEqual((survives["known"], survives["volumes"]), (False, None))

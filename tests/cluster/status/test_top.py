@@ -69,6 +69,9 @@ class OneMaster(S3Test):
         disabled = self.new_key("retired", "--status", "disabled")
         expired = self.new_key("visitor", "--expires", "2s")
         poll("the access key expires", 30 * SLOW, lambda: self.client(expired).get(key).status == 403, 0.2)
+
+        # Every kind of request is logged with the access key that it claimed, and with the reason for the
+        # refusal.
         for account, claim, error, reason in (
                 (("reader", "wrong"), "reader", "SignatureDoesNotMatch", "secret key is wrong"),
                 (READER[::-1], "the-...", "InvalidAccessKeyId", "not known"),
@@ -86,10 +89,13 @@ class OneMaster(S3Test):
                              fetch("GET", url + "/admin/account", None, basic(account))):
                 line = self.line_of(response, access_key=None, claimed_access_key=claim, error=error)
                 self.assertIn(reason, line["reason"])
+
         self.line_of(self.client(READER, skew=3600).get(key), claimed_access_key="reader",
                      error="RequestTimeTooSkewed")
         self.line_of(self.client(("the-secret/with-a-slash", "x")).get(key), claimed_access_key="the-...",
                      status=400)
+
+        # `larder top` shows the claims, reveals no secret key, and does not count a claim as a user.
         shown = self.tool("top", "--limit", "50")
         self.assertIn(f"reader (claimed) at 127.0.0.1: GetObject {key[1:]}\n  SignatureDoesNotMatch: ", shown)
         self.assertNotIn("the-secret", shown + str(lines(self.log)))

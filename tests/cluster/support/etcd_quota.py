@@ -115,6 +115,8 @@ class QuotaCases:
         c = self.new_full(etcds=3)
         other = c.followers()[0]
         time.sleep(4)  # This outlasts anything that the masters remember from before.
+
+        # At the quota, the leader keeps its lease. Reads work, and writes get 507.
         lease = c.etcd("kv/range", key=base64_of(b"/larder/writer"))[1]["kvs"][0]["lease"]
         poll("the leader renews its lease", 20 * SLOW, every=0.1,
              condition=lambda: int(c.etcd("lease/timetolive", ID=lease)[1].get("TTL", 0)) >= self.TTL - 2)
@@ -124,12 +126,15 @@ class QuotaCases:
             poll(f"{master.name} is not ready", 20 * SLOW,
                  lambda master=master: fetch("GET", master.url + "/admin/ready").status == 503)
         self.assertGreater(c.log_keys(), 20)
+
         # A master that starts now gets no lease, but still follows the leader.
         other.stop()
         other.start()
         poll("it knows the writer", 20 * SLOW,
              lambda: c.put_at(other, "/during", "value").status == 507)
         self.check_reads(c)
+
+        # Once the filler and the absent master's position are gone, the log is trimmed and writes work again.
         self.delete(c, b"/filler/", b"/filler0")
         self.delete(c, b"/larder/positions/away:1")
         self.wait_trimmed(c)

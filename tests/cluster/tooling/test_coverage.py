@@ -55,10 +55,14 @@ class Coverage(unittest.TestCase):
 
     def test_the_report_and_a_sample(self):
         self.assertIn("Run 'make coverage' first", self.plant(fails=True, limit=("3", "4")))
+
+        # The report has the known figures.
         said = self.command("make", "coverage")
         self.assertRegex(said, r"\ncommon +3 +2 +66.7%\n")
         self.assertRegex(said, r"\nmaster, volume and common +5 +3 +60.0%\n")
         self.assertIn("rules.c", (self.tree / "build/coverage-report/index.html").read_text())
+
+        # Each planted bug is reported as caught or missed, and the source is restored afterwards.
         said = self.plant(limit=("3", "4"), wiring=("* 2", "* 3"), weak=("* 2", "+ 2"), unrun=("+ 1", "- 1"))
         self.assertEqual(said.splitlines(), [
             "Building the programs and the tests.",

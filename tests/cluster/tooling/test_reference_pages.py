@@ -44,6 +44,8 @@ class ExamplesTest(ClusterTest):
          add_volume) = examples("larder-api.7.md")
         read_copy = "curl -L localhost:3000/notes/b.txt"
         spare = f"127.0.0.1:{c.new_volume().port}"
+
+        # Each example must print the text beside it. The 13-digit numbers vary from run to run.
         for script, shown in (
                 (basics.replace("-X DELETE", "-X DELETE -w ' %{http_code}'"), "hello 204"),
                 (copy + read_copy, "hello"),

@@ -63,19 +63,26 @@ class PagesTest(ClusterTest):
 
     def test_other_sites_are_refused(self):
         console, volume = self.console, self.cluster.volumes[0].address
+
+        # Only a local Host is served.
         self.expect(raw(console.port, request("/", "localhost:8")), 200)
         for host in ("other.test", "localhost.other.test", ""):
             self.expect(raw(console.port, request("/", host)), 403)
+
+        # An action needs a POST with the console's own origin and token.
         for origin in ("null", "http://other.test", self.cluster.url):
             self.expect(console.post("/drain", {"Origin": origin}, volume=volume), 403)
         for token in ("", "0" * 64, "0" * 65):
             self.expect(console.post("/drain", token=token, volume=volume), 403)
         self.expect(console.get("/drain?volume=" + volume), 404)
         self.assertNotEqual(self.cluster.admin("/admin/volumes")["volumes"][0]["state"], "draining")
+
+        # Another site may link to a page, but not to a download.
         link = {"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Dest": "document"}
         self.expect(console.get("/download?key=a", link), 403)
         self.assertIn("default-src 'none'",
                       self.expect(console.get("/", link), 200).headers["content-security-policy"])
+
         self.expect(console.post("/repair", {"Origin": console.url}), 303)
 
     def test_events_leave_room_for_pages(self):
@@ -105,6 +112,7 @@ class PagesTest(ClusterTest):
         opener.write_text(f"#!/bin/sh\necho \"$1\" >>'{opened}'\n")
         opener.chmod(0o700)
         opened.touch()
+
         for pair, display, options in ((os.pipe, "x", []), (os.openpty, "", []),
                                        (os.openpty, "x", ["--no-open"]), (os.openpty, "x", [])):
             ours, theirs = pair()
@@ -115,6 +123,8 @@ class PagesTest(ClusterTest):
                 os.close(theirs)
                 url = lines.readline()
                 process.terminate()
+
+        # Only the last case has opened a browser.
         self.assertEqual(poll("it is opened", 20 * SLOW, opened.read_text), url)
 
 
@@ -144,6 +154,8 @@ class StoreTest(ClusterTest):
     def test_upkeep_and_failures(self):
         c = self.new_cluster(volumes=2, subvolumes=1)
         console = self.enterContext(Console(c))
+
+        # A scrub of an empty store does not count as a check, and two replicas do not count as safe.
         console.shows("Store your first object")
         self.expect(console.post("/scrub"), 303)
         console.shows("and read no objects")
@@ -152,9 +164,13 @@ class StoreTest(ClusterTest):
         console.shows("a failed disk can lose data")
         self.assertNotIn("is safe", console.text())
         self.assertNotRegex(console.text(), "Objects last checked|0 corrupt")
+
+        # A scrub that has read the objects does count.
         self.expect(console.post("/scrub"), 303)
         poll("a volume has read all", 30 * SLOW, lambda: c.admin("/admin/scrub", c.volumes[1])["values"] == 5)
         console.shows("Objects last checked")
+
+        # A drain shows its progress and the next command, and can be stopped.
         name = c.volumes[0].address
         self.expect(console.post("/drain", volume="127.0.0.1:%d" % free_port()), 404)
         self.expect(console.post("/drain", volume=name), 303)
@@ -166,6 +182,8 @@ class StoreTest(ClusterTest):
         console.shows(" zone attic up")
         self.expect(console.post("/stop-drain", volume=name), 303)
         console.shows(name + " up")
+
+        # The page reports a stopped volume and a stopped master, and recovers with the master.
         c.volumes[0].kill()
         console.shows(name + " down")
         console.shows("Start the volume server")
@@ -231,10 +249,14 @@ class StoreTest(ClusterTest):
         both = ca.options() + secret.options
         c = self.new_cluster(volumes=1, master_options=both + keys, volume_options=both)
         self.expect(c.put("/a b/c", "value", **basic("me:only-for-this-test")), 201)
+
+        # The console says which of the CA and the credentials it lacks.
         with Console(c) as console:
             console.shows("certificate")
         with Console(c, "--tls-ca", ca.cert) as console:
             console.shows("The master denied access")
+
+        # With both, it can download, but a scrub also needs the cluster secret.
         with Console(c, "--tls-ca", ca.cert, *keys) as console:
             link, = console.links("/keys?prefix=a+b/", "/download")
             self.assertEqual(console.get(link).body, b"value")

@@ -60,16 +60,21 @@ class DailyWorkTest(ClusterTest):
             self.assertEqual([control for control in controls if control in markup], controls[first:])
 
     def test_the_consoles_cluster_secret_widens_no_permission(self):
+        # Managing access keys needs the user's own permission.
         self.expect(self.monitor.get("/access-keys"), 403)
         self.expect(self.monitor.post("/add-access-key", name="mine", permissions="keys"), 403)
         self.expect(self.root.post("/add-access-key", name="kept", permissions="read"), 200)
         for path in ("/rotate-access-key", "/remove-access-key"):
             self.assertIn("403", text_of(self.expect(self.monitor.post(path, name="kept"), 409)))
+
+        # So does changing a bucket's settings, or an object.
         self.expect(self.writer.post("/bucket", prefix="/team/", public="on"), 409)
         self.expect(self.s3.get("/team", policy=""), 404)
         self.expect(self.owner.post("/bucket", prefix="/team/", quota="1G"), 409)
         self.expect(self.reader.post("/tags", key="/team/plan", name0="a"), 502)
         self.expect(self.reader.post("/delete-selected", prefix="/team/", object="plan", deleted=0), 502)
+
+        # An object outside the user's prefixes cannot be shown or shared.
         self.put("/private/a.png")
         for response in (self.reader.get("/object?key=/private/a.png"),
                          self.reader.get("/preview?key=/private/a.png"),
@@ -77,6 +82,7 @@ class DailyWorkTest(ClusterTest):
             self.assertIn("denied access", text_of(self.expect(response, 502)))
 
     def test_access_keys_are_checked(self):
+        # Invalid input is explained, and an access key from the credentials file cannot be removed.
         for form, words in (({"name": "root"}, "already exists"), ({"name": "Anonymous"}, "public"),
                             ({"permissions": ""}, "not a permission"),
                             ({"buckets": " , "}, "not a valid bucket"),
@@ -86,6 +92,8 @@ class DailyWorkTest(ClusterTest):
             self.assertIn(words, text_of(self.expect(response, 400)))
         refused = self.root.post("/remove-access-key", name="root")
         self.assertIn("credentials file", text_of(self.expect(refused, 409)))
+
+        # Stray spaces and commas are accepted. The new secret key works, and is never shown again.
         created = self.root.post("/add-access-key", name=" app ", permissions="read", buckets="team,")
         self.assertEqual(self.expect(created, 200).headers["cache-control"], "no-store")
         name, secret, endpoint = copyable(created)
@@ -173,6 +181,7 @@ class DailyWorkTest(ClusterTest):
             self.assertIn("X-Amz-Credential=writer", link)
 
     def test_previews(self):
+        # Text is shown in any encoding, but only its beginning. Binary data is not shown.
         for name, body, words in (("utf16", "naïve\r\n".encode("utf-16"), "naïve"),
                                   ("latin1", b"na\xefve", "na%EFve"),
                                   ("binary", bytes(range(256)), "Only text, images"),
@@ -181,8 +190,12 @@ class DailyWorkTest(ClusterTest):
             page = text_of(self.expect(self.reader.get("/object?key=/team/" + name), 200))
             self.assertIn(words, page)
             self.assertNotIn("語tail", page)
+
+        # HTML gets no preview.
         self.put("/team/page", "<p>", Content_Type="text/html")
         self.expect(self.reader.get("/preview?key=/team/page"), 415)
+
+        # An SVG image is served in a sandbox, whatever its stored type.
         self.put("/team/page.svg", "<svg/>", Content_Type="text/html")
         headers = self.expect(self.reader.get("/preview?key=/team/page.svg"), 200).headers
         self.assertEqual((headers["content-type"], headers["x-content-type-options"]),

@@ -112,16 +112,22 @@ class EditTest(ClusterTest):
             self.expect(self.user.post("/create-bucket", name=name), 303)
         self.assertIn("photos", self.buckets())
         self.expect(self.user.post("/create-bucket", name="photos"), 409)
+
+        # An invalid name gets the form again, with the rules.
         for name in ("", "ab", "Photos", "a b c", "a/b/c", "a..b", "-abc", "10.0.0.1", "admin",
                      "é" * 4, "a" * 64, "a" * 500, "abc?acl"):
             response = self.expect(self.user.post("/create-bucket", name=name), 400)
             self.assertIn("lower-case", text_of(response))
             self.assertIn(b"<form id=create", response.body)
+
+        # A bucket is listed once, whether or not it is empty.
         for key in (None, "/photos/a"):
             if key:
                 self.expect(self.user.upload(key, b"a"), 201)
             self.assertEqual(self.console.links("/keys", "/keys?prefix=/photos"),
                              ["/keys?prefix=/photos-2/", "/keys?prefix=/photos/"])
+
+        # Deleting a bucket leaves the bucket with a similar name alone.
         self.assertIn("Delete this bucket?", text_of(self.user.get("/delete?prefix=/photos/")))
         self.expect(self.user.delete_folder("/photos/"), 303)
         self.assertEqual([name for name in self.buckets() if name.startswith("photos")], ["photos-2"])

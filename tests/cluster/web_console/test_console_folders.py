@@ -45,16 +45,21 @@ class FolderTest(ClusterTest):
         for name, size in sizes.items():
             self.expect(self.cluster.put("/mixed/" + name, "x" * size), 201)
         objects, folder = sorted(set(sizes) - {"sub/a.txt"}), "/keys?prefix=/mixed/"
+
+        # Sorting covers the whole folder.
         self.assertEqual(self.names(folder + "&sort=-name"), ["sub/", *reversed(objects)])
         self.assertEqual(self.names(folder + "&sort=size"), [*sorted(objects, key=sizes.get), "sub/"])
         self.assertEqual(self.names(folder + "&sort=-size"),
                          [*sorted(objects, key=lambda name: -sizes[name]), "sub/"])
         self.assertEqual(self.names(folder + "&sort=time")[0], "n000")
+
+        # The filter matches any part of a name, ignores case and outer spaces, and escapes markup.
         for typed, found in ((" äRGER <", objects[-1:]), (".txt", objects[-1:]), ("UB", ["sub/"]),
                              ("mixed", []), ("n", objects[:-1])):
             page = self.expect(self.user.post(folder, filter=typed), 303).headers["location"]
             self.assertEqual(self.names(page), found)
             self.assertNotIn(b"<i>", self.user.get(page).body)
+
         self.assertNotIn("covers only", text_of(self.user.get(folder + "&sort=size")))
 
     def test_a_large_folder_is_searched_completely(self):
@@ -67,10 +72,14 @@ class FolderTest(ClusterTest):
     def test_a_new_folder(self):
         self.expect(self.s3.put("/tree"), 200)
         self.expect(self.cluster.put("/tree/used/a", "x"), 201)
+
+        # A new folder is an empty object whose key ends with a slash.
         created = self.expect(self.user.post("/new-folder", prefix="/tree/", name=" a b?/ "), 303)
         self.assertRegex(text_of(self.user.get(created.headers["location"])),
                          "The folder was created(?s:.*)No objects here")
         self.assertEqual(self.expect(self.s3.get("/tree/a b?/"), 200).body, b"")
+
+        # Existing and invalid names are refused, and so is a form without its token.
         for name, status, cause in (("a b?", 409, "exists"), ("used", 409, "exists"), ("/", 400, "a name"),
                                     ("..", 400, "dots"), ("a/b", 400, "slash")):
             refused = self.expect(self.user.post("/new-folder", prefix="/tree/", name=name), status)
@@ -80,6 +89,8 @@ class FolderTest(ClusterTest):
         self.expect(self.user.post("/new-folder", prefix="/", name="admin"), 400)
         self.expect(self.user.post("/new-folder", prefix="/tree/", name="c", token=""), 403)
         self.assertEqual(self.names("/keys?prefix=/tree/"), ["a b?/", "used/"])
+
+        # The folder can be deleted again.
         self.expect(self.user.delete_folder("/tree/a b?/"), 303)
         self.assertEqual(self.names("/keys?prefix=/tree/"), ["used/"])
 

@@ -67,18 +67,24 @@ class LoginTest(ClusterTest):
 
     def test_a_limited_key(self):
         user = self.user("team")
+
+        # The user sees only the permitted prefixes, and no overview.
         self.assertEqual(user.sign_in.headers["location"], "/keys")
         page = text_of(self.expect(user.get("/"), 200))
         for word, shown in (("team/", True), ("shared/team-", True), ("public/", True), ("private", False),
                             ("Overview", False)):
             self.assertEqual(word in page, shown, word)
         self.assertNotIn("diary", text_of(user.get("/keys?prefix=/private/")))
+
+        # Actions elsewhere are denied.
         for response in (user.get("/download?key=/private/diary"), user.get("/events?prefix=/private/"),
                          user.post("/delete", key="/private/diary"), user.delete_folder("/private/"),
                          user.post("/scrub"), user.post("/repair")):
             self.assertIn("denied access", text_of(self.expect(response, 502)))
         self.expect(user.upload("/private/new", b"x"), 403)
         self.expect(user.post("/create-bucket", name="other"), 403)
+
+        # Actions in the user's own prefix work.
         self.expect(user.upload("/team/new", b"x"), 201)
         self.expect(user.post("/delete", key="/team/new"), 303)
 

@@ -56,6 +56,7 @@ class NetworkTest(ClusterTest):
     def test_another_address_and_readiness(self):
         if subprocess.run([*ISOLATED, "true"], capture_output=True).returncode:
             self.skipTest("this user cannot create a network namespace")
+
         authority = Authority()
         both = file_with("".join(pathlib.Path(path).read_text() for path in authority.issue("IP:192.0.2.1")))
         manager = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
@@ -66,12 +67,17 @@ class NetworkTest(ClusterTest):
         environment = {**os.environ, "NOTIFY_SOCKET": manager.getsockname()}
         console = self.enterContext(subprocess.Popen(argv, stdout=subprocess.PIPE, env=environment))
         self.addCleanup(console.kill)
+
+        # The console notifies the service manager, and prints a URL with the host name.
         self.assertEqual(manager.recv(100), b"READY=1")
         self.assertEqual(console.stdout.readline().decode(), f"https://{socket.gethostname()}:3080/\n")
+
+        # It serves HTTPS at the namespace's address, and explains that plain HTTP is not accepted.
         user = ["-U", "--preserve-credentials"] if os.getuid() else []
         curl = ["nsenter", "-t", str(console.pid), "-n", *user,
                 "curl", "-sS", "-m", "30", "--noproxy", "*", "--cacert", authority.cert]
         for scheme, words in (("https", b"Sign in"), ("http", b"requires TLS")):
             self.assertIn(words, subprocess.check_output([*curl, scheme + "://192.0.2.1:3080/"]))
+
         console.terminate()
         self.assertEqual(console.wait(20 * SLOW), 0)

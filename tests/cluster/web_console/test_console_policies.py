@@ -146,6 +146,8 @@ class PolicyTest(ClusterTest):
 
     def test_a_refused_policy_keeps_the_text_and_says_why(self):
         self.store(CLOSED)
+
+        # The form returns with the user's text and the cause, and the stored policy is unchanged.
         for document, words in ((MARKUP, "JSON"),
                                 ("\n" + PUBLIC.replace("GetObject", "GetObjekt"), "GetObjekt"),
                                 (PUBLIC.replace("team/", "other/"), "other/*"),
@@ -156,6 +158,8 @@ class PolicyTest(ClusterTest):
             self.assertNotIn(b"<script>", response.body)
         self.expect(self.owner.post("/bucket-policy", prefix="/team/", document=PUBLIC + "\0"), 400)
         self.assertEqual(self.stored(), CLOSED)
+
+        # The prefix must name an existing bucket.
         self.expect(self.root.get("/bucket-policy?prefix=/absent/"), 404)
         self.expect(self.root.post("/bucket-policy", prefix="/absent/", document=PUBLIC), 404)
         for prefix in ("/", "/admin/", "/team"):
@@ -228,10 +232,14 @@ class PolicyTest(ClusterTest):
         reads, uploads = {"list", "own list", "download"}, {"upload", "own upload"}
         grants = {"read": reads, "write": reads | uploads | {"delete"}, "upload": uploads,
                   "home": {"own upload", "own list"}}
+
+        # These are the templates for an access key's policy.
         for template, granted in grants.items():
             document = document_of(self.root.get("/policy?template=" + template))
             self.add_user("for-" + template, document.replace("REPLACE_WITH_BUCKET", "team"))
             self.assertEqual(self.allowed("for-" + template), granted, template)
+
+        # These are the templates for a bucket's policy. Only "public" opens anything to everyone.
         for template, granted in (("read", reads), ("write", grants["write"]), ("public", set())):
             self.store(None)
             document = document_of(self.owner.get(EDITOR + "&template=" + template))

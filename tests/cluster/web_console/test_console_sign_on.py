@@ -130,17 +130,23 @@ class SignOnTest(ClusterTest):
 
     def test_the_steps_and_their_cookies(self):
         flow, other = self.flow(), self.flow()
+
+        # Each sign-in has its own random values, and a short-lived cookie for the callback.
         self.assertEqual(flow.request["redirect_uri"], self.console.url + "/sign-in/callback")
         values = {each.request[name] for each in (flow, other)
                   for name in ("state", "nonce", "code_challenge")}
         self.assertEqual(len(values), 6)
         self.assertRegex(flow.begun.cookies["larder-sign-on"],
                          r"=\w{64}; Path=/sign-in/callback; Max-Age=600; HttpOnly; SameSite=Lax$")
+
+        # The callback replaces that cookie with the session's cookie.
         done = self.expect(flow.finish({"Origin": "null"}), 200)
         self.assertEqual(next_url(done), "/keys")
         self.assertIn("Max-Age=0", done.cookies["larder-sign-on"])
         self.assertRegex(done.cookies["larder-console"], r"Max-Age=4\d{4}; HttpOnly; SameSite=Strict$")
         self.assertIn("form-action 'self';", done.headers["content-security-policy"])
+
+        # The code is not logged, and works only once.
         self.assertNotIn(flow.result["code"], self.console.log_text() + self.cluster.master.log_text())
         self.refused(flow.finish(), "invalid_grant")
 
@@ -155,6 +161,8 @@ class SignOnTest(ClusterTest):
         redeemed = self.issuer.requests["/token"]
         name, value = flow.cookie.split("=")
         old = struct.pack("=Q", int(time.time() - 601) * 1000).hex()
+
+        # A wrong state, or a wrong or expired cookie, is refused before the code is redeemed.
         for state in (other.result["state"], "", "0" * 64, flow.result["state"] + "0", "\0"):
             self.refused(flow.finish(state=state), "state does not match")
         for cookie, words in (("", "no sign-in in progress"),
@@ -167,6 +175,8 @@ class SignOnTest(ClusterTest):
             self.refused(response, words)
             self.assertEqual(response.cookies, {})
         self.assertEqual(self.issuer.requests["/token"], redeemed)
+
+        # Another sign-in's code is refused, and the real callback still succeeds.
         self.refused(self.flow().finish(code=other.result["code"]), "invalid_grant")
         self.expect(flow.finish(), 200)
 
@@ -221,6 +231,8 @@ class SignOnTest(ClusterTest):
         page = text_of(self.expect(ann.get("/keys?prefix=/team/"), 200))
         self.assertIn("<ann> Sign out", page)
         self.assertIn("plan", page)
+
+        # She can create and configure a bucket, and watch it.
         self.expect(ann.post("/create-bucket", name="work"), 303)
         self.expect(ann.post("/bucket", prefix="/work/", versioning="on"), 303)
         self.assertIn("work", text_of(self.expect(ann.get("/buckets"), 200)))
@@ -228,6 +240,8 @@ class SignOnTest(ClusterTest):
             b"GET /events?prefix=/work/ HTTP/1.1\r\nHost: localhost\r\nCookie: %s\r\n\r\n"
             % ann.cookie["Cookie"].encode())
         self.assertEqual(events.head()[0], 200)
+
+        # She can upload, replace, preview and tag an object.
         large = b"old " * 600_000
         self.expect(ann.upload("/work/a.png", large), 201)
         self.expect(ann.upload("/work/a.png", b"new", "&replace"), 201)
@@ -235,10 +249,14 @@ class SignOnTest(ClusterTest):
         self.expect(ann.post("/tags", key="/work/a.png", name0="colour", value0="mauve"), 303)
         page = self.expect(ann.get("/object?key=/work/a.png"), 200).body.decode()
         self.assertIn("mauve", page)
+
+        # She can restore and delete it.
         self.expect(ann.post(html.unescape(re.search(r"action='(/restore\?[^']*)'", page)[1])), 303)
         self.assertEqual(ann.get("/download?key=/work/a.png").body, large)
         self.expect(ann.post("/delete", key="/work/a.png"), 303)
         self.assertIn("a.png", text_of(self.expect(ann.get("/deleted?prefix=/work/"), 200)))
+
+        # Signing out ends the session.
         self.expect(ann.post("/sign-out"), 303)
         self.expect(ann.get("/keys"), 401)
 
@@ -280,11 +298,15 @@ class SignOnTest(ClusterTest):
         admin = self.person("adam", "staff", "readonly")
         key = admin.tools_key(self.s3.port)
         self.assertEqual(key.get("/team/plan").body, b"text")
+
+        # The administrator may write in the console, but the access key for tools may only read.
         self.expect(admin.upload("/team/by-adam", b"x"), 201)
         for response in (key.put("/team/by-tool", b"x"), key.put("/adams"), key.get("/minio/admin/v3/info")):
             self.expect(response, 403)
         for path in ("/admin/volumes", "/team/plan"):
             self.expect(key.but(port=self.cluster.master.port).get(path), 401, 403)
+
+        # The page reveals nothing of the console's own session, and the two sessions cannot be mixed.
         own = query_of(admin.share("/team/plan", 60))
         page = self.expect(admin.get("/my-key"), 200)
         self.assertEqual(page.headers["cache-control"], "no-store")
