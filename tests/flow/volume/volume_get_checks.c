@@ -9,6 +9,7 @@
 #include <sys/xattr.h>
 
 #include "tests/flow/volume/volume_fixture.h"
+#include "tests/unit/rows.h"
 
 enum {
     CHUNK = 256 * 1024,
@@ -147,15 +148,19 @@ START_TEST(test_verified_once)
     bool large = _i >= FIRST_LARGE;          /* A large object is verified on every read. */
     unsigned first = large ? 3 : len == MIB; /* A PUT of one MiB bypasses the page cache. */
     begin(path, len);
+
     for (int i = 0; i < 3; i++) /* A smaller object counts as verified by its PUT. */
         ck_assert(value_is(path, value, len));
     ck_assert_uint_eq(verified(), first);
+
+    /* After each change of the file, a smaller object is verified once more. */
     for (unsigned round = 1; round <= 2; round++) {
         touch(path);
         for (int i = 0; i < 3; i++)
             ck_assert(value_is(path, value, len));
         ck_assert_uint_eq(verified(), first + round * (large ? 3 : 1));
     }
+
     ck_assert_uint_eq(metric("reads_damaged_total"), 0);
     end();
 }
@@ -215,10 +220,12 @@ START_TEST(test_failed_direct_read_is_repeated)
     faults.uncached = true;
     ck_assert(value_is(path, value, LONG));
     touch(path); /* The server forgets the object, so the next GET makes the same calls. */
+
     /* The last call reads the unaligned end of the file, and the one before it is a direct read. */
     faults_arm(FAULT_ERROR, EINVAL, faults.calls - 1);
     faults.uncached = true;
     ck_assert(value_is(path, value, LONG));
+
     faults_disarm();
     ck_assert_str_eq(faults.failed, "read");
     ck_assert_uint_eq(metric("reads_damaged_total"), 0);
@@ -269,26 +276,32 @@ END_TEST
 
 /* --- Corrupt objects --- */
 
-/* Returns the first byte, the last, one in the middle, or one near the end of a chunk. */
-static size_t position(size_t len, unsigned number)
-{
-    const size_t positions[] = {0, len - 1, len / 2, CHUNK - 1, CHUNK, len - len % 4096};
-    return number < 6 && positions[number] < len ? positions[number] : 0;
-}
-
 START_TEST(test_flipped_bits)
 {
-    size_t len = sizes[_i / 6];
-    begin(path, len);
-    flip(path, position(len, (unsigned)_i % 6));
-    enum status st = get("GET", path, NULL);
-    ck_assert_msg(st != ST_OK || http_fetch_status(fetcher) == 404, "%zu bytes: status %d", len,
-                  http_fetch_status(fetcher));
-    ck_assert_msg(_i / 6 >= FIRST_LARGE || st == ST_OK, "small ones are looked at before");
-    wait_gone(path);
-    ck_assert_uint_eq(metric("reads_damaged_total"), 1);
-    ck_assert_int_eq(ask_plain("GET", path), 404);
-    end();
+    size_t len = sizes[_i];
+    const struct {
+        const char *name;
+        size_t position; /* If this is beyond the object, the first byte is flipped. */
+    } rows[] = {
+        {"the first byte", 0},           {"the last byte", len - 1},
+        {"the middle", len / 2},         {"the end of a chunk", CHUNK - 1},
+        {"the start of a chunk", CHUNK}, {"the start of the partial block", len - len % 4096},
+    };
+
+    FOR_EACH (row, rows) {
+        begin(path, len);
+        flip(path, row->position < len ? row->position : 0);
+
+        /* A small object gets 404 at once, whereas a large response may break off instead. */
+        enum status st = get("GET", path, NULL);
+        ck_row(st != ST_OK || http_fetch_status(fetcher) == 404);
+        ck_row(_i >= FIRST_LARGE || st == ST_OK);
+
+        wait_gone(path);
+        ck_row(metric("reads_damaged_total") == 1);
+        ck_row(ask_plain("GET", path) == 404);
+        end();
+    }
 }
 END_TEST
 
@@ -319,12 +332,18 @@ START_TEST(test_ranges)
     bool large = _i >= FIRST_LARGE;
     begin(path, len);
     touch(path);
+
+    /* The first range after a change of the file is verified. */
     ck_assert_int_eq(ask("GET", path, NULL, 0, "Range: bytes=100-199"), 206);
     ck_assert(body_has_bytes(100, 100));
     ck_assert_uint_eq(verified(), 1);
+
+    /* Only a large object is verified again for the next range. */
     ck_assert_int_eq(ask("GET", path, NULL, 0, "Range: bytes=0-"), 206);
     ck_assert(body_has_bytes(0, len));
     ck_assert_uint_eq(verified(), large ? 2 : 1);
+
+    /* A range with a corrupt byte never gets a complete response. */
     flip(path, len - 1);
     enum status st = get("GET", path, "Range: bytes=0-");
     ck_assert(st != ST_OK || http_fetch_status(fetcher) == 404);
@@ -340,6 +359,7 @@ START_TEST(test_repeated_range)
     char range[64], full[400];
     (void)snprintf(range, sizeof range, "Range: bytes=%d-%d", FROM, FROM + LENGTH - 1);
     begin(path, LARGE);
+
     /* After the first store through a mapping, later ones do not change the ctime. */
     full_path(path, full);
     int fd = open(full, O_RDWR);
@@ -347,14 +367,19 @@ START_TEST(test_repeated_range)
     ck_assert(map != MAP_FAILED);
     size_t victim = _i ? FROM + LENGTH - 1 : FROM;
     map[victim] = value[victim];
+
+    /* Each of three reads of the range is verified. */
     for (unsigned i = 1; i <= 3; i++) {
         ck_assert_int_eq(ask("GET", path, NULL, 0, range), 206);
         ck_assert(body_has_bytes(FROM, LENGTH));
         ck_assert_str_eq(http_fetch_header(fetcher, "Larder-Verified"), "blocks");
         ck_assert_uint_eq(verified(), i);
     }
+
+    /* A flipped bit at either end of the range is found, although the ctime is unchanged. */
     map[victim] ^= 4;
     ck_assert_int_eq(ask("GET", path, NULL, 0, range), 404);
+
     (void)munmap((void *)(uintptr_t)map, LARGE);
     (void)close(fd);
     wait_gone(path);
@@ -380,11 +405,13 @@ START_TEST(test_not_verified)
     begin(path, len);
     flip(path, len / 2);
     value[len / 2] ^= 4;
+
     ck_assert_int_eq(ask("GET", path, NULL, 0, "Larder-Check: none"), 200);
     ck_assert(body_has_bytes(0, len));
     ck_assert_int_eq(ask_plain("HEAD", path), 200);
     ck_assert_int_eq(ask("GET", path, NULL, 0, "If-None-Match: *"), 304);
     ck_assert_int_eq(ask("GET", path, NULL, 0, "Range: bytes=9999999-"), 416);
+
     ck_assert_uint_eq(verified(), 0);
     ck_assert_uint_eq(metric("reads_damaged_total"), 0);
     end();
@@ -422,13 +449,21 @@ static bool try_fault(size_t len, int err, unsigned k)
     return fired;
 }
 
+static const struct failing_read {
+    size_t len;
+    int error;
+    unsigned step; /* Which call fails matters more than the error, so only EIO tries them all. */
+} failing_reads[] = {
+    {1000, EIO, 1},     {LARGE, EIO, 1},  {1000, ENOMEM, 3},
+    {LARGE, ENOMEM, 3}, {1000, EINTR, 3}, {LARGE, EINTR, 3},
+};
+
 START_TEST(test_every_call_fails_once)
 {
-    static const int errors[] = {EIO, ENOMEM, EINTR};
+    const struct failing_read *row = &failing_reads[_i];
     unsigned k = 1;
-    unsigned step = _i < 2 ? 1 : 3; /* Which call fails matters more than the error. */
-    while (k < MANY_CALLS && try_fault(_i % 2 ? LARGE : 1000, errors[_i / 2], k))
-        k += step;
+    while (k < MANY_CALLS && try_fault(row->len, row->error, k))
+        k += row->step;
     ck_assert_msg(k > 8 && k < MANY_CALLS, "%u calls", k);
 }
 END_TEST
@@ -479,11 +514,13 @@ START_TEST(test_slow_readers)
     int fds[READERS];
     begin(path, len);
     faults.uncached = true; /* Each reader then causes a verification. */
+
     for (unsigned i = 0; i < READERS; i++)
         fds[i] = connect_slowly(path);
     uint64_t until = loop_now_ms() + DEADLINE_MS;
     while (metric("operations_total{kind=\"get\"}") < READERS && loop_now_ms() < until)
         (void)usleep(2000);
+
     for (unsigned i = 0; i < READERS; i++)
         finish_reading(fds[i], len);
     ck_assert_uint_eq(verified(), READERS);
@@ -550,14 +587,15 @@ int main(void)
     tcase_add_test(tcase, test_huge_chunks_are_complete_and_verified);
     tcase_add_test(tcase, test_empty_value);
     tcase_add_test(tcase, test_plain_files);
-    tcase_add_loop_test(tcase, test_flipped_bits, 0, SIZES * 6);
+    tcase_add_loop_test(tcase, test_flipped_bits, 0, SIZES);
     tcase_add_loop_test(tcase, test_broken_digest, 0, SIZES);
     tcase_add_loop_test(tcase, test_ranges, 1, SIZES);
     tcase_add_loop_test(tcase, test_repeated_range, 0, 2);
     tcase_add_test(tcase, test_range_of_a_damaged_value);
     tcase_add_loop_test(tcase, test_not_verified, 0, SIZES);
     tcase_add_loop_test(tcase, test_unreadable, 0, SIZES);
-    tcase_add_loop_test(tcase, test_every_call_fails_once, 0, 6);
+    tcase_add_loop_test(tcase, test_every_call_fails_once, 0,
+                        sizeof failing_reads / sizeof *failing_reads);
     tcase_add_loop_test(tcase, test_slow_readers, 3, 5);
     tcase_add_loop_test(tcase, test_stalled_readers, 0, 3);
     tcase_add_test(tcase, test_reading_ahead_resumes_after_a_stall);
