@@ -4,9 +4,9 @@
  * (common/gather/gatherer.h). The read therefore survives an overwrite, and bridges a source that
  * fails or stalls.
  *
- * A direct read starts only if the range's data fragments seem healthy, because decoding would
- * multiply the master's network traffic. The number of direct reads is limited too. The caller
- * leaves all other reads to a volume server.
+ * A direct read starts if the range's data fragments seem healthy. Decoding multiplies the network
+ * traffic, so the master decodes only if a volume server on its machine would otherwise do that.
+ * The number of direct reads is limited too. The caller leaves all other reads to a volume server.
  */
 #ifndef LARDER_MASTER_DIRECT_READ_H
 #define LARDER_MASTER_DIRECT_READ_H

@@ -3,11 +3,13 @@ import contextlib
 import os
 import shutil
 import sys
+import tempfile
 import time
 import unittest
 from pathlib import Path
 
 import means
+from access import Secret
 from means import MIB, Failed, fetch, free_port, load, poll
 from rows import Row
 
@@ -22,10 +24,23 @@ BY_HAND = ("--erasure", "4+2", "--erasure-pause", "1d")
 class Store(means.Store):
     def __init__(self, folder, options):
         super().__init__(folder, "full", volumes=6, subvolumes=1)
+        self.tool_options = []
         self.s3_url = f"http://127.0.0.1:{free_port()}"
         self.master.argv += ["--s3", self.s3_url.rpartition(":")[2], "--grace", "0s", *options]
         for volume in self.volumes:
             volume.argv += ["--master", self.master.address]
+
+    def use_sockets(self, directory):
+        secret = Secret()
+        self.tool_options = secret.options
+        for server in (self.master, *self.volumes):
+            server.argv += [*secret.options, "--socket-dir", directory]
+            means.http11.SIGNERS[server.port] = secret.sign
+
+    def lose_a_volume(self):
+        self.volumes[0].kill()
+        poll("the volume is down", 60,
+             lambda: b'"state":"down"' in fetch("GET", self.url + "/admin/volumes").body)
 
     def files(self, pattern="*"):
         return [file for volume in self.volumes for file in Path(volume.dir).glob("??/??/" + pattern)]
@@ -36,7 +51,7 @@ class Store(means.Store):
     def convert(self):
         """Returns the seconds that it took, but also waits until the replicas are gone."""
         began = time.monotonic()
-        means.run([means.BIN + "/larder", "-m", self.url, "rebalance"], 600)
+        means.run([means.BIN + "/larder", "-m", self.url, "rebalance", *self.tool_options], 600)
         seconds = time.monotonic() - began
         poll("only fragments are left", 120, lambda: len(self.files()) == self.fragments())
         return seconds
@@ -61,8 +76,10 @@ class Store(means.Store):
 
 
 @contextlib.contextmanager
-def filled(b, name, *options, **objects):
+def filled(b, name, *options, sockets=None, **objects):
     store = Store(b.folder("erasure-" + name), options)
+    if sockets:
+        store.use_sockets(sockets)
     try:
         store.puts = load(store.start().url, "put", 4, **{**LARGE, **objects})["per_second"]
         yield store
@@ -163,13 +180,27 @@ def stored_rows(b):
         compare("repair", "bytes restored to an emptied disk with 4+2", None, Store.repair)
         minio_without_a_disk = minio_rows(b, coded, owner)
         for store in (coded, plain):
-            store.volumes[0].kill()
-            poll("the volume is down", 60,
-                 lambda url=store.url: b'"state":"down"' in fetch("GET", url + "/admin/volumes").body)
+            store.lose_a_volume()
         compare("get-lost", "GET of 32 MiB with 4+2, one disk lost", None, lambda store: reads(b, store.url))
         minio_without_a_disk()
     finally:
         owner.doCleanups()
+
+
+def local_row(b):
+    """The servers use Unix sockets, as with `larder server`, so the master decodes."""
+    row = Row("erasure-local-lost", "S3 GET of 32 MiB with 4+2 and Unix sockets, one disk lost", "all disks",
+              None, "MiB/s")
+    if not b.wants(row.name):
+        return
+
+    with (tempfile.TemporaryDirectory(prefix="larder-bench.", dir="/dev/shm") as sockets,
+          filled(b, "intact", *BY_HAND, sockets=sockets) as intact,
+          filled(b, "degraded", *BY_HAND, sockets=sockets) as degraded):
+        intact.convert()
+        degraded.convert()
+        degraded.lose_a_volume()
+        b.row(row, lambda: reads(b, degraded.s3_url), lambda: reads(b, intact.s3_url))
 
 
 def peak_memory(b, size):
@@ -185,6 +216,7 @@ def peak_memory(b, size):
 def all_rows(b):
     conversion_row(b)
     stored_rows(b)
+    local_row(b)
     clients_row(b)
     b.row(Row("erasure-memory", "peak memory of a server with a coded object of 1 GiB", "one of 128 MiB", 1.2,
               "MiB", "ratio most"),

@@ -1,9 +1,13 @@
-"""The master reads healthy data fragments itself, and leaves other reads to a volume server."""
+"""The master reads healthy data fragments itself, and decodes if it shares a machine with a fragment. It
+leaves other reads to a volume server."""
 import contextlib
 import os
 import signal
+import tempfile
 import time
 
+import http11
+from access import Secret
 from coding import LARGE, CodedTest, files_of, labels_of, wait_labels
 from harness import SLOW, Raw, build_release, from_release, md5, poll
 from replicas import metric
@@ -22,6 +26,9 @@ def corrupt(path, offset):
 class DirectReads(CodedTest):
     def prepare(self, size, *master_options, **options):
         self.cluster = self.coded_store("2+1", *master_options, **options)
+        self.fill(size)
+
+    def fill(self, size):
         self.name = self.bucket + "/k"
         self.value = self.put_coded(self.cluster, self.name, size)
         self.files = files_of(self.cluster, self.name)
@@ -95,18 +102,39 @@ class DirectReads(CodedTest):
         self.complete(downloads[1])
         self.assertEqual(self.gathers([second, parity]), before)
 
-    def test_a_volume_server_decodes_only_the_ranges_of_a_volume_that_is_down(self):
-        self.prepare(LARGE)
+    def lose_the_first_fragment(self):
         lost = self.files.pop(0).volume
         lost.kill()
         poll("the volume is down", 30 * SLOW, lambda: any(
             v["name"] == lost.address and v["state"] == "down"
             for v in self.cluster.admin("/admin/volumes")["volumes"]))
+
+    def test_a_volume_server_decodes_only_the_ranges_of_a_volume_that_is_down(self):
+        self.prepare(LARGE)
+        self.lose_the_first_fragment()
+
         before = self.gathers()
         self.has_range(LARGE // 2 + 1, LARGE - 1)
         self.assertEqual(self.gathers(), before)
         self.has_range(LARGE // 2, LARGE - 1)
         self.assertEqual(self.gathers(), before + 1)
+
+    def test_the_master_decodes_if_a_fragment_is_on_its_machine(self):
+        secret = Secret()
+        sockets = self.enterContext(tempfile.TemporaryDirectory(prefix="larder-test.", dir="/dev/shm"))
+        options = [*secret.options, "--socket-dir", sockets]
+        self.cluster = self.coded_store("2+1", *options, volume_options=options)
+        for server in self.cluster.servers():
+            http11.SIGNERS[server.port] = secret.sign
+        self.fill(LARGE)
+        self.lose_the_first_fragment()
+
+        def is_direct():
+            before = self.gathers()
+            self.has(self.name, self.value)
+            self.has_range(7, LARGE // 2 + 7)
+            return self.gathers() == before
+        poll("the master decodes", 30 * SLOW, is_direct, every=0.1)
 
     def test_a_volume_server_is_asked_before_a_download_is_cut_off(self):
         self.prepare(HUGE)
