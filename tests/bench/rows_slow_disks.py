@@ -10,7 +10,6 @@ import shutil
 import statistics
 import sys
 import time
-from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 
@@ -31,6 +30,7 @@ LINK_RATE = 110  # MiB per second, which is what Gigabit Ethernet carries
 LATENCY = {"access_ms": 5, "parallel": True}
 FILM_MIB = 400
 OBJECTS, OBJECT_MIB = 8, 96
+PARTS, PART_MIB = 48, 8
 SEEKS = 20
 
 
@@ -78,36 +78,29 @@ def paused_row(b, row, network, load):
 
 # --- Hard disks ---
 
-def total_rate(store, requests, clients):
-    """Returns the MiB per second for requests that each have an object's number, an offset and a length."""
-    def fetch(request):
-        number, first, mebibytes = request
-        byte_range = f"{first * MIB}-{(first + mebibytes) * MIB - 1}" if mebibytes < OBJECT_MIB else None
-        with Download(store, object_path("long", number), byte_range) as download:
-            download.read(mebibytes)
-        return mebibytes
-
-    began = time.monotonic()
-    with ThreadPoolExecutor(clients) as pool:
-        return sum(pool.map(fetch, requests)) / (time.monotonic() - began)
+def read_job(objects):
+    return {"Op": "get", "Name": "long", "Size": OBJECT_MIB * MIB, "Keys": objects}
 
 
-def whole_objects(store, count, clients):
-    return total_rate(store, [(number, 0, OBJECT_MIB) for number in range(count)], clients)
+def whole_objects(count, clients, store, load, **more):
+    result = load.run(store, read_job(count) | exactly(count) | {"Clients": clients} | more)
+    return count * OBJECT_MIB / result["seconds"]
 
 
-def in_pieces(store, count, mebibytes, clients):
-    pieces = [(number, first, mebibytes) for number in range(count)
-              for first in range(0, OBJECT_MIB, mebibytes)]
-    return total_rate(store, pieces, clients)
+def parts(clients, store, load):
+    """Reads ranges of the AWS CLI's size, at random offsets."""
+    job = read_job(OBJECTS) | exactly(PARTS) | {"Clients": clients, "Range": PART_MIB * MIB}
+    return PARTS * PART_MIB / load.run(store, job)["seconds"]
 
 
-def one_by_one(store, _load):
-    return whole_objects(store, 2, 1)
+one_by_one = partial(whole_objects, 2, 1)
 
 
 def after_a_preview(store, load):
-    total_rate(store, [(number, 0, 1) for number in range(2)], 1)
+    """larder reads an object through the page cache if its first block is there."""
+    for number in range(2):
+        with Download(store, object_path("long", number), f"0-{MIB - 1}") as download:
+            download.read(1)
     return one_by_one(store, load)
 
 
@@ -124,15 +117,13 @@ def seek_ms(store, _load):
 
 
 def beside_an_upload(store, load):
-    reads = {"Op": "get", "Name": "long", "Size": OBJECT_MIB * MIB, "Keys": 2} | exactly(2)
     writes = {"Op": "put", "Name": "beside", "Size": OBJECT_MIB * MIB, "Keys": 4, "Max": 4}
-    result = load.run(store, reads | {"Beside": writes})
-    return result["ops"] * OBJECT_MIB / result["seconds"]
+    return one_by_one(store, load, Beside=writes)
 
 
 def beside_the_md5(store, load):
     """larder reads a multipart object once more after its upload, and MinIO does not."""
-    upload(load, store, "parts", FILM_MIB, operation="multipart")
+    upload(load, store, "parts", 2 * OBJECT_MIB, operation="multipart")
     store.evict()
     rate = one_by_one(store, load)
     retry("the MD5", 120, store.require_md5s, pause=0.5)
@@ -152,9 +143,9 @@ def beside_a_scrub(store, load):
 
 WORKLOADS = {
     "hard-get-one": ("one download at a time", one_by_one),
-    "hard-get-eight": ("eight downloads at once", lambda store, _: whole_objects(store, OBJECTS, OBJECTS)),
-    "hard-get-many": ("32 downloads at once", lambda store, _: in_pieces(store, OBJECTS, 24, 32)),
-    "hard-get-parts": ("a download in parts of 8 MiB, ten at once", lambda store, _: in_pieces(store, 2, 8, 10)),
+    "hard-get-eight": ("eight downloads at once", partial(whole_objects, OBJECTS, OBJECTS)),
+    "hard-get-parts": ("ranges of 8 MiB, ten at once", partial(parts, 10)),
+    "hard-get-many": ("ranges of 8 MiB, 32 at once", partial(parts, 32)),
     "hard-get-previewed": ("a download whose first MiB was read before", after_a_preview),
     "hard-get-seek": ("a player's wait for 2 MiB after a seek", seek_ms),
     "hard-get-upload": ("a download beside an upload", beside_an_upload),

@@ -120,3 +120,28 @@ class LocalReads(S3Test, MastersTest):
         for download in downloads:
             download.close()
         self.prefers(self.local)
+
+    @no_stalls
+    def test_without_a_local_replica_a_large_read_avoids_a_volume_that_has_a_reader(self):
+        c = self.new_cluster(**with_endpoint(subvolumes=1, start=False))
+        relay = StallingRelay(c.volumes[0].port, MIB)
+        self.addCleanup(relay.close)
+        self.start(c, relay.url.removeprefix("http://"))
+        key, body = self.bucket + "/large", PART[:2 * MIB]
+        self.ok(self.s3.put(key, body))
+
+        def stalls_at_the_relay():
+            before = reads_at([self.local])
+            download = self.enterContext(self.s3.begin("GET", key))
+            with download.sock.makefile("rb") as stream:
+                stream.read(MIB - 65536)  # The rest fits into the sockets, so the master waits for more.
+            if reads_at([self.local]) > before:
+                return True
+            download.close()
+            return False
+        poll("a download waits for the first volume", 30 * SLOW, stalls_at_the_relay)
+
+        before = reads_at([self.local])
+        for _ in range(READS):
+            self.has(self.object_key, BODY)
+        self.assertEqual(reads_at([self.local]), before)
