@@ -6,6 +6,9 @@
 #include "master/admin/availability.h"
 
 #define NOT_ASSURED "another master can take over, but some requests may fail if a machine does"
+#define FAILOVER_ADVICE                                                                            \
+    "run 'larder config set failover on' on one machine. In a container, start 'larder server "    \
+    "--failover' once instead"
 
 enum { NOTE_SIZE = 1024, NAMES_MAX = 6 };
 
@@ -127,8 +130,7 @@ static void note_single(const struct availability *availability, struct store_st
     char names[NOTE_SIZE];
 
     if (roster->failover == FAILOVER_OFF) {
-        note(status,
-             "Failover is turned off. To turn it on, start 'larder server --failover' once.");
+        note(status, "Failover is turned off. To turn it on, " FAILOVER_ADVICE ".");
         return;
     }
     if (availability->count + availability->unlisted_count < ROSTER_SEATS) {
@@ -138,8 +140,7 @@ static void note_single(const struct availability *availability, struct store_st
 
     if (roster->failover == FAILOVER_UNSET)
         note(status,
-             "To run a master on every machine, start 'larder server --failover' once on any "
-             "of them; see larder-failover(7).");
+             "To run a master on every machine, " FAILOVER_ADVICE "; see larder-failover(7).");
     else if (roster->failure[0])
         note(status, "An attempt to form a cluster failed, and will be repeated: %s.",
              roster->failure);
