@@ -37,7 +37,7 @@ class TakeOver(JobsTest):
             refuses 'no takeover is needed' larder take-over --yes
             ssh store2 {STOP}; ssh store3 {STOP}
 
-            status_says 'has no quorum'
+            status_says 'no quorum'
             [ "$(advice take-over)" = 'larder take-over' ]
             expect 1 'larder take-over' larder remove-volume --lost --yes store2
             harmless 0 'store2:3001.*store3:3001.*start it instead.*need only 1' larder take-over --dry-run

@@ -12,7 +12,7 @@ from machines import MachinesTest
 
 
 def problems(machine):
-    return " ".join(f"{found['problem']} {found.get('advice')}" for found in status(machine).get("problems", []))
+    return " ".join(f"{found['problem']} {found['advice']}" for found in status(machine).get("problems", []))
 
 
 @real_timeouts

@@ -198,7 +198,8 @@ class Model:
         new = index._replace(turn=turn, ends=tuple(sorted(ends.items())), sequence=sequence, synced=sequence,
                              up=True, closed=False)
         if self.play.quorum:
-            owned = [self.owned(new, at, disk) for at, disk in enumerate(world.disks) if at not in new.skipped]
+            voters = set(range(len(world.disks))) - new.skipped
+            owned = [self.owned(new, at, world.disks[at]) for at in voters]
             new = new._replace(held=True, outdated=2 * owned.count(OLDER) > len(owned))
         return world._replace(indexes=change(world.indexes, i, new), starts=world.starts + 1, turns=turn)
 
@@ -446,6 +447,6 @@ def begin(disks: int = 1, slots: int = 2, second: bool = False, owned: bool = Tr
 
 
 def after_takeover() -> World:
-    """Returns a world in which index A has gone on with the first of three disks, and the others may return."""
+    """Returns a world in which index A has gone on with the first of three disks. The others may return."""
     world, skipped = begin(disks=3, slots=1), frozenset({1, 2})
     return world._replace(indexes=(world.indexes[0]._replace(skipped=skipped, marked=skipped),))

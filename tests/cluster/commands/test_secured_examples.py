@@ -22,7 +22,7 @@ DEPARTURES = "add-volume drain retire remove-volume".split()
 LEFT_OUT = {
     "creates a store": r"larder server",
     "controls the service, which the release tier does under systemd":
-        r"larder (disk|token|join|init|secrets|config set)",
+        r"larder (disk|token|join|init|take-over|secrets|config set)",
     "needs a volume server that was started by hand": r"add-volume --zone",
     "needs a store with shards": r"shard|--join",
     "needs MinIO": r"minio:",
