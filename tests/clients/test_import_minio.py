@@ -217,7 +217,8 @@ class FromMinio(ImportTest):
             "photos: notifications about reads",
             "photos: anonymous requests for versions: they get 403, unless you allow "
             "s3:GetObjectVersion or a similar action",
-            "vault: the version IDs",
+            "vault: the version IDs: programs that have noted them, such as DVC and Quilt, will not find "
+            "those versions",
             "vault: anonymous downloads of missing objects: they get 403 instead of 404, unless you allow "
             "s3:ListBucket, which reveals all keys",
             "vault: anonymous copies of tagged objects: allow s3:GetObjectTagging for the original, and "

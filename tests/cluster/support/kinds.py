@@ -106,7 +106,8 @@ KINDS = [
 ]
 SMALL_KINDS = [kind for kind in KINDS if sum(kind.sizes) < PART]
 # These get their MD5s after the upload.
-JOINED_KINDS = [*(kind for kind in KINDS if len(kind.sizes) > 1 and kind.is_finished and not kind.is_imported),
+JOINED_KINDS = [*(kind for kind in KINDS
+                  if len(kind.sizes) > 1 and kind.is_finished and not kind.is_imported),
                 Kind("locked parts", [PART, PART], GOVERNED | {HOLD: "ON"}, VERSIONED)]
 
 
