@@ -23,13 +23,19 @@ class Plain(ClientTest):
         # which it was written would look newer than its object.
         for name in files:
             os.utime(self.home / "up" / name, (1e9, 1e9))
+
+        # A second sync finds nothing to upload.
         self.aws("sync", "up", self.uri + "/a")
         self.expect_stored({"a/" + name: data for name, data in files.items()})
         self.assertEqual(self.aws("sync", "up", self.uri + "/a"), "")
+
+        # The files are intact after a move and a download.
         self.aws("mv", "--recursive", self.uri + "/a", self.uri + "/b")
         self.assertEqual(self.aws("ls", self.uri).split(), ["PRE", "b/"])
         self.aws("sync", self.uri + "/b", "down")
         self.expect_files("down", files)
+
+        # Removing a bucket with objects needs --force.
         self.assertIn("BucketNotEmpty", self.aws("rb", self.uri, fails=True))
         self.aws("rb", "--force", self.uri)
         self.assertNotIn(self.bucket, self.aws("ls"))

@@ -127,13 +127,18 @@ class Plain(ClientTest):
         upload = {**self.at, "UploadId": self.s3.create_multipart_upload(**self.at)["UploadId"]}
         self.s3.upload_part(**upload, PartNumber=2, Body=last)
         self.s3.upload_part(**upload, PartNumber=1, Body=b"to be replaced")
+
         for server in self.cluster.servers():
             server.kill()
         self.cluster.start()
+
+        # The unfinished upload is not visible as an object, and a part can still be replaced.
         self.assertEqual(self.names(), [])
         self.s3.upload_part(**upload, PartNumber=1, Body=first)
         parts = [{"PartNumber": part["PartNumber"], "ETag": part["ETag"]}
                  for part in self.s3.list_parts(**upload)["Parts"]]
+
+        # Completing it twice gives the same ETag.
         etag = '"%s-2"' % hashlib.md5(hashlib.md5(first).digest() + hashlib.md5(last).digest()).hexdigest()
         for _ in range(2):
             done = self.s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})

@@ -27,6 +27,8 @@ class BrowserTest(ClusterTest):
         b, volumes = self.browser, self.store.volumes
         b.do("url", url=self.console.url)
         b.shows("The store is ready")
+
+        # The Drain button keeps the focus while the page updates, so Enter starts the drain.
         b.choose(volumes[0].dir)
         b.tab_to("Drain")
         self.put("/first")
@@ -35,9 +37,13 @@ class BrowserTest(ClusterTest):
         b.shows("No objects are left")
         b.choose("Stop draining")
         self.console.shows(volumes[0].address + " up")
+
+        # The page reports a failed volume, without an error in the browser's log.
         volumes[1].kill()
         b.shows("has been down since")
         self.assertEqual(b.do("se/log", type="browser"), [])
+
+        # It also reports a stopped master, the master's return, and a stopped console.
         self.store.master.stop()
         b.shows("The master does not respond")
         self.store.start_master()
@@ -51,12 +57,15 @@ class BrowserTest(ClusterTest):
             self.put(f"/k{i:02}")
         b.do("url", url=self.console.url + "/keys")
         b.value("void (performance.now = () => 0)")  # With the clock stopped, only events cause updates.
+
         b.tab_to("Names that begin with")
         b.press("typed")
         b.press(TAB * 80)
         b.tab_to("k25")
         top = "document.activeElement.getBoundingClientRect().top"
         before = b.value(top)
+
+        # Keys above the focused row change. The focus, its position and the typed text stay as they were.
         self.expect(self.store.delete("/k01"), 204)
         for key in ("/above", "/folder/a"):
             self.put(key)

@@ -124,11 +124,15 @@ class DailyWorkTest(BrowserCase):
 
     def test_the_other_settings_and_deleting_a_bucket(self):
         b = self.browser
+
+        # An invalid name stays in the form as text.
         self.open("/buckets")
         self.type("#create [name=name]", ODD + ENTER)
         b.shows("A bucket name has 3 to 63 characters")
         self.assertEqual(b.value("[create.elements.name.value, document.querySelector('main img')]"),
                          [ODD, None])
+
+        # One invalid setting prevents all of the changes.
         self.open("/keys")
         self.create_bucket("archive")
         values = {"retention": "2d", "expire-old": "7d", "cors": "https://app.example"}
@@ -138,6 +142,8 @@ class DailyWorkTest(BrowserCase):
         b.shows("the quota is invalid")
         self.assertEqual(b.value("[settings.quota.value, document.querySelector('main img')]"), [ODD, None])
         self.expect(self.s3.get("/archive", cors=""), 404)
+
+        # After the correction, the settings are stored and shown.
         self.replace("quota", "")
         self.save()
         for setting, path, value in (("object-lock", "Rule/DefaultRetention/Days", "2"),
@@ -146,9 +152,12 @@ class DailyWorkTest(BrowserCase):
             self.assertEqual(texts(self.s3.get("/archive", **{setting: ""}), path), [value])
         b.choose("CORS rules")
         b.shows("AllowedOrigin: https://app.example")
+
+        # Emptying a field removes its setting.
         self.replace("cors", "")
         self.save()
         self.expect(self.s3.get("/archive", cors=""), 404)
+
         self.click("#bucket-links .delete")
         b.shows("Delete this bucket?")
         self.click("#confirm button")
@@ -273,6 +282,7 @@ class DailyWorkTest(BrowserCase):
         for key in keys:
             self.put(key, "old")
             self.expect(self.s3.delete(key), 204)
+
         relay = LossyRelay(self, self.cluster.master.port)
         with Console(self.cluster, "-m", "http://" + relay.address, *SECRET) as console:
             query = urllib.parse.urlencode({"prefix": f"/rounds/{ODD}/"})
@@ -283,6 +293,7 @@ class DailyWorkTest(BrowserCase):
             self.browser.shows("The folder was restored")
             self.browser.shows("3 objects restored")
             self.assertRegex(self.browser.value("location.search"), "restored=[12]")
+
         self.assertEqual([self.content(key) for key in keys], [b"old"] * 3)
 
     def test_long_lists_continue_on_the_next_page(self):
@@ -322,9 +333,13 @@ class DailyWorkTest(BrowserCase):
     def test_finding_objects_and_using_them_by_name(self):
         b, key = self.browser, f"/named/{ODD}/{ODD}/file.txt"
         self.put(key, SCRIPT)
+
+        # Searching for the beginning of a key finds the object.
         self.open("/keys")
         self.replace("prefix", key[:-4] + ENTER)
         b.shows("file.txt")
+
+        # The administrator creates an access key that may download and write, but not list.
         self.click("nav [href='/access-keys']")
         self.type("#add [name=name]", "courier")
         self.browser.value("void (add.elements.permissions.selectedOptions[0].value = 'download,write')")
@@ -333,6 +348,8 @@ class DailyWorkTest(BrowserCase):
         secret = self.shown("Secret key")
         self.click("#user button")
         b.shows("Sign in")
+
+        # That user can download and delete the object by typing its name.
         self.sign_in(ODD, ODD, "the secret key is wrong")
         self.sign_in("courier", secret, "named/")
         self.click("#prefixes a")

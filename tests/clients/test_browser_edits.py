@@ -125,9 +125,12 @@ class BrowserEditTest(BrowserCase):
                                       b"</VersioningConfiguration>", versioning=""), 200)
         for name in NAMES:
             self.expect(s3.put("/drafts/" + name, b"old"), 200)
+
         self.sign_in("root", "root-secret", "Maintenance")
         b.do("url", url=self.console.url + "/keys?prefix=/drafts/")
         self.element("body.uploads #upload")
+
+        # One response to the dialog replaces all five files, and their old versions remain.
         self.pick(*(self.write(name, "new") for name in NAMES))
         b.shows("already exists. Its content is kept as an old version")
         self.click("dialog [type=checkbox]")
@@ -138,21 +141,28 @@ class BrowserEditTest(BrowserCase):
 
     def test_a_limited_key_drops_files_and_signs_out(self):
         b = self.browser
+
+        # Scripts cannot read the session's cookie, and the navigation offers only what the user may do.
         self.sign_in("team", "wrong", "the secret key is wrong")
         self.sign_in("team", "s&cr+t%é", "team/")
         self.assertEqual(b.value("[document.cookie, document.querySelector('nav').innerText]"),
                          ["", "Buckets\nObjects"])
+
+        # A dropped file and a dropped folder are uploaded.
         self.click("#prefixes a")
         b.shows("No objects here")
         self.write("<i> 50%/inner.txt", "inner")
         self.drop(self.write("outer.txt", "outer"), str(self.files / "<i> 50%"))
         b.shows("2 uploaded")
         self.assertEqual(self.stored("/team/<i> 50%/inner.txt").body, b"inner")
+
+        # A drop goes into the folder that is open.
         self.click("#keys .folder")
         self.element("#keys [aria-label*='inner.txt']")  # The list of uploads has this name too.
         self.drop(self.write("second.txt", "second"))
         b.shows("1 uploaded")
         self.assertEqual(self.stored("/team/<i> 50%/second.txt").body, b"second")
+
         self.click("#user button")
         b.shows("Secret key")
 
@@ -164,11 +174,15 @@ class BrowserEditTest(BrowserCase):
         b.shows("may not list")
         # This stops the page's periodic refresh, which would show the sign-in form after the restart below.
         b.value("void (performance.now = () => 0)")
+
+        # The user is asked before the object is replaced, although the access key cannot list it.
         content = "".join(map(str, range(1_300_000)))
         self.pick(self.write("large", content))
         self.click("dialog [value=replace]")
         b.shows("1 uploaded")
         self.assertTrue(self.stored("/inbox/large").body == content.encode())
+
+        # A restart of the console ends the session, and the next upload says so.
         self.console.stop()
         self.console.start()
         self.pick(self.write("late", "x"))

@@ -15,9 +15,13 @@ class BucketTags(ClientTest):
         s3.create_bucket(**at)
         s3.put_bucket_tagging(**at, Tagging={"TagSet": tags})
         self.assertEqual(s3.get_bucket_tagging(**at)["TagSet"], tags)
+
+        # The aws command replaces the whole set.
         self.program("aws", "--endpoint-url", self.cluster.s3_url, "s3api", "put-bucket-tagging", "--bucket",
                      self.bucket, "--tagging", json.dumps({"TagSet": tags[:1]}))
         self.assertEqual(s3.get_bucket_tagging(**at)["TagSet"], tags[:1])
+
+        # Both a delete and an empty set remove the tags.
         s3.delete_bucket_tagging(**at)
         with self.assertRaisesRegex(ClientError, "NoSuchTagSet"):
             s3.get_bucket_tagging(**at)

@@ -141,10 +141,14 @@ class FollowTest(FollowCase):
         copy = self.home / "files"
         follower = self.follow("store:photos/", str(copy))
         follower.wait_for_stamp(1)
+
+        # A file can replace a directory in the copy.
         follower.wait_for_change(lambda: self.put("a/b/c"))
         self.expect(self.s3.delete("/photos/a/b/c"), 204)
         follower.wait_for_change(lambda: self.put("a", b"no longer a directory"))
         self.assertEqual((copy / "a").read_bytes(), b"no longer a directory")
+
+        # A name that is too long for a file fails. Later keys are copied, but the stamp does not advance.
         moment, too_long = time.time(), "x" * 300
         self.put(too_long)
         follower.wait("a comparison fails", lambda: "event=comparison_failed" in follower.log())
@@ -171,6 +175,8 @@ class FollowTest(FollowCase):
         self.churn(0)
         follower = self.follow("store:", "copy:")
         follower.wait_for_stamp(1)
+
+        # The follower catches up after it has missed events.
         with follower.paused():
             self.source.master.stop()
             self.source.start_master()
@@ -179,12 +185,16 @@ class FollowTest(FollowCase):
             self.churn(1)
         self.expect_equal(follower)
         self.assertIn("event=missed", follower.log())
+
+        # It follows the changes while a shard joins.
         with racing():  # The next changes happen while keys move.
             self.source.new_shard(options=[]).start()
         self.churn(2)
         self.source.wait_settled()
         self.churn(3)
         self.expect_equal(follower)
+
+        # It also catches up on changes that were made while it was stopped.
         follower.stop()
         self.churn(4)
         follower = self.follow("store:", "copy:")
@@ -229,6 +239,8 @@ class FollowTest(FollowCase):
         follower = self.follow("store:", "copy:", LARDER_MASTER="", PATH=str(self.home))
         self.assertEqual(follower.exit_status(), 2, follower.log())
         self.assertIn("-m URL or LARDER_MASTER", follower.log())
+
+        # Invalid and overlapping paths are refused.
         for source, target, status, message in [
                 ("s3://photos", "copy:", 2, "must be rclone paths"), ("", "copy:", 2, "must be rclone paths"),
                 (str(self.home), "copy:", 1, "SOURCE must be"), ("typo:", "copy:", 1, "cannot open SOURCE"),
@@ -236,16 +248,22 @@ class FollowTest(FollowCase):
             follower = self.follow(source, target)
             self.assertEqual(follower.exit_status(), status, follower.log())
             self.assertIn(message, follower.log())
+
+        # These mistakes are found even without rclone.
         for args, message in [(["store:", "copy"], "needs a colon"),
                               (["--stamp", self.home / "no/stamp", "store:", "copy:"], "write the stamp")]:
             follower = self.follow(*args, PATH=str(self.home))
             self.assertEqual(follower.exit_status(), 2, follower.log())
             self.assertIn(message, follower.log())
+
+        # A missing rclone and an old rclone each get their own message.
         for message in "cannot run rclone; install", "rclone 1.53 is too old":
             follower = self.follow("store:", "copy:", PATH=str(self.home))
             self.assertEqual(follower.exit_status(), 1)
             self.assertIn(message, follower.log())
             (self.home / "rclone").write_text("#!/bin/sh\necho rclone v1.53.3-DEV\n")
             (self.home / "rclone").chmod(0o755)
+
+        # A client that asks for S3 replication is referred to `larder follow`.
         refusal = self.expect(self.s3.put("/photos", b"<ReplicationConfiguration/>", replication=""), 501)
         self.assertIn("'larder follow'", text(refusal, "Message"))

@@ -41,6 +41,8 @@ class EncryptedTest(FollowCase):
             self.ok(self.s3.put(path, plain, {**keyed(), "x-amz-meta-md5chksum": md5}))
         joined = objects["/photos/joined"] = os.urandom(6000000)
         self.put_joined("/photos/joined", [joined[:5500000], joined[5500000:]])
+
+        # A new store is filled from each kind of copy. Its objects need the encryption key, as before.
         for target, cutoff in ("vault:", "200M"), ("copy:plain", "1M"):
             job = self.once(0, target, **BACKUP, **VAULT)
             new = endpoint_of(self.new_cluster(**with_endpoint(*self.options, volumes=1)).master)
@@ -85,15 +87,21 @@ class EncryptedTest(FollowCase):
 
     def test_a_target_that_drops_metadata(self):
         self.put("a", fields=keyed())
+
+        # A target without metadata makes the run fail, and the message does not blame the permission.
         log = self.once(1, ":memory:copy", RCLONE_RETRIES="1", **BACKUP).log()
         self.assertIn("drops user metadata", log)
         self.assertNotIn("permission 'ciphertext'", log)
+
+        # An rclone that drops the metadata silently is noticed too.
         script = self.home / "rclone"
         script.write_text('#!/bin/bash\ncase " $* " in *" copy "*) set -- "${@/--metadata/--quiet}"\nesac\n'
                           f'exec {shutil.which("rclone")} "$@"\n')
         script.chmod(0o755)
         job = self.once(1, "copy:copy", PATH=f"{self.home}:{os.environ['PATH']}", **BACKUP)
         self.assertIn("photos/a cannot be restored", job.log())
+
+        # The service makes the same check for each batch.
         self.once(0, "copy:copy", **BACKUP)
         service = self.follow("store:", "copy:copy", PATH=job.env["PATH"], **BACKUP)
         service.wait_for_stamp(1)

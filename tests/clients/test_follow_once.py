@@ -45,12 +45,16 @@ class OnceTest(FollowCase):
     def test_a_replaced_store_erases_nothing(self):
         self.once(0)
         before = self.contents(self.target)
+
+        # An empty store takes the place of the source.
         self.source.lose_index(self.source.master)
         self.source.master = self.source.new_master(volumes=[self.source.new_volume().address])
         self.source.start_master()
         self.source.client.close()
         self.s3 = endpoint_of(self.source.master)
         self.assertIn("SOURCE has no objects", self.once(2))
+
+        # Once it has objects, they are copied, but the deletion waits for permission.
         self.ok(self.s3.put("/photos"))
         self.put("a")
         self.put("new", b"new")

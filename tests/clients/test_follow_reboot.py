@@ -68,6 +68,7 @@ class RebootTest(FollowCase):
     def test_other_keys_are_followed(self):
         follower = self.start()
         expected = {**self.copies(), "a": b"second"}
+
         for name in "a", "gone", "newer":
             self.put(name, b"second")
         self.delete("b")
@@ -76,6 +77,8 @@ class RebootTest(FollowCase):
         self.delete("kept")
         self.delete("gone")
         del expected["b"]
+
+        # The copy follows the changes, except to the two keys that are withheld.
         self.await_comparison(follower)
         self.expect_copies(follower, expected)
         self.assertEqual((expected["gone"], expected["newer"]), (b"first", b"first"))

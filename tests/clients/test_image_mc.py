@@ -109,11 +109,13 @@ class CommandTest(McTest):
         self.store.stop()
         commands = [shlex.join(["alias", "set", "again", self.url, "app", PASSWORD]), "admin info store",
                     "mb store/early", "du store"]
+
         # This curl lets each command find the store stopped once, and then holds it until the store runs.
         (self.home / "curl").write_text("""#!/bin/sh
             [ -e started ] && exec /usr/bin/curl "$@"
             /usr/bin/curl "$@"; touch probed.$$; until [ -e started ]; do sleep 0.1; done\n""")
         (self.home / "curl").chmod(0o755)
+
         with concurrent.futures.ThreadPoolExecutor() as pool:
             results = pool.map(self.mc, commands)
             try:
@@ -122,6 +124,7 @@ class CommandTest(McTest):
             finally:
                 (self.home / "started").touch()
             list(results)
+
         self.assertEqual(self.buckets(), ["early"])
 
     def test_a_key_cannot_lead_a_copy_out_of_its_target(self):
@@ -231,16 +234,22 @@ class AdminTest(McTest):
         self.start()
         self.mc("admin user add store user its-secret")
         self.mc("admin policy add store own /dev/stdin", text=policy("Allow", "*", "one/*"))
+
+        # The older `policy set` replaces a user's policies, and fails for an unknown policy or group.
         for names in "own,readonly", "readonly,writeonly", "readonly,writeonly", "", "own":
             self.mc(f"admin policy set store '{names}' user=user", env=["MC_JSON=true"])
             self.assertEqual(self.policies_of("user"), names.split(","))
         self.mc("admin policy set store readonly,absent user=user", status=1)
         self.mc("admin policy set store readonly group=user", status=1)
+
+        # It does the same for a group, without touching a user of the same name.
         self.mc("admin group add store user user")
         for names in "own,readonly", "writeonly", "writeonly":
             self.mc(f"admin policy set store {names} group=user")
             self.assertEqual(json.loads(self.mc("--json admin group info store user"))["groupPolicy"], names)
         self.assertEqual(self.policies_of("user"), ["own"])
+
+        # A service account needs a valid policy. It is added only once, and its name is adapted.
         add = "admin user svcacct add store user --access-key job --secret-key -secret- --policy /dev/stdin"
         for text in "no policy", "":
             self.mc(add, status=1, text=text)
@@ -256,6 +265,9 @@ class AdminTest(McTest):
         self.mc("admin user add store user its-secret")
         self.mc("admin policy attach store readwrite -u user")
         self.mc("mb user/one", env=env)
+
+        # Neither an ordinary user nor an anonymous alias can administer, and the root user cannot be
+        # replaced.
         before = self.store.larder("key", "list", "--json")
         commands = ["info ALIAS", "user add ALIAS other other-key", "policy create ALIAS all policy",
                     "policy attach ALIAS all --user user", "policy set ALIAS readonly user=user",
@@ -264,6 +276,8 @@ class AdminTest(McTest):
             self.mc("admin " + command.replace("ALIAS", alias), status=1, env=env)
         self.mc("admin user add store app other-key", status=1)
         self.assertEqual(self.store.larder("key", "list", "--json"), before)
+
+        # The same commands succeed with the root user's alias.
         for command in commands:
             self.mc("admin " + command.replace("ALIAS", "store"))
 

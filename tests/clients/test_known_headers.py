@@ -235,6 +235,7 @@ class KnownHeaders(ClientTest):
     def test_every_header_with_every_operation(self):
         minio, larder = self.connect_to_minio(), self.connect_to_larder()
         model = self.cluster.boto3().meta.service_model
+
         unexplained, unused = [], set(ONLY_LARDER_REFUSES)
         for operation in map(model.operation_model, model.operation_names):
             if operation.deprecated:
@@ -246,6 +247,8 @@ class KnownHeaders(ClientTest):
                 if not rows:
                     message = text(response, "Message") if response.body else ""
                     unexplained.append(f"{operation.name} with {label}: {response.status} {message}")
+
+        # Every refusal has a reason in the table, and every row of the table is still needed.
         self.assertEqual(unexplained, [])
         self.assertEqual(unused, set())
 

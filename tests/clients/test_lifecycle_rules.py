@@ -48,6 +48,8 @@ class Rules(ClientTest):
 
     def test_put_get_delete(self):
         self.refused("NoSuchLifecycleConfiguration", self.get)
+
+        # Rules are returned as they were set.
         rules = [
             rule(ID="ü" * 255, Filter=None, Prefix="<&>", Status="Disabled"),
             rule(ID="date", Filter={"Tag": TAG},
@@ -58,16 +60,23 @@ class Rules(ClientTest):
                  AbortIncompleteMultipartUpload=ABORT)]
         self.put(*rules)
         self.assertEqual(self.get(), rules)
+
+        # Each of 1,000 rules without an ID gets a unique ID.
         self.put(rule(ID=""), *[rule(ID=None)] * 999)
         self.assertEqual(len({each["ID"] for each in self.get()} - {""}), 1000)
+
         self.s3.delete_bucket_lifecycle(Bucket=self.bucket)
         self.refused("NoSuchLifecycleConfiguration", self.get)
 
     def test_refusals(self):
         self.put(rule())
+
+        # A configuration needs 1 to 1,000 rules with distinct IDs.
         self.refused("MalformedXML", self.put)
         self.refused("InvalidArgument", self.put, rule(), rule())
         self.refused("InvalidRequest", self.put, *[rule(ID=None)] * 1001)
+
+        # Each invalid rule gets its error code, and the stored rule remains.
         for code, rules in {
             "MalformedXML": [
                 rule(Status="enabled"), rule(Status=None), rule(Prefix="both"), rule(Filter=None),

@@ -118,6 +118,8 @@ class ManTest(TreeTest):
     def test_each_command_has_a_page_with_its_options(self):
         self.run_tool("command-pages.py", BIN)
         self.run_tool("man.sh", "man")
+
+        # Every option of a command's help is on its page, and the common options are also in larder(1).
         for page, command in [("@put.1", ["larder", "put"]), ("@key.1", ["larder", "key"]),
                               ("@status.1", ["larder", "status"]),
                               ("@server.8", ["larder", "server"]), ("@master.8", ["larder-master"])]:
@@ -130,6 +132,8 @@ class ManTest(TreeTest):
             self.assertLessEqual(options, {*own.split(), *common})
             self.assertIn("--version", common)
             self.assertLessEqual(common, set(self.page("larder.1").rpartition(" Option Meaning ")[2].split()))
+
+        # Removing the pages leaves no file.
         self.run_tool("man.sh", "--remove", "man")
         self.assertEqual(list(self.top.glob("man/*/*")), [])
 

@@ -297,12 +297,16 @@ class Rights(ImportsUsers, ClusterTest):
         self.start()
         setups = {f"seed{seed}": self.furnish(seed) for seed in seeds("1-12,332,374,416")}
         export = self.add_users(setups)
+
+        # A dry run names the same differences as the import, and the import can be repeated.
         status = int(any("aws:groups" in policies["user"] for policies in setups.values()))
         planned = self.run_import(export, "--trust-source-ip", "--dry-run", status=status)
         output = self.run_import(export, "--trust-source-ip", status=status)
         self.assertEqual(differences(planned), differences(output))
         self.assertNotIn(": the policy:", output)
         self.assertNotIn(": the policy:", self.run_import(export, "--trust-source-ip", status=status))
+
+        # larder never grants more than MinIO, and refuses more only where the import has said so.
         faults, agreed = [], set()
         for bucket, policies in setups.items():
             on_minio, on_larder = self.verdicts(self.source, bucket), self.verdicts(self.larder, bucket)
@@ -315,6 +319,7 @@ class Rights(ImportsUsers, ClusterTest):
                         wrong.append(("GRANTS " if on_larder[request] else "refuses ") + request)
                 if wrong:
                     faults.append(f"{bucket}: {wrong}\n{policy}")
+
         self.assertEqual(len(faults), 0, "\n" + "\n".join(faults))
         self.assertEqual(len(agreed), 5, "everyone but the root key must be both allowed and refused")
 
@@ -368,9 +373,12 @@ class Rights(ImportsUsers, ClusterTest):
         disabled = [name for name, each in parts["groups"].items() if each["status"] == "disabled"]
         for name in disabled:
             self.expect(self.source.put(ADMIN + "set-group-status", b"", group=name, status="disabled"), 200)
+
         output = self.run_import(self.import_on_minio({}), "--trust-source-ip", status=None)
         self.assertRegex(output, "Groups: [1-9]")
         self.assertNotIn("gets its policies instead", output)
+
+        # larder never grants a member more than MinIO, and refuses more only where the import has said so.
         counts, faults = collections.Counter(), []
         for bucket, policies in setups.items():
             on_minio, on_larder = (self.verdicts_of_member(root, bucket)
@@ -382,6 +390,7 @@ class Rights(ImportsUsers, ClusterTest):
                 elif on_larder[request] < on_minio[request] and not self.is_named_for_member(
                         request, bucket, output, "' with '".join(policies)):
                     faults.append(f"{bucket}: refuses {request}")
+
         print("Requests by whether MinIO and larder allow them:", dict(counts))
         self.assertEqual(len(faults), 0, "\n" + "\n".join(faults))
         self.assertTrue(counts[True, True] and counts[False, False], counts)
@@ -394,6 +403,9 @@ class Rights(ImportsUsers, ClusterTest):
         for seed, case in enumerate(cases):
             self.furnish(seed, policy_by_tag(*case))
         output = self.run_import(self.add_users([f"seed{seed}" for seed in range(len(cases))]))
+
+        # larder grants no more than MinIO, and names what it refuses. Each policy both allows and denies on
+        # MinIO.
         for seed, case in enumerate(cases):
             on_minio, on_larder = (self.verdicts(root, f"seed{seed}", send_tag_requests(root))
                                    for root in (self.source, self.larder))
@@ -414,6 +426,8 @@ class Rights(ImportsUsers, ClusterTest):
             self.expect(self.source.delete("/" + bucket, policy=""), 204)
             self.minio.mc("anonymous", "set", access, "store/" + bucket)
         output = self.run_import(self.add_users(setups, {name: setups[name][1] for name in setups}))
+
+        # Every difference in the verdicts is a refusal that the import has named.
         refused = set()
         for bucket, (_, policy) in setups.items():
             on_minio, on_larder = self.verdicts(self.source, bucket), self.verdicts(self.larder, bucket)
@@ -422,8 +436,11 @@ class Rights(ImportsUsers, ClusterTest):
                                 (bucket, request, output))
                 subject = bucket if request.startswith("anonymous") else f"the policy '{policy}'"
                 refused |= {(subject, words) for which, words, _ in INTENDED if re.match(which, request)}
+
         # An anonymous client cannot read seed3, so the test has no copy that could differ there.
         refused.add(("seed3", "copies of tagged objects"))
+
+        # The import names nothing else, and only one difference for the most common setups.
         for line in differences(output):
             self.assertTrue(any(line[0] == subject and words in line[1] for subject, words in refused), line)
         self.assertEqual([line for line in differences(output) if re.search("seed[01]|'read", line[0])],
@@ -443,11 +460,15 @@ class Rights(ImportsUsers, ClusterTest):
         self.add_users(attached, attached)
         self.minio.mc("admin", "user", "svcacct", "add", "store", "user-a", "--access-key", "job",
                       "--secret-key", SECRET, "--policy", paths["job"])
+
+        # The import names the two policies that lose the permission to set a lock.
         output = self.run_import(file_with(self.expect(self.source.get(ADMIN + "export-iam"), 200).body))
         self.assertEqual(differences(output), [
             ("the policy 'writeonly'", "uploads that set a lock"),
             ("the policy of the service account 'job'", "uploads that set a lock"),
         ])
+
+        # MinIO accepts all three uploads. larder accepts only the one whose policies allow the lock.
         headers = {"content-md5": b64(bytes.fromhex(md5(b""))), "x-amz-object-lock-legal-hold": "ON"}
         for key, status in ("user-a", 200), ("user-c", 403), ("job", 403):
             self.expect(S3(self.source.port, (key, SECRET)).put("/seed1/held", b"", headers), 200)

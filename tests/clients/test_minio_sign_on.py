@@ -178,6 +178,8 @@ class Comparison(NetworkTest):
         ci = self.provider("jobs", "_CI", ROLE_POLICY="blue")
         self.provider("former", "_OLD", ci, ROLE_POLICY="readwrite", ENABLE="off")
         self.start()
+
+        # Every combination of issuer, audience and role is compared.
         clients, granted = ("people", "tools", "jobs", "former"), set()
         for name, issuer in ("home", home), ("ci", ci):
             for audience in *clients, "people tools":
@@ -185,5 +187,7 @@ class Comparison(NetworkTest):
                 for role in None, *clients:
                     granted.update(self.compare(f"from {name} for {audience} as {role}", token,
                                                 RoleArn=role and role_arn(role)))
+
+        # The stores never differ, and each bucket was granted at least once.
         self.assertEqual(self.differences, {})
         self.assertCountEqual(granted, BUCKETS)

@@ -41,16 +41,22 @@ class Clients(ClientTest):
     def test_boto3(self):
         def configure(rules):
             self.s3.put_bucket_notification_configuration(**self.at, NotificationConfiguration=rules)
+
+        # The rules are stored, and only the matching object causes events.
         configure(RULES)
         self.assertEqual(self.stored(), RULES["QueueConfigurations"])
         for name in ("notes.txt", "a cat.jpg"):
             self.s3.put_object(**self.at, Key=name, Body=b"meow")
             self.s3.delete_object(**self.at, Key=name)
         self.assert_events("ObjectCreated:Put", "ObjectRemoved:Delete")
+
+        # An unknown target and EventBridge are refused.
         with self.assertRaisesRegex(ClientError, "InvalidArgument.*thumbs"):
             configure(json.loads(json.dumps(RULES).replace("thumbs", "other")))
         with self.assertRaisesRegex(ClientError, "NotImplemented"):
             configure({"EventBridgeConfiguration": {}})
+
+        # An empty configuration removes the rules.
         configure({})
         self.assertIsNone(self.stored())
 
@@ -67,15 +73,19 @@ class Clients(ClientTest):
         page = pathlib.Path(ROOT, "tools/manual/larder-notifications.7.md").read_text()
         example = re.search(r"^mc (event add .*?)^```", page, re.M | re.S)[1].replace("\\\n", "")
         mc, bucket = self.mc(), "store/" + self.bucket
+
+        # The manual's command sets a rule, and only the matching object causes an event.
         self.program(*mc, *shlex.split(example.replace("store/photos", bucket)))
         self.assertRegex(self.program(*mc, "event", "ls", bucket), ARN + r".*s3:ObjectCreated:\*.*\.jpg")
         for name in ("notes.txt", "a cat.jpg"):
             self.write(".", {name: b"meow"})
             self.program(*mc, "cp", name, bucket)
         self.assert_events("ObjectCreated:Put")
+
         # By default, mc also asks for the events of reads.
         self.assertIn("--event put,delete", self.program(*mc, "event", "add", bucket, ARN, "--suffix", ".png",
                                                          fails=True))
+
         self.program(*mc, "event", "rm", "--force", bucket)
         self.assertIsNone(self.stored())
 

@@ -92,10 +92,16 @@ class InstallTest(CloneTest):
             done
             make -s deb >&2; dpkg-deb -f "$(ls larder_*.deb)" Version
             make -s deb DEBVERSION=0.0.1 >&2 && exit 1; true""").split()
+
+        # A tree without its own history gets the release's version. The last package has the last commit's
+        # version.
         self.assertEqual(plain, release)
         self.assertEqual(later.pop(), later[-1])
+
+        # Every commit raises the version, even if its date is the same or earlier.
         for lower, higher in zip(["0.1.0", plain, *later], [plain, *later]):
             self.shell(f"dpkg --compare-versions {lower} lt {higher}")
+
         self.assertIn(f"\n## {release}\n", (self.clone / "tools/package/NEWS.md").read_text())
 
     def test_the_example_configuration_is_a_store_on_loopback(self):
@@ -122,6 +128,8 @@ class InstallTest(CloneTest):
             echo hello | bin/larder put greeting; bin/larder key add app >/dev/null
             until grep -q Credentials server.log; do sleep 0.05; done
             bin/larder get greeting; curl -s -o /dev/null -w '%{http_code}' localhost:3000/greeting""")
+
+        # The command finds its credentials, anonymous requests are refused, and all ports are on loopback.
         self.assertEqual(said, "ready\nhello\n401")
         self.assertEqual((self.clone / "ports").read_text().split(),
                          ["127.0.0.1:%d" % port for port in (3000, 3001, 3080, 9000)])
@@ -157,6 +165,7 @@ class InstallTest(CloneTest):
         volume, = json.loads(service["volumes"])
         command = service["command"].replace(volume.partition(":")[2], "/var/lib/data")
         ports = [re.fullmatch(r"(\d+):\1", pair)[1] for pair in json.loads(service["ports"])]
+
         said = self.apart(f"""
             . {shlex.quote(os.path.join(ROOT, "tests/clients/container.sh"))}
             compose_up {shlex.join([command, *json.loads(service["test"])[1:]])}
@@ -168,6 +177,8 @@ class InstallTest(CloneTest):
             curl -sS http://127.0.0.1:9000/reports/file
             curl -fsSL --retry 30 --retry-all-errors http://127.0.0.1:9001/
             docker stop larder""")
+
+        # The bucket is private, the console is served, and no variable of the example is ignored.
         self.assertRegex(said, "(?s)AccessDenied.*<html")
         self.assertNotIn("ignored", (self.clone / "container.log").read_text())
 
@@ -176,6 +187,7 @@ class InstallTest(CloneTest):
                    " /var/lib/larder/store")
         self.env.update(LARDER_ROOT_USER="app", LARDER_ROOT_PASSWORD="change-me",
                         LARDER_BUCKETS="uploads,reports")
+
         said = self.apart("\n".join([
             ". " + shlex.quote(os.path.join(ROOT, "tests/clients/container.sh")),
             f"compose_up {shlex.quote(command)} larder status",
@@ -185,6 +197,7 @@ class InstallTest(CloneTest):
             "s3 http://127.0.0.1:9000/reports/file | cmp LICENSE",
             "s3 http://127.0.0.1:9000/",
             "docker stop larder"]))
+
         self.assertEqual(re.findall("<Name>(.*?)<", said), sorted(self.env["LARDER_BUCKETS"].split(",")))
 
     def test_get_where_only_the_master_knows_the_volume_as_with_compose(self):

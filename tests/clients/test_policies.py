@@ -96,6 +96,8 @@ class AccessTest(ClientTest):
         self.client("writer").delete_bucket_policy(**self.in_bucket)
         self.expect_public("pub/b", False)
         self.assertFalse(self.is_public())
+
+        # The policy lets anyone read and list below pub/, and nothing else.
         text = self.document(
             self.statement("s3:GetObject", "/pub/*"),
             self.statement("s3:ListBucket", "", Condition={"StringLike": {"s3:prefix": "pub/*"}}))
@@ -109,9 +111,12 @@ class AccessTest(ClientTest):
         self.denied(self.anyone.put_object, Key="pub/c")
         self.denied(self.anyone.get_object, Key="pub/b", VersionId="null")
         self.assertEqual([self.native(p + "?list") for p in ("/%s/pub/" % self.bucket, "/")], [200, 401])
+
+        # A writer can neither read nor change the policy.
         self.denied(self.client("writer").get_bucket_policy)
         self.denied(self.client("writer").delete_bucket_policy)
         self.denied(self.client("writer").put_bucket_policy, Policy=text)
+
         self.s3.delete_bucket_policy(**self.in_bucket)
         self.expect_public("pub/b", False)
 
@@ -119,13 +124,19 @@ class AccessTest(ClientTest):
         self.set_policy(self.statement("s3:*", "*", "Deny",
                                        Condition={"Bool": {"aws:SecureTransport": False}}))
         self.addCleanup(self.s3.delete_bucket_policy, **self.in_bucket)
+
+        # The Deny applies to S3 requests, and to each key of DeleteObjects.
         self.denied(self.s3.get_object, Key="a")
         self.denied(self.s3.list_objects)
         errors = self.s3.delete_objects(**self.in_bucket, Delete={"Objects": [{"Key": "a"}]})["Errors"]
         self.assertEqual([e["Code"] for e in errors], ["AccessDenied"])
         self.assertIn("policy denies", errors[0]["Message"])
+
+        # It applies to the native API too.
         for args in ((), ("-X", "DELETE"), ("-X", "UNLINK"), ("-X", "PUT", "-d", "w")):
             self.expect(self.plain("a", *args), 403)
+
+        # An administrator cannot copy from the bucket, or list or watch any prefix that includes it.
         admin = ("-u", KEY + ":" + SECRET)
         self.assertEqual(self.native("/other/k?from=/%s/a" % self.bucket, "-X", "PUT", *admin), 403)
         for path in ("/?list", "/?watch", "/buck?list", "/%s?list&sizes" % self.bucket):
@@ -143,6 +154,8 @@ class AccessTest(ClientTest):
             self.statement("s3:PutObject", effect="Deny",
                            Condition={"StringEquals": {"s3:RequestObjectTag/kind": "secret"}}))
         self.assertFalse(self.is_public())
+
+        # Ann can read the objects only once they have the tag.
         self.denied(self.ann.get_object, Key="a")
         self.denied(self.ann.copy_object, Key="in/c", CopySource=self.bucket + "/pub/b")
         for key in ("a", "pub/b"):
@@ -150,6 +163,8 @@ class AccessTest(ClientTest):
                                        Tagging={"TagSet": [{"Key": "kind", "Value": "shared file"}]})
         self.ann.get_object(**self.in_bucket, Key="a")
         self.expect_public("a", False)
+
+        # She may write only below in/, copy only from pub/, and never use the denied tag.
         self.ann.copy_object(**self.in_bucket, Key="in/c", CopySource=self.bucket + "/pub/b")
         self.denied(self.ann.copy_object, Key="in/c", CopySource=self.bucket + "/a")
         self.ann.put_object(**self.in_bucket, Key="in/d", Tagging="kind=plain")
@@ -225,13 +240,18 @@ class AccessTest(ClientTest):
         self.refused("NoSuchKey", self.s3.put_object_acl, Key="none", ACL="private")
 
     def test_bucket_acls(self):
+        # A writer cannot make the bucket public, and neither does creating it again.
         self.client("writer").put_bucket_acl(**self.in_bucket, ACL="private")
         self.denied(self.client("writer").put_bucket_acl, ACL="public-read")
         self.s3.create_bucket(**self.in_bucket, ACL="public-read")
         self.denied(self.anyone.list_objects)
+
+        # "authenticated-read" admits other access keys, but no anonymous client.
         self.s3.put_bucket_acl(**self.in_bucket, ACL="authenticated-read")
         self.ann.head_bucket(**self.in_bucket)
         self.denied(self.anyone.list_objects)
+
+        # "public-read-write" lets anyone list and write, but not read the objects.
         self.s3.put_bucket_acl(**self.in_bucket, ACL="public-read-write")
         acl = self.s3.get_bucket_acl(**self.in_bucket)
         self.assertEqual(self.grants(acl), [(EVERYONE, "READ"), (EVERYONE, "WRITE"), (KEY, "FULL_CONTROL")])
@@ -239,11 +259,15 @@ class AccessTest(ClientTest):
         self.assertEqual(len(self.anyone.list_objects(**self.in_bucket)["Contents"]), 3)
         self.expect_public("a", False)
         self.refused("NoSuchKey", self.anyone.get_object, Key="none")
+
+        # A grant gives one access key exactly one permission.
         grant = {"Grantee": {"Type": "CanonicalUser", "ID": "ann"}, "Permission": "READ_ACP"}
         self.s3.put_bucket_acl(**self.in_bucket,
                                AccessControlPolicy={"Owner": acl["Owner"], "Grants": [grant]})
         self.assertEqual(self.grants(self.ann.get_bucket_acl(**self.in_bucket)), [("ann", "READ_ACP")])
         self.denied(self.ann.list_objects)
+
+        # A new bucket gets the ACL of its creation.
         self.s3.create_bucket(Bucket=self.bucket + "-new", ACL="public-read")
         self.anyone.list_objects(Bucket=self.bucket + "-new")
 
@@ -315,6 +339,8 @@ class AccessTest(ClientTest):
         self.refused("NoSuchPublicAccessBlockConfiguration", self.s3.get_public_access_block)
         self.set_policy(self.statement("s3:GetObject", "/pub/*"))
         self.s3.put_object_acl(**self.in_bucket, Key="a", ACL="public-read")
+
+        # The Block settings refuse new public ACLs and policies.
         self.block("BlockPublicAcls", "BlockPublicPolicy")
         self.assertEqual(self.s3.get_public_access_block(**self.in_bucket)["PublicAccessBlockConfiguration"],
                          {"BlockPublicAcls": True, "IgnorePublicAcls": False, "BlockPublicPolicy": True,
@@ -324,6 +350,8 @@ class AccessTest(ClientTest):
         self.denied(self.s3.put_object, Key="c", ACL="public-read")
         self.denied(self.s3.put_bucket_policy, Policy=self.s3.get_bucket_policy(**self.in_bucket)["Policy"])
         self.denied(self.s3.put_bucket_policy, Policy=self.document(self.statement("s3:PutObject")))
+
+        # Only IgnorePublicAcls and RestrictPublicBuckets suspend existing public access, each its own kind.
         for switch, hidden in (("BlockPublicAcls", None), ("IgnorePublicAcls", "a"),
                                ("RestrictPublicBuckets", "pub/b")):
             self.block(switch)
@@ -332,6 +360,8 @@ class AccessTest(ClientTest):
             grants = self.grants(self.s3.get_object_acl(**self.in_bucket, Key="a"))
             self.assertEqual((EVERYONE, "READ") in grants, hidden != "a")
         self.assertIn("public access block", self.denied(self.anyone.get_object, Key="pub/b"))
+
+        # Removing the block restores the access.
         self.s3.delete_public_access_block(**self.in_bucket)
         self.expect_public("pub/b")
 

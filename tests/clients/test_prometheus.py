@@ -90,12 +90,15 @@ class Prometheus(ShardsTest):
             return {"expr": 'count by (alertname, target) (ALERTS{alertstate="firing",target!=""})',
                     "eval_time": f"{minutes}m", "exp_samples": [
                         {"labels": f'{{alertname="{name}",target="hook"}}', "value": 1} for name in names]}
+
+        # The oldest event ages for 15 minutes, and seven events are dropped in minute 14.
         series = {"oldest_seconds": "0+60x15 0x90", "dropped_total": "0x13 7x90"}
         test = {"interval": "1m",
                 "input_series": [{"series": f'larder_webhook_{name}{{store="main",target="hook"}}',
                                   "values": values} for name, values in series.items()],
                 "promql_expr_test": [expect(10), expect(12, "LarderEventsLate"),
                                      expect(30, "LarderEventsDropped"), expect(90)]}
+
         with tempfile.NamedTemporaryFile("w") as file:
             json.dump({"rule_files": [str(FILES / "larder-alerts.yml")], "tests": [test]}, file)
             file.flush()
@@ -125,9 +128,14 @@ class Prometheus(ShardsTest):
         for server in c.servers():
             server.argv += ["--secret", c.path("secret")]
             server.start()
+
+        # The metrics need credentials, which the configuration supplies.
         self.expect(fetch("GET", c.url + "/admin/metrics"), 401)
         self.scrape(c, "prometheus-secure.yml")
+
         # The certificates are valid for two days.
         self.wait_for('count(ALERTS{alertname="LarderCertificateExpiring",alertstate="firing"}) == 2')
+
+        # A corrupt CA file raises an alert for both servers.
         pathlib.Path(ca.cert).write_text("not a certificate")
         self.wait_for('count(ALERTS{alertname="LarderReloadFailed",alertstate="firing"}) == 2')

@@ -33,16 +33,22 @@ class Plain(ClientTest):
             with self.s3.open_output_stream(top + name) as out:
                 out.write(data)
         self.expect_stored(files)
+
         self.s3.create_dir(top + "empty/folder")
         self.assertEqual(self.s3.get_file_info(top + "empty/folder").type, fs.FileType.Directory)
+
+        # A large file can be moved and then read at an offset.
         large = "sizes/%d" % (21 * MIB)
         self.s3.move(top + large, top + "moved")
         files["moved"] = files.pop(large)
         with self.s3.open_input_file(top + "moved") as source:
             self.assertEqual(source.read_at(10, 10 * MIB - 5), files["moved"][10 * MIB - 5:10 * MIB + 5])
+
+        # A recursive listing has every file with its size.
         found = self.s3.get_file_info(fs.FileSelector(self.bucket, recursive=True))
         self.assertEqual({info.path: info.size for info in found if info.is_file},
                          {top + name: len(data) for name, data in files.items()})
+
         self.s3.delete_dir(self.bucket)
         self.assertEqual(self.s3.get_file_info(self.bucket).type, fs.FileType.NotFound)
 

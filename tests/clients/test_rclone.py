@@ -68,9 +68,13 @@ class Many(RcloneTest):
         self.write("up", {name: name.encode() for name in names})
         self.rclone("sync", "--fast-list", "--transfers=16", "up", self.remote)
         self.rclone("check", "--fast-list", "up", self.remote)
+
+        # Both versions of the listing show every key and folder.
         for version in "12":
             self.assertCountEqual(self.rclone("lsf", "--s3-list-version", version, self.remote).split(),
                                   [name.removesuffix("file") for name in names])
+
+        # Deleting each page during the listing skips no key.
         s3, seen = self.cluster.boto3(), []
         for page in s3.get_paginator("list_objects_v2").paginate(Bucket=self.bucket):
             keys = [entry["Key"] for entry in page["Contents"]]

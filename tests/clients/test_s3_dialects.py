@@ -44,10 +44,14 @@ class Dialects(ClientTest):
         s3 = self.s3
         s3.put_object(**self.at, Body=b"value")
         upload = {"UploadId": s3.create_multipart_upload(**self.at)["UploadId"]}
+
+        # An invalid range is reported with the object's size, for a read and for a copied part.
         outside = {"Code": "InvalidRange", "RangeRequested": "bytes=7-9", "ActualObjectSize": "5"}
         self.assertEqual(self.details(s3.get_object, Range="bytes=7-9"), outside)
         self.assertEqual(self.details(s3.upload_part_copy, **upload, PartNumber=1, CopySource=self.at,
                                       CopySourceRange="bytes=7-9"), outside)
+
+        # A failed completion names the upload or the part that caused it.
         for number in (1, 2):
             etag = s3.upload_part(**self.at, **upload, PartNumber=number, Body=b"abc")["ETag"].strip('"')
         for numbers, expected in (
@@ -91,17 +95,25 @@ class Dialects(ClientTest):
         mc, bucket = self.mc(), "store/" + self.bucket
         for name in ("key", "dir/a.zip", "other"):
             self.s3.put_object(Bucket=self.bucket, Key=name, Body=b"value")
+
+        # Listing a ZIP archive is refused, but the header is harmless on an ordinary object.
         self.assertIn("ZIP archive", self.program(*mc, "ls", "--zip", bucket + "/dir/a.zip/", fails=True))
         self.expect(self.raw.get(self.path, {"x-minio-extract": "true"}), 200)
+
+        # Purging a folder, excluding prefixes from versioning and expiring all versions are refused.
         self.assertIn("Nothing was deleted",
                       self.program(*mc, "rm", "--force", "--purge", bucket + "/dir", fails=True))
         self.program(*mc, "version", "enable", "--excluded-prefixes", "dir/", bucket, fails=True)
         self.program(*mc, "ilm", "rule", "add", "--expire-days", "1", "--expire-all-object-versions", bucket,
                      fails=True)
+
+        # --purge deletes a single object, but only without versioning.
         self.program(*mc, "rm", "--force", "--purge", bucket + "/key")
         self.expect(self.raw.get(self.path), 404)
         self.program(*mc, "version", "enable", bucket)
         self.program(*mc, "rm", "--force", "--purge", bucket + "/other", fails=True)
+
+        # The ordinary ways to delete still work.
         self.program(*mc, "rm", "--force", bucket + "/other")
         self.program(*mc, "rm", "--force", "--recursive", "--versions", bucket + "/dir")
         self.program(*mc, "rb", "--force", bucket)

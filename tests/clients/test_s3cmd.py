@@ -21,15 +21,21 @@ class Plain(ClientTest):
     def test_sync_move_and_remove(self):
         files = sample(11 * MIB)
         self.write("up", files)
+
+        # A second sync finds nothing to upload.
         self.s3cmd("sync", "up/", self.uri)
         self.expect_stored(files)
         self.assertNotIn("upload:", self.s3cmd("sync", "up/", self.uri))
+
+        # Moving, editing metadata, showing details and presigning work.
         self.s3cmd("mv", self.uri + "/a blank", self.uri + "/a new+name")
         files["a new+name"] = files.pop("a blank")
         self.s3cmd("modify", "--add-header=x-amz-meta-colour:red", self.uri + "/case")
         self.assertIn("x-amz-meta-colour: red", self.s3cmd("info", self.uri + "/case"))
         self.assertIn("us-east-1", self.s3cmd("info", self.uri))
         self.assertEqual(self.visit(self.s3cmd("signurl", self.uri + "/a new+name", "+600")).body, b"a blank")
+
+        # The files are intact after a download, and the bucket can be removed.
         self.s3cmd("sync", self.uri, "down/")
         self.expect_files("down", files)
         self.s3cmd("rb", "--recursive", "--force", self.uri)

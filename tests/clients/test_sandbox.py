@@ -34,14 +34,20 @@ class SandboxTest(ClusterTest):
         self.put("/public/data", b"for everyone", "text/plain")
         self.put("/private/page", page, "text/html")
         self.put("/public/page", page, "text/html")
+
+        # The browser now remembers the administrator's password.
         browser = self.enterContext(Browser(tempfile.mkdtemp(dir=c.dir)))
         browser.do("url", url=c.url.replace("//", "//%s@" % ADMIN) + "/private/secret?relay")
         browser.shows("classified")
+
+        # The page's script runs, but can read only public data.
         for key in ("/private/page", "/public/page"):
             browser.do("url", url=c.url + key + "?relay")
             browser.shows("done")
             self.assertEqual(browser.value("document.body.innerText"),
                              "done; secret: refused; data: for everyone")
+
+        # It has neither written an object nor drained a volume.
         self.expect(c.request("GET", "/private/planted", None, basic(ADMIN)), 404)
         self.assertNotRegex(fetch("GET", c.url + "/admin/volumes", None, basic(ADMIN)).body,
                             rb'"draining": ?true|: ?"draining"')

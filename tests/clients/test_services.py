@@ -27,6 +27,7 @@ class ServicesTest(MachinesTest):
     def test_separate_services(self):
         setup = re.sub(r"(?m)^   ", "", section(SERVICES, "Servers on several machines"))
         backup = "\n".join(line for step in procedures.steps(OFFSITE, BACKUP) for line in step)
+
         said = self.apart(
             "".join(map(self.install, HOSTS))
             + self.blocks(setup, HOSTS)
@@ -49,6 +50,7 @@ class ServicesTest(MachinesTest):
             + refill("store1") + on("store1", "larder verify")
             + on("store2", "run_night --no-deletion")  # A rebuild makes the copy withhold deletions.
             + on("store1", COMPARE_FILES) + access_runbooks("/etc/larder"))
+
         self.assertIn("\nready\n", said)
         self.assertRegex(said, r"\n/var/backups/larder/index: \d+ keys?, [\d,]+ bytes, as of ")
         self.assertIn("; all is well\n", said.rpartition("\nready\n")[2])

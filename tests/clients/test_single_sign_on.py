@@ -202,9 +202,12 @@ class PeopleTest(SiteTest, BrowserCase):
         self.browser.shows("Your temporary access key")
         self.element("body.scripted")
         pathlib.Path(self.home, "note").write_text("mine")
+
         # The store has no TLS, so a request for AWS's own endpoints would end at this unused proxy port.
         environment = {"PATH": VENV + "/bin:" + os.environ["PATH"], "HOME": self.home,
                        "AWS_EC2_METADATA_DISABLED": "true", "https_proxy": f"http://127.0.0.1:{free_port()}"}
+
+        # Each copied script lists the bucket, and sets up the tool for an upload.
         for tool, upload in (("aws", 'aws --endpoint-url "$AWS_ENDPOINT_URL" s3 cp --quiet note s3://'),
                              ("rclone", "rclone copyto note larder:")):
             self.click(f".copy:has(#{tool}) button")
@@ -216,6 +219,8 @@ class PeopleTest(SiteTest, BrowserCase):
             self.assertEqual(done.returncode, 0, done)
             self.assertEqual([line.split()[-1] for line in done.stdout.splitlines()], ["photos"])
             self.assertEqual(self.site.request("GET", "/photos/" + tool).body, b"mine")
+
+        # After signing out, going back does not show the secret key again.
         self.click("header button")
         self.element("#sign-in")
         self.browser.do("back")
@@ -331,14 +336,19 @@ class PlainHttpTest(BrowserCase):
             volume_options=secret, volumes=1, subvolumes=1))
         poll("the master accepts tokens", 30 * SLOW, every=0.1, condition=lambda: exchange(
             endpoint_of(store.master).port, issuer.token(groups=["readwrite"])).status == 200)
+
         console = self.enterContext(Console(store, "--login", "--name", PROXY_NAME, *secret, port=port))
         console.shows("single sign-on")
+
+        # Signing in works from both addresses, and ends at the configured origin.
         for url in (origin, console.url):
             self.browser.do("url", url=url)
             self.click("#sign-on")
             self.click("header button")
             self.element("#sign-in")
             self.assertEqual(self.browser.value("location.origin"), origin)
+
+        # After a sign-out, the issuer is told to ask for a login again.
         self.assertEqual([query.get("prompt") for query in issuer.authorizations], [None, "login"])
 
 

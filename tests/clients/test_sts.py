@@ -57,9 +57,13 @@ class Sts(ClientTest):
     def test_boto3(self):
         key, secret, token = parts(self.sts.get_session_token())
         self.cluster.boto3(secret, key, token).put_object(Bucket=self.bucket, Key="out", Body=b"value")
+
+        # An invalid policy and managed policies are refused.
         self.assertEqual(self.error_of(self.sts.assume_role, **ROLE, Policy="{}"), "MalformedPolicyDocument")
         self.assertEqual(self.error_of(self.sts.assume_role, **ROLE, PolicyArns=[{"arn": ROLE["RoleArn"]}]),
                          "InvalidArgument")
+
+        # Presigned URLs and forms of both signature versions obey the session's policy.
         key, secret, token = self.assume(self.policy.ljust(2048))
         for version in ("s3", "s3v4"):
             s3 = self.cluster.boto3(secret, key, token, signature_version=version)
@@ -74,6 +78,7 @@ class Sts(ClientTest):
                 self.assertEqual([answer.status for answer in answers],
                                  [200, 200, 204] if allowed else [403] * 3, answers)
             self.assertEqual(s3.get_object(Bucket=self.bucket, Key="in/" + version)["Body"].read(), b"form")
+
         self.expect_stored({"out": b"value"})
 
     def test_minio_py(self):

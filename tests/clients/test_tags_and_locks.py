@@ -38,6 +38,8 @@ class TagsAndLocks(ClientTest):
         self.s3.put_object_lock_configuration(Bucket=self.bucket, ObjectLockConfiguration=configuration)
         self.assertEqual(self.s3.get_object_lock_configuration(Bucket=self.bucket)["ObjectLockConfiguration"],
                          configuration)
+
+        # An upload sets a lock, and the retention can be extended.
         version = self.s3.put_object(**self.key, Body=b"1", ObjectLockMode="GOVERNANCE",
                                      ObjectLockRetainUntilDate=year(2140),
                                      ObjectLockLegalHoldStatus="ON")["VersionId"]
@@ -47,10 +49,14 @@ class TagsAndLocks(ClientTest):
         retention = {"Mode": "GOVERNANCE", "RetainUntilDate": year(2141)}
         self.s3.put_object_retention(**self.key, Retention=retention)
         self.assertEqual(self.s3.get_object_retention(**self.key)["Retention"], retention)
+
+        # A legal hold cannot be bypassed.
         with self.assertRaisesRegex(ClientError, "AccessDenied.*legal hold"):
             self.s3.delete_object(**self.key, VersionId=version, BypassGovernanceRetention=True)
         self.s3.put_object_legal_hold(**self.key, LegalHold={"Status": "OFF"})
         self.assertEqual(self.s3.get_object_legal_hold(**self.key)["LegalHold"], {"Status": "OFF"})
+
+        # Without the hold, the version can be deleted, but only by bypassing the retention.
         batch = {"Bucket": self.bucket, "Delete": {"Objects": [{"Key": "key", "VersionId": version}]}}
         (error,) = self.s3.delete_objects(**batch)["Errors"]
         self.assertEqual((error["Code"], error["VersionId"]), ("AccessDenied", version))

@@ -39,16 +39,21 @@ class Versions(ClientTest):
         self.assertNotIn("Status", self.s3.get_bucket_versioning(Bucket=self.bucket))
         self.assertIsNone(self.put(b"before"))
         self.assertEqual(self.read(), (None, b"before"))
+
+        # An object from before versioning becomes the null version.
         self.versioning()
         self.assertEqual(self.read(), ("null", b"before"))
         one, two = self.put(b"one", Metadata={"n": "1"}), self.put(b"second")
         self.assertEqual(self.listed(), [(two, True), (one, False), ("null", False)])
+
+        # Each version has its own content, metadata and attributes.
         self.assertEqual(self.read(), (two, b"second"))
         self.assertEqual(self.read(VersionId="null"), ("null", b"before"))
         self.assertEqual(self.read(VersionId=one, Range="bytes=1-"), (one, b"ne"))
         self.assertEqual(self.s3.head_object(**self.at, VersionId=one)["Metadata"], {"n": "1"})
         attributes = self.s3.get_object_attributes(**self.at, VersionId=one, ObjectAttributes=["ObjectSize"])
         self.assertEqual((attributes["VersionId"], attributes["ObjectSize"]), (one, 3))
+
         self.refused("NoSuchVersion", self.s3.get_object, **self.at, VersionId="7v")
         self.refused("InvalidArgument", self.s3.get_object, **self.at, VersionId="seven")
         self.refused("NoSuchBucket", self.s3.get_object, Bucket="missing", Key="key", VersionId=one)

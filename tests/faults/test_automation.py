@@ -98,10 +98,13 @@ class Automation(OrchestratedTest):
         self.in_service = self.install(machines)
         self.headers = basic(":".join(machines[0].account()))
         self.endpoints = {machine: machine.s3() for machine in machines}
+
         self.clients, stopping, plan = [Client(self, n) for n in range(2)], threading.Event(), self.plan()
         for client in self.clients * means.rounds(50, 1000):
             client.put()
         self.assertTrue(all(client.expected for client in self.clients))
+
+        # The clients keep working during the faults.
         with concurrent.futures.ThreadPoolExecutor() as pool:
             runs = [pool.submit(client.run, stopping) for client in self.clients]
             try:
@@ -110,10 +113,13 @@ class Automation(OrchestratedTest):
                     getattr(self, fault)(machine)
             finally:
                 stopping.set()
+
+        # Afterwards, every key must be in the state that was acknowledged.
         for client, run in zip(self.clients, runs):
             run.result()
             for key in client.expected:
                 machines[0].until(f"{key} is readable or deleted", lambda c=client, k=key: c.check(k))
+
         complaints = sorted({text for client in self.clients for text in client.complaints})
         lost = sum("is lost" in text for text in complaints)
         table.add_row("automation replaces machines, guided by the probe", len(plan),

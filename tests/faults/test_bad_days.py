@@ -57,6 +57,8 @@ class BadDaysTest(VersionedTest):
             witness, *others = self.rng.sample(store.volumes, 3)
             with store.workload(self.seed + number) as load:
                 self.work(load, 100)
+
+                # Two volumes are paused, so that a write can reach only the third.
                 before = set(store.files(witness))
                 for volume in others:
                     volume.pause()
@@ -65,11 +67,14 @@ class BadDaysTest(VersionedTest):
                          lambda before=before, witness=witness: set(store.files(witness)) - before)
                 except AssertionError:
                     pass  # Every client is waiting for a paused volume.
+
+                # The work continues without that volume.
                 for volume in witness, *others:
                     volume.kill()
                 for volume in others:
                     volume.start()
                 self.work(load, 150)
+
             store.master.kill()
             witness.start()
             store.replace_index()

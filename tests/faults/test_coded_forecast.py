@@ -12,6 +12,8 @@ class CodedForecastTest(CodedSpaceTest):
         self.leave_free(c, RESERVE + 3 * MIB, c.volumes[0])
         self.leave_free(c, RESERVE + 24 * MIB, *c.volumes[1:])
         promised = c.admin("/admin/status")["room"]["fits_coded"]
+
+        # The store is filled until it keeps refusing uploads.
         stored = refusals = 0
         while refusals < 40:  # A disk that is nearly full refuses only the keys that belong on it.
             key = "/%d-%d" % (stored, refusals)
@@ -21,5 +23,7 @@ class CodedForecastTest(CodedSpaceTest):
             stored += SIZE
             c.request("REBALANCE", key)
             c.wait_idle()
+
+        # It has accepted between 90% and 150% of the prediction.
         self.assertGreater(stored, 0.9 * promised)
         self.assertLess(stored, 1.5 * promised)

@@ -196,11 +196,15 @@ class Disks(DepositTest):
             # A disk is full if less than 1/32 of the reserve is left beyond the reserve.
             os.posix_fallocate(filler.fileno(), 0,
                                disk.f_bavail * disk.f_frsize - reserve - reserve // 64 - len(PART))
+
+        # The deposit that fills the disk is still adopted.
         connection = self.held(self.object_key, PART)
         poll("the leader sees a full disk", 30 * SLOW, every=0.1,
              condition=lambda: '"full"' in json.dumps(self.cluster.admin("/admin/volumes")))
         with self.counting(adopted=1):
             self.ok(self.finish(connection, PART))
         self.has(self.object_key, PART)
+
+        # The next upload is refused.
         with self.counting():
             self.expect(self.s3.put(self.bucket + "/more", PART), 507)

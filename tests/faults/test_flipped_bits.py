@@ -97,9 +97,11 @@ class FlippedBitsTest(S3Test):
                 here = [p for p in paths if p.startswith(volume.dir + "/")]
                 path, = (p for p in here if os.path.getsize(p) == len(part))
                 damage(path, self.rng, "flip")
+
             self.ok(self.s3.complete(key, upload, parts))
             self.has(key, data)
             self.wait_no_uploads(self.cluster)
+
         self.expect_intact_replicas("joined")
         self.record("CompleteMultipartUpload")
 

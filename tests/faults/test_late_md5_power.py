@@ -20,13 +20,17 @@ class MasterPowerTest(EventTest):
         self.postpone_md5s(c)
         busy = self.keep_busy(c.master)  # With TEST_CODED=1, the upload postpones nothing.
         key = self.bucket + "/k"
+
         # The power fails right after the response, before a later commit can sync the index.
         self.put_in_parts(key, PARTS)
         disks.power_off([c.master], rng)
         busy.set()
         self.assertEqual(self.stored_md5s(c, key), [None, None])
+
+        # The master completes the MD5 after its restart.
         c.start_master()
         self.assert_intact(c, key)
+
         # The MD5 that clients have seen survives a power loss as well.
         disks.power_off([c.master], rng)
         c.start_master()

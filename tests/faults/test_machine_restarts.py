@@ -41,11 +41,13 @@ class Restarts(MachinesTest):
                     clients.prepare_uploads()
                 clients.await_progress()
                 clients.release_uploads()
+
                 machine.stop()
                 clients.await_progress()
                 machine.start("a")
                 self.await_recovery()
                 clients.await_progress()
+
             clients.check(what)
             speed_limit(what + ": longest read in seconds", clients.longest("reads"), 3)
             speed_limit(what + ": longest write in seconds", clients.longest("writes"), 10)

@@ -135,16 +135,19 @@ class MachineSpeed(MachinesTest):
         means.need_strace()
         self.begin()
         time.sleep(IDLE_SECONDS)  # The masters sync and trim the log for a while after the last write.
+
         programs = {"supervisors": [machine.server.pid for machine in self.machines]}
         for machine in self.machines:
             for name, pid in machine.parts().items():
                 programs.setdefault("volumes" if name == "a" else name, []).append(pid)
+
         before = {name: cpu_seconds(pids) for name, pids in programs.items()}
         time.sleep(IDLE_SECONDS)
         cores = {name: (cpu_seconds(pids) - before[name]) / IDLE_SECONDS for name, pids in programs.items()}
         print("cores: " + ", ".join("%s %.3f" % pair for pair in cores.items()))
         with self.subTest("processor"):
             speed_limit("cores that three idle machines use", sum(cores.values()), 0.16)
+
         pids = sum(programs.values(), [])
         speed_limit("syncs per second of three idle machines", self.count_syncs(pids) / IDLE_SECONDS, 3)
 

@@ -50,9 +50,11 @@ class MachineFaults(MachinesTest):
         self.start_others()
         self.await_recovery()
         sdk_clients.create_bucket(self, self.machines[0])
+
         store = MachineStore(self)
         with store.workload(self.seed) as load:
             calls = [self.play(load, *choice) for choice in self.rounds()]
+
         complaints = store.judge()
         store.row("one of three machines fails", len(calls), complaints, self.seed,
                   "%d calls of boto3 and aws" % sum(calls))

@@ -22,6 +22,7 @@ class NotificationPowerTest(NotificationTest):
         c.start_master()
         self.enter(c.master)
         self.notify(rule("app"))
+
         writers = Writers(self, [c.master], seed)
         for _ in range(means.rounds(4, 8)):
             writers.more(rng.randrange(40, 100))

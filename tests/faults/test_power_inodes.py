@@ -15,16 +15,21 @@ class PowerInodesTest(FaultTest):
         rng, rounds = random.Random(self.seed), means.rounds(3, 30)
         disks = disks_for(self, "ext4")
         disk = os.path.dirname(disks.place("volume1"))
+
+        # Empty files use up all but a third of the inodes.
         found = os.statvfs(disk)
         for number in range(found.f_favail - found.f_files // 3):
             Path(disk, str(number)).touch()
         means.run("sync", "--file-system", disk)
+
         store = self.new_store(place=disks.place, volumes=1, replicas=1)
         with store.workload(self.seed, sizes=(200, 20000), weights=(10, 1)) as load:
             for _ in range(rounds):
                 load.more(rng.randrange(40, 120))
                 disks.power_off(store.servers(), rng)
                 store.start_again()
+
+        # The log confirms that the shortage made the volume server remove directories.
         self.assertIn("remove empty directories", store.volumes[0].log_text())
         self.end(store, "power loss while empty directories are removed", rounds)
 

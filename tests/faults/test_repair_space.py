@@ -44,6 +44,8 @@ class RepairSpaceTest(CodedSpaceTest):
     def test_conversion_leaves_a_new_disk_to_the_repair(self):
         c = self.small_store(16 * MIB)
         self.put_coded(c, "/coded")
+
+        # While the new disk's repair is held up, a new object stays replicated.
         trap = self.trap(RESTORE, "/coded")
         with racing():
             self.replace(c, c.volumes[0])
@@ -53,6 +55,8 @@ class RepairSpaceTest(CodedSpaceTest):
             self.assertEqual(set(labels_in_record(c, "/new")), {"replica"})
             poll("the status says why", 30 * SLOW, lambda: c.request("REBALANCE", "/new") and
                  "repairs come first for its space" in c.admin("/admin/status")["erasure"]["waiting"])
+
+        # It is converted once the repair has finished.
         trap.release()
         wait_labels(c, "/coded", labels_of("2+1"))
         convert(c, "/new", "2+1")

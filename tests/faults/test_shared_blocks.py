@@ -30,6 +30,8 @@ class SharedBlocksTest(VolumeTest):
         part, last = DATA[:4 * MIB], DATA[:2 * MIB + 7]
         parts = self.put_parts((part, last))
         joined, copy, data = self.path("joined"), self.path("copy"), part * 3 + last
+
+        # Neither the join nor the copy reads the data, and together they use hardly any space.
         free, read = os.statvfs(self.disk.path).f_bfree, self.bytes_read()
         self.expect(self.join(parts[:1] * 3 + parts[1:], joined), 201)
         self.assertLess(self.bytes_read() - read, MIB)
@@ -38,10 +40,14 @@ class SharedBlocksTest(VolumeTest):
         self.expect(self.copy(joined, md5(data), copy), 201)
         self.assertLess(self.bytes_read() - read, MIB)
         self.assertLess(free - os.statvfs(self.disk.path).f_bfree, 1000)
+
+        # The copy survives a power loss, and a range can be copied too.
         self.lose_power()
         self.expect_content(copy, data)
         self.expect(self.copy(joined, md5(data), copy, Range="%d-%d" % (MIB, 5 * MIB + 2)), 204)
         self.expect_content(copy, data[MIB:5 * MIB + 3])
+
+        # A copy of a corrupt file is not served, and the part that shared its blocks is unharmed.
         flip_in_file(self.volume.dir + joined, 5)
         self.expect(self.copy(joined, md5(data), copy), 204)
         self.expect(self.ask("GET", copy), 404)

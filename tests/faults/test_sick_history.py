@@ -92,6 +92,7 @@ class SickHistory(SickMachinesTest):
         for machine in self.machines:
             machine.more["master"] = [*MASTER_OPTIONS, "--orphan-after=1s"]
         self.start_all()
+
         store = MachineStore(self)
         with store.workload(self.seed) as load:
             for fault in faults:
@@ -104,10 +105,12 @@ class SickHistory(SickMachinesTest):
                     self.fall_sick(load, victim, fault)
                 self.await_recovery()
                 self.check_keys()
+
         # The manual advises a repair for a disk from a snapshot, and the audit removes its old files.
         store.settle()
         store.larder("verify", "--repair")
         self.machines[0].larder("scrub", "--wait")
+
         complaints = store.judge()
         store.row("one of three machines is sick, or returns from a snapshot", len(faults), complaints,
                   self.seed, ", ".join(faults))

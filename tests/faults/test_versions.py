@@ -36,12 +36,14 @@ class VersionsTest(VersionedTest, MovesTest):
         # The killed volume may have stored a replica without confirming it, so that another volume took its
         # place. Only the lost index knew that the file was garbage, and a rebuild keeps every intact replica.
         store.surplus = 1
+
         rounds = self.begin(store, 1, 10)
         for number in range(rounds):
             with store.workload(self.seed + number) as load:
                 self.work(load, 150)
                 self.kill([self.rng.choice(store.volumes)])
                 self.work(load, 150)
+
             store.master.kill()
             for volume in store.volumes:
                 if not volume.running():

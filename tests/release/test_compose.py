@@ -87,18 +87,22 @@ class ComposeTest(test_image.StoreTest):
         self.shell(f"mkdir -m 700 data; mkdir -m 1777 out; {RUN} {KEY} -v ./data:/data -v ./out:/out "
                    f"larder:minio {SERVER}")
         self.await_health("mc ready local")
+
         # An S3 port near 3000 moves the other ports of the second store out of the way.
         self.shell("""echo hello | docker exec -i larder larder put greeting
             docker exec larder /usr/bin/larder get greeting /out/file
             docker exec larder mc -C /out/mc alias set s3 http://localhost:9000 app change-me
             docker exec -d larder minio server /out/second --address :3050 --console-address :9002""")
         self.await_health("curl -f localhost:3050/minio/health/ready")
+
+        # No process runs as root, and every file belongs to user 900.
         self.assert_unprivileged()
         self.await_store()
         self.assertIn("| larder --store /data put", self.shell("docker logs larder 2>&1"))
         self.assertEqual(set(self.shell("find data out/* -printf '%U:%G\\n'").split()), {"900:900"})
         self.assertEqual(set(self.shell(self.inside(
             "realpath /usr/bin/larder*")).split()), {"/usr/lib/larder/unprivileged"})
+
         self.stop()
 
     def test_data_and_links_keep_their_owner(self):

@@ -30,15 +30,21 @@ class CutOff(SnapshotTest):
     @has_speed_limit
     def test_the_volumes_are_still_part_of_the_store(self):
         first, second, third = machines = self.start_cluster()
+
+        # Both sides accept writes during the partition.
         self.take_over(third)
         self.write_apart(first)
         self.assert_serves(third)
         self.change_store(third)
+
+        # When it ends, the other two machines give way.
         self.heal(third)
         began = time.monotonic()
         for machine in (first, second):
             machine.await_output(GAVE_WAY)
         speed_limit("seconds until both machines give way", time.monotonic() - began, 4)
+
+        # They rejoin the cluster, and serve the survivor's state.
         self.await_returned(first, second)
         self.await_cluster(*machines)
         for machine in (first, second):
@@ -56,6 +62,8 @@ class CutOff(SnapshotTest):
             self.join(machine, first)
         self.await_cluster(*machines)
         self.await_replicas(third, "a", self.stored)
+
+        # The third machine takes over, and gives up the other two.
         first.stop()
         second.stop()
         self.take_over(third)
@@ -63,6 +71,8 @@ class CutOff(SnapshotTest):
             third.larder("remove-volume", "--lost", volume)
         third.until("the machines have left the roster", lambda: len(roster(third)["machines"]) == 1)
         self.change_store(third)
+
+        # The first returns from a snapshot in which it was alone. It gives way, and keeps its files.
         self.heal(third)
         self.restore(first, "alone")
         first.launch("a", "--listen", "0.0.0.0")

@@ -62,11 +62,15 @@ class SoleMaster(FailoverTest):
         for machine in machines:
             shutil.rmtree(machine / "a/index")
             (machine / "a/security/credentials").unlink()
+
+        # Two machines start as usual, and the one with --sole-master rebuilds the index.
         first.launch("a")
         third.launch("a")
         for machine in (first, third):
             machine.until("the master runs", lambda machine=machine: "master" in machine.parts())
         self.assertIn("Rebuilding the index", second.start("a", "--sole-master"))
+
+        # The cluster forms again, with all objects.
         for machine in (first, third):
             machine.await_banner()
         self.await_cluster(*machines)
@@ -79,6 +83,8 @@ class SoleMaster(FailoverTest):
         for number, machine in enumerate(machines):
             machine.stop()
             self.move(machine, f"10.9.0.{11 + number}")
+
+        # One machine takes over, and the others join with its new token.
         third.launch("a", "--sole-master")
         third.until("the token is new", lambda: roster(third)["log"] > old_log and "master" in third.parts())
         for machine in (first, second):
@@ -86,6 +92,7 @@ class SoleMaster(FailoverTest):
             machine.launch("--token", "token", "a")
         for machine in machines:
             machine.await_banner()
+
         third.until("the index is reconciled",
                     lambda: third.larder("verify", "--repair", status=None) and not status(third)["restored"])
         self.await_cluster(*machines)

@@ -86,6 +86,8 @@ class Growth(FailoverTest):
         self.copy_token(first, third)
         third.launch("--token", "token", "a")
         third.home = third / "a"
+
+        # At each step, the machine that has just taken it is killed and restarted.
         steps = [(first, lambda: roster(first)["mode"] != "single"),
                  (third, lambda: (third / "a/etcd").exists()),
                  (first, lambda: roster(first)["mode"] == "cluster"),
@@ -94,6 +96,7 @@ class Growth(FailoverTest):
             poll("the next step is taken", 120, has_happened, every=0.005)
             machine.stop(signal.SIGKILL)
             machine.launch("a", "--listen", "0.0.0.0")
+
         for machine in machines:
             machine.await_banner()
         self.await_cluster(*machines)
@@ -143,12 +146,16 @@ class WithoutEtcd(FailoverTest):
         self.stored = self.fill(first, objects(2))
         self.join(second, first)
         self.join(third, first)
+
+        # The status says that etcd is missing, or too old, and the store keeps its single master.
         first.until("the status names the cause",
                     lambda: "install the package etcd-server" in first.larder("status", status=None))
         self.give_etcd(third, "echo etcd Version: 3.3.25")
         first.until("the status advises a later release than the package's",
                     lambda: "but 3.3.25; download a later release" in first.larder("status", status=None))
         self.await_sole(first, second, third)
+
+        # The cluster forms as soon as a suitable etcd appears, without a restart.
         self.give_etcd(third, f'exec {ETCD} "$@"')
         self.await_cluster(*machines)
         self.assert_serves(third)

@@ -153,7 +153,11 @@ class Snapshots(SnapshotTest):
         self.await_replicas(second, "a", self.stored)
         self.stored |= self.fill(first, objects(3, "/later/"))
         self.await_replicas(second, "a", self.stored)
+
+        # A client cannot replace the roster.
         self.expect(fetch("PUT", f"https://{first.host}:3001/admin/roster", b"{}"), 403)
+
+        # The machine notices that its snapshot is outdated, and refuses writes and the newer keys.
         self.restore(first, "alone")
         first.launch("a", "--listen", "0.0.0.0")
         first.await_output("is older than the store")
@@ -162,6 +166,8 @@ class Snapshots(SnapshotTest):
         self.assertTrue(status(first)["restored"])
         self.expect(first.request("GET", "/later/0"), 503)
         self.expect(first.request("PUT", "/apart", b"apart"), 503)
+
+        # The repair recovers all objects.
         first.until("the second volume is known", lambda: len(first.volumes()) == 2)
         first.until("the index is reconciled",
                     lambda: first.larder("verify", "--repair", status=None) and not status(first)["restored"])

@@ -15,6 +15,7 @@ class UnevenMachines(FailoverTest):
         self.stored = self.fill(large, objects(5))
         large.until("every machine has every object", lambda: is_redundant(large, 3) and all(
             machine.holds("a", self.stored) == set(self.stored) for machine in small))
+
         for machine in machines:
             machine.stop()
         for machine in small:

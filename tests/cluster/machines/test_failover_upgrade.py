@@ -67,12 +67,15 @@ class Upgrades(FailoverTest):
             (machine / "secret").chmod(0o600)
             machine.stop()
             (machine.home / "security/credentials").unlink()
+
+        # The other machines can get the new secret from a token or from a file.
         old_token = (first.home / "security/token").read_bytes()
         first.launch("a", "--secret", "secret")
         first.until("the token is new", lambda: (first.home / "security/token").read_bytes() != old_token)
         self.copy_token(first, second)
         second.launch("a", "--token", "token")
         third.launch("a", "--secret", "secret")
+
         for machine in machines:
             machine.await_banner()
         self.await_cluster(*machines)

@@ -76,10 +76,15 @@ class Probe(OrchestratedTest):
         self.soon(lambda: first.request("UNLINK", "/unlinked"), 204)
         remove_replicas("/lost", *self.pods)
         old = {*self.stored, "/unlinked"}
+
+        # Neither a lost object nor writes that a machine has missed block the probe.
         third.stop()
         self.stored |= self.fill(first, objects(13, "/meanwhile/"))
         self.launch(third)
         self.await_probe(*self.pods)
+
+        # Whenever the probe passes, the wiped machine has all older objects again, including the unlinked
+        # one.
         for machine in self.pods:
             self.replace(machine)
             self.await_probe(*self.pods)
@@ -89,16 +94,22 @@ class Probe(OrchestratedTest):
     def test_full_disks(self):
         first, second, third = self.install(self.new_pods(3))
         stored = self.store_everywhere(objects(5))
+
         second.more["volume"] = third.more["volume"] = FULL
         self.replace(third)
         self.await_probe(*self.pods)  # Two machines still have every object.
+
+        # With a second empty machine, only the machine with the objects passes.
         self.replace(second)
         self.assert_held_up(second)
         third.until("the other empty machine fails again", lambda: reports_risk(third))
         self.await_probe(first)
+
         with hanging_disk(first):  # The only source may return, so its objects do not count as lost.
             first.await_output("would be lost with one more machine")
             first.until("only the leader may pass", lambda: sum(map(reports_risk, self.pods)) >= 2)
+
+        # All pass again once one machine has space to be refilled.
         second.more["volume"] = []
         self.restart(second)
         self.await_probe(*self.pods)
@@ -130,17 +141,24 @@ class Probe(OrchestratedTest):
         self.await_cluster(*machines)
         self.store_everywhere(objects(150))
         self.await_probe(*machines)
+
+        # If the disks of the two later machines hang, only those machines fail the probe.
         with frozen(later[0], "a"), frozen(later[1], "a"):
             for machine in later:
                 machine.until("the probe fails again", lambda m=machine: reports_risk(m))
             self.await_probe(*kept)
+
+        # If they are gone, two of the remaining machines fail in their place.
         for machine in later:
             machine.stop()
         poll("only one machine passes", 60 * SLOW,
              lambda: sum(map(reports_risk, kept)) == 2 and any(map(passes, kept)), every=0.2)
+
+        # One machine still passes after the leader has stopped.
         leader = next(filter(passes, kept))
         leader.stop()
         poll("the next leader passes", 60 * SLOW, lambda: any(map(passes, kept)), every=0.2)
+
         self.launch(leader, *later)
         self.await_probe(*machines)
 
@@ -171,6 +189,8 @@ class Probe(OrchestratedTest):
             machine.more["volume"] = FULL
         self.assertEqual([pod.holds("a", stored) for pod in self.pods],
                          [{"/on-first"}, {"/on-second"}, set()])
+
+        # One machine passes nevertheless, and it is the leader.
         began = time.monotonic()
         self.launch(*self.pods)
         ready = poll("a machine passes", 90 * SLOW, lambda: next(filter(passes, self.pods), None), every=0.2)
@@ -179,6 +199,8 @@ class Probe(OrchestratedTest):
         for machine in self.pods:
             machine.until("only the leader passes", lambda m=machine: "would be lost" in probe(m)[1]
                           or status(m).get("cluster", {}).get("role") == "writer")
+
+        # It accepts the deletes that end the risk.
         for key in stored:
             self.soon(lambda key=key: ready.request("DELETE", key), 204)
         self.await_probe(*self.pods)
@@ -226,12 +248,16 @@ class Probe(OrchestratedTest):
         """The chart gives each pod its node as the zone, also when it upgrades a store that had none."""
         first, _, third = self.install(self.new_pods(3))
         self.stored = self.store_everywhere(objects(5))
+
+        # The probe still waits for each machine, although all are in one zone.
         for machine in self.pods:
             machine.options = ["--zone=node-1.example"]
             (self.replace if machine is third else self.restart)(machine)
             machine.await_banner()
             self.await_probe(*self.pods)
         self.assertEqual(third.holds("a", self.stored), set(self.stored))
+
+        # The status promises nothing about machines or zones, but the store survives the loss of a pod.
         first.until("it claims no machine", lambda: status(first).get("survives", {}).get("zones") == 0)
         first.settle()
         self.assertNotRegex(first.larder("status"), "any (one|two) (machine|zone)")

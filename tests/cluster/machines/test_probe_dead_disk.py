@@ -20,6 +20,8 @@ class DeadDisk(OrchestratedTest):
         first, second, third = self.install(machines)
         stored = self.fill(first, objects(10))
         first.settle()
+
+        # While one volume hangs, another machine is refilled, and its new replicas count.
         hung = third.parts()["a"]
         os.kill(hung, signal.SIGSTOP)
         try:
@@ -32,6 +34,7 @@ class DeadDisk(OrchestratedTest):
             os.remove(f"{third / 'a'}/volume{file_path('/photos/0')}")
         finally:
             os.kill(hung, signal.SIGCONT)
+
         # The replicas that could not be checked are checked when their disk returns.
         self.await_replicas(third, "a", stored)
 

@@ -137,6 +137,8 @@ class SameCommand(FailoverTest):
                         "-nodes", "-subj", "/CN=own", "-keyout", certificate, "-out", certificate, "-addext",
                         "subjectAltName=IP:10.9.0.1,IP:10.9.0.2,IP:10.9.0.3"],
                        check=True, capture_output=True)
+
+        # In both setups, the machines form one store and accept MinIO's variables.
         for options in ["--no-tls", "plain"], ["--tls-cert", certificate, "own"]:
             for machine in machines:
                 machine.env = ["MINIO_ROOT_USER=root", "MINIO_ROOT_PASSWORD=a-long-password"]

@@ -87,14 +87,20 @@ class Refilling(FailoverTest):
         for machine in first, second, third:
             machine.stop(signal.SIGKILL)
         os.unlink(f"{third / 'a/volume'}{file_path(key)}")
+
+        # The repair drops the key whose only available file is gone.
         self.take_over(third)
         self.assertIn(f"{key}: dropped", third.larder("verify", "--repair", "--without", ",".join(LOST)))
         self.expect(third.request("GET", key + "?record"), 404)  # Nothing is waiting to be erased.
+
+        # Another machine returns with its replica, and the scrub does not remove that file.
         third.larder("remove-volume", "--lost", "--yes", LOST[1])
         first.start("a")
         third.until("all volumes are up", lambda: all(v["state"] == "up" for v in third.volumes()))
         third.larder("scrub", "--wait")
         self.expect(third.request("GET", key), 404)
         [kept] = first.top.glob("a/volume*" + file_path(key))
+
+        # The object can be uploaded again from the file.
         self.fill(third, {key: kept.read_bytes()})
         self.assert_serves(third)

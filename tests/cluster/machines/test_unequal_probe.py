@@ -92,6 +92,8 @@ class UnequalProbe(OrchestratedTest):
         self.await_probe(*self.pods)
         self.restart_with([], large)  # The leader is then another machine, and outlives the upload.
         self.await_probe(*self.pods)
+
+        # The overwrite could be stored only on the large machine, so it is not acknowledged.
         with ThreadPoolExecutor(1) as pool:
             upload = pool.submit(small[0].request, "PUT", "/kept", b"new")
             for machine in small:
@@ -100,6 +102,8 @@ class UnequalProbe(OrchestratedTest):
             self.assertTrue(passes(large))
             large.stop()
             self.assertEqual(upload.result().status, 503)
+
+        # The old object survives the wipe.
         for disk in large.disk_names:
             wipe(large / disk)
         self.launch(large)

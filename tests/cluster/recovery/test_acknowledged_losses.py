@@ -176,8 +176,12 @@ class Replicas(LossTest, LockTest):
         c = self.small_store()
         self.lose_files(c)
         self.acknowledge(c, "/lost")
+
+        # The earlier command shows the acknowledged loss.
         done = subprocess.run([programs + "/larder", "status", "-m", c.url], capture_output=True, text=True)
         self.assertEqual((done.returncode, ONE_LOSS in done.stdout), (0, True), done)
+
+        # The earlier master counts the object as lost again, and cannot acknowledge it.
         c.master.stop()
         c.master.argv = from_release(programs, c.master.argv)
         c.start_master()
@@ -185,6 +189,8 @@ class Replicas(LossTest, LockTest):
              lambda: c.admin("/admin/status")["census"]["whole"])
         self.assertIn("no available replica", run(self, c, 1, "status"))
         self.assertIn("too old", run(self, c, 1, "lost", "--acknowledge", "/lost"))
+
+        # If the object is recovered under that release, the acknowledgement is gone after the upgrade.
         self.recover(c, c.volumes[0])
         c.master.stop()
         c.master.argv = from_release(BIN, c.master.argv)
@@ -200,16 +206,22 @@ class Remnants(LossTest, coding.CodedTest):
         holder = c.volume_of(c.record("/lost")["volumes"][2])
         self.move_away(c, [file.path for file in gone])
         self.acknowledge(c, "/lost")
+
+        # The acknowledgement survives a restore.
         backup, _ = self.backup(c)
         self.lose_index(c)
         self.start_restored(c, backup)
         c.larder("verify", "--repair")
         self.assert_healthy(c)
+
+        # Neither a scrub nor the removal of its volume deletes the last fragment.
         run(self, c, 0, "scrub", "--wait")
         self.assertIn("Keep its disks", run(self, c, 0, "drain", "--wait", holder.address))
         self.assertIn("Keep its disks", run(self, c, 0, "remove-volume", holder.address))
         self.assertEqual(coding.files_of(c, "/lost"), [kept])
         self.assert_healthy(c)
+
+        # The object can still be recovered.
         self.recover(c, next(volume for volume in c.volumes if volume is not holder))
         self.reads(c, "/lost", value)
 

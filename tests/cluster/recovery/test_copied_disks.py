@@ -105,11 +105,15 @@ class CopiedDisks(RebuildTest):
         expected = [self.described(key, versionId=version) for key, version in versions]
         c.settle()
         backup, _ = self.backup(c)
+
+        # After the backup, deletes change which version is current.
         self.expect(self.s3.delete(self.object_key), 204)
         self.expect(self.s3.delete(self.bucket + "/two", versionId=removed), 204)
         self.ok(self.s3.put(bucket, b"<VersioningConfiguration><Status>Enabled</Status>"
                                     b"</VersioningConfiguration>", versioning=""))
         self.expect(self.s3.delete(bucket + "/null"), 204)
+
+        # Every version gets its metadata and lock from the backup.
         self.assertNotIn("corrupt", self.restore_copies(c, backup))
         self.assertEqual([self.described(key, versionId=version) for key, version in versions], expected)
         self.is_locked(hidden)

@@ -130,16 +130,22 @@ class FailedWrites(RebuildTest):
         c = self.store(volumes=2, replicas=2)
         plain, upload = self.plain_bucket("/plain"), self.upload(self.object_key)
         c.settle()
+
+        # Both deletions fail while the volumes are down, even when they are repeated.
         for volume in c.volumes:
             volume.kill()
             wait_state(c, volume, "down")
         requests = [lambda: self.s3.delete(plain), lambda: self.s3.delete(self.object_key, uploadId=upload)]
         for request in requests * 2:
             self.soon(request, 503)
+
+        # They succeed once one volume is back.
         with racing():  # The retries must not wait for the janitor.
             self.start_volumes(c, c.volumes[:1])
         for request, status in zip(requests, (404, 204), strict=True):
             poll("a volume records the deletion", 30 * SLOW, lambda r=request, s=status: r().status == s)
+
+        # A rebuild brings back neither the bucket nor the upload.
         self.rebuild(c)
         self.patiently(lambda: self.s3.head(plain), 404)
         self.assertEqual(texts(self.read_back(self.bucket, uploads=""), "Upload/Key"), [])

@@ -17,6 +17,8 @@ class ForgottenObjects(HealingTest, BackupTest):
         old.stop()
         self.run_tool(c, 0, "remove-volume", "--lost", "--yes", old.address)
         self.soon(lambda: c.put("/kept", "x"), 201)
+
+        # The repair names all 25 objects of the lost volume, and leaves their files alone.
         backup, _ = self.backup(c)
         self.lose_index(c)
         self.start_restored(c, backup)
@@ -35,6 +37,8 @@ class ForgottenObjects(HealingTest, BackupTest):
         values = self.fill(c, 30)
         files = c.files(skipped)
         c.catch_up()
+
+        # The older index is repaired without one volume. The scrub keeps that volume's unknown files.
         self.lose_index(c)
         shutil.move(c.path("older"), c.path("index"))
         c.start_master(ready=False)
@@ -42,6 +46,8 @@ class ForgottenObjects(HealingTest, BackupTest):
         self.wait_state(c, skipped, "up")
         self.run_tool(c, 0, "scrub", "--wait")
         self.assertEqual(c.files(skipped), files)
+
+        # A later repair adopts them.
         self.repair(c, "--adopt")
         for key, value in values.items():
             self.assertEqual(self.expect(c.get(key), 200).body, value)

@@ -66,6 +66,8 @@ class MissingFilesTest(HealingTest):
         self.soon(lambda: c.put("/key", b"before"), 201)
         os.makedirs(os.path.dirname(c.path("old") + path))
         shutil.copy2(lost.dir + path, c.path("old") + path)
+
+        # The key is deleted and reused, and the new object is then lost with its volume.
         self.soon(lambda: c.delete("/key"), 204)
         poll("the deletion has left no trace", 30 * SLOW, lambda: not c.record("/key"))
         self.soon(lambda: c.put("/key", b"second"), 201)
@@ -73,6 +75,8 @@ class MissingFilesTest(HealingTest):
         self.run_tool(c, 0, "add-volume", new.address)
         lost.stop()
         self.run_tool(c, 0, "remove-volume", "--lost", "--yes", lost.address)
+
+        # The old disk's file is set aside, because it belongs to the deleted object.
         self.assertIn("1 key that cannot be read", self.follow(c, c.path("old"), new))
         self.assertFalse(c.files(new))
         self.assertTrue(os.path.exists(c.path("aside") + path))

@@ -23,17 +23,25 @@ class Replicas(OldDiskTest):
         self.expect(c.request("UNLINK", "/unlinked"), 204)
         del self.values["/unlinked"]
         self.wait_for_owners()
+
+        # After the disk has been given up, one key is deleted, one is reused and one loss is acknowledged.
         old = self.give_up(c.volumes[0])
         self.forget("/deleted")
         self.forget("/reused")
         self.upload("/reused")
         self.run_tool(c, 0, "lost", "--acknowledge", "large")
+
+        # A dry run copies nothing.
         before = snapshot(old)
         self.assertRegex(self.recovers(0, "--dry-run", old + "/larder/"), r"(?s)found +/large\n.*would copy")
         self.assertEqual(files_of(c, "/large"), [])
+
+        # The recovery skips the deleted objects, and does not change the old disk.
         said = self.recovers(0, old)
         self.assertRegex(said, r"(?s)Recovered \d+ objects.*1 file of objects that were deleted")
         self.assertEqual(snapshot(old), before)
+
+        # Without the old disk, a rebuild still has the objects, the unlinked key and the lock.
         self.erase(said)
         self.survives_a_rebuild("/deleted", "/unlinked")
         self.assertEqual(c.list(what="unlinked")["keys"], ["/unlinked"])
@@ -95,12 +103,15 @@ class Fragments(OldDiskTest):
         first, second, third = (self.copy_of(volume, "old-" + volume.name) for volume in c.volumes)
         for path in pathlib.Path(second).glob(file_path("/coded")[1:] + "*"):
             flip_in_file(str(path), 7)
+
         c.client.close()
         c.master.stop()
         for volume in c.volumes:
             self.wipe(volume)
         c.start_master()
         self.forget("/deleted")
+
+        # Two disks are not enough for the object with a corrupt fragment. The third disk completes it.
         self.assertRegex(self.recovers(1, first, second), "(?s)fragment is corrupt.*cannot read 1 object")
         self.assertRegex(self.recovers(0, third), "(?s)Recovered 1 object.*were deleted")
         self.survives_a_rebuild("/deleted")

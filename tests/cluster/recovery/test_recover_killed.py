@@ -51,6 +51,8 @@ class Killed(OldDiskTest):
         calls, lines = ("mkdirat", "fsetxattr", "linkat"), ("Waiting", "Reading")
         steps = (*calls, "linked", *lines)
         c = self.lose(*(f"/{fate}-{step}" for step in steps for fate in ("kept", "deleted")))
+
+        # After each interruption, deleting the object leaves no file.
         for step in steps:
             for key in f"/kept-{step}", f"/deleted-{step}":
                 if step in calls:
@@ -64,6 +66,8 @@ class Killed(OldDiskTest):
                     self.kill(process)
             self.forget(key)
             self.assertEqual(files_of(c, key), [])
+
+        # A complete run then recovers the other objects.
         self.erase(self.recovers(0, self.old))
         self.survives_a_rebuild(*("/deleted-" + step for step in steps))
 

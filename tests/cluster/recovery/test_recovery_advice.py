@@ -16,6 +16,8 @@ class Verify(BackupTest):
         c = self.new_cluster(volumes=2)
         self.expect(c.put("/k", b"value"), 201)
         backup, _ = self.backup(c)
+
+        # The index and one disk are lost.
         self.lose_index(c)
         c.volumes[0].stop()
         shutil.rmtree(c.volumes[0].dir)
@@ -24,6 +26,8 @@ class Verify(BackupTest):
         c.start_master(ready=False)
         poll("the master notices", 20 * SLOW, lambda: any(
             volume["state"] == "foreign" for volume in c.admin("/admin/volumes")["volumes"]))
+
+        # The repair fails with a command to run, and succeeds after that command.
         advice = self.run_tool(c, 2, "verify", "--repair").stderr.decode()
         self.assertIn("'larder add-volume --replace %s'" % c.names()[0], advice)
         self.run_tool(c, 0, "add-volume", "--replace", c.names()[0])

@@ -39,6 +39,8 @@ class RepairedMetadata(RebuildTest):
                     os.removexattr(path, FIELDS)
                 else:
                     os.setxattr(path, FIELDS, os.getxattr(path, FIELDS).replace(b"COMPLIANCE", b"GOVERNANCE"))
+
+        # The drain writes the locks from the index, so a rebuild finds them.
         self.add_volume(c)
         self.run_tool(c, 0, "drain", c.names()[0])
         poll("the old replicas are gone", 30 * SLOW, lambda: not c.files(c.volumes[0]))
@@ -56,16 +58,21 @@ class RepairedMetadata(RebuildTest):
         lost = c.volumes[0]
         contents = set(map(self.read, files_of(c, "/admin/s3/h") + files_of(c, "/admin/s3/c/")))
         self.assertEqual(len(contents), 3)
+
+        # The only volume with the sidecar and the settings is lost, and the master writes them again.
         self.add_volume(c)
         lost.kill()
         self.run_tool(c, 0, "remove-volume", "--lost", "--yes", c.names()[0])
         poll("the other volume has them", 30 * SLOW,
              lambda: contents <= set(map(self.read, paths(c, c.volumes[1]))))
+
         self.ok(self.s3.put(other + "/k", b"value"))
         member_list = os.path.join(c.volumes[1].dir, ".larder/members")
         poll("the other volume knows of the removal", 30 * SLOW,
              lambda: os.path.exists(member_list)
              and lost.address not in str(json.loads(self.read(member_list))["volumes"]))
+
+        # A rebuild from the other volume finds the settings.
         self.lose_index(c)
         self.run_tool(c, 0, "rebuild", "--db", c.path("index"), "--replicas", "1",
                       "--subvolumes", str(c.subvolumes), "--volumes", c.names()[1])
@@ -79,11 +86,15 @@ class RepairedMetadata(RebuildTest):
         c.settle()
         backup, _ = self.backup(c)
         self.lose_index(c)
+
+        # One replica of each version loses its attributes, and the other disappears.
         for path in with_lock(c, c.volumes[0]):
             for name in os.listxattr(path):
                 os.removexattr(path, name)
         for path in with_lock(c, c.volumes[1]):
             os.remove(path)
+
+        # The locks come from the backup.
         self.start_restored(c, backup)
         said = self.repair(c)
         self.assertRegex(said, r"moved +2 ")

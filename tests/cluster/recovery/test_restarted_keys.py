@@ -48,9 +48,13 @@ class RestartedKeys(S3Test, BackupTest):
         c.settle()
         path = max(files_of(c, left), key=len)
         shutil.copy2(path, c.path("second"))
+
+        # Both keys are deleted and written again after the backup.
         backup = self.back_up_and_delete(*keys)
         for key in keys:
             self.write(key, b"last")
+
+        # The restored index serves neither, although one file of an earlier object is still there.
         self.lose_index(c)
         os.makedirs(os.path.dirname(path), exist_ok=True)
         shutil.copy2(c.path("second"), path)
@@ -81,12 +85,17 @@ class RestartedKeys(S3Test, BackupTest):
         key = self.bucket + "/k"
         self.write(key, b"first")
         holder = c.volume_of(c.record(key)["volumes"][0])
+
+        # The backup is made while the deletion is pending.
         holder.stop()
         self.expect(c.delete(key), 204)
         backup, _ = self.backup(c)
+
         holder.start()
         poll("the deletion has ended", 30 * SLOW, lambda: not c.record(key))
         self.write(key, b"last")
+
+        # The repair without the volume reports the key, and a later repair adopts the new object.
         self.assertIn(key + HIDDEN, self.restore_and_reconcile(backup, 1, "--without", holder.address))
         c.settle()
         self.repair(c, "--adopt")

@@ -16,9 +16,12 @@ class RestoredOrphans(RebuildTest):
         os.link(orphan, c.path("orphan"))
         self.ok(self.s3.put(key, b"third"))
         c.settle()
+
         backup, _ = self.backup(c)
         self.expect(self.s3.delete(key), 204)
         c.settle()
+
+        # The second version's file reappears after the key has been deleted.
         self.lose_index(c)
         os.makedirs(os.path.dirname(orphan), exist_ok=True)
         os.rename(c.path("orphan"), orphan)

@@ -93,6 +93,8 @@ class SkippedVolumes(HealingTest, BackupTest):
     def test_an_ordinary_restore_blames_no_disk_or_master(self):
         c = self.new_cluster(volumes=1)
         self.write(c, "v1")
+
+        # One object is already missing when the backup is made.
         os.remove(*files_of(c, "/a"))
         self.run_tool(c, 1, *VERIFY)
         backup, _ = self.backup(c)
@@ -100,10 +102,14 @@ class SkippedVolumes(HealingTest, BackupTest):
         c.master.stop()
         c.start_master()  # The backup does not know this epoch.
         c.settle()
+
+        # The status explains that the newer epoch is usual after a restore.
         c.master.stop()
         self.restore_index(c, backup)
         why = poll("the disk is judged", 20 * SLOW, lambda: c.admin("/admin/volumes")["volumes"][0]["why"])
         self.assertIn("usual after a restore", why)
+
+        # The repair says that the loss is older than the backup.
         said = self.said(c, 1, *VERIFY, "--repair")
         self.assertIn("/a: in doubt; its files were already missing", said)
         self.assertNotRegex(said, "lost disks|lost machines|not scanned")

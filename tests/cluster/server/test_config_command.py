@@ -100,6 +100,7 @@ class ConfigTest(ServerTest):
         own = re.findall(r"(?m)^  (?:-., |    )--([\w-]+)", run(LARDER, "server", "--help").stdout)
         managed = (r"db|volumes|subvolumes|socket-dir|cluster.*|join|credentials-role|unready-file|founding"
                    r"|master|base|weight|minio-auto-encryption")
+
         for part in ("master", "volume"):
             program = f"{BIN}/larder-{part}"
             for entry in re.split(r"(?m)^  (?:-., |    )--", run(program, "--help").stdout)[1:]:
@@ -122,14 +123,20 @@ class ConfigTest(ServerTest):
               *"abcd")
         stored = self.fill(store, objects(2))
         self.assertIn("server.conf:1", store.larder("config", "unset", "zone", status=1))
+
+        # Each start, and the status, name the settings that are still in force without their lines.
         names = ["replicas", "erasure", "zone", "failover", "name"]
         for _ in range(2):
             for said in start(store, "", *"abcd"), store.larder("status", status=None):
                 self.assertEqual(re.findall(r"'larder config unset (\S+)'", said), names)
+
+        # Unsetting needs a confirmation, and a dry run shows the consequences.
         self.assertIn("already has its default", unset(store, "relay"))
         self.assertIn("fail together", store.larder("config", "unset", "zone", "--dry-run"))
         self.assertIn("add --yes", store.larder("config", "unset", "zone", status=1))
         self.assertEqual(settings(store)["zone"], ("rack", "disk"))
+
+        # Unsetting ends the warnings. The replica count stays at 4, and the objects are intact.
         for name in names:
             self.assertRegex(unset(store, name), rf"\n{name} .* default\n")
         self.assertNotIn("config unset", store.larder("status", status=None) + start(store, "", *"abcd"))
@@ -195,11 +202,15 @@ class SafetyTest(ServerTest):
         shutil.copy(store / "a/security/secret", store / "leaked")
         start(store, "secret = secret\n", "a", "b")
         start(store, "", "a", "b")
+
+        # Unsetting keeps the present secret, even if its file has moved.
         present = (store / "secret").rename(store / "moved")
         self.assertIn("Done", unset(store, "secret"))
         self.assertIn("secret", store.larder("ls", "--secret", store / "leaked", status=1))
         store.larder("ls", "--secret", present)
         self.assertEqual((store / "b/security-copy/secret").read_text(), present.read_text())
+
+        # So does an empty value in the file.
         start(store, "secret = password\n", "a", "b")
         start(store, "secret =\n", "a", "b")
         self.assertIn("secret", store.larder("ls", "--secret", present, status=1))
@@ -210,12 +221,16 @@ class SafetyTest(ServerTest):
             self.skipTest("only root can change a file's owner")
         store = self.local_machine()
         store.start("a")
+
+        # Root follows its own links to the store, but not a link of another user.
         (store / "inner").symlink_to(store / "a")
         (store / "outer").symlink_to("inner")
         store.home = f"{store / 'outer'}/"
         self.assertEqual(settings(store)["dir"], ("a", "command line"))
         os.lchown(store / "inner", 12345, 12345)
         self.assertIn("symbolic link", store.larder("config", "unset", "zone", status=1))
+
+        # The settings file itself may not be a link.
         store.home = store / "a"
         (store / "a/settings.json").rename(store / "moved")
         (store / "a/settings.json").symlink_to(store / "moved")

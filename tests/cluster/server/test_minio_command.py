@@ -122,6 +122,8 @@ class TranslationTest(unittest.TestCase):
                 at = chance.randrange(len(pieces))
                 pieces[at:at + chance.randrange(2)] = chance.choice([*"{}.09-*\\ ", "", "9" * 20, "$(>ran)"])
             patterns.append("/" + "".join(pieces))
+
+        # Each pattern is expanded correctly or refused, and nothing in it runs as a command.
         for pattern in patterns:
             expected = expand(pattern)
             arguments = self.enter(shlex.join(["server", pattern]), status=0 if expected else 2)
@@ -147,6 +149,8 @@ class TranslationTest(unittest.TestCase):
                 ("server /d --console-address 127.0.0.1:9001", "the same host")):
             self.assertEqual(self.enter(command, status=2), [])
             self.assertIn(message, self.said)
+
+        # There are no default credentials.
         for env in [], ["MINIO_ROOT_USER= ", "MINIO_ROOT_PASSWORD="]:
             self.enter("server /data", env, status=2)
             self.assertIn("no default password", self.said)
@@ -169,6 +173,8 @@ class StoreTest(ServerTest):
 
     def test_minios_command(self):
         store = self.entered_machine()
+
+        # The store has MinIO's disks, health check, root user and CORS origins, and is private.
         said = store.start("disk{1...2}")
         self.assertIn("2 disks and 2 replicas", said)
         self.assertEqual(ignored(said), [])
@@ -178,6 +184,8 @@ class StoreTest(ServerTest):
         self.assertEqual(self.origins(store), [APP, OTHER])
         stored = self.fill(store, {"/photos/a": b"kept"})
         self.expect(fetch("GET", store.settings["s3"] + "/photos/a"), 403)
+
+        # A restart with other variables changes the origins, and keeps the objects.
         store.env += MAPPED
         store.restart("disk1", "disk2")
         self.assertEqual(self.origins(store), [APP])

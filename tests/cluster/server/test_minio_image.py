@@ -225,11 +225,16 @@ class RootTest(unittest.TestCase):
         (self.top / "owned").chmod(0o444)
         for name in "owned", "volume":
             os.chown(self.top / name, 900, 900)
+
+        # A file of variables that user 900 can change makes root neither read a secret nor give a directory
+        # away.
         for name in "owned", "writable", "volume/inner/variables", "shortcut/variables":
             said = self.enter("minio server", [KEY[0], f"MINIO_CONFIG_ENV_FILE={self.top}/{name}"])
             self.assertNotIn("hidden", said, name)
             self.assertIn("user 900 can change", said)
         self.assertEqual(self.given_away(), ["owned", "volume"])
+
+        # A password file in that user's directory is not read as root either.
         self.assertNotIn("hidden", self.enter("minio server volume", [
             KEY[0], f"MINIO_ROOT_PASSWORD_FILE={self.top}/volume/secret"]))
 
@@ -252,6 +257,8 @@ class RootTest(unittest.TestCase):
         def start(content, status=0):
             (self.top / "variables").write_bytes(content)
             return self.enter("minio server data", [*KEY, "MINIO_CONFIG_ENV_FILE=variables"], status)
+
+        # The usual encodings, line endings and spellings are understood, and comments are skipped.
         line = "MINIO_API_CORS_ALLOW_ORIGIN=https://ä.example"
         for content in (line.encode("utf-8-sig"), (line + "\r\n").encode("utf-16"),
                         ("\ufeff" + line).encode("utf-16-be"), f"# note\r{line}\r".encode(),
@@ -261,6 +268,8 @@ class RootTest(unittest.TestCase):
             self.assertIn(f"\n{line}\n", said, content)
             self.assertNotIn("MINIO_DOMAIN", said)
         self.assertIn("\nLARDER_ENCRYPTED_DISKS=on\n", start(b"LARDER_ENCRYPTED_DISKS=on"))
+
+        # A line that is not understood stops the start, and its value is not printed.
         for unclear in "MINIO_ROOT_PASSWORD: hidden", "set MINIO_ROOT_PASSWORD=hidden":
             said = start(f"\r\n{unclear}\r\n".encode(), status=2)
             self.assertIn("line 2 of variables is not understood", said)

@@ -109,6 +109,8 @@ class SecretsWithSpaces(ServerTest):
         self.expect(User(console, *ROOT).post("/add-access-key", name="app", secret=APP[1],
                                               permissions="read,write"), 200)
         self.assertEqual(self.status(APP, "/admin/accounts"), 403)
+
+        # Forms, presigned URLs and STS accept only the real secret key.
         rules = b64(b'{"expiration":"2100-01-01T00:00:00Z","conditions":[{"bucket":"photos"},{"key":"a"}]}')
         for secret, works in (APP[1], True), (APP_WORD, False), ("secret", False):
             signature = b64(hmac.digest(secret.encode(), rules.encode(), "sha1"))

@@ -21,10 +21,13 @@ class AddressesTest(NetworkTest):
         self.copy_token(first, second)
         second.start("--token", "token", "a")
         stored = self.fill(first, objects(5))
+
         for machine in (first, second):
             machine.stop()
             ip([f"addr del {machine.host}/24 dev eth0", f"addr add {machine.host}0/24 dev eth0"],
                machine.prefix)
+
+        # With a new token, the volumes keep their objects at the new addresses.
         first.run("a", "--setup-only")
         self.copy_token(first, second)
         second.launch("--token", "token", "a")
@@ -41,6 +44,8 @@ class AddressesTest(NetworkTest):
         self.copy_token(first, second)
         second.start("--token", "token", *"abc")
         stored = self.fill(first, objects(10))
+
+        # With the first disk empty, the machine still serves the other disks, and does not write to it.
         second.stop()
         wipe(second / "a")
         self.assert_refused(second, [*"abc", "--setup-only"], "but it is empty")
@@ -48,6 +53,8 @@ class AddressesTest(NetworkTest):
         self.assert_readable(first, stored)
         second.stop()
         self.assertEqual(list((second / "a").iterdir()), [])
+
+        # --replace and --forget work without the token.
         self.assertIn("has joined the store, with 4 disks", second.start(*"bc", "--replace", "a"))
         first.larder("repair", "--wait")
         self.assertIn("has joined the store, with 3 disks", second.restart(*"ab", "--forget", "c"))

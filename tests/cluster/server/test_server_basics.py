@@ -128,7 +128,11 @@ class BasicsTest(ServerTest):
                               (["a", "--credentials", "missing"], "missing")):
             with self.subTest(args):
                 self.assert_refused(store, args, message, status=2)
+
+        # A port conflict and a bad file of options are refused too.
         self.assert_refused(store, ["a", "--s3", store.port], f"would use port {store.port}")
         (store / "master.conf").write_text("nonsense = 1\n")
         self.assertIn("nonsense", store.run("a", "--master-config", "master.conf", status=2))
+
+        # None of the failures prevents a correct start.
         self.assertIn("1 disk and 1 replica", store.start("a"))

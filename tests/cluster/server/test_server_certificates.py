@@ -74,11 +74,15 @@ class CertificateTest(ServerTest):
         self.date_the_ca()
         with racing():  # The barrier would reject the CA, which is not valid now.
             store.start("a", env=self.wrong)
+
+        # After the correction, every port gets a valid certificate without a restart.
         self.clock.shift(0)
         store.await_output("signed again")
         ca = (self.security / "ca.pem").read_text()
         for port in store.port, store.port + 1, store.port + 11:
             store.until(f"port {port} has a valid certificate", lambda port=port: self.verifies(port, ca))
+
+        # Both clients and the console can use the store.
         store.await_banner()  # This makes the test's client trust the new CA.
         self.assert_readable(store, self.fill(store, objects(1)))
         console = f"https://{store.host}:{store.port + 11}/keys?prefix=/photos/"

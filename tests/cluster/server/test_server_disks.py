@@ -48,6 +48,8 @@ class DisksTest(ServerTest):
             store.larder("put", "--raw", key, str(store / "input"))
             stored[key] = data
         store.stop()
+
+        # The manual's script finds the current file of every key.
         page = pathlib.Path(ROOT, "tools/manual/internals/larder-by-hand.7.md").read_text()
         script = page.split("## Read objects without larder")[1].split("```sh")[1].split("```")[0]
         output = subprocess.check_output(["sh", "-c", script.replace("DIR", "a")], cwd=store / ".", text=True)

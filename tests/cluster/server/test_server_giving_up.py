@@ -69,6 +69,8 @@ class OneMachine(GivingUpTest):
         store.start(*"ab", "--replicas", "1")
         stored = self.fill(store, objects(30))
         lost = sorted(store.holds("b", stored))
+
+        # One disk loses its files, and the losses are acknowledged.
         store.stop()
         for folder in (store / "b/volume").glob("[0-9a-f][0-9a-f]"):
             shutil.rmtree(folder)
@@ -77,6 +79,8 @@ class OneMachine(GivingUpTest):
             store.until("the losses are known", lambda: store.larder("verify", status=1) and len(
                 store.larder("lost").splitlines()) == len(lost))
             store.larder("lost", "--acknowledge", "--all")
+
+        # The disk can then be given up.
         self.drain(store, "b")
         store.restart("a", "--forget", "b")
         self.assert_readable(store, {key: stored[key] for key in stored if key not in lost})
@@ -90,10 +94,14 @@ class OneMachine(GivingUpTest):
             self.expect(store.s3().put("/versions/key", body), 200)
         self.expect(store.s3().delete("/versions/key"), 204)
         store.settle()
+
+        # The first disk loses its files without the index knowing.
         store.stop()
         (store / "a/volume").rename(store / "old")
         (store / "a/volume").mkdir()
         (store / "old/.larder").rename(store / "a/volume/.larder")
+
+        # Giving up a disk is refused unless another disk with the files is in use.
         self.assert_kept(store, ["a", "--forget", "b,c"], "would be lost")
         self.assert_kept(store, ["a", "--without", "b", "--forget", "c"], "would be lost")
         store.run(*"ab", "--forget", "c", "--setup-only")
@@ -116,8 +124,12 @@ class SeveralMachines(GivingUpTest, FailoverTest):
         second.start("--token", "token", *"ab")
         stored = self.fill(first, objects(60))
         count = len(second.holds("b", stored))
+
+        # The master's count of the objects makes the other machine refuse.
         second.stop()
         self.assert_kept(second, ["a", "--forget", "b"], f" {count} objects would be lost")
+
+        # After a drain, the disk can be given up, but only while a master can confirm that.
         second.start(*"ab")
         self.drain(second, "b")
         for machine in (second, first):

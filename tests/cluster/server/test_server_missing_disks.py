@@ -68,11 +68,14 @@ class MissingDisks(ServerTest):
         stored = self.fill(store, objects(3))
         self.await_replicas(store, "abc", stored)
         store.stop()
+
         (store / "b/members.json").unlink()
         os.mkfifo(store / "b/members.json")
         (store / "c").rename(store / "away")
         # The former server of a disk that hangs cannot exit, and keeps its port.
         self.addCleanup(socket.create_server((store.host, store.port + 2)).close)
+
+        # The store starts, names both disks, and does not create the missing directory.
         store.launch(*"abc")
         store.await_output("which does not respond")
         self.assertIn(f"{store / 'c'} does not exist", store.await_banner())
@@ -87,13 +90,19 @@ class MissingDisks(ServerTest):
         for disk in "bc":
             (store / disk).rename(store / f"{disk}-away")
         store.start(*"abc")
+
+        # One disk returns, and is missing again when the other returns.
         (store / "b-away").rename(store / "b")
         store.await_banner(2)
         (store / "b").rename(store / "b-away")
         (store / "c-away").rename(store / "c")
         store.await_banner(3)
+
+        # It is then ignored for a minute.
         store.await_output(f"{store / 'b'} came back and is missing again, so it is not tried for 1 min")
         (store / "b-away").rename(store / "b")
         time.sleep(3)  # Without the pause, two checks would notice the disk.
         self.assertEqual(store.output().count(f"{store / 'b'} is back"), 1)
+
+        # A restart uses it at once.
         self.assertNotIn("MISSING", store.restart(*"abc"))

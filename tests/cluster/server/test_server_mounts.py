@@ -61,9 +61,13 @@ class FstabTest(NetworkTest):
         args = ["a", "my disk/larder", "--listen", "0.0.0.0"]
         store.start(*args)
         store.stop()
+
+        # The empty mount point is not accepted as a replacement, and the store starts without it.
         self.inside(store, "umount", self.disk)
         self.assert_refused(store, ["a", "--replace", "my disk/larder"], "but is not mounted")
         self.assertIn(f"{self.disk}/larder is not mounted", store.start(*args))
+
+        # The disk is used once it is mounted, and nothing was written below the mount point.
         self.inside(store, "mount", "--bind", store / "device", self.disk)
         store.await_banner(2)
         store.until("both disks are up", lambda: [v["state"] for v in store.volumes()] == ["up"] * 2)

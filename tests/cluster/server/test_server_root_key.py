@@ -191,6 +191,8 @@ class RootKeyTest(Checks, ServerTest):
             store.env = env
             self.assertIn(message, store.run("a", *args, status=2))
             self.assertEqual(snapshot(store.top), {})
+
+        # No message reveals the secret key.
         self.assertNotIn("hidden", store.logs())
 
 

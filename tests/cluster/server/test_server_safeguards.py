@@ -24,12 +24,16 @@ class SafeguardsTest(ServerTest):
         accounts = "owner owner-secret admin\n"
         (store / "a/security/credentials").write_text(accounts)
         store.run(*"abc", "--setup-only")
+
+        # Replacing the first disk fails while a copy of the credentials cannot be read.
         wipe(store / "a")
         broken = store / "b/security-copy/credentials"
         broken.unlink()
         broken.mkdir()  # Unlike a file without permissions, this is unreadable even for root.
         self.assertIn(f"cannot restore a file from {broken}",
                       store.run(*"abc", "--replace", "a", "--setup-only", status=1))
+
+        # Afterwards, the original credentials are restored.
         broken.rmdir()
         store.run(*"abc", "--setup-only")
         self.assertEqual((store / "a/security/credentials").read_text(), accounts)

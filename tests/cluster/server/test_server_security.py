@@ -51,6 +51,8 @@ class LoopbackTest(ServerTest):
         store.start("a", "--tls-cert", cert, "--tls-key", key, "--tls-ca", authority.cert,
                     "--credentials", "accounts", "--secret", "secret")
         stored = self.fill(store, objects(2))
+
+        # A restart without the options uses the same files, and the store generates only a token.
         store.restart("a")
         self.assert_readable(store, stored)
         self.assertEqual(store.account(), ("owner", "owner-secret"))
@@ -74,12 +76,16 @@ class LoopbackTest(ServerTest):
         store.run("a", "--tls", "--setup-only")
         security, authority = store / "a/security", Authority()
         authority.cert, authority.key = str(security / "ca.pem"), str(security / "ca-key.pem")
+
+        # A certificate with 100 days left is kept, and one with 80 days is renewed.
         for days, is_kept in ((100, True), (80, False)):
             paths = authority.issue("IP:" + store.host, days)
             pem = "".join(pathlib.Path(path).read_text() for path in paths)
             (security / "server.pem").write_text(pem)
             store.run("a", "--setup-only")
             self.assertEqual((security / "server.pem").read_text() == pem, is_kept)
+
+        # The new certificate is valid for at most 825 days.
         store.start("a")
         served = served_certificate(store.host, store.port, authority.cert)
         start, end = (ssl.cert_time_to_seconds(served[name]) for name in ("notBefore", "notAfter"))

@@ -120,6 +120,8 @@ class OneMachine(WithIssuer, ServerTest):
         store = self.store(ROOT)
         store.start("a", *self.issuer.options("--oidc-subject", "job=readwrite"))
         key = self.sign_in(store, sub="job")
+
+        # A writer cannot end the session, but an administrator can, even without the cluster secret.
         for permission, code in ("write", 1), ("admin", 0):
             self.assert_works(store, key)
             added = store.larder("key", "add", permission, "--permissions", permission)
@@ -243,6 +245,8 @@ class OneMachine(WithIssuer, ServerTest):
 
     def test_other_options_and_any_in_the_master_config_turn_the_variables_off(self):
         store = self.store(MINIO_ROOT + self.variables())
+
+        # Each of these options turns all variables off, and the start says so.
         for options, config in ((["--oidc-issuer="], []), (["--oidc-claim", "groups"], []),
                                 (["--oidc-subject", "job=readonly"], []), (["--oidc-policies="], []),
                                 ([], ['--oidc-policies=""']), ([], ["--OIDC_ADMIN=operators"])):
@@ -252,6 +256,8 @@ class OneMachine(WithIssuer, ServerTest):
             self.assertIn("replace all the variables with --oidc options", said)
             self.assert_off(store)
             store.stop()
+
+        # With a complete set of options, only their grants apply.
         store.more["master"] = []
         store.start("a", *self.issuer.options("--oidc-subject", "job=readonly"))
         self.sign_in(store, sub="job")
@@ -334,12 +340,16 @@ class OneMachine(WithIssuer, ServerTest):
         store.program = build_release(RELEASE_1_4) + "/larder"
         store.run("a", "--setup-only")
         store.program = LARDER
+
+        # These variables enable nothing in a store of release 1.4, and the start says how to opt in.
         for variables in (self.variables(ROLE_POLICY="readonly"),
                           self.variables() + self.variables("_B", CLIENT_ID="b", ROLE_POLICY="readonly"),
                           self.variables(CONFIG_URL="http://127.0.0.1:1" + DISCOVERY)):
             self.assertIn("LARDER_MINIO_OPENID=on", store.start("a", *trust, env=variables))
             self.assert_off(store)
             store.stop()
+
+        # MinIO's wider rules for audiences, and its redirect URI, apply only after opting in.
         store.env += self.variables(REDIRECT_URI="https://minio.example/oauth_callback")
         forms = {"aud": "account", "azp": CLIENT_ID}, {"aud": [CLIENT_ID, "account"], "azp": "ci"}
         for options, env, statuses in (([], [], (400, 400)), (["--oidc-party", CLIENT_ID], [], (200, 400)),

@@ -57,16 +57,20 @@ class SystemCallTest(ServerTest):
         (store / "secret").write_text("a cluster secret that is long enough\n")
         store.start("a", "--tls", "--secret", "secret")
         store.prefix = []
+
         mirror = store.home / "security/credentials"
         store.until("the access keys are stored", lambda: "#revision=" in mirror.read_text())
         self.assert_readable(store, self.fill(store, {**objects(1), "/large": os.urandom(1 << 20)}))
         self.expect(store.request("DELETE", "/large"), 204)
         store.larder("scrub", "--wait")
         store.larder("reload", str(store.server.pid))
+
         threads = {part: os.listdir(f"/proc/{store.parts()[name]}/task")
                    for part, name in (("master", "master"), ("volume", "a"))}
         store.stop()
         threads["server"] = [path.suffix[1:] for path in store.root.glob("trace.*")]
+
+        # Each program's calls are among those that its unit allows.
         for part, numbers in threads.items():
             text = "".join(trace.with_suffix("." + number).read_text() for number in numbers)
             # An old strace does not know the name of cachestat().
