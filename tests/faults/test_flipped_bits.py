@@ -75,8 +75,9 @@ class FlippedBitsTest(S3Test):
         self.aws("cp", "--recursive", "s3:/%s/old" % self.bucket, self.cluster.path("down"))
         for name, data in self.objects.items():
             self.assertTrue(pathlib.Path(self.cluster.path("down", name)).read_bytes() == data, self.seed)
-        self.assertEqual(self.cluster.larder("scrub", "--wait").returncode,
-                         0)  # for replicas that nobody read
+
+        # The scrub finds the corrupt replicas that nobody has read.
+        self.assertEqual(self.cluster.larder("scrub", "--wait").returncode, 0)
         self.expect_intact_replicas("old")
         self.record("aws s3 cp")
 

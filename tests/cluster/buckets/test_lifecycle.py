@@ -32,8 +32,8 @@ class OneMaster(LifecycleTest):
             rule(PAST, "tag/", TAG), rule(abort(1), "up/"),
             rule(PAST, "size/", "<ObjectSizeGreaterThan>2</ObjectSizeGreaterThan>"
                                 "<ObjectSizeLessThan>4</ObjectSizeLessThan>"))
-        self.ok(self.s3.get(self.bucket, lifecycle="",
-                            withUpdatedAt="true"))  # This is how mc reads the rules.
+        # This is how mc reads the rules.
+        self.ok(self.s3.get(self.bucket, lifecycle="", withUpdatedAt="true"))
 
         # Only the objects and uploads that match an enabled rule, and are old enough, are removed.
         self.wait_listed(["future/1", "off/1", "old/1", "size/2", "size/4", "tag/plain", "tag/removed"])

@@ -85,6 +85,7 @@ class CiphertextTest(S3Test):
         self.ok(self.root.put("/files", blocking(b"SSE-C"), encryption=""))
         self.refused(self.s3.put("/files/a", stored, fields), 403, "AccessDenied")
 
+        # So does a store without --client-keys.
         self.start()
         self.refused(self.s3.put("/files/a", stored, fields), 501, "NotImplemented")
 

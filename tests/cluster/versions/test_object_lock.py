@@ -93,8 +93,8 @@ class Requests(LockTest):
         self.expect(self.s3.delete(self.object_key, tagging=""), 204)
         self.is_locked(version, BYPASS)
         self.expect(self.cluster.request("DELETE", self.object_key, query="versionId=" + version), 403)
-        self.assertEqual(self.cluster.larder("rm", self.object_key).returncode,
-                         0)  # This adds a delete marker.
+        # This adds a delete marker.
+        self.assertEqual(self.cluster.larder("rm", self.object_key).returncode, 0)
         self.assertEqual(self.batch_errors(version, BYPASS), ["AccessDenied"])
         self.refused(self.s3.delete(self.bucket), 409, "BucketNotEmpty")
         self.is_locked(version, BYPASS)
