@@ -83,7 +83,7 @@ class TakeOver(JobsTest):
             status_says 'store2 has set old files aside'
             {AWAIT_FAILOVER}"""), on("store2", """
             recover=$(status | grep -A 1 'store2 has set old' | grep -o "larder recover [^']*")
-            expect 1 'unknown /apart' $recover
+            expect 1 'unknown +/apart' $recover
             $recover --unknown apart || true
             says apart larder get apart
             intact"""))
