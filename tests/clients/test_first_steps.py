@@ -67,11 +67,14 @@ class TutorialTest(CloneTest):
         script = commands(page).replace("larder key add app", AWAIT_RESTART + "larder key add app")
         add_owner = "larder key add owner --permissions keys"
         script = script.replace(add_owner, on_terminal(add_owner))
+
         said = self.apart(
             TERMINAL + script + sign_in("http://127.0.0.1:3080", "$owner")
             + """stop; start tools/start.sh
                  curl -sL -o /dev/null -w '[%{http_code}]' localhost:3000/greeting
                  curl -fsSL -u "owner:$owner" localhost:3000/greeting""")
+
+        # The output is what the page shows, and the secured store serves only clients with credentials.
         assert_shown(said, page)
         self.assertRegex(said, r"(?s)Permissions: +admin,keys.*Permissions: +read,write\s+Prefixes: +/docs/")
         self.assertRegex(said, r" LICENSE\n.* readme\n")
@@ -100,6 +103,7 @@ class OneMachineTest(MachinesTest):
         ca = re.search(r"`(/\S+/ca\.pem)`", section(ONE_MACHINE, "Connect a client"))[1]
         own_certificate = self.follow("Use your own certificate")
         install_files = own_certificate[:own_certificate.index("\nssh ") + 1]
+
         said = self.apart(
             AWS + "boot 5 client\n" + self.boot(["store1"], ["/mnt/disk1", "/mnt/disk2", "/mnt/disk3"])
             + self.follow("Set up the store") + on("store1", on_terminal("larder status"))
@@ -112,6 +116,8 @@ class OneMachineTest(MachinesTest):
             + on("client", "curl --cacert company-ca.pem https://store1:9000/admin/ready")
             + on("store1", ISSUE_CERTIFICATE.format(name="renewed")) + install_files
             + on("client", AWAIT_RENEWAL) + on("store1", "run_night; larder get photos/a"))
+
+        # The store has three replicas on three disks, and serves the renewed certificate.
         assert_shown(said, section(ONE_MACHINE, "Set up the store"))
         self.assertIn("with 3 replicas of each object", said)
         self.assertCountEqual(re.findall(r"/mnt/disk(\d)/larder/volume +store1:300\1 +up", said), "123")

@@ -112,6 +112,7 @@ class ProductionTest(MachinesTest):
             section(ONE_MACHINE, "Connect a client")).groups()
         lines, _ = procedures.steps("tools/manual/larder-access-log.7.md", "Who deleted this object?")
         search = "\n".join(lines).replace("DIR", "/mnt/disk1/larder") + " || true"  # It may find nothing.
+
         said = self.apart(
             AWS + self.boot(HOSTS) + self.follow([2, 3], HOSTS)
             + on("store1", f"cp {password} $TOP/password")
@@ -119,6 +120,8 @@ class ProductionTest(MachinesTest):
             + by_hand.replace_disk(self, "store2", "/mnt/disk2")
             + on("store1", f"curl -fsS --cacert {ca} https://store3:9000/photos/dog.jpg")
             + "".join(on(host, search) for host in HOSTS))
+
+        # The object survives the replacement of a disk, and the access log names who deleted an object.
         self.assertRegex(said, r"(?s)>photos<.*\nready\n.*\nhello\n")
         self.assertRegex(said, rf'"access_key":"{user}".*"operation":"DeleteObject".*"status":204')
 
@@ -154,11 +157,15 @@ class ProductionTest(MachinesTest):
             + runbook("store3", "Remove a machine")
             + await_status("store1", "Failover needs a third machine") + on("store1", COMPARE_FILES)
             + "ip link delete port$(cat $TOP/lb.pid)\n" + on("store2", "run_night"))
+
+        # The first status shows three machines with two disks each, as the page does.
         assert_shown(said, section(PRODUCTION, "Step 3"))
         first_status = said.partition("\nhello\n")[0]
         self.assertIn("with 3 replicas of each object", first_status)
         self.assertCountEqual(re.findall(r"/volume +store(\d):300[12] +up", first_status), "112233")
         self.assertCountEqual(re.findall(r"store(\d):3000 +(?:leader|follower) +up", first_status), "123")
+
+        # The other steps of the page and of the runbooks have had their effects.
         self.assertRegex(said, r"(?s)\nhello\n.*every replica was read; all is well\n"
                                r".*/var/backups/larder/index: \d+ keys.*SUCCESS: 1 rule files found")
         self.assertRegex(said, r"\nowner +admin,keys")

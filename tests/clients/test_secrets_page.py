@@ -135,10 +135,14 @@ class ThreeMachines(SecretsTest):
                 copy_secrets new; scp store1:/root/new-keys $TOP/new/credentials
                 derive_credentials new; try_credentials new >$TOP/renewed"""),
             *(on(host, "systemctl stop larder-server; sync -f /mnt/*") for host in HOSTS))
+
+        # The leaked secrets worked before, and now fail on every machine. The new ones work.
         self.assert_verdicts("before", "works")
         for host in HOSTS:
             self.assert_verdicts("after-" + host, "refused")
         self.assert_verdicts("renewed", "works")
+
+        # No data disk contains an old or a new secret.
         self.assertEqual(self.found("*.img", "store1", "store3", "new"), set())
 
     def test_no_job_puts_a_secret_on_a_data_disk(self):
@@ -166,6 +170,8 @@ class ThreeMachines(SecretsTest):
                 sed -i /^secrets-dir/d /etc/larder/server.conf; systemctl restart larder-server
                 larder config unset --yes secrets-dir; await ls /mnt/disk1/larder/security/etcd.pem
                 sync -f /mnt/*"""))
+
+        # No data disk contains a secret, but the search does find them all on the control's disk.
         self.assert_verdicts("before", "works")
         self.assertEqual(self.found("images/*", "first-store1", "first-store3", *hosts), set())
         copy_key = re.search(r"offsite-\w+", (self.home / "users").read_text())[0]

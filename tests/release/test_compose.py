@@ -95,7 +95,7 @@ class ComposeTest(test_image.StoreTest):
             docker exec -d larder minio server /out/second --address :3050 --console-address :9002""")
         self.await_health("curl -f localhost:3050/minio/health/ready")
 
-        # No process runs as root, and every file belongs to user 900.
+        # None of larder's processes runs as root, and every file belongs to user 900.
         self.assert_unprivileged()
         self.await_store()
         self.assertIn("| larder --store /data put", self.shell("docker logs larder 2>&1"))

@@ -105,6 +105,8 @@ class Sequencers(SequencerTest):
     def test_the_clock_goes_back_between_recoveries(self):
         path, _ = self.backup(self.cluster)
         clock = self.clock(0)
+
+        # The index is restored twice and then rebuilt, each time with an earlier clock.
         for seconds, restores in ((600, True), (300, True), (0, False)):
             clock.shift(seconds)
             self.lose_index(self.cluster)
@@ -120,6 +122,7 @@ class Sequencers(SequencerTest):
             self.cluster.wait_master_ready()
             self.write()
             self.wait_delivered()
+
         self.check()
 
     def test_a_shard_joins_and_leaves(self):
