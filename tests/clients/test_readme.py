@@ -53,7 +53,7 @@ class ReadmeTest(CloneTest):
     def test_sections_for_one_machine(self):
         use, grow = self.scripts.values()
         # The reader presses Ctrl-C before each block.
-        grow = re.sub(r"^(?=start .*disk4$|rm )", "stop\n", grow, flags=re.M)
+        grow = re.sub(r"^(?=start .*disk4\n.*rebalance|rm )", "stop\n", grow, flags=re.M)
         said = self.apart(TERMINAL + "make install; start tools/start.sh\n" + use + """
             larder put docs/readme README.md
             larder rm docs/readme
