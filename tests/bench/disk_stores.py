@@ -4,6 +4,7 @@ import contextlib
 import os
 import socket
 import ssl
+import subprocess
 import sys
 import time
 from pathlib import Path
@@ -39,6 +40,14 @@ class OnSlowDisks:
         self.sync()
         for disk in self.all_disks():
             hard_disks.drop_cache(disk)
+
+    def stop(self):
+        """Stops the servers gently, because the children of a killed server would keep its disks busy."""
+        for process in self.processes:
+            process.terminate()
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                process.wait(30)
+        super().stop()
 
 
 class Larder(OnSlowDisks, LarderCluster):
