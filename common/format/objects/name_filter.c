@@ -274,19 +274,24 @@ bool name_filter_matches_glob(const struct name_filter *filter, const char *path
 
 /* A unit of work is the comparison of two characters. A page of 1,000 names of 100 bytes may be
  * compared with a pattern of 24 characters. */
-enum { PAGE_WORK = 4000000, FOLD_WORK = 16, OPEN_BRACKET_WORK = 16 };
+enum { PAGE_WORK = 4000000, FOLD_WORK = 16, CLASS_WORK = 32 };
 
-/* Returns the most work that one byte of a name can cause. The pattern may be tried at each byte,
- * and each bracket that is never closed then searches the rest of the pattern. */
+/* Returns the most work that one byte of a name can cause. The pattern may be tried at each byte.
+ * A bracket within a set is compared with the names of all classes, and a bracket that is never
+ * closed makes the rest of the pattern such a set. */
 static uint64_t estimate_work(const uint32_t *pattern)
 {
-    uint64_t len = u32_strlen(pattern), open_brackets = 0;
+    uint64_t len = u32_strlen(pattern), inner_brackets = 0, open_brackets = 0;
     while (*pattern) {
         const uint32_t *element = pattern;
         (void)take_element(&pattern, 0);
         open_brackets += *element == '[' && pattern == element + 1;
+        for (const uint32_t *member = element + 1; member < pattern; member++)
+            inner_brackets += *member == '[';
     }
-    return FOLD_WORK + len * (1 + OPEN_BRACKET_WORK * open_brackets);
+
+    uint64_t one_try = len + CLASS_WORK * (inner_brackets + open_brackets);
+    return FOLD_WORK + one_try * (1 + open_brackets);
 }
 
 void name_hint_init(struct name_hint *hint, const char *text)

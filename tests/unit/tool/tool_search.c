@@ -82,22 +82,23 @@ START_TEST(a_costly_hint_filters_only_a_part_of_a_page)
 {
     static const struct row {
         const char *name;
-        char filler;
+        char filler, last;
         size_t text_len, key_len;
         unsigned least, most; /* These limit how many of 1,000 names are left out. */
     } rows[] = {
-        {"an ordinary search", 'a', 20, 100, 1000, 1000},
-        {"a long pattern and long keys", 'a', NAME_HINT_MAX, 1000, 1, 20},
-        {"open brackets", '[', 100, 1000, 0, 0},
-        {"a text above the limit", 'a', NAME_HINT_MAX + 1, 1, 0, 0},
-        {"a text longer than any key", 'a', 4000, 1, 0, 0},
-        {"a key above the limit", 'a', 3, KEY_CAPACITY + 1, 0, 0},
+        {"an ordinary search", 'a', 'z', 20, 100, 1000, 1000},
+        {"a long pattern and long keys", 'a', 'z', NAME_HINT_MAX, 1000, 1, 20},
+        {"open brackets", '[', 'z', 100, 1000, 0, 0},
+        {"a closed set of brackets", '[', ']', NAME_HINT_MAX, 1000, 0, 0},
+        {"a text above the limit", 'a', 'z', NAME_HINT_MAX + 1, 1, 0, 0},
+        {"a text longer than any key", 'a', 'z', 4000, 1, 0, 0},
+        {"a key above the limit", 'a', 'z', 3, KEY_CAPACITY + 1, 0, 0},
     };
     FOR_EACH (row, rows) {
         char text[4001] = "*", key[KEY_CAPACITY + 2] = "";
         memset(text + 1, row->filler, row->text_len - 2);
-        text[row->text_len - 1] = 'z';
-        memset(key, row->filler, row->key_len);
+        text[row->text_len - 1] = row->last;
+        memset(key, 'a', row->key_len);
 
         struct name_hint hint;
         unsigned left_out = 0;
