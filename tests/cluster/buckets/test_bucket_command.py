@@ -27,20 +27,20 @@ class BucketCommandTest(S3Test):
         self.assertEqual(done.returncode, status, done)
         return done.stdout.decode(), done.stderr.decode()
 
-    def run_bucket(self, *args, status=0, user=None):
+    def bucket_text(self, *args, status=0, user=None):
         """Returns the standard output, or the errors if the command is expected to fail."""
         return self.run_bucket(*args, status=status, user=user)[bool(status)]
 
     def listing(self, *args, user=None):
         """Waits until the totals are current, and returns the buckets by name."""
         def current():
-            page = json.loads(self.run_bucket("--json", *args, user=user))
+            page = json.loads(self.bucket_text("--json", *args, user=user))
             return page["current"] and page
         page = poll("the totals are current", 30 * SLOW, current, every=0.3)
         return {bucket["name"]: bucket for bucket in page["buckets"]}
 
     def settings(self, name):
-        return json.loads(self.run_bucket(name, "--json"))["settings"]
+        return json.loads(self.bucket_text(name, "--json"))["settings"]
 
 
 class SecuredTest(BucketCommandTest):
@@ -59,7 +59,7 @@ class SecuredTest(BucketCommandTest):
         self.expect(self.s3.put(path, text.encode(), md5_header(text.encode()), **query), 200, 204)
 
     def public(self, name):
-        shown = json.loads(self.run_bucket(name, "--json"))
+        shown = json.loads(self.bucket_text(name, "--json"))
         return shown["public"], shown["public_writes"]
 
     def test_a_pipe_gets_the_note_about_acls_if_they_apply(self):
@@ -71,9 +71,10 @@ class SecuredTest(BucketCommandTest):
         self.assertEqual(self.run_bucket(self.name)[1], "")
 
     def test_a_new_bucket_gets_every_setting_and_loses_it_again(self):
-        said = self.run_bucket("create", "--create", "--retention", "Compliance: 2 Years", "--quota", "10 GB",
-                               "--expire", "30", "--expire-old", "1w", "--cors", "HTTPS://App.example:443/",
-                               "--public")
+        said = self.bucket_text("create", "--create", "--retention", "Compliance: 2 Years", "--quota",
+                                "10 GB",
+                                "--expire", "30", "--expire-old", "1w", "--cors", "HTTPS://App.example:443/",
+                                "--public")
         for sentence in ("created the bucket create\n", "quota: 10 GiB.", "versioning: on.",
                          "not even an admin", "expiry: 30 days.", "remain as old versions"):
             self.assertIn(sentence, said)
@@ -81,21 +82,21 @@ class SecuredTest(BucketCommandTest):
                               ("object-lock", "<Mode>COMPLIANCE</Mode><Years>2<"),
                               ("lifecycle", "<Days>30<"), ("lifecycle", "<NoncurrentDays>7<")):
             self.assertIn(part, self.ok(self.s3.get("/create", **{setting: ""})).body.decode())
-        self.assertRegex(self.run_bucket("create"),
+        self.assertRegex(self.bucket_text("create"),
                          r"Quota: 10 GiB \(.*\)\nEncryption: not configured\nPublic: yes \(policy\)\n")
         nobody = endpoint_of(self.cluster.master)
         preflight = {"Origin": "https://app.example", "Access-Control-Request-Method": "PUT"}
         self.ok(nobody.request("OPTIONS", "/create/a", None, preflight))
         self.assertIn("object lock",
-                      self.run_bucket("create", "--quota", "1G", "--versioning", "off", status=1))
+                      self.bucket_text("create", "--quota", "1G", "--versioning", "off", status=1))
         self.assertIn(str(10 << 30), self.settings("create")["quota"])
 
-        self.run_bucket("create", "--retention", "none")
+        self.bucket_text("create", "--retention", "none")
         self.assertIn("x-amz-expiration", self.ok(self.s3.put("/create/a", b"a")).headers)
         self.assertEqual(self.ok(nobody.get("/create/a")).body, b"a")
         self.expect(nobody.get("/create"), 403)
         names = ("quota", "expire", "expire-old", "cors", "public")
-        self.run_bucket("create", *(f"--{name}=OFF" for name in names))
+        self.bucket_text("create", *(f"--{name}=OFF" for name in names))
         self.expect(nobody.get("/create/a"), 403)
         settings = self.settings("create")
         self.assertEqual([settings[name] for name in ("quota", "lifecycle", "cors", "policy")], [None] * 4)
@@ -103,23 +104,23 @@ class SecuredTest(BucketCommandTest):
 
     def test_creating_and_removing(self):
         self.ok(self.s3.put(self.bucket + "/a", b"a"))
-        self.assertIn("already exists", self.run_bucket(self.name, "--create", "--expire", "1", status=1))
+        self.assertIn("already exists", self.bucket_text(self.name, "--create", "--expire", "1", status=1))
         self.assertIsNone(self.settings(self.name)["lifecycle"])
-        self.assertIn("larder rm -r", self.run_bucket(self.name, "--remove", status=1))
+        self.assertIn("larder rm -r", self.bucket_text(self.name, "--remove", status=1))
         self.expect(self.s3.delete(self.bucket + "/a"), 204)
-        self.run_bucket(self.name, "--remove")
+        self.bucket_text(self.name, "--remove")
         self.expect(self.s3.head(self.bucket), 404)
-        self.assertIn("does not exist", self.run_bucket(self.name, "--versioning", "on", status=1))
-        self.assertIn("3 to 63 characters", self.run_bucket("My_Photos", "--create", status=1))
+        self.assertIn("does not exist", self.bucket_text(self.name, "--versioning", "on", status=1))
+        self.assertIn("3 to 63 characters", self.bucket_text("My_Photos", "--create", status=1))
 
     def test_turning_off_what_was_never_on_configures_nothing(self):
         before = self.settings(self.name)
         names = ("versioning", "retention", "expire", "expire-old", "cors", "public", "quota")
-        self.run_bucket(self.name, *(f"--{name}=off" for name in names))
+        self.bucket_text(self.name, *(f"--{name}=off" for name in names))
         self.assertEqual(self.settings(self.name), before)
-        self.assertIn("destroyed for good", self.run_bucket(self.name, "--expire", "5d"))
-        self.run_bucket(self.name, "--versioning", "ON")
-        self.run_bucket(self.name, "--versioning", "off")
+        self.assertIn("destroyed for good", self.bucket_text(self.name, "--expire", "5d"))
+        self.bucket_text(self.name, "--versioning", "ON")
+        self.bucket_text(self.name, "--versioning", "off")
         self.assertIn("Suspended", self.settings(self.name)["versioning"])
 
     def test_other_rules_and_statements_stay(self):
@@ -137,7 +138,7 @@ class SecuredTest(BucketCommandTest):
         # The command mentions the other rules, and a second run replaces its own rules instead of adding
         # more.
         for days in ("8", "9"):
-            said = self.run_bucket(self.name, "--expire", days, "--cors", "http://a, *", "--public", "yes")
+            said = self.bucket_text(self.name, "--expire", days, "--cors", "http://a, *", "--public", "yes")
         for others in ("other lifecycle rules", "other CORS rules", "Deny statements"):
             self.assertIn(others, said)
         during = self.settings(self.name)
@@ -147,30 +148,30 @@ class SecuredTest(BucketCommandTest):
         # Turning the settings off restores what was there. The exit status is 1, because a CORS rule still
         # applies.
         self.assertIn("allows GET from http://b",
-                      self.run_bucket(self.name, "--expire", "off", "--cors", "off", "--public", "off",
-                                      status=1))
+                      self.bucket_text(self.name, "--expire", "off", "--cors", "off", "--public", "off",
+                                       status=1))
         after = self.settings(self.name)
         self.assertEqual((after["lifecycle"], after["cors"]), (before["lifecycle"], before["cors"]))
         self.assertEqual(json.loads(after["policy"]), {"Id": "mine", "Statement": [statement]})
 
     def test_every_reason_to_be_public(self):
         for name, reason in (("by-account", "anonymous"), ("by-prefix", "anonymous-prefix")):
-            self.run_bucket(name, "--create")
+            self.bucket_text(name, "--create")
             self.assertEqual(self.public(name), ([reason], True))
-            self.assertNotIn("private", self.run_bucket(name))
+            self.assertNotIn("private", self.bucket_text(name))
             self.assertIn(b">true<", self.ok(self.s3.get("/" + name, policyStatus="")).body)
             said, errors = self.run_bucket(name, "--public", "off", status=1)
             self.assertEqual(said, "")
             self.assertIn("larder key remove anonymous", errors)
-        self.assertRegex(self.run_bucket(), r"by-account .* yes, writable \(anonymous access key\)\n")
+        self.assertRegex(self.bucket_text(), r"by-account .* yes, writable \(anonymous access key\)\n")
         self.document("/by-prefix", BLOCK.format("RestrictPublicBuckets"), publicAccessBlock="")
         self.assertEqual(self.public("by-prefix"), ([], False))
         self.assertIn("public access block",
-                      self.run_bucket("by-prefix", "--versioning", "--public", status=1))
+                      self.bucket_text("by-prefix", "--versioning", "--public", status=1))
         self.assertIsNone(self.settings("by-prefix")["versioning"])
         capitalized = BLOCK.format("RestrictPublicBuckets").replace("true", "True")
         self.document("/by-prefix", capitalized, publicAccessBlock="")
-        self.assertIn("public access block", self.run_bucket("by-prefix", "--public", status=1))
+        self.assertIn("public access block", self.bucket_text("by-prefix", "--public", status=1))
 
         self.assertEqual(self.public(self.name), ([], False))
         self.ok(self.s3.put(self.bucket, None, {"x-amz-acl": "public-read"}, acl=""))
@@ -180,13 +181,13 @@ class SecuredTest(BucketCommandTest):
                      "Resource": f"arn:aws:s3:::{self.name}/in/*"}
         self.document(self.bucket, json.dumps({"Statement": [statement]}), policy="")
         self.assertEqual(self.public(self.name), (["policy", "acl"], True))
-        self.assertRegex(self.run_bucket(self.name, "--public", "off", status=1),
+        self.assertRegex(self.bucket_text(self.name, "--public", "off", status=1),
                          "another statement.*Its ACL")
         self.document(self.bucket, BLOCK.format("IgnorePublicAcls"), publicAccessBlock="")
         self.assertEqual(self.public(self.name), (["policy"], True))
 
     def test_the_list_shows_what_the_access_key_may_see(self):
-        self.run_bucket("listed", "--create", "--versioning", "--quota", "1M")
+        self.bucket_text("listed", "--create", "--versioning", "--quota", "1M")
         self.assertEqual(self.listing()["listed"]["objects"], 0)  # This count will be outdated.
         for body in (b"old", b"newer"):
             self.ok(self.s3.put("/listed/a/x", body))
@@ -200,17 +201,17 @@ class SecuredTest(BucketCommandTest):
                     "public_writes": False}
         listed = self.listing()
         self.assertEqual((listed["listed"], listed[self.name]["bytes"]), (expected, 0))
-        self.assertRegex(self.run_bucket(), r"\nlisted +~?1 +~?5B +~?3B +~?4B +1.0M +on +no\n")
+        self.assertRegex(self.bucket_text(), r"\nlisted +~?1 +~?5B +~?3B +~?4B +1.0M +on +no\n")
         self.assertEqual(self.listing(user="reader")["listed"], {**expected, "upload_bytes": None})
         hidden = dict.fromkeys(("objects", "bytes", "version_bytes", "upload_bytes"))
         self.assertEqual(self.listing(user="partial"), {"listed": {**expected, **hidden}})
         self.assertIn("may not list all of it", self.run_bucket(user="partial")[1])
         self.expect(fetch("GET", self.cluster.url + "/admin/buckets/?summary&prefix=a/", None,
                           basic("partial:secret")), 400)
-        self.assertRegex(self.run_bucket("listed"), r"\nQuota: 1 MiB \(~?12B used\)\n")
-        self.assertIn("Quota: 1 MiB (usage not known)\n", self.run_bucket("listed", user="reader"))
-        self.assertIn("quota: 1 byte.", self.run_bucket("listed", "--quota", "1"))
-        self.assertRegex(self.run_bucket("listed"), r"\nQuota: 1 byte \(~?12B used, over the quota\)\n")
+        self.assertRegex(self.bucket_text("listed"), r"\nQuota: 1 MiB \(~?12B used\)\n")
+        self.assertIn("Quota: 1 MiB (usage not known)\n", self.bucket_text("listed", user="reader"))
+        self.assertIn("quota: 1 byte.", self.bucket_text("listed", "--quota", "1"))
+        self.assertRegex(self.bucket_text("listed"), r"\nQuota: 1 byte \(~?12B used, over the quota\)\n")
 
     def test_ls_names_the_slash_that_a_limited_access_key_needs(self):
         login = ("--credentials", file_with("owner secret\n"))
@@ -224,8 +225,8 @@ class SecuredTest(BucketCommandTest):
                                        user="owner", status=1)
         self.assertEqual(said, "created the bucket owned\n")
         self.assertRegex(errors, "whole store. Failed: quota. Not attempted: versioning. The bucket exists")
-        self.run_bucket("owned", "--public", "on", user="reader", status=1)
-        self.run_bucket("owned", "--versioning", "on", user="reader", status=1)
+        self.bucket_text("owned", "--public", "on", user="reader", status=1)
+        self.bucket_text("owned", "--versioning", "on", user="reader", status=1)
         self.assertEqual([name for name, value in self.settings("owned").items() if value], ["acl"])
 
     def test_invalid_options_change_nothing(self):
@@ -238,13 +239,13 @@ class SecuredTest(BucketCommandTest):
                                (("--retention", "compliance"), "such as 30d"),
                                (("--retention", "1", "--versioning", "off"), "needs versioning"),
                                (("--public", "maybe"), "neither"), (("--remove",), "cannot be combined")):
-            self.assertIn(cause, self.run_bucket("never-made", "--create", *options, status=2))
-        self.assertIn("name is missing", self.run_bucket("--create", status=2))
+            self.assertIn(cause, self.bucket_text("never-made", "--create", *options, status=2))
+        self.assertIn("name is missing", self.bucket_text("--create", status=2))
         self.expect(self.s3.head("/never-made"), 404)
 
     def test_the_cluster_secret_signs_the_document(self):
         self.login = self.secret.options
-        self.run_bucket(self.name, "--quota", "5k")
+        self.bucket_text(self.name, "--quota", "5k")
         target = f"/admin/buckets{self.bucket}?quota"
         headers = md5_header(b"<BucketQuota><Bytes>1</Bytes></BucketQuota>")
         headers.update(self.secret.sign("PUT", self.cluster.url.partition("//")[2], target, headers))
@@ -270,14 +271,14 @@ class ShardTest(BucketCommandTest, ShardsTest):
             self.ok(self.s3.put(key, b"123"))
             self.ok(fetch("PUT", f"{store.url}/admin/buckets{key}?tagging", tags, md5_header(tags)))
             self.assertIn(b"<Value>b<", self.ok(self.s3.get(key, tagging="")).body)
-            self.run_bucket(self.bucket, "-m", shard.url, "--expire", str(number))
+            self.bucket_text(self.bucket, "-m", shard.url, "--expire", str(number))
             self.assertIn(f"<Days>{number}<".encode(), self.ok(self.s3.get(self.bucket, lifecycle="")).body)
 
         # The listing includes all of the 1,002 buckets.
         self.assertEqual([(name, bucket["bytes"]) for name, bucket in self.listing().items()],
                          [(self.bucket[1:], 6), *((name, 1) for name in names)])
 
-        self.assertIn("open to everyone", self.run_bucket(self.bucket, "--public", "off", status=1))
+        self.assertIn("open to everyone", self.bucket_text(self.bucket, "--public", "off", status=1))
 
 
 class FollowerTest(BucketCommandTest, MastersTest):
@@ -285,8 +286,8 @@ class FollowerTest(BucketCommandTest, MastersTest):
         self.cluster = self.new_masters(masters=2, etcds=1, volumes=1)
         self.cluster.writer()
         follower = ("-m", self.cluster.followers()[0].url)
-        self.run_bucket("photos", *follower, "--create", "--expire", "3")
-        self.assertIn("Days: 3\n", self.run_bucket("photos", *follower))
+        self.bucket_text("photos", *follower, "--create", "--expire", "3")
+        self.assertIn("Days: 3\n", self.bucket_text("photos", *follower))
         self.assertEqual(list(self.listing(*follower)), ["photos"])
 
         def larder(*args):
@@ -300,7 +301,7 @@ class FollowerTest(BucketCommandTest, MastersTest):
         self.assertEqual([line.split()[1] for line in larder("ls", "--versions", "photos/").splitlines()],
                          ["current"] * 2)
         larder("rm", "-ry", "--versions", "photos")
-        self.run_bucket("photos", *follower, "--remove")
+        self.bucket_text("photos", *follower, "--remove")
 
 
 class OldMasterTest(BucketCommandTest):
@@ -314,7 +315,7 @@ class OldMasterTest(BucketCommandTest):
 
         # The bucket command gives the reason.
         for args in ((), ("photos", "--create", "--versioning", "on")):
-            self.assertIn("master is too old", self.run_bucket(*args, status=1))
+            self.assertIn("master is too old", self.bucket_text(*args, status=1))
 
         # So do the other commands that need a newer master, and the key stays unlinked.
         self.expect(self.cluster.put("/photos/a", "data"), 201)
@@ -333,8 +334,8 @@ class OldMasterTest(BucketCommandTest):
         self.cluster.volumes[0].start()
         self.cluster.start_master()
         self.enter(self.cluster.master, account=("root", "secret"))
-        self.run_bucket(self.bucket, "--public", "off", user="root")
+        self.bucket_text(self.bucket, "--public", "off", user="root")
 
         self.ok(self.s3.put(self.bucket + "/a", b"a"))
         self.assertIn("master is too old",
-                      self.run_bucket(self.bucket, "--public", "off", status=1, user="root"))
+                      self.bucket_text(self.bucket, "--public", "off", status=1, user="root"))

@@ -63,7 +63,8 @@ class NewIndex(ServerTest):
 
     def test_a_restore_takes_the_place_of_a_planned_rebuild(self):
         self.store.larder("rebuild", "--yes")
-        self.assertIn("The index in standard input has", self.store.larder("restore", "-", data=self.backup.read_bytes()))
+        said = self.store.larder("restore", "-", data=self.backup.read_bytes())
+        self.assertIn("The index in standard input has", said)
 
         self.assertNotIn("Rebuilding", self.store.start(*"ab"))
         self.assertIn("keys written after the backup", self.store.larder("verify", "--repair"))

@@ -157,7 +157,7 @@ def damage(path):
 
 
 class S3Test(ClusterTest):
-    """Each test has the client `s3` and its own `bucket`, in the store of its class or in one from store()."""
+    """Each test has the client `s3` and a `bucket`, in the store of its class or in one from store()."""
 
     SHARED = False
     _buckets = itertools.count()
