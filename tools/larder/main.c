@@ -68,7 +68,7 @@ static const struct command commands[] = {
     {"offsite", "back up the objects to a disk or another site, or restore them", offsite_run},
     {"follow", "keep a copy of a bucket or a folder, with rclone", follow_run},
     {"backup", "save the index of a running master to a file", backup_run},
-    {"restore", "replace a lost or corrupt index from a file of 'larder backup'", restore_run},
+    {"restore", "replace a lost or corrupt index with a backup of the index", restore_run},
     {"rebuild", "replace a lost or corrupt index by scanning the disks", rebuild_run},
     {"recover", "bring lost objects back from an old disk", recover_run},
     {"decrypt", "decrypt an object's files with the client's key, without a store", decrypt_run},
