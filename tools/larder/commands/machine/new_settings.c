@@ -39,6 +39,9 @@ static const struct remark risks[] = {
     {"secrets-dir",
      "The secrets will move. Unless they are on the data disks, you must back them up; see "
      "larder-secrets(7)."},
+    {"credentials",
+     "The store will remove the access keys that it has from its former file, unless "
+     "the new file has them too."},
     {"root-user", "The former root access key will be removed, if it has another name."},
     {"tls|listen", "That decides who can reach the store, and clients may have to change between "
                    "http:// and https://."},
