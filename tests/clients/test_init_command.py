@@ -116,6 +116,20 @@ class ConfigSet(JobsTest):
             says inactive systemctl show --value -p ActiveState larder-server
             systemctl start larder-server; {SIGN_IN.format(user="owner", port=9200)}"""))
 
+    def test_it_drops_a_certificate_that_a_failed_start_has_remembered(self):
+        self.check(self.initialized(), on("store1", f"""
+            openssl req -x509 -newkey ed25519 -nodes -keyout key.pem -out cert.pem \\
+                -subj /CN=store1 -addext subjectAltName=DNS:store1
+            openssl genpkey -algorithm ed25519 -out other-key.pem
+            install -g larder -m 640 cert.pem other-key.pem /etc/larder
+            cp {CONF} ~/conf
+
+            expect 1 'was undone.*former settings' \\
+                larder config set tls-cert /etc/larder/cert.pem tls-key /etc/larder/other-key.pem
+            cmp {CONF} ~/conf
+            intact
+            {SIGN_IN.format(user="owner", port=9000)}"""))
+
     def test_three_machines(self):
         join = f"ssh store1 larder token | larder join {DIRS}"
         self.check(

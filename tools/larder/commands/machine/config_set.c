@@ -293,16 +293,55 @@ static bool save_only(struct job *job, const char *next)
     return true;
 }
 
-/* Undoing an edit does not drop a value that the failed start has already recorded. */
+/* The settings of the record that a start saves before it knows whether they work. */
+struct remembered {
+    char settings[SETTINGS][DISK_PATH_SIZE];
+    bool tls;
+};
+
+/* Puts back the values that a failed start has replaced. Undoing the lines does not drop them, and
+ * the service could not start with a remembered certificate that is unusable. */
+static bool restore_record(struct job *job, const struct remembered *before)
+{
+    if (!job_reload(job) || !job_require_store(job))
+        return false;
+
+    const struct membership *members = job->survey.members;
+    bool has_changed = members->tls != before->tls;
+    for (size_t i = 0; i < SETTINGS; i++)
+        has_changed |= strcmp(members->settings[i], before->settings[i]) != 0;
+    if (!has_changed)
+        return true;
+    if (!service_stop(&job->service))
+        return false;
+
+    SCOPED_BUF banner = BUF_INIT;
+    struct child setup = {0};
+    service_begin_setup(&job->service, &setup);
+    for (size_t i = 0; i < SETTINGS; i++)
+        if (strcmp(members->settings[i], before->settings[i]) != 0)
+            child_add(&setup, "--%s=%s", setting_names[i], before->settings[i]);
+    if (members->tls != before->tls)
+        child_add(&setup, "%s", before->tls ? "--tls" : "--no-tls");
+
+    if (!service_run(&job->service, &setup, NULL, &banner) || !service_start(&job->service))
+        return false;
+    output_error("the service is running again, with this machine's former settings");
+    return true;
+}
+
 static bool restart(struct job *job)
 {
     const struct new_settings *settings = job->options.details;
+    struct remembered before = {.tls = job->survey.members->tls};
+    memcpy(before.settings, job->survey.members->settings, sizeof before.settings);
     if (job_restart_or_undo(job))
         return true;
 
+    bool is_restored = restore_record(job, &before);
     for (size_t i = 0; i < settings->count; i++) {
         const struct setting_spec *spec = settings->items[i].spec;
-        if (spec->memory == BY_DISKS || spec->memory == BY_STORE)
+        if (spec->memory == BY_STORE || (spec->memory == BY_DISKS && !is_restored))
             output_error("the new value of %s may be remembered. Check it with 'larder config %s'",
                          spec->name, spec->name);
     }
