@@ -210,6 +210,22 @@ class SmallStores(SecretsTest):
                 cmp $CA ca.pem; {VERIFY}
                 says 200 status_of -u owner:$(secret_key_of owner new-keys) https://store1:9000/objects/1"""))
 
+    def test_the_journal_says_how_to_restore_the_new_secret(self):
+        """The copy of /etc/larder is older than the replacement, so it has the leaked root password."""
+        self.check(
+            self.installed("store1", 2), on("store1", """
+                larder init /mnt/disk{1,2}/larder; fill; cp -a /etc/larder ~/etc
+                says 'Include /etc/larder' larder secrets replace --yes new-keys"""),
+            on("store1", REINSTALL), on("store1", f"""
+                cp -a ~/etc/. /etc/larder
+                expect 1 '' systemctl start larder-server
+                journalctl -u larder-server >journal
+                eval "$(grep -m 1 -oP "restore the file with '\\K[^']*" journal)"
+
+                {VERIFY}
+                says 200 status_of -u owner:$(secret_key_of owner new-keys) https://store1:9000/objects/1
+                says 403 status_of -u owner:$(cat ~/etc/root-password) https://store1:9000/objects/1"""))
+
     def test_two_machines_have_one_master(self):
         """The command runs on the machine without the master."""
         self.check(

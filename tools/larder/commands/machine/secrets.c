@@ -304,9 +304,8 @@ static bool install_secret(struct job *job, struct replacement *replacement)
     if (runs_with_secret(job, &replacement->secret))
         return true;
 
-    /* The line `previous-secret` would hide the old secret, which the start keeps for the master.
-     */
     conf_edit_set(&job->conf.text, "secret", buf_text(&replacement->secret_path));
+    /* That line would hide the old secret, which the start keeps for the master. */
     conf_edit_remove(&job->conf.text, "previous-secret", NULL);
     if (!job_save(job))
         return false;
@@ -462,7 +461,9 @@ static void say_tasks(const struct job *job, const struct replacement *replaceme
             "variable\n    on any %smachine that has one. The old password is revoked.\n",
             has_saved_password ? "other " : "");
     say("  - Make new backups of the secrets and the access keys, and delete the old backups.\n"
-        "  - Open the firewall again.\n");
+        "    Include %s, because the service now needs the cluster secret in it.\n"
+        "  - Open the firewall again.\n",
+        buf_text(&job->service.config_dir));
 
     say("\nlarder cannot change these secrets, so replace them yourself:\n%s\n",
         buf_text(&replacement->rotation.unchanged));

@@ -486,6 +486,18 @@ static bool write_token(struct machine *machine)
 
 /* --- The interface --- */
 
+/* If the operator's file was lost with the system disk, the last start's token has its secret. */
+static void advise_on_lost_secret(const struct membership *members)
+{
+    char token[FILE_PATH_SIZE];
+    bool is_lost = access(members->settings[SETTING_SECRET], F_OK) && errno == ENOENT;
+    if (is_lost && stored_token_find(members, token))
+        output_error("this machine's token still has the cluster secret, so do not create a new "
+                     "one. For the package's service, restore the file with 'larder join --token "
+                     "%s'",
+                     token);
+}
+
 bool security_check_files(const struct membership *members)
 {
     const char *credentials = members->settings[SETTING_CREDENTIALS];
@@ -500,6 +512,7 @@ bool security_check_files(const struct membership *members)
         ok = false;
     } else if (!secret_setup(*secret ? secret : NULL, why)) {
         output_error("%s", why);
+        advise_on_lost_secret(members);
         ok = false;
     } else if (*secret) {
         ok = read_path(secret, &text) && replacement_check_secret(members, secret, &text);
