@@ -14,7 +14,8 @@ from s3 import endpoint_of
 from s3_stores import ROOT, Guarded, S3Masters
 from sessions import Session, policy, statement
 from shards import ShardsTest
-from supervised import ServerTest
+from store_secrets import write_secret
+from supervised import LARDER, ServerTest
 from timing import racing
 
 ROOT_KEY = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=the-old-password"]
@@ -245,6 +246,43 @@ class TwoShards(SeparateMasters, ShardsTest):
         in_force, full_disk = saved(file), ["sh", "-c", 'trap "" XFSZ; ulimit -f 0; exec "$@"', "sh"]
         self.assertIn(f"{file}.old-*", self.key(*rotate, status=1, options=(), wrapper=full_disk))
         self.assertIn(in_force, map(saved, file.parent.glob("keys.old-*")))
+
+
+class Release16(ServerTest):
+    def test_a_downgrade_keeps_the_demand_for_a_rotation(self):
+        def run(program):
+            store.stop()
+            store.program = program
+            store.start("a", "--secret", "secret", env=ROOT_KEY)
+
+        def warns():
+            health = fetch("GET", store.url + "/admin/status", None, basic(root))
+            self.assertEqual(health.status, 200)
+            return b"the old secret keys still work" in health.body
+
+        earlier, root = build_release("dd3da6e7") + "/larder", OLD_ROOT
+        store = self.local_machine()
+        store.start("a", env=ROOT_KEY)
+        write_secret(store)
+        run(LARDER)
+        old = [OLD_ROOT, add(store, "app")]
+        store.until("the status warns", warns)
+
+        # The earlier release opens the access keys, and stores them again with the demand.
+        run(earlier)
+        old.append(add(store, "later"))
+        self.assertEqual(statuses(store, old), [200] * 3)
+        run(LARDER)
+        store.until("the status still warns", warns)
+
+        # Its rotation meets the demand.
+        run(earlier)
+        store.larder("key", "rotate-all", store / "keys")
+        new = saved(store / "keys")
+        root = next(user for user in new if user.startswith("root:"))
+        run(LARDER)
+        self.assertEqual(statuses(store, old + new), [403] * 3 + [200] * 3)
+        self.assertFalse(warns())
 
 
 class Release14(SeparateMasters, MastersTest, ShardsTest):
