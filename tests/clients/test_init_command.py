@@ -103,6 +103,11 @@ class ConfigSet(JobsTest):
             expect 1 'was undone' larder config set s3 3000
             cmp {CONF} ~/conf; intact
 
+            killed 'before restart' larder config set s3 3000
+            expect 1 'cannot be undone' larder config set s3 3000
+            larder config set s3 9000
+            systemctl start larder-server
+
             killed 'before restart' larder config set S3=9100 access_log = all
             says 'Restarting.*s3 is 9100.*access-log is all' larder config set S3=9100 access_log = all
             harmless 0 'Done: s3 is 9100' larder config set s3 9100

@@ -335,8 +335,16 @@ static bool restart(struct job *job)
     const struct new_settings *settings = job->options.details;
     struct remembered before = {.tls = job->survey.members->tls};
     memcpy(before.settings, job->survey.members->settings, sizeof before.settings);
+    bool had_lines = buf_equal(&job->conf.text, &job->conf.saved);
     if (job_restart_or_undo(job))
         return true;
+
+    if (had_lines) {
+        output_error("the change cannot be undone, because %s had it before this run. Set a value "
+                     "that works with 'larder config set', and start the service",
+                     buf_text(&job->service.conf_path));
+        return false;
+    }
 
     bool is_restored = restore_record(job, &before);
     for (size_t i = 0; i < settings->count; i++) {

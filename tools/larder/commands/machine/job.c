@@ -471,6 +471,9 @@ bool job_save(struct job *job)
 
 void job_undo(struct job *job, const struct buf *text)
 {
+    if (buf_equal(text, &job->conf.saved))
+        return;
+
     buf_clear(&job->conf.text);
     buf_adds(&job->conf.text, buf_text(text));
     if (buf_ok(text) && job_save(job))
