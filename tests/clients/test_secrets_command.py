@@ -77,6 +77,21 @@ class OneMachine(StoreTest):
                 mv {security}/token .; refuses 'lost its copy' {REPLACE} --yes keys; mv token {security}
                 says {DONE} answers y '{REPLACE} keys'; says ^600 stat -c %a keys"""))
 
+    def test_a_separate_volume_is_named(self):
+        self.check(self.installed("store1", 2), on("store1", f"""
+            larder init /mnt/disk1/larder
+            {REPLACE} --dry-run keys &>said
+            expect 1 '' grep 'runs the volume' said
+
+            security=/mnt/disk1/larder/security
+            mkdir /mnt/disk2/volume
+            larder-volume --dir /mnt/disk2/volume --listen 0.0.0.0 --port 3010 --secret $security/secret \\
+                --tls-cert $security/server.pem --tls-key $security/server.pem --tls-ca $CA &>volume.log &
+            volume=$!
+            await larder add-volume store1:3010
+            await "{REPLACE} --dry-run keys 2>&1 | grep 'volume store1:3010, so it accepts the old'"
+            kill $volume"""))
+
     def test_a_replacement_by_hand_is_not_taken_for_finished(self):
         self.check(
             self.first_machine(),

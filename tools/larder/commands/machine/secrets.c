@@ -220,8 +220,29 @@ static bool check_beginning(struct job *job, const struct replacement *replaceme
 
 /* --- Consent --- */
 
+static bool is_on_a_machine(const struct roster *roster, const struct member_volume *volume)
+{
+    for (size_t i = 0; i < roster->count; i++)
+        if (roster_has_volume(&roster->machines[i], volume->name))
+            return true;
+    return false;
+}
+
+/* Names the volumes that `larder add-volume` has added, which `larder join` cannot reach. */
+static void warn_of_separate_volumes(const struct membership *members)
+{
+    for (size_t i = 0; members->roster && i < members->volumes.count; i++) {
+        const struct member_volume *volume = &members->volumes.items[i];
+        if (!volume->lost && !volume->removed && !is_on_a_machine(members->roster, volume))
+            output_error("warning: no 'larder server' runs the volume %s, so it accepts the old "
+                         "secrets until you restart it with the new cluster secret and certificate",
+                         volume->address);
+    }
+}
+
 static void announce(const struct job *job, const struct replacement *replacement)
 {
+    warn_of_separate_volumes(job->survey.members);
     if (replacement->secret.len) {
         say("Continuing the unfinished replacement, with the cluster secret that it has created.\n"
             "If that secret has leaked too, replace the secrets once more afterwards.\n");
@@ -496,6 +517,7 @@ static bool finish(struct job *job, struct replacement *replacement)
     bool has_saved_password = update_root_password(job, replacement->keys_path);
     renew_offsite_copy(job);
     say_tasks(job, replacement, has_saved_password);
+    warn_of_separate_volumes(job->survey.members);
 
     conf_edit_set_comment(&job->conf.text, UNFINISHED, false);
     if (!job_save(job))
