@@ -60,12 +60,19 @@ class Refused(JobsTest):
             says 'larder recover {TWO}.*Do not erase' larder disk remove --yes {TWO}"""))
 
     def kill_and_finish(self, command):
-        """The second run finds the volumes renamed, as after a kill just before the setup."""
+        """The second run finds the volumes renamed, as after a kill just before the setup.
+
+        A later run cannot read an old volume, and must leave the job unfinished.
+        """
         self.check(self.given_up(), on("store2", f"""
             {FILES}; files volume >before; ssh store1 larder token >token
             killed 'after stop' {command}
             for disk in {ONE} {TWO}; do mv $disk/volume $disk/volume.old-1; done
             for point in 'before start' 'Searching the old disk'; do killed "$point" {command}; done
+
+            chmod 0 {TWO}/volume.old-1
+            expect 1 "Permission denied.*'larder recover' did not finish.*Keep the dir" {command}
+            chmod 750 {TWO}/volume.old-1
 
             says 'You may erase.*Done: {ONE} is up.*Done: {TWO} is up' {command}
             files 'volume.old-*' | diff - before

@@ -152,6 +152,7 @@ bool service_run(const struct service *service, struct child *command, const str
     if (in >= 0)
         (void)close(in);
     child_free(command);
+    command->status = status;
     return status == 0;
 }
 

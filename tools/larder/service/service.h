@@ -69,7 +69,7 @@ bool service_enable(struct service *service) MUST_CHECK;
 void service_begin_setup(const struct service *service, struct child *command);
 /* Runs a command as the service's user, frees it, and returns whether it has succeeded. The command
  * prints its own errors. If `input` or `output` is not NULL, that buffer is its standard input, or
- * receives the beginning of its standard output. */
+ * receives the beginning of its standard output. `command->status` is -1 if nothing has run. */
 bool service_run(const struct service *service, struct child *command, const struct buf *input,
                  struct buf *output) MUST_CHECK;
 

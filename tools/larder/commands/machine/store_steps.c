@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/wait.h>
 
 #include "common/base/loop.h"
 #include "common/format/network/address.h"
@@ -15,6 +16,7 @@
 #include "tools/larder/service/conf_edit.h"
 #include "tools/larder/service/disk_rules.h"
 #include "tools/larder/terminal/arguments.h"
+#include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
@@ -305,20 +307,27 @@ bool job_check_encryption(const struct job *job)
 
 /* --- Waiting --- */
 
-bool job_run_command(const struct job *job, const char *const *words, struct buf *output)
+int job_run_for_status(const struct job *job, const char *const *words, struct buf *output)
 {
     const char *dir = disk_survey_find_file(&job->survey, CLIENT_CONF);
     struct child command = {0};
     if (!dir) {
         output_error("cannot run 'larder %s', because no disk has a " CLIENT_CONF, *words);
-        return false;
+        return EXIT_TROUBLE;
     }
 
     child_set_program(&command, *words, "larder");
     child_add(&command, "--store=%s", dir);
     for (; *words; words++)
         child_add(&command, "%s", *words);
-    return service_run(&job->service, &command, NULL, output);
+    if (service_run(&job->service, &command, NULL, output))
+        return EXIT_OK;
+    return WIFEXITED(command.status) ? WEXITSTATUS(command.status) : EXIT_TROUBLE;
+}
+
+bool job_run_command(const struct job *job, const char *const *words, struct buf *output)
+{
+    return job_run_for_status(job, words, output) == EXIT_OK;
 }
 
 bool job_await(struct job *job, bool (*has_happened)(const struct job *job), const char *what)

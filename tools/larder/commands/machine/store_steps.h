@@ -40,6 +40,9 @@ bool job_check_encryption(const struct job *job) MUST_CHECK;
 /* Runs `larder WORD...` for the store, which prints its own errors. `words` ends with NULL. */
 bool job_run_command(const struct job *job, const char *const *words,
                      struct buf *output) MUST_CHECK;
+/* Works like that, but returns the exit status, or EXIT_TROUBLE if the command has not exited. */
+int job_run_for_status(const struct job *job, const char *const *words,
+                       struct buf *output) MUST_CHECK;
 /* Waits for up to two minutes until `has_happened` returns true. `what` follows "until". */
 bool job_await(struct job *job, bool (*has_happened)(const struct job *job),
                const char *what) MUST_CHECK;

@@ -13,6 +13,7 @@
 #include "tools/larder/server/processes/child.h"
 #include "tools/larder/service/conf_edit.h"
 #include "tools/larder/service/new_directory.h"
+#include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
 
 /* A disk that was never initialized is left over from an interrupted run, so it is due even if it
@@ -312,12 +313,24 @@ struct recovery {
     bool may_erase; /* The command has run, and has said so. */
 };
 
-static bool run_recover(const struct job *job, const struct recovery *recovery)
+/* Returns whether the check is complete, even if it has found that the old files must be kept. */
+static bool run_recover(const struct job *job, struct recovery *recovery)
 {
     const char *words[DISKS_MAX + 3] = {"recover", "--scratch=" SERVICE_STATE_DIR};
     for (size_t i = 0; i < recovery->disk_count; i++)
         words[2 + i] = recovery->disks[i];
-    return job_run_command(job, words, NULL);
+
+    int status = job_run_for_status(job, words, NULL);
+    recovery->may_erase = status == EXIT_OK;
+    if (status == EXIT_OK || status == EXIT_FAILED)
+        return true;
+
+    output_error(
+        "the store uses the new volumes, but may lack objects that only the old ones have, "
+        "because 'larder recover' did not finish. Correct the cause above, and run the "
+        "same command again. If the old files cannot be read, move the directories "
+        "volume.old-TIME elsewhere on their disks first");
+    return false;
 }
 
 /* The recovery comes before the wait, because the refill may need files from the old volumes. */
@@ -326,8 +339,8 @@ static bool fill_disks(struct job *job, struct recovery *recovery)
     if (!give_up_old_volumes(job))
         return false;
 
-    if (recovery->disk_count)
-        recovery->may_erase = run_recover(job, recovery);
+    if (recovery->disk_count && !run_recover(job, recovery))
+        return false;
     if (!refill_await(job))
         return false;
     return job_finish(job);

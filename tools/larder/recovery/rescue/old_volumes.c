@@ -142,7 +142,9 @@ static bool visit(struct search *search, FTSENT *dir)
 
 static void explain_none(const struct search *search, const char *dir)
 {
-    if (search->has_live)
+    /* A directory that cannot be read may be an old volume beside the live one. */
+    bool has_unreadable = search->error == EACCES || search->error == EIO;
+    if (search->has_live && !has_unreadable)
         output_error("cannot recover from %s, because a running store uses it. Mount the old disk "
                      "at another path, such as /mnt/old, and give that path",
                      dir);
