@@ -84,7 +84,7 @@ class Grown(JobsTest):
             refuses 'is still in {ONE}' larder join /mnt/disk1/new <token
             says 'already belong.*Done' larder join /mnt/disk1 <token
             grep -x 'advertise = store2' {CONF}; intact
-            says 'needs no file from the volumes of store2' larder retire store2; {STOP}
+            says 'needs no file from store2:3001' larder retire store2; {STOP}
             expect 1 'refuses the volume.*larder add-volume store2:3001.*--yes' larder join {ONE} <token
             larder add-volume store2:3001; says Done larder join {ONE} <token; {VERIFY}"""))
 

@@ -663,19 +663,24 @@ static bool has_moved_all(struct change *change)
     return result.is_complete && !result.problems;
 }
 
+/* Names the volumes that were checked, because an interrupted run may have removed others. */
 static void say_whether_to_erase(const struct change *change)
 {
-    if (change->has_moved_all)
-        say("The store needs no file from the volumes of %s. Directories named volume.old-TIME "
-            "were\n"
-            "not checked, so give any of those to 'larder recover' before you erase the disks.\n",
+    if (!change->has_moved_all) {
+        say("Do not erase the disks of %s yet, because they may have files that the store lacks.\n"
+            "Stop its service, and run 'larder recover DIR...' there, which says whether you may "
+            "erase them.\n",
             change->argument);
-    else
-        say("Do not erase the disks of %s yet, because they may have files that the store lacks. "
-            "Stop\n"
-            "its service, and run 'larder recover DIR...' there, which says whether you may erase "
-            "them.\n",
-            change->argument);
+        return;
+    }
+
+    SCOPED_BUF names = BUF_INIT;
+    for (size_t i = 0; i < change->choice.count; i++)
+        buf_addf(&names, "%s%s", i ? ", " : "", change->choice.items[i].name);
+    say("The store needs no file from %s.\n"
+        "If %s has any other volume, or a directory volume.old-TIME, give it to 'larder recover'\n"
+        "before you erase the disks.\n",
+        buf_text(&names), change->argument);
 }
 
 /* Drains and removes the chosen volumes. `machine` is NULL if no roster lists them. */
