@@ -25,6 +25,16 @@ class OneMachine(JobsTest):
             grep -qx corrupt {HOME}/index.old-*/CURRENT
             {VERIFY}; run_night --no-deletion"""))
 
+    def test_a_rebuild_that_loses_an_object_fails(self):
+        self.check(self.alone("store1", 1), on("store1", f"""
+            fill; echo intact | larder put corrupt
+            {STOP}; rm -r {HOME}/index
+            truncate -s 1 $(find {HOME}/volume -type f -name "$(printf /corru | base64)*")
+
+            expect 1 'need attention.*/corrupt.*could not recover everything' larder rebuild
+            grep 'could not recover everything' <(journalctl -u larder-server)
+            intact"""))
+
     def test_root_restores_a_private_backup(self):
         self.check(self.alone("store1", 2, "listen=0.0.0.0"), on("store1", f"""
             echo early | larder put early

@@ -11,7 +11,9 @@
 #include "tools/larder/server/supervisor.h"
 
 #include <assert.h>
+#include <fcntl.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -29,6 +31,7 @@
 #include "tools/larder/server/failover/index_state.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/failover/roster_client.h"
+#include "tools/larder/server/files.h"
 #include "tools/larder/server/joining/rival.h"
 #include "tools/larder/server/monitor.h"
 #include "tools/larder/server/network/addresses.h"
@@ -132,20 +135,55 @@ static ino_t identify_index(const struct machine *machine)
     return info.st_ino;
 }
 
+static void log_rebuild_summary(const struct disk *home)
+{
+    SCOPED_BUF summary = BUF_INIT;
+    if (!files_read(home, REBUILD_SUMMARY_FILE, &summary))
+        return;
+
+    for (const char *rest = buf_text(&summary); *rest; rest += strspn(rest, "\n")) {
+        SCOPED_BUF line = BUF_INIT;
+        size_t len = strcspn(rest, "\n");
+        buf_addf(&line, "[rebuild] %.*s", (int)len, rest);
+        output_note(buf_text(&line));
+        rest += len;
+    }
+}
+
+/* Runs `larder rebuild`, and returns false if it could not start, or if the server must stop. The
+ * summary goes to the log, and also to a file if that can be created. */
+static bool run_rebuild(struct supervisor *supervisor)
+{
+    const struct disk *home = directories_home(supervisor->machine);
+    struct child *job = &process_at(supervisor, PROCESS_JOB)->child;
+    (void)unlinkat(home->fd, REBUILD_SUMMARY_FILE, 0);
+    int fd = openat(home->fd, REBUILD_SUMMARY_FILE, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+
+    programs_rebuild(supervisor->machine, job);
+    job->results = fd < 0 ? 0 : fd;
+    bool has_started = child_start(job);
+    job->results = 0;
+    if (fd >= 0)
+        (void)close(fd);
+    if (!has_started)
+        return false;
+
+    while (job->pid)
+        if (!processes_wait(supervisor->processes, CHECK_MS))
+            return false;
+    log_rebuild_summary(home);
+    return true;
+}
+
 static bool rebuild_index(struct supervisor *supervisor)
 {
     struct machine *machine = supervisor->machine;
     struct membership *members = machine->members;
-    struct child *job = &process_at(supervisor, PROCESS_JOB)->child;
     ino_t earlier_index = identify_index(machine);
 
     output_note("Rebuilding the index from the objects on the remaining disks.");
-    programs_rebuild(machine, job);
-    if (!child_start(job))
+    if (!run_rebuild(supervisor))
         return false;
-    while (job->pid)
-        if (!processes_wait(supervisor->processes, CHECK_MS))
-            return false;
 
     /* A rebuild that could not read some files exits with 1, although it has made the index. A
      * rebuild that fails leaves an earlier index in place, and that is out of date. */

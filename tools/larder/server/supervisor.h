@@ -5,6 +5,9 @@
 #include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
 
+/* A file beside the index, with the summary of the last rebuild. */
+#define REBUILD_SUMMARY_FILE "rebuild-summary"
+
 enum supervisor_end {
     SUPERVISOR_STOPPED, /* SIGINT or SIGTERM arrived. */
     SUPERVISOR_FAILED,  /* The store could not start, and the reason was printed. */

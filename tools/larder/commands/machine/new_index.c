@@ -19,6 +19,7 @@
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/processes/child.h"
+#include "tools/larder/server/supervisor.h"
 #include "tools/larder/service/conf_edit.h"
 #include "tools/larder/service/signals.h"
 #include "tools/larder/terminal/commands.h"
@@ -31,6 +32,17 @@
 #define STAGED "index.restored"
 
 /* --- Consent --- */
+
+/* Returns whether a running master knows of a volume that has returned after a takeover, and has
+ * not been searched for old tombstones. */
+static bool has_unverified_volume(const struct job *job)
+{
+    const struct volume_list *volumes = &job->store.volumes;
+    for (size_t i = 0; i < volumes->count && !job->store.status.restored; i++)
+        if (volumes->items[i].unverified && volume_readable(volumes->items[i].now.state))
+            return true;
+    return false;
+}
 
 static void announce(const struct job *job, const struct index_plan *plan)
 {
@@ -53,6 +65,10 @@ static void announce(const struct job *job, const struct index_plan *plan)
 
     if (plan->takes_over)
         say("This machine will run the only master, until the others have rejoined it.\n");
+    if (plan->source != FROM_MACHINE && has_unverified_volume(job))
+        output_error("warning: volumes have returned after a takeover, and may record deletions "
+                     "that the new index would apply to live objects. If the present index still "
+                     "works, run 'larder verify --repair' first");
 }
 
 static bool confirm(struct job *job, const struct index_plan *plan)
@@ -124,6 +140,7 @@ static bool replace_index(struct machine *machine, const struct index_plan *plan
         return directories_save(machine);
     }
 
+    (void)unlinkat(home->fd, REBUILD_SUMMARY_FILE, 0);
     if (role_of(members) == ROLE_SOLE)
         index_state_set_lost(members, true);
     for (size_t i = 0; i < members->volumes.count; i++)
@@ -268,6 +285,27 @@ static bool judge_store(struct job *job)
     return serves;
 }
 
+/* Prints the summary that the service has saved, and returns whether nothing is lost. */
+static bool judge_rebuild(const struct index_plan *plan)
+{
+    SCOPED_BUF path = BUF_INIT, summary = BUF_INIT;
+    buf_addf(&path, "%s/" REBUILD_SUMMARY_FILE, plan->home.path);
+    if (durable_read(AT_FDCWD, buf_text(&path), &summary) || !summary.len) {
+        output_error("cannot tell whether the rebuild has recovered everything, because %s is "
+                     "missing or empty. See 'journalctl -u " SERVICE_UNIT "'",
+                     buf_text(&path));
+        return false;
+    }
+
+    say("The index is rebuilt.\n%s", buf_text(&summary));
+    if (!strstr(buf_text(&summary), NEW_INDEX_INCOMPLETE))
+        return true;
+    output_error("objects or their metadata are lost or outdated. Keep the old index and any old "
+                 "disks, and see larder-recovery(7), "
+                 "'An object is beyond repair'");
+    return false;
+}
+
 static bool await_index(struct job *job, const struct index_plan *plan)
 {
     if (plan->source == FROM_MACHINE) {
@@ -277,12 +315,7 @@ static bool await_index(struct job *job, const struct index_plan *plan)
         return true;
     }
 
-    bool is_complete = true;
-    if (plan->source == FROM_BACKUP)
-        is_complete = reconcile(job, plan);
-    else
-        say("The index is rebuilt. 'journalctl -u " SERVICE_UNIT "' has the summary, which names "
-            "any\nobjects that need attention.\n");
+    bool is_complete = plan->source == FROM_BACKUP ? reconcile(job, plan) : judge_rebuild(plan);
     is_complete &= judge_store(job);
     say_offsite();
 

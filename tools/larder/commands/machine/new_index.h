@@ -31,6 +31,9 @@ struct new_index_options {
      "in a store with failover, confirm that no machine has an index any more"}
 /* clang-format on */
 
+/* The summary of a rebuild ends with this if something is lost. */
+#define NEW_INDEX_INCOMPLETE "The rebuild could not recover everything; see the counts above.\n"
+
 #define NEW_INDEX_NOT_WITH_DB                                                                      \
     "--dry-run, --yes, --allow-loss, --take-over and --forget cannot be used with --db"
 

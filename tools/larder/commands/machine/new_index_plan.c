@@ -247,8 +247,13 @@ static bool check_volume(const struct job *job, const struct index_plan *plan,
     }
     if (!responds && (is_forgotten || volume->lost))
         return true;
+
+    /* A machine with a corrupt index starts none of its volumes. */
+    const char *remedy = plan->takes_over ? "If that machine's index is corrupt too, rename its "
+                                            "directory 'index'. Start that machine with its disks"
+                                          : "Start that machine, and mount its disks";
     if (!responds || !health.disk_count || !*health.id)
-        return refuse_absent(plan, volume->address, "Start that machine, and mount its disks");
+        return refuse_absent(plan, volume->address, remedy);
 
     if (is_in_doubt(job, plan, volume, health.disks[0].owner)) {
         output_error("%s was last used by another master than this machine's disks",

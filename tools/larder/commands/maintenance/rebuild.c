@@ -586,6 +586,8 @@ static int rebuild_all(void *arg, char *const *none UNUSED, int count)
     int result = st == ST_BAD_REQUEST ? EXIT_TROUBLE : EXIT_FAILED;
     if (!st) {
         rebuild_report(rebuild);
+        if (!is_complete(rebuild) || rebuild->fell_back)
+            say(NEW_INDEX_INCOMPLETE);
         result = output_flush() && is_complete(rebuild) ? EXIT_OK : EXIT_FAILED;
     } else if (st == ST_NO_MEMORY || st == ST_INTERNAL) {
         output_error("%s", status_text(st));
@@ -625,7 +627,7 @@ static const char summary[] =
     "With --join, rebuilds the index of one shard while the others keep running. The volumes,\n"
     "--replicas and --subvolumes then come from the store. See larder-services(7).\n\n"
     "The summary names the first 20 keys whose replicas differ or are corrupt, and the first 20\n"
-    "files that are not replicas. Without --db, it is in the store's log.\n"
+    "files that are not replicas. Without --db, it is also in the store's log.\n"
     "Exit status: 0 success; 1 the rebuild failed, or it finished but some files were unreadable,\n"
     "or objects or their metadata are lost; 2 usage error, including a volume that is missing\n"
     "from --volumes.\n\n"
