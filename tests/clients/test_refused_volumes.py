@@ -105,7 +105,7 @@ class Refused(JobsTest):
                        ssh store3 {START} & {START}; wait $!
                        for i in {{1..20}}; do await "echo $i | larder put later/$i"; done"""),
                    on("store1", f"""
-                       {START}; {read_advice("larder status")}
+                       {START}; {read_advice("larder status 2>&1")}
                        says 'never received.*unknown +/abandoned.*'{FAILOVER} answers y "$advice" | tee said
                        grep "use 'larder recover {ONE}'" said
                        says 'You may erase' larder recover --unknown abandoned {ONE}

@@ -19,6 +19,7 @@
 #include "tools/larder/server/disks/membership.h"
 #include "tools/larder/server/settings/report.h"
 #include "tools/larder/status/layouts.h"
+#include "tools/larder/status/leader.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -125,6 +126,24 @@ static void name_former_disks(const struct volume_list *volumes)
     membership_free(members);
 }
 
+/* Prints the tables, and then what this master cannot know about the volumes. */
+static void print_tables(const struct store_status *status, struct volume_list *volumes,
+                         const struct status_options *options)
+{
+    SCOPED_BUF refused = BUF_INIT;
+    leader_mark_refused(volumes, status, &refused);
+    if (isatty(STDOUT_FILENO))
+        layout_for_terminal(status, volumes, terminal_columns(), options->verbose);
+    else
+        layout_for_pipe(status, volumes);
+    if (!output_flush())
+        return;
+
+    if (refused.len)
+        output_error("the store's leader refuses these volumes:%s", buf_text(&refused));
+    name_former_disks(volumes);
+}
+
 /* Prints the two responses and returns the exit status. Without --json, the exit status shows
  * whether the store is healthy, so that scripts need not parse the table. With --json, it shows
  * only whether there is a valid document. */
@@ -145,12 +164,7 @@ static int print_status(const struct buf *master, const struct buf *volumes,
         say("{\"status\":%s,%s", buf_text(master), brace + 1);
         result = EXIT_OK;
     } else {
-        if (isatty(STDOUT_FILENO))
-            layout_for_terminal(&status, &list, terminal_columns(), options->verbose);
-        else
-            layout_for_pipe(&status, &list);
-        if (output_flush())
-            name_former_disks(&list);
+        print_tables(&status, &list, options);
         result = is_healthy(&status, &list) ? EXIT_OK : EXIT_FAILED;
     }
 

@@ -1,4 +1,4 @@
-/* Asks the leader for its status; see leader.h. */
+/* Asks the leader for its status and its volumes; see leader.h. */
 #include "tools/larder/status/leader.h"
 
 #include "common/base/buf.h"
@@ -6,20 +6,22 @@
 #include "common/format/network/url.h"
 #include "common/http/client/http_fetch.h"
 #include "common/protocol/routes.h"
+#include "common/protocol/volume_list.h"
 #include "tools/larder/api/report.h"
 
 enum { LEADER_MS = 1000 };
 
-bool leader_fetch_status(struct store_status *leader, const struct store_status *status)
+/* Returns the leader's response to a GET, or NULL. */
+static struct json *ask_leader(const struct store_status *status, const char *path)
 {
     const char *address = status->cluster.leader;
     struct http_fetcher *fetcher = *address ? http_fetcher_new() : NULL;
     if (!fetcher)
-        return false;
+        return NULL;
 
     SCOPED_BUF url = BUF_INIT;
     struct json *json = NULL;
-    url_begin(&url, address, ROUTE_STATUS "?part");
+    url_begin(&url, address, path);
     const struct http_call_spec spec = {.method = "GET",
                                         .url = buf_text(&url),
                                         .timeout_ms = LEADER_MS,
@@ -32,7 +34,33 @@ bool leader_fetch_status(struct store_status *leader, const struct store_status 
     }
 
     http_fetcher_free(fetcher);
-    return store_status_take(leader, json);
+    return json;
+}
+
+bool leader_fetch_status(struct store_status *leader, const struct store_status *status)
+{
+    return store_status_take(leader, ask_leader(status, ROUTE_STATUS "?part"));
+}
+
+void leader_mark_refused(struct volume_list *volumes, const struct store_status *status,
+                         struct buf *why)
+{
+    SCOPED_VOLUME_LIST judged = {0};
+    if (!status->has_cluster || status->cluster.role != CLUSTER_ROLE_FOLLOWER)
+        return;
+    if (!volume_list_read(&judged, ask_leader(status, ROUTE_VOLUMES)))
+        return;
+
+    for (size_t i = 0; i < volumes->count; i++) {
+        struct listed_volume *volume = &volumes->items[i];
+        const struct listed_volume *verdict = volume_list_by_name(&judged, volume->name);
+        if (!verdict || !verdict->stale || volume->now.state == VOLUME_FOREIGN)
+            continue;
+
+        volume->now.state = VOLUME_FOREIGN;
+        volume->now.state_text = "foreign";
+        buf_addf(why, "\n  %s: %s", volume->address, verdict->why);
+    }
 }
 
 void leader_describe_erasure(struct buf *out, const struct store_status *status)
