@@ -50,10 +50,17 @@ static void add_parts(const struct master *master, const struct import_claim *cl
         stored_headers_collect(lines, STORED_MULTIPART, text.data);
 }
 
+/* A policy with s3:*, such as "readwrite", satisfies s3_may_import(), and many applications have
+ * one. A claim therefore also needs the admin permission, as `larder import` itself does. */
+static bool may_claim(const struct s3 *s3)
+{
+    return !s3->post && s3_may_import(s3) && s3_may(s3, RIGHT_ADMIN, &s3->key);
+}
+
 bool s3_import_grant_claim(struct s3 *s3, uint64_t size, struct buf *lines)
 {
     struct import_claim claim;
-    if (s3->post || !s3_may_import(s3))
+    if (!may_claim(s3))
         return true;
     if (!import_claim_parse(&claim, s3_header(s3, IMPORT_HEADER), size)) {
         s3_refuse(s3, S3_InvalidArgument,

@@ -18,7 +18,8 @@ static inline bool s3_may_import(const struct s3 *s3)
 }
 
 /* Adds the time and the ETag that a PUT of `size` bytes claims to its stored headers. Either is
- * left out if it cannot be kept. Returns false if it has refused the request. */
+ * left out if it cannot be kept, or if the sender lacks the admin permission. Returns false if it
+ * has refused the request. */
 bool s3_import_grant_claim(struct s3 *s3, uint64_t size, struct buf *lines) MUST_CHECK;
 /* Tells an import the kept time in an object's stored headers, if there is one. */
 void s3_import_time_header(const struct s3 *s3, const char *lines);
