@@ -1,6 +1,8 @@
 """Imported objects keep their times and ETags. The source is a store whose own objects have kept times."""
 import hmac
+import itertools
 import json
+import subprocess
 import time
 
 from access import Secret
@@ -17,6 +19,7 @@ KEY = "/home/ann/old"
 EARLIER_DATE = "Wed, 01 Jan 2020 00:00:00 GMT"
 VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 NEW_TIMES = "the modification times of 1 object"
+RULES_OMITTED = "the lifecycle rules: larder's bucket already had objects"
 
 
 def rules(**actions):
@@ -142,6 +145,16 @@ class Times(TimesTest):
         for name in "put", "copy", "replaced", "parts", "form", "native", "native-copy":
             self.assert_new("/home/ann/" + name)
 
+    def test_a_policy_that_allows_everything_cannot_choose_a_time(self):
+        app = ("app", "the-secret-of-app")
+        command = [BIN + "/larder", "key", "add", app[0], "--policy", "readwrite", "--import-secret", "-"]
+        subprocess.run(command, input=app[1], env=self.environment(), text=True, capture_output=True,
+                       check=True, timeout=60 * SLOW)
+        self.ok(self.s3.put("/home"))
+
+        self.ok(endpoint_of(self.cluster.master, account=app).put(KEY, CONTENT, import_claim(OLD_MS, PARTS)))
+        self.assert_new(KEY)
+
     def post_form(self, name, more):
         conditions = [{"bucket": "home"}, {"key": name}, *({field: value} for field, value in more.items())]
         policy = b64(json.dumps({"expiration": "2100-01-01T00:00:00Z", "conditions": conditions}).encode())
@@ -167,6 +180,44 @@ class Expiry(TimesTest):
         self.run_import("--replace-settings", copied=1)
         self.assertEqual(text(self.s3.get("/home", lifecycle=""), "Rule/ID"), "archive")
         self.assert_kept()
+
+    def test_a_bucket_with_old_versions_of_its_own_does_not_get_the_rules(self):
+        self.give("/home", rules(tidy=noncurrent(NoncurrentDays=1)), lifecycle="")
+        self.ok(self.s3.put("/home"))
+        self.ok(self.s3.put("/home", VERSIONING, versioning=""))
+        self.ok(self.s3.put("/home/own", b"my own"))
+        self.expect(self.s3.delete("/home/own"), 204)
+
+        self.assertIn(RULES_OMITTED, self.run_import(copied=1))
+        self.expect(self.s3.get("/home", lifecycle=""), 404)
+
+    def test_the_rules_wait_for_a_complete_comparison(self):
+        self.run_import(copied=1)
+        self.give("/home", rules(tidy=days(90000)), lifecycle="")
+        self.ok(self.s3.put("/home/own", b"my own"))
+        listings = itertools.count(1)  # The survey and the copying precede the comparison.
+
+        def break_comparison(request, body):
+            is_comparison = "list-type=2" in request and next(listings) > 2
+            return b"?" * len(body) if is_comparison else body
+        self.assertIn(RULES_OMITTED, self.run_import(status=1, url=self.relay(break_comparison)))
+        self.expect(self.s3.get("/home", lifecycle=""), 404)
+
+        # A bucket that has only imported objects gets the rules, as after an interrupted import.
+        self.expect(self.s3.delete("/home/own"), 204)
+        self.run_import(unchanged=1)
+        self.assertEqual(text(self.s3.get("/home", lifecycle=""), "Rule/ID"), "tidy")
+
+    def test_a_deleted_object_that_both_stores_expire_is_no_difference(self):
+        self.give("/home", VERSIONING, versioning="")
+        self.run_import(copied=1)
+        self.expect(self.s3.delete(KEY), 204)  # This marker has no stamp, like any after a rebuild.
+        self.ok(self.s3.put("/home", rules(tidy=days(1000)), lifecycle=""))
+
+        # The source seems to have the same rule, which it has not applied yet.
+        self.give("/home", rules(tidy=days(9999)), lifecycle="")
+        url = self.relay(lambda _, body: body.replace(b"<Days>9999<", b"<Days>1000<"))
+        self.run_import(url=url, copied=0, kept=0, expired=1)
 
     def test_an_expiry_is_not_taken_for_a_deletion(self):
         self.give("/home", VERSIONING, versioning="")

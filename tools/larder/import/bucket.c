@@ -418,6 +418,39 @@ static uint64_t count_own_objects(const struct import *import)
     return import->counts[COUNT_KEPT] + import->counts[COUNT_ONLY_IN_LARDER];
 }
 
+/* Returns whether each key in larder's bucket is known to have only a current object. */
+static bool lacks_history(struct import_job *job)
+{
+    struct s3_listing listing = {
+        .remote = &job->larder, .bucket = job->bucket, .versions_prefix = ""};
+    bool is_current = true;
+    while (is_current && advance(job, &listing))
+        is_current = listing.entry.is_latest && !listing.entry.is_marker;
+
+    s3_listing_free(&listing);
+    return is_current && !listing.has_failed;
+}
+
+/* Compares the listings, and notes whether larder's bucket has data of its own. `own_objects` is
+ * the result of count_own_objects() before the bucket's import. */
+static void compare_contents(struct import_job *job, uint64_t own_objects)
+{
+    struct import *import = job->import;
+    uint64_t doubts = import->counts[COUNT_ERRORS] + import->counts[COUNT_DIFFERENT];
+
+    output_transient("comparing the listings");
+    if (!(import->is_dry_run && job->was_empty))
+        run_pass(job, compare_listings);
+    end_search(job);
+    job->has_only_imports = count_own_objects(import) == own_objects;
+
+    /* The source's lifecycle rules would also delete what the comparison has not seen. */
+    bool is_complete = import->counts[COUNT_ERRORS] + import->counts[COUNT_DIFFERENT] == doubts;
+    bool may_get_rules = !job->was_empty && !import->replaces_settings && !job->rules.larder;
+    job->has_nothing_to_lose =
+        may_get_rules && job->has_only_imports && is_complete && lacks_history(job);
+}
+
 static void copy_bucket(struct import_job *job, const char *bucket)
 {
     struct import *import = job->import;
@@ -448,12 +481,7 @@ static void copy_bucket(struct import_job *job, const char *bucket)
         run_pass(job, copy_hidden_objects);
     import->may_miss_objects |= import->drives && !drives_are_enough(import->drives);
 
-    output_transient("comparing the listings");
-    if (!(import->is_dry_run && job->was_empty))
-        run_pass(job, compare_listings);
-    end_search(job);
-
-    job->has_only_imports = count_own_objects(import) == own_objects;
+    compare_contents(job, own_objects);
     history_end(job);
     (void)import_settings(job, AFTER_OBJECTS);
     buf_addf(&import->buckets, "  /%s/%s\n", bucket, buf_text(&job->settings));

@@ -69,6 +69,7 @@ struct import_job {
     struct key_search *search; /* NULL unless MinIO itself is asked for its hidden keys. */
     bool was_empty;            /* larder's bucket had no object or version when its import began. */
     bool has_only_imports;     /* The final comparison has found no object of larder's own. */
+    bool has_nothing_to_lose;  /* It was complete too, and the bucket has no older version. */
     bool has_checked_permissions; /* For this bucket. */
     bool has_versions, has_locks; /* The source's bucket may have these. */
     struct left_behind left;

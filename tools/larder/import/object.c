@@ -55,8 +55,11 @@ static struct remote *relate(struct pair *pair)
     pair->relation = CHANGED_IN_LARDER;
     if (!original->exists) {
         pair->relation = NOT_AT_SOURCE;
+    } else if (copy->has_delete_marker && pair->expiry == EXPIRY_DUE) {
+        /* The marker's stamp is not consulted, because a rebuild of the index loses it. */
+        pair->relation = EXPIRED;
     } else if (copy->has_delete_marker && !strcmp(copy->stamp, IMPORT_STAMP_EXPIRED)) {
-        pair->relation = pair->expiry == EXPIRY_DUE ? EXPIRED : OUTDATED;
+        pair->relation = OUTDATED;
     } else if ((stamp_matches_original(copy, original) && !is_rewritten) ||
                (looks_same && !strcmp(original->etag, copy->etag))) {
         pair->relation = UP_TO_DATE;
@@ -358,10 +361,17 @@ static void stop_for_rule(struct import_job *job, const struct pair *pair)
     expiry_name_rule(&rule, pair->rule->id);
     key_encode(&key, pair->entry->key, strlen(pair->entry->key));
     job->import->counts[COUNT_ERRORS]++;
+
+    /* With --replace-settings, larder's rules remain only if the source's could not be read. */
+    const char *alternative =
+        job->import->replaces_settings
+            ? ", or use an access key that may read the source's rules"
+            : ". If the bucket has no objects of your own, you can instead add --replace-settings "
+              "to take the source's rules";
     output_error("the import has stopped, because larder's lifecycle rule %s would delete /%s/%s "
                  "earlier than the source would. Imported objects keep their age. Disable that "
-                 "rule, or add --replace-settings to take the source's rules instead",
-                 buf_text(&rule), job->bucket, buf_text(&key));
+                 "rule%s",
+                 buf_text(&rule), job->bucket, buf_text(&key), alternative);
 }
 
 static struct remote *try_copy(struct import_job *job, struct pair *pair)

@@ -287,7 +287,9 @@ static bool apply(struct import_job *job, const struct setting *setting, const s
     if (present->len && import_digest(present) == import_digest(wanted))
         return note(job, setting);
 
-    bool is_in_use = !job->was_empty && !job->has_only_imports;
+    bool deletes = setting->adapt == adapt_lifecycle;
+    bool is_harmless = deletes ? job->has_nothing_to_lose : job->has_only_imports;
+    bool is_in_use = !job->was_empty && !is_harmless;
     if (present->len && !replaces)
         import_omit(job, setting->title, "larder's setting differs; use --replace-settings");
     else if (setting->treatment == GUARDED && is_in_use && !replaces)
@@ -477,6 +479,9 @@ bool import_prepare_rules(struct import_job *job)
 
     if (!job->import->is_dry_run && !remote_send(&job->larder, &removal))
         return import_fail(job, "remove the earlier lifecycle rules of", "", &job->larder);
+    if (!job->import->is_dry_run && wanted.len)
+        say("/%s/ has no lifecycle rules until its objects are copied\n", job->bucket);
+
     lifecycle_free(rules->larder);
     rules->larder = NULL;
     return true;
