@@ -272,32 +272,41 @@ bool name_filter_matches_glob(const struct name_filter *filter, const char *path
 
 /* --- Hints --- */
 
-/* A unit of work is the comparison of two characters. A page of 1,000 names of 100 bytes may be
- * compared with a pattern of 24 characters. */
-enum { PAGE_WORK = 4000000, FOLD_WORK = 16, CLASS_WORK = 32 };
+/* A unit of work is the comparison of two characters, which takes about 10 ns. A page of 1,000
+ * names of 100 bytes may be compared with any plain text, or with a pattern of 8 characters. */
+enum { PAGE_WORK = 1000000, UNICODE_WORK = 6, BRACKET_WORK = 16 };
 
-/* Returns the most work that one byte of a name can cause. The pattern may be tried at each byte.
- * A bracket within a set is compared with the names of all classes, and a bracket that is never
- * closed makes the rest of the pattern such a set. */
-static uint64_t estimate_work(const uint32_t *pattern)
+/* Returns the most work that one byte of a name can cause. A pattern may be tried at each byte.
+ * Each bracket in it may be compared with the names of all classes, and each one that is never
+ * closed searches the rest of the pattern. */
+static uint64_t estimate_work(const struct name_filter *filter)
 {
-    uint64_t len = u32_strlen(pattern), inner_brackets = 0, open_brackets = 0;
-    while (*pattern) {
-        const uint32_t *element = pattern;
-        (void)take_element(&pattern, 0);
-        open_brackets += *element == '[' && pattern == element + 1;
-        for (const uint32_t *member = element + 1; member < pattern; member++)
-            inner_brackets += *member == '[';
-    }
+    uint64_t one_try = 0, open_brackets = 0;
+    if (!filter->is_pattern && !filter->has_slash)
+        return 2;
 
-    uint64_t one_try = len + CLASS_WORK * (inner_brackets + open_brackets);
-    return FOLD_WORK + one_try * (1 + open_brackets);
+    for (const uint32_t *at = filter->text; *at; at++)
+        one_try += *at == '[' ? BRACKET_WORK : 1;
+
+    for (const uint32_t *at = filter->text; *at;) {
+        const uint32_t *element = at;
+        (void)take_element(&at, 0);
+        open_brackets += *element == '[' && at == element + 1;
+    }
+    return 2 + one_try * (1 + open_brackets);
+}
+
+static bool is_ascii(const char *text)
+{
+    while (*text && (uint8_t)*text < 0x80)
+        text++;
+    return !*text;
 }
 
 void name_hint_init(struct name_hint *hint, const char *text)
 {
     name_filter_init(&hint->filter, strlen(text) <= NAME_HINT_MAX ? text : "");
-    hint->work_per_byte = estimate_work(hint->filter.text);
+    hint->work_per_byte = estimate_work(&hint->filter);
     hint->work_left = PAGE_WORK;
 }
 
@@ -307,7 +316,7 @@ bool name_hint_admit(struct name_hint *hint, const char *name)
         return true;
 
     size_t len = strlen(name);
-    uint64_t work = len * hint->work_per_byte;
+    uint64_t work = len * (hint->work_per_byte + (is_ascii(name) ? 0 : UNICODE_WORK));
     if (len > KEY_CAPACITY || work > hint->work_left)
         return true;
 

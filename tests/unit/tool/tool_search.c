@@ -86,7 +86,7 @@ START_TEST(a_costly_hint_filters_only_a_part_of_a_page)
         size_t text_len, key_len;
         unsigned least, most; /* These limit how many of 1,000 names are left out. */
     } rows[] = {
-        {"an ordinary search", 'a', 'z', 20, 100, 1000, 1000},
+        {"an ordinary pattern", 'a', 'z', 8, 100, 1000, 1000},
         {"a long pattern and long keys", 'a', 'z', NAME_HINT_MAX, 1000, 1, 20},
         {"open brackets", '[', 'z', 100, 1000, 0, 0},
         {"a closed set of brackets", '[', ']', NAME_HINT_MAX, 1000, 0, 0},
@@ -103,6 +103,30 @@ START_TEST(a_costly_hint_filters_only_a_part_of_a_page)
         struct name_hint hint;
         unsigned left_out = 0;
         name_hint_init(&hint, text);
+        for (unsigned i = 0; i < 1000; i++)
+            left_out += !name_hint_admit(&hint, key);
+
+        ck_row(row->least <= left_out && left_out <= row->most);
+    }
+}
+END_TEST
+
+START_TEST(a_hint_is_charged_for_its_kind_of_text)
+{
+    static const struct row {
+        const char *name, *text;
+        unsigned least, most; /* These limit how many of 1,000 names are left out. */
+    } rows[] = {
+        {"a long plain text", "the quarterly report of the northern branch", 1000, 1000},
+        {"brackets in a closed set", "*[[[[[[[[[[[[[[[[[[[[]", 1, 40},
+    };
+    char key[101] = "";
+    memset(key, 'a', sizeof key - 1);
+
+    FOR_EACH (row, rows) {
+        struct name_hint hint;
+        unsigned left_out = 0;
+        name_hint_init(&hint, row->text);
         for (unsigned i = 0; i < 1000; i++)
             left_out += !name_hint_admit(&hint, key);
 
@@ -217,6 +241,7 @@ int main(void)
                                   a_ranking_keeps_the_first_items,
                                   a_hint_keeps_the_matches_of_a_name_and_of_a_glob,
                                   a_costly_hint_filters_only_a_part_of_a_page,
+                                  a_hint_is_charged_for_its_kind_of_text,
                                   NULL};
     Suite *suite = suite_create("search");
     suite_case(suite, "search", tests);
