@@ -148,12 +148,14 @@ static bool read_expiration(struct lifecycle_rule *rule, const struct xml *actio
     const char *date = xml_text(action, "Date");
     const char *markers = xml_text(action, "ExpiredObjectDeleteMarker");
     rule->date_ms = LIFECYCLE_NEVER;
+    if (xml_child(action, "ExpiredObjectAllVersions"))
+        return refuse(error, "MalformedXML",
+                      "MinIO's <ExpiredObjectAllVersions> is not implemented");
     if (action && (!xml_has_shape(action, "Days? Date? ExpiredObjectDeleteMarker?") ||
                    !action->first || action->first->next))
         return refuse(error, "MalformedXML",
                       "<Expiration> must contain exactly one of <Days>, <Date> and "
-                      "<ExpiredObjectDeleteMarker>. Other elements, such as MinIO's "
-                      "<ExpiredObjectAllVersions>, are not implemented");
+                      "<ExpiredObjectDeleteMarker>, and nothing else");
 
     if (date && !iso_time_parse(date, &rule->date_ms))
         return refuse(error, "MalformedXML", "<Date> must have the form 2030-01-31T00:00:00Z");

@@ -5,13 +5,13 @@ import json
 import subprocess
 import time
 
-from access import Secret
+from access import Secret, file_with
 from harness import BIN, SLOW, build_release, curl, fetch, from_release, poll, start_together
 from importing import LOCK, WITH_LOCK, ImportTest
 from kinds import OLD_DATE, OLD_ISO, OLD_MS, import_claim
 from lifecycles import days, noncurrent
 from s3 import b64, endpoint_of, etag, joined_etag, text, texts, with_endpoint
-from s3_stores import ANN, ROOT, basic, credentials
+from s3_stores import ANN, ROOT, basic
 
 PARTS = [b"first part", b"end"]
 CONTENT = b"".join(PARTS)
@@ -40,7 +40,9 @@ class TimesTest(ImportTest):
 
     def start_larder(self):
         secret = Secret().options
-        self.cluster = self.store(*credentials(self), *secret, account=ROOT, volumes=1, volume_options=secret)
+        accounts = file_with("%s %s keys\n%s %s read,write /home/ann/\n" % (*ROOT, *ANN))
+        self.cluster = self.store("--credentials", accounts, *secret, account=ROOT, volumes=1,
+                                  volume_options=secret)
         self.master_url = self.cluster.url
 
     def native(self, method, path, body=None, headers=None, account=ROOT):
@@ -177,7 +179,8 @@ class Expiry(TimesTest):
         self.expect(self.s3.head(KEY), 404)
 
         self.give("/home", rules(archive=days(90000)), lifecycle="")
-        self.run_import("--replace-settings", copied=1)
+        output = self.run_import("--replace-settings", copied=1)
+        self.assertIn("removed the lifecycle rules of /home/", output)
         self.assertEqual(text(self.s3.get("/home", lifecycle=""), "Rule/ID"), "archive")
         self.assert_kept()
 

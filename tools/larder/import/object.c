@@ -19,7 +19,7 @@
 #include "tools/larder/import/settings.h"
 #include "tools/larder/import/transfer.h"
 
-enum { RACES_MAX = 3, CONDITIONS_SIZE = ETAG_SIZE + 192 };
+enum { RACES_MAX = 3, CONDITIONS_SIZE = ETAG_SIZE + 192, CLOCK_SKEW_MS = 15 * 60 * 1000 };
 
 enum relation {
     NOT_AT_SOURCE,
@@ -269,6 +269,9 @@ static struct remote *store(struct import_job *job, const struct pair *pair)
         if (failed)
             return failed;
     }
+
+    if (pair->original.modified_ms > loop_wall_ms() + CLOCK_SKEW_MS)
+        import_print(job, "new time for", pair->entry->key, ": the source's is in the future");
 
     counts[COUNT_COPIED]++;
     counts[COUNT_BYTES] += pair->original.size;

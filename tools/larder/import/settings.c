@@ -340,6 +340,8 @@ static bool withdraw(struct import_job *job, const struct setting *setting)
         say("would remove %s of /%s/\n", setting->title, job->bucket);
     else if (!remote_send(&job->larder, &request))
         return import_fail(job, "remove a setting of", "", &job->larder);
+    else
+        say("removed %s of /%s/\n", setting->title, job->bucket);
     return true;
 }
 
@@ -479,8 +481,9 @@ bool import_prepare_rules(struct import_job *job)
 
     if (!job->import->is_dry_run && !remote_send(&job->larder, &removal))
         return import_fail(job, "remove the earlier lifecycle rules of", "", &job->larder);
-    if (!job->import->is_dry_run && wanted.len)
-        say("/%s/ has no lifecycle rules until its objects are copied\n", job->bucket);
+    if (!job->import->is_dry_run)
+        say("removed the lifecycle rules of /%s/%s\n", job->bucket,
+            wanted.len ? "; it gets the source's after its objects" : "");
 
     lifecycle_free(rules->larder);
     rules->larder = NULL;
