@@ -32,7 +32,7 @@ class OneMachine(JobsTest):
             truncate -s 1 $(find {HOME}/volume -type f -name "$(printf /corru | base64)*")
 
             expect 1 'need attention.*/corrupt.*could not recover everything' larder rebuild
-            grep 'could not recover everything' <(journalctl -u larder-server)
+            grep 'could not recover everything' $TOP/clone/store1-larder-server.log
             intact"""))
 
     def test_root_restores_a_private_backup(self):
