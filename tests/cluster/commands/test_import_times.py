@@ -194,6 +194,20 @@ class Expiry(TimesTest):
         self.assertIn(RULES_OMITTED, self.run_import(copied=1))
         self.expect(self.s3.get("/home", lifecycle=""), 404)
 
+    def test_an_expiry_must_leave_the_old_version_that_the_source_would_keep(self):
+        self.give("/home", VERSIONING, versioning="")
+        self.give("/home", rules(tidy=days(90000)), lifecycle="")
+        self.ok(self.s3.put("/home"))
+        self.ok(self.s3.put("/home", VERSIONING.replace(b"Enabled", b"Suspended"), versioning=""))
+
+        output = self.run_import(status=1, copied=0)
+        self.assertIn("Run 'larder bucket home --versioning on'", output)
+        self.expect(self.s3.get("/home", lifecycle=""), 404)
+
+        self.ok(self.s3.put("/home", VERSIONING, versioning=""))
+        self.run_import(copied=1)
+        self.ok(self.s3.get("/home", lifecycle=""))
+
     def test_the_rules_wait_for_a_complete_comparison(self):
         self.run_import(copied=1)
         self.give("/home", rules(tidy=days(90000)), lifecycle="")

@@ -456,12 +456,13 @@ static void copy_bucket(struct import_job *job, const char *bucket)
     struct import *import = job->import;
     uint64_t bytes = 0, own_objects = count_own_objects(import);
     job->bucket = bucket;
-    job->has_only_imports = job->has_checked_permissions = false;
+    job->has_only_imports = job->has_checked_permissions = job->lacks_versioning = false;
     buf_clear(&job->settings);
     history_begin(job);
 
     if (!survey(job, &bytes) || !import_replace_denying_policy(job) || !prepare_bucket(job) ||
-        !import_prepare_rules(job) || !import_settings(job, BEFORE_OBJECTS))
+        !import_prepare_rules(job) || !import_settings(job, BEFORE_OBJECTS) ||
+        !import_check_versioning(job))
         return;
 
     if (job->source.endpoint.is_minio && !import->drives) {

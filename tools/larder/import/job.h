@@ -66,6 +66,7 @@ struct import_job {
     struct import *import;
     struct remote source, larder;
     const char *bucket;
+    bool lacks_versioning;     /* It is enabled at the source, but stays suspended in larder. */
     struct key_search *search; /* NULL unless MinIO itself is asked for its hidden keys. */
     bool was_empty;            /* larder's bucket had no object or version when its import began. */
     bool has_only_imports;     /* The final comparison has found no object of larder's own. */

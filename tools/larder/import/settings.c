@@ -287,6 +287,10 @@ static bool apply(struct import_job *job, const struct setting *setting, const s
     if (present->len && import_digest(present) == import_digest(wanted))
         return note(job, setting);
 
+    /* Versioning that has never been enabled is simply copied, so larder's must be suspended. */
+    if (setting->adapt == adapt_versioning && present->len && !replaces)
+        job->lacks_versioning = strstr(buf_text(wanted), "Enabled") != NULL;
+
     bool deletes = setting->adapt == adapt_lifecycle;
     bool is_harmless = deletes ? job->has_nothing_to_lose : job->has_only_imports;
     bool is_in_use = !job->was_empty && !is_harmless;
@@ -488,6 +492,41 @@ bool import_prepare_rules(struct import_job *job)
     lifecycle_free(rules->larder);
     rules->larder = NULL;
     return true;
+}
+
+/* Appends the store's lifecycle rules that larder accepts. */
+static bool fetch_rule_text(struct import_job *job, struct remote *remote, struct buf *text)
+{
+    struct lifecycle *rules = NULL;
+    bool is_read = fetch_rules(job, remote, text, &rules);
+    lifecycle_free(rules);
+    return is_read || import_fail(job, "read the lifecycle rules of", "", remote);
+}
+
+static bool expires_current_objects(const struct buf *rules)
+{
+    return strstr(buf_text(rules), "<Days>") || strstr(buf_text(rules), "<Date>");
+}
+
+bool import_check_versioning(struct import_job *job)
+{
+    SCOPED_BUF wanted = BUF_INIT, present = BUF_INIT;
+    if (!job->lacks_versioning)
+        return true;
+
+    if (!fetch_rule_text(job, &job->source, &wanted) ||
+        !fetch_rule_text(job, &job->larder, &present))
+        return false;
+    if (!expires_current_objects(&wanted) && !expires_current_objects(&present))
+        return true;
+
+    job->import->counts[COUNT_ERRORS]++;
+    output_error(
+        "could not import /%s/: its versioning is suspended in larder, so a lifecycle rule "
+        "would destroy objects that the source keeps as old versions. Run 'larder bucket "
+        "%s --versioning on', and import it again",
+        job->bucket, job->bucket);
+    return false;
 }
 
 bool import_settings(struct import_job *job, enum import_phase phase)

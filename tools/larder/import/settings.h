@@ -22,6 +22,9 @@ bool import_replace_denying_policy(struct import_job *job);
 /* Fills in job->rules. With --replace-settings, it first removes larder's lifecycle rules if the
  * source's will replace them after the objects. Returns false after an error. */
 bool import_prepare_rules(struct import_job *job);
+/* Checks that no expiry will destroy an object that the source would keep as an old version. Call
+ * it after the settings that precede the objects. Returns false after an error. */
+bool import_check_versioning(struct import_job *job);
 /* With --replace-settings, removes larder's quota if the source's can replace it after the objects.
  * Returns whether it has done so. */
 bool import_lift_quota(struct import_job *job);
