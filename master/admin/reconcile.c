@@ -12,8 +12,8 @@
  * - ?end clears the mark. If this master is a shard, it first drops the entries of other shards'
  *   keys, in batches, and responds with 202 if the request must be repeated.
  * - ?renew and ?leave extend and release the lease that is described below.
- * - ?verified=VOLUME clears the volume's fact `unverified`. It needs no restored index and no
- * lease.
+ * - ?verified=VOLUME clears the volume's fact `unverified`. It needs neither a restored index nor
+ *   the lease.
  *
  * Client writes that started before ?begin may still be in progress afterwards. They have finished
  * when `queues.locked_keys` and `queues.commits` in the status are both 0. A body gets 204, 400 or

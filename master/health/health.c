@@ -221,10 +221,11 @@ static void check_shard(struct master *master, const struct shard_view *view, st
     "'larder verify --repair' to reconcile the index with the volumes"
 
 #define TAKEOVER_ADVICE                                                                            \
-    "A takeover is unfinished. If all machines can be started, start them, and run 'larder "       \
-    "verify "                                                                                      \
-    "--repair'. Otherwise, run 'larder take-over' on this master's machine; see "                  \
+    "A takeover is unfinished. If all machines can be started, start them, and run "               \
+    "'larder verify --repair'. Otherwise, run 'larder take-over' on this master's machine; see "   \
     "larder-failover(7)"
+#define SKIPPING_ADVICE                                                                            \
+    RESTORED_ADVICE ". If machines are lost for good, add '--without MACHINE,...'"
 
 static void check_restored(struct master *master, struct health *health)
 {
@@ -233,9 +234,7 @@ static void check_restored(struct master *master, struct health *health)
 
     const char *advice = RESTORED_ADVICE;
     if (index_is_takeover(master->index))
-        advice = health_has_roster() ? TAKEOVER_ADVICE
-                                     : RESTORED_ADVICE
-                     ". If machines are lost for good, add '--without MACHINE,...'";
+        advice = health_has_roster() ? TAKEOVER_ADVICE : SKIPPING_ADVICE;
 
     if (shards_are_unknown(master->shards))
         health_add(health, HEALTH_ALL, SHARDS_UNKNOWN_ADVICE, SHARDS_UNKNOWN);

@@ -269,9 +269,8 @@ static void tell_machine_down(struct story_item *item, const struct writer *writ
     /* Give other advice for a restored index, because no machine can be replaced until that index
      * has been reconciled. */
     if (writer->outage.status->takeover && writer->supervised)
-        buf_adds(
-            &item->advice,
-            ", or run 'larder take-over' on the master's machine to continue without those disks");
+        buf_adds(&item->advice, ", or run 'larder take-over' on the master's machine to continue "
+                                "without those disks");
     else if (writer->outage.status->restored)
         buf_adds(&item->advice, ", or run 'larder verify --repair --without MACHINE,...' to "
                                 "continue without those disks");

@@ -55,10 +55,9 @@ static void say_state(const struct machine *machine, const struct store_status *
 
     if (!disks_up) {
         say("larder is running, but the master does not use all disks of this machine. If it "
-            "refuses "
-            "a disk, this log says why, and what to do. If 'larder status' lists the disks as "
-            "down, check that "
-            "the master can reach their ports at %s, or choose another address with --advertise.\n",
+            "refuses a disk, this log says why, and what to do. If 'larder status' lists the disks "
+            "as down, check that the master can reach their ports at %s, or choose another address "
+            "with --advertise.\n",
             members->host);
         return;
     }

@@ -35,7 +35,6 @@
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
-#include "tools/larder/terminal/question.h"
 
 #define AWAITED  "Unfinished: larder take-over needs the disks of " /* A host follows. */
 #define LOG_PATH SERVICE_STATE_DIR "/take-over.log"
@@ -170,9 +169,10 @@ static bool check(const struct job *job)
                      witness->host);
         return false;
     case SURVIVORS_NEED_START:
+        /* Stopping the witness would make its disks look lost, although they may be newer. */
         output_error("no takeover should be needed, because this machine and %s can have a quorum. "
-                     "Run 'systemctl start " SERVICE_UNIT "'. If that fails, stop the service on "
-                     "%s, and run this command again",
+                     "Run 'systemctl start " SERVICE_UNIT "'. If that fails, and the log has no "
+                     "remedy, take over on %s instead",
                      witness->host, witness->host);
         return false;
     case SURVIVORS_NEED_TAKEOVER:
@@ -225,7 +225,7 @@ static void announce(const struct job *job)
 {
     const struct survivors *survivors = survivors_of(job);
     if (is_sole_master(job))
-        say("This machine has the store's only master, but its index is not reconciled yet.\n");
+        say("This machine has the store's only master, but the takeover is unfinished.\n");
     else
         say("The service will restart, and this machine will have the store's only master.\n");
 
@@ -235,15 +235,6 @@ static void announce(const struct job *job)
         if (must_stop(&survivors->machines[i]))
             say("You will have to stop the service on %s, and then start it again.\n",
                 survivors->machines[i].host);
-}
-
-/* Silence may be a partition, so a script must decide in advance. */
-static bool confirm(const struct job *job)
-{
-    if (job->options.yes || question_ask_tty("Take over?"))
-        return true;
-    output_error("nothing was changed. To take over without a question, add --yes");
-    return false;
 }
 
 /* --- 2. and 3. Taking over --- */
@@ -451,15 +442,32 @@ static bool finish(struct job *job)
 /* Ends the job with --all-disks while machines are down. They need the new master to find it. */
 static bool leave_read_only(struct job *job)
 {
-    say("This machine has the store's only master. The store is read-only until you have started "
-        "the\nother machines, and have run 'larder verify --repair'. See larder-failover(7), "
-        "'Recover when\nseveral addresses have changed'.\n");
+    say("This machine has the store's only master. The store is read-only until you have started\n"
+        "the other machines, and have run 'larder verify --repair'.\n"
+        "See larder-failover(7), 'Recover when several addresses have changed'.\n");
     return forget_awaited(job);
 }
 
 /* --- The job --- */
 
-/* Ends the job on a sole master whose index needs no reconciliation. */
+/* Returns whether an earlier takeover has skipped volumes. */
+static bool has_skipped(const struct job *job)
+{
+    const struct volume_list *volumes = &survivors_of(job)->own.volumes;
+    for (size_t i = 0; i < volumes->count; i++)
+        if (volumes->items[i].unverified)
+            return true;
+    return false;
+}
+
+/* A takeover by hand can leave a reconciled index, but too few disks for a write. */
+static bool has_steps_left(const struct job *job)
+{
+    return !is_sole_master(job) || survivors_of(job)->own.status.restored ||
+           (has_skipped(job) && find_lowered_minimum(job));
+}
+
+/* Ends the job on a sole master that needs no change. */
 static bool finish_again(struct job *job)
 {
     say("This machine already has the store's only master.\n");
@@ -467,11 +475,15 @@ static bool finish_again(struct job *job)
         return true;
 
     /* The run that has skipped volumes may have been killed before its verdict. */
-    const struct volume_list *volumes = &survivors_of(job)->own.volumes;
-    for (size_t i = 0; i < volumes->count; i++)
-        if (volumes->items[i].unverified)
-            return finish(job);
-    return forget_awaited(job);
+    if (has_skipped(job))
+        return finish(job);
+    if (!forget_awaited(job))
+        return false;
+
+    bool is_ready = survivors_of(job)->own.status.ready;
+    if (!is_ready)
+        output_error("the store refuses requests, but a takeover cannot help. See 'larder status'");
+    return is_ready;
 }
 
 /* Finds the survivors. A sole master must run for that, because its index shows what is left. */
@@ -506,8 +518,7 @@ static bool take_over(struct job *job)
     if (!examine(job))
         return false;
 
-    const struct survivors *survivors = survivors_of(job);
-    if (is_sole_master(job) && !survivors->own.status.restored)
+    if (!has_steps_left(job))
         return finish_again(job);
     if (!secrets_check_same_everywhere(job) || !check(job))
         return false;
@@ -515,14 +526,14 @@ static bool take_over(struct job *job)
     announce(job);
     if (job_end_if_dry_run(job))
         return true;
-    if (!confirm(job))
+    if (!job_confirm(job)) /* Silence may be a partition, so a script must pass --yes. */
         return false;
 
     if (!is_sole_master(job) && !stop_others(job))
         return false;
     if (!become_sole_master(job))
         return false;
-    if (needs_all_disks(job) && survivors->missing.count)
+    if (needs_all_disks(job) && survivors_of(job)->missing.count)
         return leave_read_only(job);
     return reconcile(job) && finish(job);
 }

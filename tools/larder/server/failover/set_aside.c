@@ -10,8 +10,9 @@
 
 #include "common/base/buf.h"
 #include "tools/larder/server/disks/directories.h"
+#include "tools/larder/server/failover/returning.h"
 
-#define PATTERN "volume.old-*"
+#define PATTERN SET_ASIDE_PREFIX "*"
 
 enum { PATTERNS_MAX = 300 }; /* The status has space for this many bytes in its advice. */
 

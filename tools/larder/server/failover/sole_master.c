@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base/text.h"
@@ -239,8 +240,11 @@ bool sole_master_lower_minimum(const struct disk *home, unsigned minimum)
         return false;
     }
 
+    /* Root writes the file, and the service must read it, whatever root's umask is. */
     buf_addf(&text, "%u\n", minimum);
+    mode_t mask = umask(022);
     bool ok = files_write(&opened, MINIMUM_FILE, &text, FILE_PUBLIC);
+    (void)umask(mask);
     (void)close(opened.fd);
     return ok;
 }
