@@ -65,6 +65,7 @@ class TakeOver(JobsTest):
     def test_a_killed_takeover_is_finished_by_the_next(self):
         self.check(self.store(disks=1), on("store1", f"""
             ssh store2 {STOP}; ssh store3 {STOP}
+            umask 077
             for point in 'before stop' 'after stop' 'before start' 'after start'; do
                 killed "$point" larder take-over --yes
             done
@@ -74,10 +75,35 @@ class TakeOver(JobsTest):
             says 'already has.*'{DONE} larder take-over
             intact; {WRITE}"""))
 
+    def test_a_takeover_by_hand_is_finished(self):
+        self.check(self.store(disks=1), on("store1", f"""
+            ssh store3 {STOP}; {STOP}
+            refuses 'systemctl start.*take over on store2 instead' larder take-over --yes
+
+            ssh store2 {STOP}
+            runuser -u larder -- larder server --setup-only --sole-master --config {CONF}
+            {START}
+            await larder verify --repair --without store2,store3 --scratch /mnt/disk1/larder
+            status_says 'a write needs 2'
+
+            says 'need only 1'.*{DONE} larder take-over --yes
+            intact; {WRITE}"""))
+
+    def test_a_store_without_failover_is_not_called_well(self):
+        self.check(self.store(disks=1), on("store1", f"""
+            larder config set --yes failover off
+            says 'already has' larder take-over
+
+            ssh store2 {STOP}; ssh store3 {STOP}
+            status_says 'a write needs 2'
+            expect 1 'takeover cannot help' larder take-over --yes"""))
+
     def test_the_writes_of_the_other_side_of_a_partition_can_be_recovered(self):
-        self.check(self.store(disks=1), on("store1", "cut_off 2 3"),
+        """The large objects are erasure-coded, so they too need the files that were set aside."""
+        use_code = f"larder config set --yes erasure 2+1; {AWAIT_FAILOVER}; await larder rebalance"
+        self.check(self.store(disks=1), on("store1", use_code + "; cut_off 2 3"),
                    on("store2", "await 'echo apart | larder put apart'"), on("store1", f"""
-            says 'cut.off' larder take-over --yes
+            says 'cut.off.*too few fragments' larder take-over --yes
             {WRITE}
             heal 2 3
             status_says 'store2 has set old files aside'
