@@ -23,8 +23,11 @@ class Takeover(MachinesTest):
         self.survivor, *self.lost = self.machines
 
     def take_over(self):
+        self.survivor.stop()
+        self.take_over_while_stopped()
+
+    def take_over_while_stopped(self):
         survivor = self.survivor
-        survivor.stop()
         (survivor / "a/min-replicas").write_text("1\n")
         survivor.run("a", "--setup-only", "--sole-master")
         survivor.start("a")
@@ -73,6 +76,49 @@ class Takeover(MachinesTest):
             self.assertIn("Run 'larder verify --repair'", problems(self.survivor))
         self.survivor.larder("verify", "--repair")
         self.assertNotIn("verify --repair", problems(self.survivor))
+
+    def test_the_advice_works_while_one_machine_is_still_down(self):
+        returning, absent = self.lost
+        for machine in self.lost:
+            machine.stop()
+        self.take_over()
+        self.change_objects()
+
+        returning.start("a")
+        advice = f"verify --repair --without {absent.host}:3001"
+        returning.until("the status asks for a check", lambda: advice in problems(self.survivor))
+        returning.larder(*advice.split(), status=None)  # The later objects lack their third replica.
+        self.assertNotIn("verify --repair", problems(self.survivor))
+        self.assert_serves(self.survivor)
+
+        absent.start("a")
+        self.assert_reunited()
+
+        follower = self.choose(False)
+        self.assertIn("Run 'larder verify --repair'", problems(follower))
+        follower.larder("verify", "--repair")
+        follower.until("the request ends", lambda: "verify --repair" not in problems(follower))
+
+    def test_the_later_of_two_takeovers_keeps_the_files_of_the_earlier(self):
+        earlier, later, absent = self.machines
+        for machine in self.lost:
+            machine.stop()
+
+        with self.cut_off(earlier):
+            common = dict(self.stored)
+            self.take_over()
+            self.soon(lambda: earlier.request("PUT", "/apart", b"apart"), 201)
+
+            self.survivor, self.lost, self.stored = later, [earlier, absent], common
+            self.take_over_while_stopped()
+            self.change_objects()
+
+        absent.start("a")
+        earlier.await_output("was used apart from the store")
+        self.assert_reunited()
+
+        kept = (earlier / "a").glob("volume.old-*" + file_path("/apart") + "*")
+        self.assertIn(b"apart", [file.read_bytes() for file in kept])
 
     def test_both_sides_of_a_partition_accept_writes(self):
         other = self.lost[0]
