@@ -546,8 +546,21 @@ bool job_await_repair(struct job *job)
     return false;
 }
 
+/* Gives a member of etcd that has just started some time to find the others. */
+static void await_quorum(struct job *job)
+{
+    uint64_t until_ms = loop_now_ms() + PAUSE_MS;
+    while (problems_find(&job->store.status.problems, PROBLEM_CODE_NO_QUORUM) &&
+           loop_now_ms() < until_ms) {
+        interrupt_sleep(POLL_MS);
+        job_refresh_store(job);
+    }
+}
+
 void job_await_availability(struct job *job)
 {
+    await_quorum(job);
+
     const struct status_availability *availability = &job->store.status.availability;
     if (availability->is_cluster && !availability->ready && !has_absent_volume(job)) {
         (void)run_repair(job);
