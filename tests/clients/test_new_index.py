@@ -21,7 +21,7 @@ class OneMachine(JobsTest):
             refuses 'add --yes' $advice
             refuses 'nothing was changed' answers n "$advice"
 
-            says 'withholds deletions.*'{SERVING} answers y "$advice"
+            says 'withholds deletions.*larder offsite status.*'{SERVING} answers y "$advice"
             grep -qx corrupt {HOME}/index.old-*/CURRENT
             {VERIFY}; run_night --no-deletion"""))
 

@@ -211,6 +211,14 @@ class Status(CopyTest):
         service.wait("the store warns", lambda: "attempt failed" in self.store.larder("status"))
         self.assertRegex(self.status(exit_status=1), "deletions_withheld.*--allow-deletions 1")
 
+        # The errors of an outage disappear when it ends, and the advice stays.
+        outage, outcome = "check the history of SOURCE", next(self.host.home.rglob("offsite.outcome"))
+        self.store.stop()
+        service.wait("the outage is recorded", lambda: outage in outcome.read_text())
+        self.store.start("a", env=ROOT_KEY)
+        service.wait("the outage is forgotten", lambda: outage not in outcome.read_text())
+        service.wait("the advice is back", lambda: "--allow-deletions 1" in outcome.read_text())
+
         self.fill(self.store, {"/photos/2": self.stored["/photos/2"]})
         service.wait("the warning ends", lambda: "attempt failed" not in self.store.larder("status"))
         service.stop()

@@ -70,7 +70,8 @@ class Deletions(ServerTest):
         host.larder("offsite", "restore", "photos/0", "--from", self.target, "--yes")
         host.larder("offsite", "setup", self.target, "--take-over", "--nightly", exit_status=1)
         host.larder("offsite", "restore", "photos/1")
-        self.assertIn("deletions_withheld objects=1", host.larder("offsite", "run", "--once", exit_status=1))
+        self.assertRegex(host.larder("offsite", "run", "--once", exit_status=1),
+                         "deletions_withheld objects=1.*restore PATH'. Without PATH, deleted objects return")
         self.assertEqual(self.copied(), ["0", "1", "2"])
 
         host.larder("offsite", "restore")

@@ -120,6 +120,7 @@ struct follower {
     uint64_t daily_ms;         /* When the daily comparison is due, or 0 before the first one. */
     unsigned retry_ms;         /* The last pause after a failed comparison, or 0 after a success. */
     struct timespec unstamped; /* The time of the last news, or zero if the stamp has it. */
+    bool is_source_failing;    /* The last check of its history has failed. */
     bool has_encrypted; /* The last comparison saw encrypted objects, so batches check labels. */
 };
 
@@ -261,6 +262,16 @@ static void spend_options(struct follower *follower)
     history_spend(&follower->history);
 }
 
+/* Ends the pause that the source's failure has caused. Until a comparison has accepted a restored
+ * source, every overwrite or deletion by a client would be withheld. */
+static void resume(struct follower *follower)
+{
+    follower->retry_ms = 0;
+    follower->rest_until_ms = 0;
+    if (follower->job)
+        follower->job->forget_errors();
+}
+
 /* Checks the history before a decision that depends on it, and returns false if that is impossible
  * at present. Another store can accept the watch's position as one of its own, so a new reason for
  * doubt counts as a gap, both now and when the watch resumes. */
@@ -274,6 +285,10 @@ static bool update_history(struct follower *follower)
         follower->needs_comparison = true;
         expect_gap(follower);
     }
+
+    if (is_checked && follower->is_source_failing && follower->needs_comparison)
+        resume(follower);
+    follower->is_source_failing = !is_checked;
     return is_checked;
 }
 
@@ -609,8 +624,9 @@ static bool add_missing(struct follower *follower, struct extras *extras)
         log_event(
             LOG_ERROR, "follow",
             "event=deletions_withheld objects=%zu why=\"only TARGET has these objects, and %s. "
-            "To bring them back, run 'larder offsite restore'; "
-            "see larder-offsite(7), 'Withheld deletions'. To delete them, and to overwrite all "
+            "Either the store has lost them, or clients have deleted them. To bring back a lost "
+            "object, run 'larder offsite restore PATH'. Without PATH, deleted objects return too; "
+            "see larder-offsite(7), 'Withheld deletions'. To delete them all, and to overwrite all "
             "that differ, run %s once with --allow-deletions %zu or more\"",
             count, doubt, command_name(follower), advised_count(follower, count));
     extras_log_unseen(extras, &follower->prefix, "only_in_target");
@@ -621,11 +637,13 @@ static bool add_missing(struct follower *follower, struct extras *extras)
     if (!is_same && !interrupt_seen())
         extras_log_differing(extras, &follower->remotes, &follower->prefix, "differs");
     if (!is_same && !count && !interrupt_seen())
-        log_event(LOG_ERROR, "follow",
-                  "event=overwrites_withheld why=\"%s. The objects logged as 'differs' may be "
-                  "newer in TARGET. To bring them back, see larder-offsite(7), 'Withheld "
-                  "deletions'. To overwrite them all, run %s once with --allow-deletions %zu\"",
-                  doubt, command_name(follower), advised_count(follower, 1));
+        log_event(
+            LOG_ERROR, "follow",
+            "event=overwrites_withheld why=\"%s. Either clients have overwritten the objects "
+            "logged as 'differs', or they are newer in TARGET. To bring back a newer one, see "
+            "larder-offsite(7), 'Withheld deletions'. To overwrite them all in TARGET, run %s once "
+            "with --allow-deletions %zu\"",
+            doubt, command_name(follower), advised_count(follower, 1));
     return is_same && !count;
 }
 

@@ -424,8 +424,10 @@ bool history_check(struct history *history, bool is_quiet)
     save(history);
 
     if (is_restored(response) && !is_quiet)
-        output_error("cannot copy SOURCE, because its index was restored or is outdated. Run "
-                     "'larder verify --repair' on that store");
+        output_error(
+            "cannot copy SOURCE, because its index was restored or is outdated. If "
+            "'larder status' on that store still asks for it, run 'larder verify --repair' "
+            "there");
     return !is_restored(response);
 }
 

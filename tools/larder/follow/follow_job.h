@@ -44,6 +44,8 @@ struct follow_job {
     bool (*end_round)(void *arg, const struct follow_round *round);
     /* Follows a single copy that has failed, unless a signal has ended it. */
     void (*give_up)(void *arg);
+    /* Follows the end of a failure of the source, and precedes a comparison. */
+    void (*forget_errors)(void);
     void *arg;
 };
 

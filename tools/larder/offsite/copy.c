@@ -301,25 +301,27 @@ int offsite_copy(const struct offsite_options *options, bool once)
     if (prepare(&copy)) {
         const struct rclone_target_list list = keeper_interface(&copy.keeper);
         copy.counts.progress = once ? progress_new("copying", "objects", 0) : NULL;
-        result = follow_job_run(&(struct follow_job){.command = "'larder offsite run'",
-                                                     .masters = copy.store.token.masters.data,
-                                                     .source = (char[]){OFFSITE_REMOTE},
-                                                     .target = copy.target.path.data,
-                                                     .target_id = copy.target.id,
-                                                     .stamp = options->stamp,
-                                                     .once = once,
-                                                     .allow_deletions = options->allow_deletions,
-                                                     .counts = &copy.counts,
-                                                     .list = &list,
-                                                     .seal = buf_text(&copy.seal),
-                                                     .may_begin = may_begin,
-                                                     .may_continue = may_continue,
-                                                     .before_copy = before_copy,
-                                                     .begin_comparison = begin_comparison,
-                                                     .end_comparison = end_comparison,
-                                                     .give_up = add_incomplete_night,
-                                                     .end_round = end_and_record_round,
-                                                     .arg = &copy});
+        result =
+            follow_job_run(&(struct follow_job){.command = "'larder offsite run'",
+                                                .masters = copy.store.token.masters.data,
+                                                .source = (char[]){OFFSITE_REMOTE},
+                                                .target = copy.target.path.data,
+                                                .target_id = copy.target.id,
+                                                .stamp = options->stamp,
+                                                .once = once,
+                                                .allow_deletions = options->allow_deletions,
+                                                .counts = &copy.counts,
+                                                .list = &list,
+                                                .seal = buf_text(&copy.seal),
+                                                .may_begin = may_begin,
+                                                .may_continue = may_continue,
+                                                .before_copy = before_copy,
+                                                .begin_comparison = begin_comparison,
+                                                .end_comparison = end_comparison,
+                                                .give_up = add_incomplete_night,
+                                                .forget_errors = offsite_outcome_forget_messages,
+                                                .end_round = end_and_record_round,
+                                                .arg = &copy});
     }
 
     progress_free(copy.counts.progress);

@@ -222,6 +222,14 @@ void offsite_outcome_note_round(enum outcome_state state)
     pthread_mutex_unlock(&attempt.lock);
 }
 
+void offsite_outcome_forget_messages(void)
+{
+    pthread_mutex_lock(&attempt.lock);
+    buf_clear(&attempt.messages);
+    attempt.rclone_lines = 0;
+    pthread_mutex_unlock(&attempt.lock);
+}
+
 void offsite_outcome_end(bool has_succeeded)
 {
     log_observe(NULL);

@@ -41,6 +41,9 @@ void offsite_outcome_fail(const char *message);
 void offsite_outcome_begin(bool once);
 void offsite_outcome_note_progress(uint64_t copied);
 void offsite_outcome_note_round(enum outcome_state state);
+/* Drops the messages so far, because their cause has ended. The record changes with the next error
+ * or round. */
+void offsite_outcome_forget_messages(void);
 void offsite_outcome_end(bool has_succeeded);
 
 #endif

@@ -217,7 +217,8 @@ static bool prepare(struct job *job, struct index_plan *plan)
 static void say_offsite(void)
 {
     say("If you have an off-site copy, it now withholds deletions and overwrites until it agrees\n"
-        "with the store; see larder-offsite(7), 'Withheld deletions'.\n");
+        "with the store. Run 'larder offsite status' on its machine, which says what to do if the\n"
+        "two differ; see larder-offsite(7), 'Withheld deletions'.\n");
 }
 
 /* --- The package's service --- */

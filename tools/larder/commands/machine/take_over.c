@@ -413,8 +413,10 @@ static void say_duties(const struct job *job)
         "- Keep the lost disks if you still have them. A lost machine rejoins when you start it, "
         "and a\n  replacement with 'larder join'. Then follow 'larder status'.\n");
     if (job->store.status.offsite.count)
-        say("- The off-site copy now withholds deletions; see larder-offsite(7), 'Withheld "
-            "deletions'.\n");
+        say("- The off-site copy now withholds deletions and overwrites until it agrees with the "
+            "store.\n  Run 'larder offsite status' on its machine, which says what to do if the "
+            "two "
+            "differ;\n  see larder-offsite(7), 'Withheld deletions'.\n");
 }
 
 static bool forget_awaited(struct job *job)
