@@ -345,7 +345,11 @@ static enum status try_endpoint(struct etcd *etcd, const char *path, uint64_t ti
      * unknown, because a connection that broke may have delivered the whole request. */
     if (st) {
         const char *why = http_fetch_why(etcd->fetcher);
-        if (http_fault_is_tls(http_fetch_fault(etcd->fetcher)))
+        enum http_fault fault = http_fetch_fault(etcd->fetcher);
+        if (managed && (fault == HTTP_FAULT_UNKNOWN_CA || fault == HTTP_FAULT_OTHER_STORE))
+            (void)snprintf(response->message, sizeof response->message,
+                           "etcd at %.100s " ETCD_OTHER_SECRETS, endpoint);
+        else if (http_fault_is_tls(fault))
             (void)snprintf(response->message, sizeof response->message, "etcd at %.100s: %s",
                            endpoint, why);
         else

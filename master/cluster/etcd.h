@@ -38,6 +38,8 @@ void etcd_resume(struct etcd *etcd);
  * are also logged. */
 enum { ETCD_PROBLEM_MAX = 480 };
 bool etcd_problem(char text[ETCD_PROBLEM_MAX]);
+/* Under `larder server`, that text ends like this if a member has a certificate of another CA. */
+#define ETCD_OTHER_SECRETS "has other secrets than this machine"
 
 /* Records that `larder server` probably runs etcd (--cluster-maintain), which changes the advice in
  * the log. Call it before any request. */

@@ -293,6 +293,10 @@ bool health_has_roster(void)
     "Bring a second machine with etcd back, or check the network. If machines have new "           \
     "addresses, give them the old ones back. Only if two of the three are "                        \
     "wiped or lost for good, run 'larder take-over' on the third; see larder-failover(7)"
+#define OTHER_SECRETS_ADVICE                                                                       \
+    "If the secrets are being replaced, carry them to each machine that has the old ones, with "   \
+    "'ssh MACHINE larder token | larder join'; see larder-secrets(7). Otherwise check that "       \
+    "this address belongs to a machine of this store"
 
 /* Reports that etcd has lost its data or cannot be reached. With a roster, etcd and its
  * certificates are on the index disk, and disappear with it. */
@@ -314,7 +318,9 @@ static void report_lost_etcd(struct master *master, enum health_effect effect,
                            "Use another machine until that disk is mounted again or replaced",
                            "this machine reaches no quorum, because its index disk is missing");
     else if (has_roster)
-        health_add_labeled(health, CODE(PROBLEM_CODE_NO_QUORUM), effect, NO_QUORUM_ADVICE,
+        health_add_labeled(health, CODE(PROBLEM_CODE_NO_QUORUM), effect,
+                           strstr(cause, ETCD_OTHER_SECRETS) ? OTHER_SECRETS_ADVICE
+                                                             : NO_QUORUM_ADVICE,
                            "this machine reaches no quorum (%s)", cause);
     else
         health_add_labeled(

@@ -104,7 +104,7 @@ try_credentials()
     verdict certificate ': OK' 'unable to get local issuer' openssl verify -CAfile $CA site.pem
     verdict 'etcd certificate' etcdserver '^curl: \((35|55|56)\)' \
         request --http1.1 --cacert $SECURITY/etcd-ca.pem --cert etcd.pem "https://$HOSTNAME:2999/version"
-    verdict token 'as store5' 'missed a new CA' \
+    verdict token 'as store5' "token is older than the store's secrets" \
         ssh store5 larder join --dry-run --token "$PWD/token" /mnt/disk1/larder
 )
 

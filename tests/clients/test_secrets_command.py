@@ -45,7 +45,8 @@ class OneMachine(StoreTest):
                 await "grep {KEYS_WORK} <(larder status)"
                 says 200 status_of -u owner:$(cat $TOP/old-password) https://store1:9000/objects/1
 
-                says "Continuing.*offsite copy has the new secrets.*"{DONE} {REPLACE} $TOP/new-keys
+                says "Continuing.*offsite copy has the new secrets.*"{DONE} {REPLACE} $TOP/new-keys | tee said
+                grep 'Skip offsite-' said; expect 1 '' grep 'had refused' said
                 refuses 'name a new file' {REPLACE} --yes $TOP/new-keys
                 cmp first /etc/larder/secret; [ $(cat {PASSWORD}) = $(secret_key_of owner $TOP/new-keys) ]
                 {NO_WARNING}; {OLD_SECRETS_FAIL}
@@ -117,6 +118,7 @@ class ThreeMachines(StoreTest):
                 {AWAIT_FAILOVER}; killed 'after restart' {REPLACE} --yes $TOP/new-keys
                 cp /etc/larder/secret first; begin_replacing $TOP/new-keys
                 expect 1 {UNFINISHED} larder status
+                await "grep 'If the secrets are being replaced' <(larder status)"
                 refuses 'half replaced.*larder join' larder take-over --yes"""),
             on("store3", f"""
                 refuses 'running with other secrets' {REPLACE} --yes keys | tee said

@@ -277,6 +277,14 @@ static bool identify_without_master(struct contact *contact, const struct job *j
         return job_check_other_machines(&token->volumes, contact->old_host);
     }
 
+    if (http_fetch_fault(contact->machine.fetcher) == HTTP_FAULT_OTHER_STORE) {
+        output_error("cannot join the store at %s: the token is older than the store's secrets, or "
+                     "is from another store. Get a new token with 'larder token'. If the token is "
+                     "new, that machine has missed a new CA; see larder-secrets(7)",
+                     token->master);
+        return false;
+    }
+
     output_error("cannot join the store at %s: %s. Check that the store is running, that no "
                  "firewall blocks its ports, and that the token is current%s",
                  token->master,

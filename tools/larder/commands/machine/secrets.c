@@ -13,9 +13,11 @@
 #include "tools/larder/commands/machine/secrets.h"
 
 #include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "common/base/json.h"
 #include "common/base/loop.h"
@@ -42,6 +44,11 @@
 
 enum { SECRET_BYTES = 32, POLL_MS = 1000, PATIENCE_MS = 30 * 60 * 1000 };
 
+struct copy_key {
+    char name[sizeof(struct offsite_token){0}.access_key];
+    char secret[sizeof(struct offsite_token){0}.secret_key];
+};
+
 struct replacement {
     const char *keys_path;  /* The absolute path of FILE. */
     struct buf secret_path; /* The file `secret` beside server.conf. */
@@ -49,6 +56,8 @@ struct replacement {
     struct secrets_probe others;
     struct secrets_probe planned; /* The machines as they were when the operator agreed. */
     struct rotation_outcome rotation;
+    struct copy_key
+        renewed; /* The access key of this machine's offsite copy, once it is renewed. */
 };
 
 /* --- What other commands need --- */
@@ -439,25 +448,64 @@ static bool update_root_password(const struct job *job, const char *keys_path)
     return ok;
 }
 
-/* `larder offsite status` renews the token of this machine's copy, if there is one. */
-static void renew_offsite_copy(const struct job *job)
+/* Reads the access key of this machine's offsite copy. Returns false if no copy is set up. */
+static bool read_copy_key(const struct job *job, struct copy_key *key)
 {
-    SCOPED_BUF name = BUF_INIT, report = BUF_INIT;
-    struct child command = {0};
+    struct offsite_config config = {0};
     service_become_root();
-    offsite_config_read_name(&name);
-
-    if (name.len) {
-        child_set_program(&command, "larder offsite", "larder");
-        child_add(&command, "offsite");
-        child_add(&command, "status");
-        if (service_run(NULL, &command, NULL, &report))
-            say("This machine's offsite copy has the new secrets.\n");
-        else
-            output_error("warning: this machine's offsite copy has a problem; see 'larder offsite "
-                         "status'");
-    }
+    bool has_copy = offsite_config_load(&config) && config.origin == OFFSITE_SET_UP;
     service_become_user(&job->service);
+
+    (void)snprintf(key->name, sizeof key->name, "%s", config.token.access_key);
+    (void)snprintf(key->secret, sizeof key->secret, "%s", config.token.secret_key);
+    offsite_config_free(&config);
+    return has_copy;
+}
+
+/* Runs `larder offsite status`, which renews the copy's token. Its messages are dropped, because
+ * they repeat the errors that the copy has met during the restarts. */
+static bool run_offsite_status(const struct job *job)
+{
+    SCOPED_BUF report = BUF_INIT;
+    struct child command = {0};
+    child_set_program(&command, "larder offsite", "larder");
+    child_add(&command, "offsite");
+    child_add(&command, "status");
+
+    int errors = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, 0);
+    int null = open("/dev/null", O_WRONLY | O_CLOEXEC);
+    bool is_muted = errors >= 0 && dup2(null, STDERR_FILENO) >= 0;
+
+    service_become_root();
+    bool is_well = service_run(NULL, &command, NULL, &report);
+    service_become_user(&job->service);
+
+    if (is_muted)
+        (void)dup2(errors, STDERR_FILENO);
+    (void)close(errors);
+    (void)close(null);
+    return is_well;
+}
+
+/* Renews the token of this machine's copy, which had the access key `old` before the rotation. */
+static void renew_offsite_copy(const struct job *job, const struct copy_key *old,
+                               struct replacement *replacement)
+{
+    struct copy_key key;
+    bool is_well = run_offsite_status(job);
+    bool is_renewed = read_copy_key(job, &key) && strcmp(key.secret, old->secret) != 0;
+    if (is_renewed)
+        replacement->renewed = key;
+
+    if (is_well)
+        say("This machine's offsite copy has the new secrets.\n");
+    else if (is_renewed)
+        say("This machine's offsite copy has the new secrets. The restarts may have interrupted "
+            "it,\n"
+            "so check in a few minutes that 'larder offsite status' shows no problem.\n");
+    else
+        output_error("warning: this machine's offsite copy may lack the new secrets; see 'larder "
+                     "offsite status'");
 }
 
 /* --- The verdict --- */
@@ -473,14 +521,17 @@ static void say_tasks(const struct job *job, const struct replacement *replaceme
         "    access key or changed a policy.\n"
         "  - Give each client its secret key from %s. Then delete %s*.\n",
         replacement->keys_path, replacement->keys_path);
+    if (*replacement->renewed.name)
+        say("    Skip %s, which belongs to this machine's offsite copy.\n",
+            replacement->renewed.name);
     if (security_issues_certificates(members))
         say("  - Give each client, Prometheus and any proxy the new %s/security/ca.pem.\n"
             "    Remove the old CA from every client, browser and system trust store.\n",
             home ? home : "DIR");
     if (replacement->rotation.has_root_key && (replacement->others.count || !has_saved_password))
-        say("  - Put the root access key's new secret key into the root password's file or "
-            "variable\n    on any %smachine that has one. The old password is revoked.\n",
-            has_saved_password ? "other " : "");
+        say("  - If you have put the root password into a file or variable on %s machine,\n"
+            "    replace it with the root access key's new secret key. The old one is revoked.\n",
+            has_saved_password ? "another" : "any");
     say("  - Make new backups of the secrets and the access keys, and delete the old backups.\n"
         "    Include %s, because the service now needs the cluster secret in it.\n"
         "  - Open the firewall again.\n",
@@ -512,10 +563,13 @@ static bool finish(struct job *job, struct replacement *replacement)
         return false;
     }
 
+    struct copy_key old_key;
+    bool has_copy = read_copy_key(job, &old_key);
     if (!rotate_keys(job, replacement))
         return false;
     bool has_saved_password = update_root_password(job, replacement->keys_path);
-    renew_offsite_copy(job);
+    if (has_copy)
+        renew_offsite_copy(job, &old_key, replacement);
     say_tasks(job, replacement, has_saved_password);
     warn_of_separate_volumes(job->survey.members);
 
