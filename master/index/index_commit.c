@@ -442,6 +442,8 @@ enum status index_write(struct index *index, bool sync)
                       status_text(st), error ? error : "");
         }
     }
+    if (st == ST_CORRUPT)
+        index_note_corrupt_files(index);
 
     ldb_batch_clear(index->batch);
     free(error);

@@ -56,6 +56,18 @@ static enum status report_if_corrupt(struct index *index, enum status st, const 
     return st;
 }
 
+void index_note_corrupt_files(struct index *index)
+{
+    if (!remember_corrupt(index, 0))
+        return;
+
+    SCOPED_BUF remedy = BUF_INIT;
+    rebuild_advice_add(&remedy, index->path);
+    log_event(LOG_ERROR, "index",
+              "event=corrupt-files path=\"%s\" advice=\"To replace the index, %s\"", index->path,
+              buf_text(&remedy));
+}
+
 uint64_t index_corrupt_count(struct index *index)
 {
     (void)pthread_mutex_lock(&index->corrupt_lock);
@@ -101,6 +113,8 @@ static enum status get(struct index *index, const char *prefix, const struct key
     enum status st = read_entry(index, prefix, key, once, out);
     if (st && st != ST_NOT_FOUND)
         log_event(LOG_ERROR, "index", "event=read-failed status=\"%s\"", status_text(st));
+    if (st == ST_CORRUPT)
+        index_note_corrupt_files(index);
     return st;
 }
 

@@ -122,6 +122,12 @@ struct index {
     pthread_t committer;
 };
 
+/* --- index_read.c --- */
+
+/* Records that LevelDB has found its files corrupt. That counts as one corrupt record, because the
+ * keys are unknown. The first call logs what to do. */
+void index_note_corrupt_files(struct index *index);
+
 /* --- index_commit.c. The caller must hold write_lock. --- */
 
 /* Writes the batch and empties it. */

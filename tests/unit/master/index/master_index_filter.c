@@ -238,6 +238,7 @@ START_TEST(a_block_that_cannot_be_read_hides_no_keys)
     }
     ck_assert_uint_gt(failed, 0);
     ck_assert_uint_lt(failed, MANY);
+    ck_assert_uint_eq(index_corrupt_count(tested), 1); /* The status reports the corruption. */
 
     /* The incomplete filter is not used. */
     ck_assert(!is_told_by_the_filter("/no/1"));
