@@ -23,8 +23,18 @@ enum { STATUS_MS = 10 * 1000 };
 
 /* --- The masters of a cluster --- */
 
-/* Returns the role of the master at `address`, or CLUSTER_ROLE_OTHER if it does not respond. */
-static enum cluster_role ask_role(const char *address)
+/* This works in every state of the masters, because none of them has an index afterwards. */
+#define IF_ALL_ARE_CORRUPT                                                                         \
+    "If every index is corrupt, stop larder on all machines, rename the directory 'index' on "     \
+    "each, and start them again. Then add --take-over to this command, on only one machine; see "  \
+    "larder-recovery(7), 'The index is corrupt or lost'"
+
+struct index_report {
+    enum cluster_role role; /* This is CLUSTER_ROLE_OTHER if the master does not respond. */
+    bool is_corrupt;        /* It has found corruption in its index. */
+};
+
+static struct index_report ask_master(const char *address)
 {
     SCOPED_BUF url = BUF_INIT;
     SCOPED_STATUS status = {0};
@@ -40,14 +50,15 @@ static enum cluster_role ask_role(const char *address)
     }
 
     http_fetcher_free(fetcher);
-    return status.has_cluster ? status.cluster.role : CLUSTER_ROLE_OTHER;
+    enum cluster_role role = status.has_cluster ? status.cluster.role : CLUSTER_ROLE_OTHER;
+    return (struct index_report){.role = role, .is_corrupt = status.damaged_records > 0};
 }
 
 static enum cluster_role ask_own_role(const struct membership *members)
 {
     const struct roster_machine *self =
         members->roster ? roster_find(members->roster, members->machine) : NULL;
-    return self ? ask_role(self->address) : CLUSTER_ROLE_OTHER;
+    return self ? ask_master(self->address).role : CLUSTER_ROLE_OTHER;
 }
 
 static bool is_current(enum cluster_role role)
@@ -60,12 +71,17 @@ bool new_index_is_fetched(const struct job *job)
     return is_current(ask_own_role(job->survey.members));
 }
 
-/* Returns the address of another master that has the current index, or NULL. */
-static const char *find_other_index(const struct membership *members)
+/* Returns the address of another master that has the current index, or NULL. `is_corrupt` says
+ * whether that master must have found corruption in it, or must not. */
+static const char *find_other_index(const struct membership *members, bool is_corrupt)
 {
     for (size_t i = 0; i < members->roster->count; i++) {
         const char *address = role_other_master(members, i);
-        if (address && is_current(ask_role(address)))
+        if (!address)
+            continue;
+
+        struct index_report report = ask_master(address);
+        if (is_current(report.role) && report.is_corrupt == is_corrupt)
             return address;
     }
     return NULL;
@@ -76,11 +92,12 @@ static const char *find_other_index(const struct membership *members)
 static bool plan_for_cluster(const struct job *job, struct index_plan *plan)
 {
     const struct new_index_options *options = plan->options;
-    const char *other = find_other_index(job->survey.members);
+    const char *other = find_other_index(job->survey.members, false);
     enum cluster_role own = ask_own_role(job->survey.members);
 
     if (other && (options->take_over || options->forget.count)) {
-        output_error("the master at %s has the index, so this machine can fetch it. Leave out %s",
+        output_error("the master at %s has the index, so this machine can fetch it. Leave out "
+                     "%s. " IF_ALL_ARE_CORRUPT,
                      other, options->take_over ? "--take-over" : "--forget");
         return false;
     }
@@ -90,15 +107,23 @@ static bool plan_for_cluster(const struct job *job, struct index_plan *plan)
         return true;
     }
 
+    const char *corrupt = find_other_index(job->survey.members, true);
+    if (corrupt) {
+        output_error("the master at %s offers the index, but has found corruption in it. If a "
+                     "machine that is down has an intact index, start it, and run this command "
+                     "again. " IF_ALL_ARE_CORRUPT,
+                     corrupt);
+        return false;
+    }
     if (is_current(own)) {
         output_error("this machine has the only index that is in use, so it must keep it. Start "
-                     "the other machines, and see 'larder status'");
+                     "the other machines, and see 'larder status'. " IF_ALL_ARE_CORRUPT);
         return false;
     }
     if (!options->take_over) {
         output_error("this store has failover, but no other master offers the index. Start the "
                      "other machines, and run this command again. If every index is lost, add "
-                     "--take-over; see larder-recovery(7), 'The index is corrupt or lost'");
+                     "--take-over. " IF_ALL_ARE_CORRUPT);
         return false;
     }
     plan->takes_over = true;
