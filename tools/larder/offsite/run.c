@@ -48,9 +48,12 @@ static bool report_with(struct client *client, const struct offsite_config *conf
     /* Report only a change, because a report writes to the index. */
     const struct offsite_copy *copy = offsite_copies_find(&copies, buf_text(&config->name));
     bool is_failing = offsite_outcome_state() == OUTCOME_FAILED;
-    if (!copy || copy->failing == is_failing)
+    if (is_failing == (copy && copy->failing))
         return true;
-    return !offsite_report_failing(client, copy->name, copy->schedule, is_failing, &why);
+
+    /* This also registers the copy again, if a rebuilt index lacks it. */
+    enum offsite_schedule schedule = config->nightly ? OFFSITE_NIGHTLY : OFFSITE_CONTINUOUS;
+    return !offsite_report_failing(client, buf_text(&config->name), schedule, is_failing, &why);
 }
 
 static bool report_with_token(struct offsite_config *config)

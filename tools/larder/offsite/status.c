@@ -37,7 +37,9 @@ static bool list_copies(struct client *client, const char *name)
     }
 
     if (!is_known)
-        say(name ? "The store has no record of this copy.\n"
+        say(name ? "The store has no record of this copy, as after a rebuild of its index. The "
+                   "next\n"
+                   "attempt adds it. For a nightly copy, run 'larder offsite run --once' now.\n"
                  : "The store knows of no copy. Create one with 'larder offsite setup TARGET'.\n");
     return is_current;
 }
