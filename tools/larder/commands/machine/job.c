@@ -358,15 +358,19 @@ void job_say_restart(struct job *job)
 {
     static const char *const victims[] = {
         [INTERRUPTS_MACHINE] = "this machine",
-        [INTERRUPTS_SOME] = "this machine, and any object that depends on it,",
+        [INTERRUPTS_SOME] = "this machine",
         [INTERRUPTS_UNKNOWN] = "this machine, and perhaps the whole store,",
-        [INTERRUPTS_STORE] = "the whole store"};
+        [INTERRUPTS_STORE] = "the whole store",
+    };
     job->announced = job_restart_effect(job);
     if (job->announced == INTERRUPTS_NOBODY)
         say("The service will be started.\n");
     else
         say("The service will restart, and %s will be unavailable meanwhile.\n",
             victims[job->announced]);
+
+    if (job->announced == INTERRUPTS_SOME)
+        say("If the other machines lack an object, that will be unavailable too.\n");
 }
 
 bool job_announce_restart(struct job *job)
