@@ -16,7 +16,10 @@ void rebuild_advice_add(struct buf *out, const char *path)
     buf_addf(&record, "%.*s/members.json", parent_len, path);
 
     if (slash && access(buf_text(&record), F_OK) == 0)
-        buf_addf(out, "run 'larder rebuild --store %.*s' on this machine", parent_len, path);
+        buf_addf(out,
+                 "run 'larder rebuild --store %.*s' on this machine. If you have a backup of the "
+                 "index, use 'larder restore' instead",
+                 parent_len, path);
     else
         buf_addf(out,
                  "stop this master, and run 'larder rebuild --db %s --volumes HOST:PORT,...' with "

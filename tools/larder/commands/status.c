@@ -11,12 +11,15 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/options.h"
+#include "common/format/network/address.h"
 #include "common/protocol/routes.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/report.h"
 #include "tools/larder/commands/machine/secrets.h"
 #include "tools/larder/server/disks/inspection.h"
 #include "tools/larder/server/disks/membership.h"
+#include "tools/larder/server/failover/role.h"
+#include "tools/larder/server/network/network.h"
 #include "tools/larder/server/settings/report.h"
 #include "tools/larder/status/layouts.h"
 #include "tools/larder/status/leader.h"
@@ -102,20 +105,26 @@ static unsigned terminal_columns(void)
     return ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col ? size.ws_col : 80;
 }
 
+/* Returns the membership record of this machine's service, or NULL. The caller frees it. */
+static struct membership *read_service_record(void)
+{
+    SCOPED_BUF path = BUF_INIT, text = BUF_INIT;
+    if (!local_config_is_service() || !local_config_disk())
+        return NULL;
+    buf_addf(&path, "%s/" RECORD_FILE, local_config_disk());
+    if (durable_read(AT_FDCWD, buf_text(&path), &text))
+        return NULL;
+
+    char self[IDENTITY_SIZE + 1];
+    const char *why;
+    return membership_parse(buf_text(&text), text.len, self, &why);
+}
+
 /* Names the disks of this machine that have left the store. The master lists no such volume, so the
  * status of a machine that has returned would otherwise show no problem. */
 static void name_former_disks(const struct volume_list *volumes)
 {
-    SCOPED_BUF path = BUF_INIT, text = BUF_INIT;
-    if (!local_config_is_service() || !local_config_disk() || !volumes->count)
-        return;
-    buf_addf(&path, "%s/" RECORD_FILE, local_config_disk());
-    if (durable_read(AT_FDCWD, buf_text(&path), &text))
-        return;
-
-    char self[IDENTITY_SIZE + 1];
-    const char *why;
-    struct membership *members = membership_parse(buf_text(&text), text.len, self, &why);
+    struct membership *members = volumes->count ? read_service_record() : NULL;
     for (size_t i = 0; members && i < members->disk_count; i++) {
         const struct disk *disk = &members->disks[i];
         if (disk->name[0] && !disk->replaces && !volume_list_by_name(volumes, disk->name))
@@ -181,6 +190,35 @@ static void warn_of_deleted_lines(void)
     settings_report_close(&report);
 }
 
+static bool is_master_stopped(const struct membership *members)
+{
+    if (role_of(members) == ROLE_VOLUMES)
+        return false;
+
+    const struct roster_machine *self =
+        members->roster ? roster_find(members->roster, members->machine) : NULL;
+    const char *own = self ? self->address : local_config_master();
+    struct address address;
+    if (!own || address_parse(&address, own, strlen(own), ADDRESS_ANY_SCHEME))
+        return false;
+    return !network_accepts(address.host, address.port);
+}
+
+/* Warns if the service's master is not running. The other masters cannot tell why, and a master
+ * with a corrupt index never gets far enough to report that. */
+static void warn_of_stopped_master(void)
+{
+    struct membership *members = read_service_record();
+    bool is_stopped = members && is_master_stopped(members);
+    membership_free(members);
+    if (!is_stopped)
+        return;
+
+    output_error("this machine's master is not running; 'journalctl -e -u larder-server' shows "
+                 "why. If that says that the index is corrupt or missing, run 'larder rebuild' on "
+                 "this machine, or 'larder restore' with a backup of the index");
+}
+
 /* Runs the command and returns its exit status. Both responses are fetched before anything is
  * printed, because partial output would look like a store with no volumes. */
 static int show_status(void *arg, char *const *none UNUSED, int count UNUSED)
@@ -199,8 +237,10 @@ static int show_status(void *arg, char *const *none UNUSED, int count UNUSED)
 
     if (has_responses && !options->json)
         warn_of_deleted_lines();
-    if (!options->json)
+    if (!options->json) {
+        warn_of_stopped_master();
         secrets_warn_if_unfinished();
+    }
     return result;
 }
 

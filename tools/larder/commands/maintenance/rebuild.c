@@ -617,7 +617,7 @@ static const char summary[] =
     "this machine fetches that instead. If the command is interrupted, run it again. See\n"
     "larder-recovery(7), 'What a rebuild cannot recover'.\n\n"
     "For a stopped 'larder server' that you start yourself, add --store DIR. Its next start then\n"
-    "rebuilds the index.\n\n"
+    "rebuilds the index. For root, a DIR of the service means the same as no --store.\n\n"
     "For a separate master, stop it, and give --db DIR and --volumes. DIR does not change until\n"
     "the new index is complete, and the old index is kept as DIR.old-TIME. The file system that\n"
     "holds DIR needs space for the new index and for a scratch database, DIR.rebuild-scan.\n"
