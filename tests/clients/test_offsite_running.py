@@ -200,6 +200,16 @@ class Status(CopyTest):
         self.assertRegex(self.status(), "Result: +complete")
         self.assertNotIn("attempt failed", self.store.larder("status"))
 
+        # A failure also shows if the index has forgotten the copy.
+        self.store.stop()
+        self.store.larder("rebuild", "--yes")
+        self.store.start("a", env=ROOT_KEY)
+        self.assertRegex(self.status(exit_status=1), "(?s)no record of this copy.*offsite run --once")
+
+        self.target.rename(self.target.with_name("away"))
+        self.night(exit_status=1)
+        self.assertRegex(self.store.larder("status"), "warning: the offsite copy usb .*last attempt failed")
+
     def test_a_continuous_copy_shows_what_it_withholds(self):
         self.start_store()
         self.set_up_copy()
@@ -221,6 +231,17 @@ class Status(CopyTest):
 
         self.fill(self.store, {"/photos/2": self.stored["/photos/2"]})
         service.wait("the warning ends", lambda: "attempt failed" not in self.store.larder("status"))
+        service.stop()
+
+    def test_a_rebuilt_store_learns_of_its_continuous_copy(self):
+        self.start_store()
+        self.set_up_copy("--name", "usb")
+        service = self.start_service()
+
+        self.store.stop()
+        self.store.larder("rebuild", "--yes")
+        self.store.start("a", env=ROOT_KEY)
+        service.wait("the copy reports", lambda: "last succeeded" in self.store.larder("status"))
         service.stop()
 
     def test_only_keep_changes_the_period(self):

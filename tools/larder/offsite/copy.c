@@ -137,6 +137,10 @@ static bool may_continue(void *arg)
 static bool begin_comparison(void *arg, const struct rclone_remotes *remotes, bool is_in_doubt)
 {
     struct copy *copy = arg;
+
+    /* A rebuilt or restored index has lost the last report, so the next success is reported. */
+    if (is_in_doubt)
+        copy->report_at_ms = 0;
     return keeper_begin(&copy->keeper, remotes, is_in_doubt);
 }
 
