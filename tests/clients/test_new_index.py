@@ -17,6 +17,7 @@ class OneMachine(JobsTest):
         self.check(self.alone("store1", 2, "listen=0.0.0.0"), on("store1", f"""
             fill; set_up_copy
             {CORRUPT}; {READ_ADVICE}
+            refuses "master is not running.*'larder rebuild'" larder status
             harmless 0 'Nothing was changed' $advice --dry-run
             refuses 'add --yes' $advice
             refuses 'nothing was changed' answers n "$advice"
@@ -86,6 +87,7 @@ class ThreeMachines(JobsTest):
     def test_one_index_is_fetched(self):
         self.check(self.store(), on("store2", f"""
             {CORRUPT}; {READ_ADVICE}
+            await '{{ larder status 2>&1 || true; }} | grep "master is not running.*larder rebuild"'
             refuses 'Leave out --take-over' larder rebuild --yes --take-over
             says 'Done: this machine has the current index' answers y "$advice"
             grep -qx corrupt {HOME}/index.old-*/CURRENT"""), on("store1", f"""
@@ -95,11 +97,11 @@ class ThreeMachines(JobsTest):
 
     def test_every_index_is_lost(self):
         def lose_all(*running):
-            return ("".join(on(host, f"{STOP}; rm -r {HOME}/index") for host in HOSTS)
+            return ("".join(on(host, f"{STOP}; mv {HOME}/index {HOME}/corrupt-$(date +%s%N)") for host in HOSTS)
                     + "".join(on(host, START) for host in running))
 
         self.check(self.store(), lose_all("store1", "store2"), on("store1", """
-            refuses 'add --take-over' larder rebuild --yes
+            refuses 'add --take-over.*If every index is corrupt.*rename' larder rebuild --yes
             refuses 'store3:3001 is not available' larder rebuild --yes --take-over"""),
             on("store3", START), on("store1", f"""
             advice=$({{ larder status || true; }} | grep -o "larder rebuild[^']*")
