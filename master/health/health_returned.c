@@ -17,7 +17,7 @@ static bool awaits_verify(const struct volume *volume)
 }
 
 /* Asks for `larder verify --repair`. That command refuses to run while any volume is unreadable, so
- * the advice skips those. */
+ * the advice skips those. Such a run protects the present objects, but does not end the request. */
 static void check_unverified(struct volumes *volumes, struct health *health)
 {
     SCOPED_BUF skipped = BUF_INIT, advice = BUF_INIT;
@@ -37,6 +37,9 @@ static void check_unverified(struct volumes *volumes, struct health *health)
     bool fits = skipped.len < HEALTH_TEXT / 3;
     buf_addf(&advice, "Run 'larder verify --repair%s'",
              fits ? buf_text(&skipped) : " --without MACHINES_THAT_ARE_DOWN");
+    if (skipped.len)
+        buf_adds(&advice, ". This warning stays until you have also run it without that option, "
+                          "once those volumes are back, replaced or given up");
     health_add(health, HEALTH_WARNING, buf_text(&advice),
                "%zu volume%s returned after a takeover, and may record deletions that a later "
                "rebuild of the index would apply to live objects",

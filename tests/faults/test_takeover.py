@@ -88,7 +88,7 @@ class Takeover(MachinesTest):
         advice = f"verify --repair --without {absent.host}:3001"
         returning.until("the status asks for a check", lambda: advice in problems(self.survivor))
         returning.larder(*advice.split(), status=None)  # The later objects lack their third replica.
-        self.assertNotIn("verify --repair", problems(self.survivor))
+        self.assertIn("also run it without that option", problems(self.survivor))
         self.assert_serves(self.survivor)
 
         absent.start("a")

@@ -38,6 +38,7 @@
 #include "common/format/objects/key.h"
 #include "common/format/objects/version.h"
 #include "common/protocol/routes.h"
+#include "common/protocol/store_status.h"
 #include "common/protocol/volume_list.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/volume_choice.h"
@@ -706,6 +707,16 @@ static enum status resolve_exclusions(struct verify *verify)
     return st;
 }
 
+/* Qualifies the advice to start an unreadable volume, if a takeover is unfinished. */
+static void warn_of_snapshots(struct client *client)
+{
+    SCOPED_STATUS status = {0};
+    struct json *json = client_get_json(client, ROUTE_STATUS "?own", NULL);
+    if (store_status_take(&status, json) && status.takeover)
+        output_error("a takeover is unfinished, so do not start a machine that was restored from a "
+                     "snapshot. Its old objects could replace newer ones. Skip it with --without");
+}
+
 /*
  * Probes the volumes and opens the scratch database. With --repair, it also starts a reconciliation
  * if the index was restored or --adopt is given. A reconciliation updates the index to match the
@@ -742,6 +753,8 @@ static enum status verify_begin(struct verify *verify)
         st = inventory_confirm(verify->inventory, verify->client);
     else if (!st)
         st = members_find_given_up(verify->inventory);
+    if (st && restored && verify->client)
+        warn_of_snapshots(verify->client);
     if (st)
         return st;
 
@@ -795,6 +808,11 @@ static bool take_old_disks(struct verify *verify, char *const *dirs, int count)
  * with their tombstones. The status asks for another run if that fails. */
 static void report_verified(const struct verify *verify)
 {
+    /* A run with --without keeps each tombstone that may cover a skipped file. Only a
+     * reconciliation puts those into the index, so that later writes get a higher generation. */
+    if (inventory_has_exclusions(verify->inventory) && !verify->reconciler)
+        return;
+
     size_t count;
     const struct location *locations = inventory_locations(verify->inventory, &count);
     for (size_t i = 0; i < count; i++) {
