@@ -184,7 +184,9 @@ static enum master_state state_in_cluster(struct cluster *cluster, const char *a
 
 /*
  * Returns the state of the master on a machine. Outside a cluster, only the founder runs a master.
- * In a cluster, the states come from etcd, so they are unknown without a quorum.
+ * In a cluster, the states come from etcd, so they are unknown without a quorum. If etcd does not
+ * even list this master, as happens briefly after an outage, another master's absence means
+ * nothing.
  */
 static enum master_state state_of_master(const struct availability *availability,
                                          struct cluster *cluster,
@@ -194,7 +196,12 @@ static enum master_state state_of_master(const struct availability *availability
         return strcmp(entry->id, availability->roster->founder) == 0 ? MASTER_SINGLE : MASTER_NONE;
     if (!roster_runs_master(availability->roster, entry))
         return MASTER_NONE;
-    return availability->quorum ? state_in_cluster(cluster, entry->address) : MASTER_UNKNOWN;
+    if (!availability->quorum)
+        return MASTER_UNKNOWN;
+
+    enum master_state state = state_in_cluster(cluster, entry->address);
+    bool lists_self = state_in_cluster(cluster, cluster_address(cluster)) != MASTER_DOWN;
+    return state == MASTER_DOWN && !lists_self ? MASTER_UNKNOWN : state;
 }
 
 /*

@@ -6,6 +6,7 @@
 #include "master/admin/availability.h"
 
 #define NOT_ASSURED "another master can take over, but some requests may fail if a machine does"
+#define SERVER_LOG  "the log of 'larder server' there (as a service: 'journalctl -u larder-server')"
 #define FAILOVER_ADVICE                                                                            \
     "run 'larder config set failover on' on one machine. In a container, start 'larder server "    \
     "--failover' once instead"
@@ -129,6 +130,10 @@ static void note_single(const struct availability *availability, struct store_st
     const struct roster *roster = availability->roster;
     char names[NOTE_SIZE];
 
+    if (status->takeover) { /* It may be too early to start the other machines. */
+        note(status, "Finish the takeover first.");
+        return;
+    }
     if (roster->failover == FAILOVER_OFF) {
         note(status, "Failover is turned off. To turn it on, " FAILOVER_ADVICE ".");
         return;
@@ -172,9 +177,8 @@ static void note_machine(const struct machine_state *machine, struct store_statu
         return;
 
     if (machine->master == MASTER_DOWN)
-        note(status,
-             "The master on %s is down, or cannot reach etcd; see the log of 'larder server' "
-             "there.",
+        note(status, "%s master on %s is down, or cannot reach etcd; see " SERVER_LOG ".",
+             status->availability.ready ? "Enough other masters are serving, but the" : "The",
              address);
     else if (machine->master == MASTER_STARTING)
         note(status, "The master on %s does not have the current index yet.", address);
@@ -186,7 +190,7 @@ static void note_machine(const struct machine_state *machine, struct store_statu
         note(status, "etcd on %s is joining the cluster.", address);
     else if (machine->seat == SEAT_DOWN && !machine->entry->no_etcd[0])
         note(status,
-             "etcd on %s is down%s. See the log of 'larder server' there, and check that the "
+             "etcd on %s is down%s. See " SERVER_LOG ", and check that the "
              "machines can reach the two ports below the master's.",
              address, machine->master >= MASTER_FOLLOWER ? ", although its master serves" : "");
 }

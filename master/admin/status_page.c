@@ -398,11 +398,11 @@ static void reply_status(const struct page_request *request, const struct shard_
     health_fill_status(&health, part && status.has_shard, &status);
     survival_fill_status(&survival, &census, config, &status);
 
+    add_store(master, &status); /* The notes on availability depend on `takeover`. */
     text.failed |= !availability_assess(&availability, master, &request->input, &census, &survival);
     availability_fill_status(&availability, &status);
     availability_free(&availability);
 
-    add_store(master, &status);
     add_index(master, &status);
     census_fill_status(&census, config->replicas, &status);
     erasure_status_fill(master, shards, &census, &status);

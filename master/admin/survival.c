@@ -178,12 +178,14 @@ static void add_composed(struct store_status *status, struct buf *note)
     buf_free(note);
 }
 
-static const char *note_on_masters(const struct survival *survival)
+static const char *note_on_masters(const struct survival *survival, const struct config *config)
 {
     if (!survival->single_master)
         return "To stay available, the store needs a master and a majority of etcd's nodes.";
     if (survival->sharded)
         return "A shard with a single master is unavailable while that master's machine is down.";
+    if (config->cluster.count)
+        return "No other master is known to be running, so the store may depend on this one.";
     return "The store is unavailable while the master's machine is down.";
 }
 
@@ -225,7 +227,7 @@ static void add_notes(struct store_status *status, const struct survival *surviv
     } else if (survival->volumes > 0) {
         add_note(status, "Surviving means losing no data.");
     }
-    add_note(status, note_on_masters(survival));
+    add_note(status, note_on_masters(survival, config));
     /* The disclaimers are the notes on what surviving means and on the masters, which come last. */
     status->survives.statement.disclaimers = survival->volumes > 0 ? 2 : 1;
 }

@@ -39,6 +39,7 @@ class TakeOver(JobsTest):
 
             status_says 'no quorum'
             [ "$(advice take-over)" = 'larder take-over' ]
+            expect 1 'could not look up s3://docs/x: ' larder get s3://docs/x
             expect 1 'larder take-over' larder remove-volume --lost --yes store2
             harmless 0 'store2:3001.*store3:3001.*start it instead.*need only 1' larder take-over --dry-run
             refuses 'add --yes' larder take-over
@@ -71,6 +72,8 @@ class TakeOver(JobsTest):
             done
 
             status_says 'takeover is unfinished'
+            status_says '^store2:3001 +down +- '
+            expect 2 'restored from a snapshot' larder verify --repair
             says {DONE} $(advice take-over) --yes
             says 'already has.*'{DONE} larder take-over
             intact; {WRITE}"""))

@@ -53,4 +53,5 @@ class FailoverStatus(NetworkTest):
         text = self.says(third, "writes and reads are refused: ", "Bring a second machine",
                          "'larder take-over'", "it reaches no quorum", f"  {b} is down.")
         self.assertNotRegex(text, "etcdctl|--cluster|--session-ttl")
+        self.says(third, f"\n{c:33} waiting    unknown\n")
         third.larder("status", status=1)

@@ -31,7 +31,7 @@ struct store {
     const char *volumes[6]; /* "silent" has been down since before the master started. */
     const char *zone;       /* The zone of the first machine. */
     const char *etcd;       /* Replaces "down" as the state of a member of etcd. */
-    bool restored, coded, sole_master;
+    bool restored, takeover, coded, sole_master;
 };
 
 static struct json *parse(struct buf *text)
@@ -53,10 +53,12 @@ static struct json *status_of(const struct store *store)
         any_down = any_down || (store->masters[i] && strcmp(store->masters[i], "sick") != 0 &&
                                 strcmp(store->masters[i], "refused") != 0);
     buf_addf(&text,
-             "{'ready':true,'restored':%s,'problems':[%s],'survives':{'supervised':true,%s},"
+             "{'ready':true,'restored':%s,'takeover':%s,'problems':[%s],'survives':{'supervised':"
+             "true,%s},"
              "'census':{'whole':"
              "true,'counted':9,'copies':[2,0,7]},%s,'machines':[",
-             store->restored ? "true" : "false", store->problems,
+             store->restored ? "true" : "false", store->takeover ? "true" : "false",
+             store->problems,
              store->survives ? store->survives : "'known':true,'volumes':1,'disks':1",
              store->sole_master
                  ? "'availability':{'mode':'single'"
@@ -139,6 +141,12 @@ START_TEST(a_dead_machine)
                  "object has a replica; the store is serving, but it cannot lose another machine.|"
                  "Start 10.0.0.2, or run 'larder verify --repair --without MACHINE,...' to "
                  "continue without those disks.");
+    store.takeover = true;
+    check(store, "10.0.0.2 has been down since 10:41 UTC or earlier.|It is not known whether every "
+                 "object has a replica; the store is serving, but it cannot lose another machine.|"
+                 "Until the takeover is finished, start no machine that was restored from a "
+                 "snapshot. Otherwise, start 10.0.0.2, or run 'larder take-over' on the master's "
+                 "machine to continue without those disks.");
 }
 END_TEST
 
@@ -247,7 +255,8 @@ START_TEST(a_lost_quorum)
           "'larder take-over' on a machine that is left; see larder-failover(7).");
     check((struct store){.problems = PROBLEM("no-quorum", "writes", "")},
           "No-quorum.|Until the quorum is back, this master refuses writes, and cannot tell the "
-          "state of your data.|See the log of 'larder server' on each machine, and check that they "
+          "state of your data.|See the log of 'larder server' on each machine (as a service: "
+          "'journalctl -u larder-server'), and check that they "
           "can reach the two ports below the master's.");
 }
 END_TEST

@@ -150,8 +150,11 @@ static enum s3_url_meaning decide(struct client *client, const char *url, const 
     enum s3_url_meaning meaning = S3_URL_FAILED;
     if (presence == DENIED)
         meaning = decide_unread(client, url, literal, &st);
-    if (meaning == S3_URL_FAILED)
-        client_explain(client, st, "check whether the store has the literal name", literal);
+    if (meaning == S3_URL_FAILED) {
+        SCOPED_BUF action = BUF_INIT;
+        buf_addf(&action, "look up %s", url);
+        client_explain(client, st, buf_text(&action), NULL);
+    }
     return meaning;
 }
 

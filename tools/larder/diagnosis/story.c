@@ -256,7 +256,8 @@ static void tell_no_quorum(struct story_item *item, const struct writer *writer)
                  "Mount the disks of the foreign volumes. Only if two machines are wiped, run "
                  "'larder take-over' on a machine that is left; see larder-failover(7)");
     } else {
-        buf_adds(&item->advice, "See the log of 'larder server' on each machine, and check that "
+        buf_adds(&item->advice, "See the log of 'larder server' on each machine (as a service: "
+                                "'journalctl -u larder-server'), and check that "
                                 "they can reach the two ports below the master's");
     }
 }
@@ -264,8 +265,13 @@ static void tell_no_quorum(struct story_item *item, const struct writer *writer)
 static void tell_machine_down(struct story_item *item, const struct writer *writer)
 {
     add_machines_down(&item->problem, writer);
-    buf_adds(&item->advice, "Start ");
+    if (writer->outage.status->takeover)
+        buf_adds(&item->advice, "Until the takeover is finished, start no machine that was "
+                                "restored from a snapshot. Otherwise, start ");
+    else
+        buf_adds(&item->advice, "Start ");
     add_list(&item->advice, writer, CAUSE_MACHINE_DOWN, add_machine);
+
     /* Give other advice for a restored index, because no machine can be replaced until that index
      * has been reconciled. */
     if (writer->outage.status->takeover && writer->supervised)

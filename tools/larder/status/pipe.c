@@ -88,6 +88,13 @@ static void print_weight_and_zone(const struct listed_volume *volume)
     say(" %-8s %s", zoning_weight_text(&volume->zoning, weight), or_dash(volume->zoning.zone));
 }
 
+/* The master reports "plain" also for a volume that has not responded since the master started. */
+static const char *shown_kind(const struct listed_volume *volume)
+{
+    bool is_unseen = volume_offline(volume->now.state) || volume->now.state == VOLUME_UNKNOWN;
+    return is_unseen && volume->kind == VOLUME_PLAIN ? "-" : or_dash(volume->kind_text);
+}
+
 static void print_volumes(const struct volume_list *volumes)
 {
     struct scrub_lines scrubs = figures_begin_scrubs();
@@ -99,7 +106,7 @@ static void print_volumes(const struct volume_list *volumes)
     for (size_t i = 0; i < volumes->count; i++) {
         const struct listed_volume *volume = &volumes->items[i];
         say("%-33s %-10s %-8s", or_dash(volume->name), state_for_scripts(volume),
-            or_dash(volume->kind_text));
+            shown_kind(volume));
         print_space(&volume->now, wide ? (int)strlen("ERRORS") : 0);
         if (wide)
             print_weight_and_zone(volume);

@@ -100,6 +100,7 @@ void section_health(const struct store_status *status, unsigned columns, bool ve
     if (!*status->verdict)
         return;
 
+    const char *previous_advice = "";
     section_line(columns, "%s", status->verdict);
     for (size_t i = 0; i < problems->count; i++) {
         const struct status_problem *problem = &problems->list[i];
@@ -108,8 +109,9 @@ void section_health(const struct store_status *status, unsigned columns, bool ve
             continue;
         if (i) /* The summary sentence already contains the first problem. */
             section_line(columns, "also: %s", problem->problem);
-        if (*advice)
+        if (*advice && strcmp(advice, previous_advice) != 0)
             section_line(columns, "  %s.", advice);
+        previous_advice = advice;
     }
 
     print_statement(&status->survives.statement, "survives", columns, verbose);
@@ -172,9 +174,17 @@ static void add_machine(struct buf *out, const char *address, const struct volum
         buf_adds(out, address);
 }
 
-static void print_machines(const struct status_availability *availability,
-                           const struct volume_list *volumes)
+/* Returns whether this machine has sent the status, and cannot read the cluster's state. Its master
+ * then runs, and its etcd fails the health check even if that runs too. */
+static bool is_waiting(const struct store_status *status, const struct status_machine *machine)
 {
+    return machine->master == MASTER_UNKNOWN && status->has_cluster &&
+           address_same(machine->address, status->cluster.address);
+}
+
+static void print_machines(const struct store_status *status, const struct volume_list *volumes)
+{
+    const struct status_availability *availability = &status->availability;
     if (!availability->machine_count)
         return;
 
@@ -183,7 +193,10 @@ static void print_machines(const struct status_availability *availability,
         const struct status_machine *machine = &availability->machines[i];
         SCOPED_BUF name = BUF_INIT;
         add_machine(&name, machine->address, volumes);
-        say("%-33s %-10s %s\n", buf_text(&name), machine->master_text, machine->etcd_text);
+
+        bool waits = is_waiting(status, machine);
+        say("%-33s %-10s %s\n", buf_text(&name), waits ? "waiting" : machine->master_text,
+            waits && machine->etcd == SEAT_DOWN ? "unknown" : machine->etcd_text);
     }
     say("\n");
 }
@@ -314,7 +327,7 @@ static void print_buckets(const struct totals_report *totals)
 
 void section_tables(const struct store_status *status, const struct volume_list *volumes)
 {
-    print_machines(&status->availability, volumes);
+    print_machines(status, volumes);
     print_shards(status);
     print_buckets(&status->buckets);
     webhook_table_print(status);
