@@ -45,6 +45,14 @@ class FailoverStatus(NetworkTest):
             os.kill(etcd, signal.SIGCONT)
         self.says(first, PROMISE)
 
+        os.kill(master := third.parts()["master"], signal.SIGSTOP)
+        try:
+            self.says(first, f"Enough other masters are serving, but the master on {c} is down",
+                      "'journalctl -u larder-server'")
+        finally:
+            os.kill(master, signal.SIGCONT)
+        first.until("the master is back", lambda: "is down" not in self.says(first, PROMISE))
+
         first.stop(signal.SIGKILL)
         self.says(third, f"availability: the store stops if {b} or {c} fails\n", f"  {a} is down.",
                   f"\n{a:33} down       down\n")

@@ -88,7 +88,8 @@ class HandMadeCluster(MastersTest):
                             "1 of the 1 members of etcd in --cluster is healthy", "etcd needs three members")
         self.assertNotIn("MACHINE", text)
         c.masters[1].stop()
-        await_status(status, "the store stops if its only master with the index fails")
+        await_status(status, "the store stops if its only master with the index fails",
+                     "No other master is known to be running")
         c.masters[1].argv.append("--protect")
         c.masters[1].start()
         await_status(status, "the masters' options differ: ", "--protect")

@@ -135,6 +135,18 @@ static void name_former_disks(const struct volume_list *volumes)
     membership_free(members);
 }
 
+/* Names the master that has responded, if it is another machine's and reports problems. */
+static void name_other_master(const struct store_status *status)
+{
+    const char *own = local_config_own_address();
+    if (!own || !status->has_cluster || !status->problems.count)
+        return;
+    if (!address_same_host(own, status->cluster.address))
+        output_error("this status comes from the master at %s, which is what \"this master\" and "
+                     "\"this machine\" mean in it",
+                     status->cluster.address);
+}
+
 /* Prints the tables, and then what this master cannot know about the volumes. */
 static void print_tables(const struct store_status *status, struct volume_list *volumes,
                          const struct status_options *options)
@@ -148,6 +160,7 @@ static void print_tables(const struct store_status *status, struct volume_list *
     if (!output_flush())
         return;
 
+    name_other_master(status);
     if (refused.len)
         output_error("the store's leader refuses these volumes:%s", buf_text(&refused));
     name_former_disks(volumes);
