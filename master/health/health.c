@@ -221,11 +221,12 @@ static void check_shard(struct master *master, const struct shard_view *view, st
     "'larder verify --repair' to reconcile the index with the volumes"
 
 #define TAKEOVER_ADVICE                                                                            \
-    "A takeover is unfinished. If all machines can be started, start them, and run "               \
-    "'larder verify --repair'. Otherwise, run 'larder take-over' on this master's machine; see "   \
-    "larder-failover(7)"
+    "A takeover is unfinished. If all machines can be started, and none was restored from a "      \
+    "snapshot, start them, and run 'larder verify --repair'. Otherwise, first run "                \
+    "'larder take-over' on this master's machine; see larder-failover(7)"
 #define SKIPPING_ADVICE                                                                            \
-    RESTORED_ADVICE ". If machines are lost for good, add '--without MACHINE,...'"
+    RESTORED_ADVICE ". If machines are lost for good, or were restored from snapshots, leave "     \
+                    "them stopped, and add '--without MACHINE,...'"
 
 static void check_restored(struct master *master, struct health *health)
 {
@@ -350,7 +351,8 @@ static void check_standby(struct cluster *cluster, struct health *health)
                 (struct health_label){.code = PROBLEM_CODE_ETCD_DOWN,
                                       .subject = options_redact(member.url)},
                 HEALTH_WARNING,
-                "Start that machine if it is down, or else see the log of 'larder server' there",
+                "Start that machine if it is down, or else see the log of 'larder server' there "
+                "(as a service: 'journalctl -u larder-server')",
                 "etcd at %s is down, so the failure of another machine could stop the store",
                 options_redact(member.url));
 }
@@ -484,6 +486,7 @@ struct volume_summary {
     size_t members, readable;
     bool settling;          /* The result of volumes_settling(). */
     bool awaits_index;      /* The result of awaits_index(). */
+    bool is_takeover;       /* A takeover has yet to reconcile the index. */
     size_t writable;        /* Volumes that accept every key. */
     size_t partly_writable; /* Volumes that accept only some keys. */
     struct group volumes[STATES];
@@ -724,8 +727,12 @@ static void append_group(phrase text, const struct group *group, const char *wha
  * replaced rather than given up, which could end failover. */
 static const char *specific_advice(const struct volume_summary *summary, int state)
 {
+    if (state == VOLUME_DOWN && summary->is_takeover)
+        return "Until the takeover is finished, start no machine that was restored from a "
+               "snapshot, because its old objects could replace newer ones";
     if (state == VOLUME_DOWN && has_roster)
-        return "Start 'larder server' on each machine that is down, and mount its disks. If its "
+        return "Start 'larder server' on each machine that is down (as a service: 'systemctl start "
+               "larder-server'), and mount its disks. If its "
                "address has changed, see larder-server(8). If one is permanently lost, use "
                "'larder join' or 'larder disk replace DIR'; see "
                "'Replace a machine' or 'Replace a disk' in larder-disks(7)";
@@ -894,7 +901,8 @@ static void check_volumes(struct master *master, struct health *health)
     struct volumes *volumes = master->volumes;
     unsigned replicas = master->config->replicas;
     struct volume_summary summary = {.settling = volumes_settling(volumes, replicas),
-                                     .awaits_index = awaits_index(master)};
+                                     .awaits_index = awaits_index(master),
+                                     .is_takeover = index_is_takeover(master->index)};
     summarize_volumes(&summary, volumes);
 
     /* Until a quorum of the volumes has responded since startup (votes.c), the master writes to no
@@ -1023,6 +1031,9 @@ static const char *advice_for_few_replicas(const struct census_count *count,
                "MD5 and its replicas differ, upload it again";
     if (count->doubtful >= short_of_replicas)
         return REPAIR_ADVICE;
+    if (has_roster)
+        return "The master restores them when enough disks are up; 'larder repair --wait' waits "
+               "for that";
     return "If a volume or disk stays down for longer than --down-after, its "
            "replicas are recreated on volumes that do not have the object yet";
 }

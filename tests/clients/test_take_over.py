@@ -38,6 +38,8 @@ class TakeOver(JobsTest):
             ssh store2 {STOP}; ssh store3 {STOP}
 
             status_says 'no quorum'
+            status_says 'systemctl start larder-server'
+            [[ $(status) != *--down-after* ]]
             [ "$(advice take-over)" = 'larder take-over' ]
             expect 1 'could not look up s3://docs/x: ' larder get s3://docs/x
             expect 1 'larder take-over' larder remove-volume --lost --yes store2
@@ -73,6 +75,9 @@ class TakeOver(JobsTest):
 
             status_says 'takeover is unfinished'
             status_says '^store2:3001 +down +- '
+            [[ $(status) != *Start* ]]
+            status_says 'start no machine that was restored from a snapshot'
+            says 'do not start a machine that was restored' larder take-over --dry-run
             expect 2 'restored from a snapshot' larder verify --repair
             says {DONE} $(advice take-over) --yes
             says 'already has.*'{DONE} larder take-over

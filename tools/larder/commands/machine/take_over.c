@@ -209,7 +209,9 @@ static void say_risks(const struct job *job)
         say("If any of them can come back, start it instead, and nothing is lost. If they are only "
             "cut\noff from this machine, they may still be serving clients, so repair the "
             "network.\n");
-    say("If they only have new addresses, add --all-disks.\n"
+    say("But do not start a machine that was restored from a snapshot until the takeover is done,\n"
+        "because its old objects could replace newer ones.\n"
+        "If they only have new addresses, add --all-disks.\n"
         "Otherwise, the store will continue without the changes that reached only those disks.\n");
 
     if (job->survey.members->erasure[0])
@@ -445,7 +447,8 @@ static bool finish(struct job *job)
 static bool leave_read_only(struct job *job)
 {
     say("This machine has the store's only master. The store is read-only until you have started\n"
-        "the other machines, and have run 'larder verify --repair'.\n"
+        "the other machines, and have run 'larder verify --repair'. If they were restored from\n"
+        "snapshots, leave them stopped instead, and run this command without --all-disks.\n"
         "See larder-failover(7), 'Recover when several addresses have changed'.\n");
     return forget_awaited(job);
 }
