@@ -34,7 +34,7 @@ class UnknownCommands(unittest.TestCase):
     def test_the_help_has_groups(self):
         groups = {heading: re.findall(r"(?m)^  (\S+)", rows) for heading, rows
                   in re.findall(r"(?m)^(\S.*):\n((?:  [a-z].*\n)+)", larder("help")[0])}
-        self.assertEqual(groups["Run a store"], ["server", "config", "status", "console", "top"])
+        self.assertEqual(groups["Run a store"], ["init", "server", "config", "status", "console", "top"])
         self.assertIn("put", groups["Store and fetch objects"])
         self.assertGreater(len(groups), 5)
         self.assertEqual(larder("help", "help"), larder("help"))
@@ -60,8 +60,10 @@ class UnknownCommands(unittest.TestCase):
             self.assertIn(f"'larder {advice}'", self.refusal(line))
 
     def test_rebuild_mentions_the_way_of_larder_server(self):
-        for line in ("rebuild", "rebuild data", "rebuild --db data/index"):
-            self.assertRegex(self.refusal(line), "'larder server' .*--replace DIR")
+        for line, advice in {"rebuild": "If you start 'larder server' yourself, add --store DIR",
+                             "rebuild data": "To name a store, use --store DIR",
+                             "rebuild --db data/index": "For 'larder server', leave out --db"}.items():
+            self.assertIn(advice, self.refusal(line))
 
     def test_the_verbs_of_key(self):
         for line, advice in {"create me": "add NAME", "ls": "list", "rm me": "remove NAME",
