@@ -86,6 +86,7 @@ class TakeOver(JobsTest):
     def test_a_takeover_by_hand_is_finished(self):
         self.check(self.store(disks=1), on("store1", f"""
             ssh store3 {STOP}; {STOP}
+            status_says 'no quorum'
             status_says 'comes from the master at store2:3000'
             refuses 'systemctl start.*take over on store2 instead' larder take-over --yes
 
