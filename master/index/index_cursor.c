@@ -134,6 +134,8 @@ static void next_page(struct index_cursor *cursor)
         log_event(LOG_ERROR, "index", "event=scan-failed status=\"%s\"", status_text(st));
         cursor->st = st;
     }
+    if (st == ST_CORRUPT)
+        index_note_corrupt_files(cursor->index);
 }
 
 bool index_cursor_reads(const struct index_cursor *cursor)

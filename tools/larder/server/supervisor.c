@@ -191,7 +191,8 @@ static bool rebuild_index(struct supervisor *supervisor)
     if (!index || index == earlier_index) {
         output_error(
             "the index could not be rebuilt. All other disks must be available, so start "
-            "the store's other machines, and start this machine again. To give up a disk "
+            "the store's other machines, and start this machine again. If one of them cannot start "
+            "because its index is corrupt, rename its directory 'index' first. To give up a disk "
             "of another machine, run 'larder rebuild --store %s --forget HOST:PORT'. If "
             "that disk's volume server is running but cannot be read, stop that server too",
             directories_home(machine)->path);

@@ -230,6 +230,8 @@ START_TEST(a_block_that_cannot_be_read_hides_no_keys)
     (void)pthread_join(tested->warmer, NULL);
     tested->warmer_started = false;
 
+    ck_assert_uint_eq(index_corrupt_count(tested), 1); /* The scan has reported the corruption. */
+
     /* Only some reads fail, and none reports a missing key. */
     for (int i = 0; i < MANY; i++) {
         enum status st = look(name_of(i));
@@ -238,7 +240,7 @@ START_TEST(a_block_that_cannot_be_read_hides_no_keys)
     }
     ck_assert_uint_gt(failed, 0);
     ck_assert_uint_lt(failed, MANY);
-    ck_assert_uint_eq(index_corrupt_count(tested), 1); /* The status reports the corruption. */
+    ck_assert_uint_eq(index_corrupt_count(tested), 1); /* The files count only once. */
 
     /* The incomplete filter is not used. */
     ck_assert(!is_told_by_the_filter("/no/1"));

@@ -325,7 +325,7 @@ static bool judge_rebuild(const struct index_plan *plan)
 static bool await_index(struct job *job, const struct index_plan *plan)
 {
     if (plan->source == FROM_MACHINE) {
-        if (!job_await(job, new_index_is_fetched, "this machine has fetched the index"))
+        if (!new_index_await_fetch(job))
             return false;
         say("Done: this machine has the current index.\n");
         return true;

@@ -66,11 +66,6 @@ static bool is_current(enum cluster_role role)
     return role == CLUSTER_ROLE_LEADER || role == CLUSTER_ROLE_FOLLOWER;
 }
 
-bool new_index_is_fetched(const struct job *job)
-{
-    return is_current(ask_own_role(job->survey.members));
-}
-
 /* Returns the address of another master that has the current index, or NULL. `is_corrupt` says
  * whether that master must have found corruption in it, or must not. */
 static const char *find_other_index(const struct membership *members, bool is_corrupt)
@@ -85,6 +80,38 @@ static const char *find_other_index(const struct membership *members, bool is_co
             return address;
     }
     return NULL;
+}
+
+static bool refuse_corrupt_source(const char *address)
+{
+    output_error("the master at %s offers the index, but has found corruption in it. If a machine "
+                 "that is down has an intact index, start it, and run this command "
+                 "again. " IF_ALL_ARE_CORRUPT,
+                 address);
+    return false;
+}
+
+/* A master may find its corruption only when it reads the whole index for this machine. */
+static bool has_fetch_ended(const struct job *job)
+{
+    const struct membership *members = job->survey.members;
+    if (is_current(ask_own_role(members)))
+        return true;
+    return !find_other_index(members, false) && find_other_index(members, true);
+}
+
+bool new_index_await_fetch(struct job *job)
+{
+    if (!job_await(job, has_fetch_ended, "this machine has fetched the index"))
+        return false;
+    if (is_current(ask_own_role(job->survey.members)))
+        return true;
+
+    const char *corrupt = find_other_index(job->survey.members, true);
+    if (corrupt)
+        return refuse_corrupt_source(corrupt);
+    output_error("the index has not arrived. See 'larder status', and run this command again");
+    return false;
 }
 
 /* Chooses between fetching the index and a takeover. Only the operator can choose the takeover,
@@ -108,13 +135,8 @@ static bool plan_for_cluster(const struct job *job, struct index_plan *plan)
     }
 
     const char *corrupt = find_other_index(job->survey.members, true);
-    if (corrupt) {
-        output_error("the master at %s offers the index, but has found corruption in it. If a "
-                     "machine that is down has an intact index, start it, and run this command "
-                     "again. " IF_ALL_ARE_CORRUPT,
-                     corrupt);
-        return false;
-    }
+    if (corrupt)
+        return refuse_corrupt_source(corrupt);
     if (is_current(own)) {
         output_error("this machine has the only index that is in use, so it must keep it. Start "
                      "the other machines, and see 'larder status'. " IF_ALL_ARE_CORRUPT);
@@ -187,7 +209,7 @@ static bool refuse_absent(const struct index_plan *plan, const char *disk, const
     if (!plan->is_service)
         buf_addf(&store, " --store %s", plan->home.path);
     output_error("the new index needs all disks, but %s is not available. %s, and run this command "
-                 "again. If that disk is lost for good, run 'larder rebuild%s%s --forget %s'",
+                 "again. Only if that disk is lost for good, run 'larder rebuild%s%s --forget %s'",
                  disk, remedy, buf_text(&store), plan->takes_over ? " --take-over" : "", disk);
     return false;
 }
@@ -274,9 +296,11 @@ static bool check_volume(const struct job *job, const struct index_plan *plan,
         return true;
 
     /* A machine with a corrupt index starts none of its volumes. */
-    const char *remedy = plan->takes_over ? "If that machine's index is corrupt too, rename its "
-                                            "directory 'index'. Start that machine with its disks"
-                                          : "Start that machine, and mount its disks";
+    const struct roster *roster = job->survey.members->roster;
+    bool may_have_index = plan->takes_over || (roster && roster->remembers_options);
+    const char *remedy = may_have_index ? "If that machine's index is corrupt too, rename its "
+                                          "directory 'index'. Start that machine with its disks"
+                                        : "Start that machine, and mount its disks";
     if (!responds || !health.disk_count || !*health.id)
         return refuse_absent(plan, volume->address, remedy);
 

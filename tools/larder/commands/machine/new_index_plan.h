@@ -32,7 +32,8 @@ bool new_index_forgets_volume(const struct index_plan *plan, const struct member
  * the index's disk on the machine `host`. An owner that is unknown is all zeros. */
 bool new_index_may_be_separate(const struct owner *home, const struct owner *other,
                                const char *host) MUST_CHECK;
-/* Returns whether this machine's master follows or leads the cluster's log. */
-bool new_index_is_fetched(const struct job *job) MUST_CHECK;
+/* Waits until this machine's master follows or leads the cluster's log. It prints an error and
+ * returns false if that takes too long, or if only a corrupt index is offered. */
+bool new_index_await_fetch(struct job *job) MUST_CHECK;
 
 #endif
