@@ -111,6 +111,25 @@ class ThreeMachines(JobsTest):
             says {SERVING} larder restore --yes --take-over backup
             {AWAIT_FAILOVER}; {VERIFY}"""))
 
+    def test_every_index_is_corrupt(self):
+        """store2 can open its index, and finds the corruption only when it reads the middle."""
+        machines = "".join(self.installed(host, 1) for host in HOSTS)
+        self.check(machines + by_hand.prepare(HOSTS) + by_hand.found(), on("store1", f"""
+            {AWAIT_FAILOVER}; fill
+            mkdir many; for i in $(seq 150); do echo $i >many/$(openssl rand -hex 50); done
+            larder sync many many/"""), on("store3", CORRUPT), on("store2", f"""
+            {STOP}; {START}; {STOP}
+            table=$(ls -S {HOME}/index/*.ldb | head -n 1)
+            printf corrupt | dd of=$table bs=1 seek=$(($(stat -c %s $table) / 2)) conv=notrunc
+            {START}"""), on("store1", f"""
+            {STOP}; mv {HOME}/index {HOME}/first; {START}
+            await '{{ larder rebuild --yes 2>&1 || true; }} | grep "store2:3000.*found corruption"'
+            refuses 'If every index is corrupt.*rename' larder rebuild --yes --take-over"""),
+            on("store2", "expect 1 'the index has corrupt records' larder status"),
+            *(on(host, f"{STOP}; mv {HOME}/index {HOME}/corrupt") for host in HOSTS),
+            *(on(host, START) for host in HOSTS),
+            on("store1", f"says {SERVING} larder rebuild --yes --take-over; intact"))
+
     def test_a_separate_store_stays_out_of_the_index(self):
         self.check(self.store(), on("store2", STOP), on("store3", STOP), on("store1", f"""
             {STOP}; {by_hand.set_up("--sole-master")}; {START}
