@@ -97,7 +97,8 @@ class ThreeMachines(JobsTest):
 
     def test_every_index_is_lost(self):
         def lose_all(*running):
-            return ("".join(on(host, f"{STOP}; mv {HOME}/index {HOME}/corrupt-$(date +%s%N)") for host in HOSTS)
+            lose = f"{STOP}; mv {HOME}/index {HOME}/corrupt-$(date +%s%N)"
+            return ("".join(on(host, lose) for host in HOSTS)
                     + "".join(on(host, START) for host in running))
 
         self.check(self.store(), lose_all("store1", "store2"), on("store1", """
