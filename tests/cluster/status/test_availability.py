@@ -75,7 +75,8 @@ class OneMaster(MastersTest):
         self.says(f"dissolving, and waits for the master on {third} to stop")
         self.store_roster({}, {}, {}, failover=True)
         self.cluster.volumes[2].kill()
-        self.says(f"the store stops if {first} or {second} fails", f"Start {third}, or give up")
+        self.says(f"the store stops if {first} or {second} fails",
+                  f"Start {third}, or replace a lost machine")
 
 
 class HandMadeCluster(MastersTest):
