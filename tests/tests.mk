@@ -124,4 +124,4 @@ bench: programs $(BENCHERS)
 		tools/internal/bench.sh $(ROWS)
 
 lists first-tier:
-	@python3 -B tests/cluster/support/check_lists.py
+	@python3 -B tests/support/check_lists.py

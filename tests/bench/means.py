@@ -10,6 +10,7 @@ import time
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(os.path.dirname(HERE), "cluster"))
 sys.path.insert(0, os.path.join(os.path.dirname(HERE), "cluster", "support"))
+sys.path.insert(0, os.path.join(os.path.dirname(HERE), "support"))
 import http11  # noqa: E402
 from harness import BIN, ROOT, Server, fetch, free_port, poll  # noqa: E402, F401
 

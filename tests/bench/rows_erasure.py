@@ -13,7 +13,7 @@ from access import Secret
 from means import MIB, Failed, fetch, free_port, load, poll
 from rows import Row
 
-sys.path.append(os.path.join(os.path.dirname(means.HERE), "clients"))
+sys.path.append(os.path.join(os.path.dirname(means.HERE), "clients", "support"))
 from real_minio import Minio  # noqa: E402
 
 KEYS, SIZE = 12, 32  # The number of objects, and the MiB of each.

@@ -14,7 +14,7 @@ import means
 from means import Failed
 from rows import Row
 
-sys.path.append(os.path.join(os.path.dirname(means.HERE), "clients"))
+sys.path.append(os.path.join(os.path.dirname(means.HERE), "clients", "support"))
 from real_minio import Minio  # noqa: E402
 
 OBJECTS = 100000

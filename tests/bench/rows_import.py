@@ -15,7 +15,7 @@ from means import MIB, Failed, free_port
 from rows import Row
 from rows_s3 import ask
 
-sys.path.append(os.path.join(os.path.dirname(means.HERE), "clients"))
+sys.path.append(os.path.join(os.path.dirname(means.HERE), "clients", "support"))
 from real_minio import ROOT_PASSWORD, ROOT_USER, Minio  # noqa: E402
 
 ENVIRONMENT = {

@@ -16,6 +16,8 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "cluster/support"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "clients/support"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
 
 from browser import ENTER, Browser, BrowserCase
 from failover import is_redundant

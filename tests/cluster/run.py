@@ -8,7 +8,8 @@ Usage: run.py [OPTION]... [test_NAME[.CLASS[.METHOD]] | FOLDER | alone | togethe
 import os
 import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "support"))
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path[:0] = os.path.join(HERE, "support"), os.path.join(os.path.dirname(HERE), "support")
 import children  # noqa: E402
 import outcomes  # noqa: E402
 import selection  # noqa: E402
@@ -33,7 +34,7 @@ def main(script, on_disk):
     names, folder = sys.argv[1:], os.path.dirname(os.path.abspath(script))
     found = selection.files_in(folder)
     if len(names) == 3 and names[0] == "--here":
-        sys.path.append(str(found[names[1].split(".")[0]].parent))
+        sys.path += os.path.join(folder, "support"), str(found[names[1].split(".")[0]].parent)
         return run_here(*names[1:])
     options = selection.parse(folder, names)
     together, alone = (selection.schedule(folder, group, options)

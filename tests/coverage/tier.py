@@ -13,7 +13,7 @@ import time
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CORES = len(os.sched_getaffinity(0))
-sys.path.append(str(ROOT / "tests/cluster/support"))
+sys.path.append(str(ROOT / "tests/support"))
 import inventory  # noqa: E402
 
 

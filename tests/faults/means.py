@@ -8,8 +8,9 @@ import sys
 import unittest
 
 # The harness of the cluster tests is used here, too.
-_cluster = os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "cluster")
-sys.path[:0] = _cluster, os.path.join(_cluster, "support")
+_tests = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+sys.path[:0] = [os.path.join(_tests, name)
+                for name in ("cluster", "cluster/support", "support", "faults/support")]
 _undo = []  # (callable, arguments), the last first
 os.environ["PATH"] += ":/usr/sbin:/sbin"
 

@@ -51,7 +51,7 @@ class AptUpgradeTest(ContainerTest):
                            --systemd always {flags} localhost/larder-apt-upgrade""")
         poll("systemd has booted", 60, every=0.2,
              condition=lambda: self.succeeds(f"podman exec {NAME} systemctl is-active multi-user.target"))
-        self.shell(f'podman exec -i {NAME} tee /opt/jobs.sh <"$ROOT/tests/clients/jobs.sh"')
+        self.shell(f'podman exec -i {NAME} tee /opt/jobs.sh <"$ROOT/tests/clients/support/jobs.sh"')
 
     def job(self, script):
         """Runs a script with the functions of jobs.sh."""

@@ -1,12 +1,12 @@
 #!/bin/sh
-# Installs the newest releases of AWS's SDKs for tests/clients/test_sdks.py, into
+# Installs the newest releases of AWS's SDKs for tests/clients/s3_clients/test_sdks.py, into
 # ${XDG_CACHE_HOME:-~/.cache}/larder-tests/sdks, and prints their versions. An SDK that is there already is
 # kept until this script changes; remove the directory to get newer releases. If a toolchain or a registry
 # is not available, the script prints a warning and succeeds, and the tests of that SDK are skipped.
 set -u
 
 script=$(readlink -f "$0")
-programs=$(dirname "$script")/../../tests/clients/sdks
+programs=$(dirname "$script")/../../tests/clients/s3_clients/sdks
 sdks=${XDG_CACHE_HOME:-$HOME/.cache}/larder-tests/sdks
 mkdir -p "$sdks" && exec 9>"$sdks/lock" && flock 9 || exit 1
 

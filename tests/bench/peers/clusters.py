@@ -17,7 +17,7 @@ from servers import ACCESS_KEY, CLUSTER_SECRET, KIB, SECRET_KEY, Failure, Store,
 from stores import MINIO_SETTINGS
 from workload import exactly
 
-sys.path.append(str(Path(__file__).resolve().parents[2] / "faults"))
+sys.path.append(str(Path(__file__).resolve().parents[2] / "faults/support"))
 import slow_disk  # noqa: E402
 
 S3_PORT, NATIVE_PORT = 9000, 3000

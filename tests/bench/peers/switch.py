@@ -8,6 +8,7 @@ from servers import Failure, run
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "cluster"))
 sys.path.append(str(Path(__file__).resolve().parents[2] / "cluster/support"))
+sys.path.append(str(Path(__file__).resolve().parents[2] / "support"))
 from namespaces import NetworkTest  # noqa: E402
 
 

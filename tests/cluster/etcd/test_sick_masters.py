@@ -1,4 +1,4 @@
-"""Masters that respond but cannot work. faults/test_sick_machines.py has the cases that need root."""
+"""Masters that respond but cannot work. The fault suite has the cases that need root."""
 import random
 import unittest
 from concurrent.futures import ThreadPoolExecutor

@@ -5,7 +5,7 @@ every way, and compares the responses with those before.
 
 - A new kind of object is a row of KINDS in kinds.py. It is stored with and without the client's key.
 - A new path is a function in paths.py, whose name you add to one of the tests below.
-- clients/test_kinds_on_disks.py sends the same objects through the jobs of `larder disk`.
+- clients/machine_jobs/test_kinds_on_disks.py sends the same objects through the jobs of `larder disk`.
 """
 import collections
 import re

@@ -14,12 +14,12 @@ SERVICES = "tools/manual/larder-services.7.md"
 CHECK, INDEX = "Check that all is well", "Restore or rebuild the index"
 # The commands that a reader skips to take each way through that procedure.
 RESTORE, REBUILD = ["larder rebuild"], ["larder restore", "--repair"]
-# clients/test_new_index.py runs these two.
+# clients/machine_jobs/test_new_index.py runs these two.
 SERVER_INDEX = ["Restore the index from a backup", "Rebuild the index from the objects"]
-ERASE = "Before you erase an old disk"  # clients/test_recover_command.py runs this one.
+ERASE = "Before you erase an old disk"  # clients/machine_jobs/test_recover_command.py runs this one.
 UNKNOWN = "Bring back unknown objects"  # test_recover_unknown.py runs this command.
 CLOCK = "The master does not trust its clock"  # test_wrong_clock.py runs this one.
-TOO_LATE = "A disk returns too late"  # clients/test_disk_commands.py runs these commands.
+TOO_LATE = "A disk returns too late"  # clients/machine_jobs/test_disk_commands.py runs these commands.
 OLDER_COPY = "An older copy of a disk was put back"  # test_failover_snapshots.py takes these steps.
 TAR_COPY = "Restore a copy of a running store"  # test_tar_copy.py takes these steps.
 EXTRA = "Extra files"  # test_recover_unknown.py runs this one.

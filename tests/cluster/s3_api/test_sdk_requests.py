@@ -1,5 +1,5 @@
 """The requests that AWS's SDKs send with their default settings succeed. This file replays them without the
-SDKs; clients/test_sdks.py runs the real ones.
+SDKs; clients/s3_clients/test_sdks.py runs the real ones.
 
 The tables were recorded from Java 2.61.7, Iceberg 1.12.0, Go's service/s3 1.119.3, JavaScript 3.1200.0 and
 boto3 1.45.11. They list what each SDK adds to an operation, except for User-Agent and Connection. A name that

@@ -36,7 +36,7 @@ class Coverage(unittest.TestCase):
             (self.tree / name).write_text(text)
         for name in "tests/coverage", "tools/internal":
             shutil.copytree(f"{ROOT}/{name}", self.tree / name)
-        for name in ("Makefile", "tools/deps.sh", "tests/tests.mk", "tests/cluster/support/inventory.py"):
+        for name in ("Makefile", "tools/deps.sh", "tests/tests.mk", "tests/support/inventory.py"):
             (self.tree / name).parent.mkdir(exist_ok=True)
             shutil.copy(f"{ROOT}/{name}", self.tree / name)
 

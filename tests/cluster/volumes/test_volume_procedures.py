@@ -65,7 +65,7 @@ class ProceduresTest(ClusterTest):
         os.rename(volume.dir + "/sv01", c.path("failed"))  # The volume may be writing its stamp there.
         self.assertTrue(replicas.short(c, self.objects))
         os.mkdir(volume.dir + "/sv01")
-        # Only clients/test_services.py formats and mounts a device.
+        # Only clients/manual/test_services.py formats and mounts a device.
         unmount, _, (chown, *_) = procedures.steps(PAGE, SWAP)
         skipped = dict.fromkeys([*unmount, 2, chown], lambda: None)
         self.follow(SWAP, {**skipped, STOP: volume.stop, START: volume.start})

@@ -1,0 +1,91 @@
+"""After a move from a real MinIO, programs that compare times and ETags do what they did before."""
+import os
+import re
+import shutil
+from unittest import mock
+
+import old_objects
+from client_store import KEY, SECRET, ClientTest
+from harness import BIN
+from old_objects import BUCKET, OBJECTS
+from real_minio import ROOT_PASSWORD, ROOT_USER, Minio
+
+JANUARY_2023, JANUARY_2018 = 1672531200, 1514764800
+
+
+class Moved(ClientTest):
+    def setUp(self):
+        super().setUp()
+        self.minio = Minio(self)
+        self.source = old_objects.client(self.minio.url)
+        self.stores = {"minio": (self.minio.url, ROOT_USER, ROOT_PASSWORD),
+                       "larder": (self.cluster.s3_url, KEY, SECRET)}
+
+    def move(self, *arguments):
+        with mock.patch.dict(os.environ, AWS_ACCESS_KEY_ID=ROOT_USER, AWS_SECRET_ACCESS_KEY=ROOT_PASSWORD,
+                             LARDER_ACCESS_KEY=KEY, LARDER_SECRET_KEY=SECRET):
+            return self.program(BIN + "/larder", "-m", self.cluster.url, "import", self.minio.url, *arguments)
+
+    def sync(self, tool, store, is_upload, *options):
+        """Runs a program between a store and `files`, a new copy of `start`. Returns the keys it names."""
+        shutil.rmtree(self.home / "files", ignore_errors=True)
+        shutil.copytree(self.home / "start", self.home / "files")
+
+        url, user, secret = self.stores[store]
+        commands = {
+            "aws": (["aws", "--endpoint-url", url, "s3", "sync"], "s3://"),
+            "rclone": (["rclone", "--config=", "sync", "-v"],
+                       f":s3,provider=Minio,env_auth,endpoint='{url}':"),
+            "mc": ([self.mc_path, "--no-color", "mirror", "--overwrite", "--json"], "there/"),
+        }
+        command, remote = commands[tool]
+        ends = ["files", remote + BUCKET]
+        with mock.patch.dict(os.environ, AWS_ACCESS_KEY_ID=user, AWS_SECRET_ACCESS_KEY=secret,
+                             MC_HOST_there=url.replace("://", f"://{user}:{secret}@")):
+            output = self.program("sh", "-c", '"$@" 2>&1', "sh", *command, *options,
+                                  *(ends if is_upload else reversed(ends)))
+        return {key for key in OBJECTS if re.search(rf"[/ ]{key}\b", output)}
+
+    def download_and_change(self, tool):
+        """Fills the folder `start` from MinIO, and then changes two files and deletes one."""
+        start = self.home / "start"
+        shutil.rmtree(start, ignore_errors=True)
+        start.mkdir()
+        self.assertEqual(self.sync(tool, "minio", False), set(OBJECTS), tool)
+        (self.home / "files").replace(start)
+
+        # The files keep their sizes. One is newer than its object, and one is older.
+        for name, time in ("dumps/a", JANUARY_2023), ("dumps/b", JANUARY_2018):
+            path = start / name
+            path.write_bytes(bytes(100))
+            os.utime(path, (time, time))
+        (start / "large").unlink()
+
+    def test_sync_programs_copy_the_same_files(self):
+        self.mc_path = self.mc()[0]
+        old_objects.fill(self.source)
+        self.move(BUCKET)
+        self.assertEqual(old_objects.differences(self.source, self.cluster.boto3()), [])
+
+        # The dry run of mc names no files, so mc really copies, and must come last.
+        for tool, options in ("aws", ["--dryrun"]), ("rclone", ["--dry-run"]), ("mc", []):
+            self.download_and_change(tool)
+            for is_upload in False, True:
+                with self.subTest(tool=tool, is_upload=is_upload):
+                    before = self.sync(tool, "minio", is_upload, *options)
+                    self.assertEqual(self.sync(tool, "larder", is_upload, *options), before)
+                    self.assertTrue(before)
+
+    def test_a_rule_that_only_minio_knows_is_named(self):
+        self.minio.mc("mb", "--with-versioning", "store/rules")
+        for options in ["--expire-days", "30"], ["--expire-days", "9", "--expire-all-object-versions"]:
+            self.minio.mc("ilm", "rule", "add", "--prefix", options[1], *options, "store/rules")
+        plain, special = self.source.get_bucket_lifecycle_configuration(Bucket="rules")["Rules"]
+
+        for _ in range(2):
+            output = self.move("rules")
+            self.assertIn(f"rules: the lifecycle rule '{special['ID']}'", output)
+            self.assertIn("DVC and Quilt", output)
+            self.assertNotIn("setting differs", output)
+        self.assertEqual(self.cluster.boto3().get_bucket_lifecycle_configuration(Bucket="rules")["Rules"],
+                         [plain])

@@ -1,0 +1,124 @@
+"""Follows larder-tutorial(7) in a clone, and the pages that set up one machine on a simulated one."""
+import pathlib
+import re
+import shlex
+
+import by_hand
+import procedures
+from client_store import VENV
+from clone import CloneTest
+from harness import ROOT
+from simulated_machines import AWS, SimulatedMachinesTest, on, section
+from transcript import SECRET_KEY, TERMINAL, assert_shown, commands, on_terminal
+
+TUTORIAL = "tools/manual/larder-tutorial.7.md"
+ONE_MACHINE = "tools/manual/larder-one-machine.7.md"
+INSTALL = "tools/manual/larder-install.7.md"
+# The store restarts when it gets its first access key, and then suggests `larder put` instead of curl.
+AWAIT_RESTART = f"""
+owner=$({SECRET_KEY} ~/new-key)
+until grep -q ' put greeting$' store.log; do kill -0 $store; sleep 0.05; done
+"""
+ADD_APP = f"larder bucket photos --create; larder key add app --bucket photos | {SECRET_KEY} >$TOP/password"
+USE_APP = """
+scp root@store1:{ca} .
+export AWS_ACCESS_KEY_ID=app AWS_SECRET_ACCESS_KEY=$(cat $TOP/password) AWS_CA_BUNDLE=$PWD/ca.pem
+echo hello | aws --endpoint-url https://store1:9000 s3 cp - s3://photos/a
+aws --endpoint-url https://store1:9000 s3 cp s3://photos/a -
+"""
+CREATE_CA = """
+openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=company -keyout company-key.pem -out company-ca.pem
+"""
+ISSUE_CERTIFICATE = """
+openssl req -x509 -newkey rsa:2048 -nodes -subj /CN={name} -keyout key.pem -out cert.pem \\
+    -CA company-ca.pem -CAkey company-key.pem \\
+    -addext subjectAltName=DNS:store1 -addext basicConstraints=CA:FALSE
+"""
+AWAIT_RENEWAL = """
+until curl -fs --cacert company-ca.pem -w '%{certs}' https://store1:9000/admin/ready | grep 'CN *= *renewed'
+do sleep 0.1; done
+"""
+# With job control, the commands get their own process group, as they do in a terminal.
+WITHOUT_SYSTEMD = """
+apt install ./larder_*.deb; rm -r /run/systemd
+{prepare}
+set -m
+start() {{
+    bash -ec {start} >>$TOP/clone/store.log 2>&1 &
+    until larder status; do kill -0 $!; sleep 0.1; done
+}}
+press_ctrl_c() {{ kill -INT -- -$!; wait $!; }}
+start; echo hello | larder put greeting; press_ctrl_c
+start; larder get greeting; press_ctrl_c
+"""
+
+
+def sign_in(console, secret, options=""):
+    """Returns a script that signs in to the console as `owner`, and prints the list of buckets."""
+    browse = f"curl -fsS {options} -b cookies -c cookies"
+    return (f'{browse} -d access-key=owner -d "secret-key={secret}" {console}/sign-in\n'
+            f"{browse} {console}/buckets\n")
+
+
+class TutorialTest(CloneTest):
+    def test_every_step(self):
+        page = pathlib.Path(ROOT, TUTORIAL).read_text()
+        self.env.update(AWS_EC2_METADATA_DISABLED="true", PATH="%s/bin:%s" % (VENV, self.env["PATH"]))
+        script = commands(page).replace("larder key add app", AWAIT_RESTART + "larder key add app")
+        add_owner = "larder key add owner --permissions keys"
+        script = script.replace(add_owner, on_terminal(add_owner))
+
+        said = self.apart(
+            TERMINAL + script + sign_in("http://127.0.0.1:3080", "$owner")
+            + """stop; start tools/start.sh
+                 curl -sL -o /dev/null -w '[%{http_code}]' localhost:3000/greeting
+                 curl -fsSL -u "owner:$owner" localhost:3000/greeting""")
+
+        # The output is what the page shows, and the secured store serves only clients with credentials.
+        assert_shown(said, page)
+        self.assertRegex(said, r"(?s)Permissions: +admin,keys.*Permissions: +read,write\s+Prefixes: +/docs/")
+        self.assertRegex(said, r" LICENSE\n.* readme\n")
+        self.assertRegex(said, r"(?s)>docs<.*\[401\]hello$")
+
+
+class OneMachineTest(SimulatedMachinesTest):
+    def follow(self, heading):
+        return self.blocks(section(ONE_MACHINE, heading), ["store1", "client"], typed=True)
+
+    def test_the_package_alone(self):
+        text = section(INSTALL, "Install the package")
+        _build, install = commands(text).split("\n", 1)  # test_package builds the package.
+        said = self.apart("boot 1\n" + on("store1", install + on_terminal("larder status")))
+        self.assertRegex(said, r"(?m)^ready\nsurvives: no failure: there is only one replica$")
+
+    def test_without_the_service(self):
+        directories, configuration, start = [
+            "\n".join(lines) for lines in procedures.steps(by_hand.PAGE, "Create a store")]
+        script = WITHOUT_SYSTEMD.format(prepare=f"{directories}\n{configuration}", start=shlex.quote(start))
+
+        said = self.apart(self.boot(["store1"]) + on("store1", script))
+        self.assertRegex(said, r"(?s)\bready\n.*\bready\n.*\bhello\n$")
+
+    def test_every_step(self):
+        ca = re.search(r"`(/\S+/ca\.pem)`", section(ONE_MACHINE, "Connect a client"))[1]
+        own_certificate = self.follow("Use your own certificate")
+        install_files = own_certificate[:own_certificate.index("\nssh ") + 1]
+
+        said = self.apart(
+            AWS + "boot 5 client\n" + self.boot(["store1"], ["/mnt/disk1", "/mnt/disk2", "/mnt/disk3"])
+            + self.follow("Set up the store") + on("store1", on_terminal("larder status"))
+            + on("store1", ADD_APP) + on("client", USE_APP.format(ca=ca))
+            + on("client", "scp store1:/etc/larder/root-password .\n"
+                 + sign_in("https://store1:3080", "$(cat root-password)", "--cacert ca.pem"))
+            + on("store1", "set_up_copy")
+            + on("store1", CREATE_CA + ISSUE_CERTIFICATE.format(name="first"))
+            + on("client", "scp store1:/root/company-ca.pem .") + own_certificate
+            + on("client", "curl --cacert company-ca.pem https://store1:9000/admin/ready")
+            + on("store1", ISSUE_CERTIFICATE.format(name="renewed")) + install_files
+            + on("client", AWAIT_RENEWAL) + on("store1", "run_night; larder get photos/a"))
+
+        # The store has three replicas on three disks, and serves the renewed certificate.
+        assert_shown(said, section(ONE_MACHINE, "Set up the store"))
+        self.assertIn("with 3 replicas of each object", said)
+        self.assertCountEqual(re.findall(r"/mnt/disk(\d)/larder/volume +store1:300\1 +up", said), "123")
+        self.assertRegex(said, r"(?s)\nhello\n.*>photos<.*ready\n.*renewed\nhello\n$")

@@ -1,0 +1,58 @@
+"""Large objects on a real disk, and the memory that they cost the servers."""
+import os
+import zlib
+from unittest import mock
+
+from client_store import MIB, ClientTest, value
+
+MEMORY = 48 * MIB  # S3 may add this much memory to a process.
+
+
+def crc(stream):
+    total = 0
+    while block := stream.read(MIB):
+        total = zlib.crc32(block, total)
+    return total
+
+
+class LargeTest(ClientTest):
+    VOLUMES = 1
+
+    @classmethod
+    def setUpClass(cls):
+        with mock.patch.dict(os.environ, TMPDIR="/var/tmp"):  # On Debian 13, /tmp is in memory.
+            super().setUpClass()
+
+    def round_trip(self, size, upload):
+        before = {server: server.peak_memory() for server in self.cluster.servers()}
+        s3, at = self.cluster.boto3(read_timeout=600), {"Bucket": self.bucket, "Key": "large"}
+        s3.create_bucket(Bucket=self.bucket)
+        with open(self.home / "large", "w+b") as file:  # The file is mostly holes, and each MiB differs.
+            for n in range(size // MIB):
+                os.pwrite(file.fileno(), value(1000 + n), n * MIB)
+            file.truncate(size)
+            expected = crc(file)
+        upload(s3, file.name, at)
+        answer = s3.get_object(**at)
+        self.assertEqual((answer["ContentLength"], crc(answer["Body"])), (size, expected))
+        for server, idle in before.items():
+            added = server.peak_memory() - idle
+            print("%s: %.1f MiB more" % (server.name, added / MIB))
+            self.assertLessEqual(added, MEMORY, server.name)
+
+
+class Plain(LargeTest):
+    def test_a_gibibyte_in_parts(self):
+        self.round_trip(1024 * MIB, lambda s3, path, at: s3.upload_file(path, **at))
+
+
+class Tls(LargeTest):
+    TLS = True
+
+    def test_one_piece_and_its_copy(self):
+        def upload(s3, path, at):
+            original = {**at, "Key": "original"}
+            with open(path, "rb") as file:
+                s3.put_object(**original, Body=file)
+            s3.copy_object(**at, CopySource=original)
+        self.round_trip(128 * MIB, upload)

@@ -1,0 +1,396 @@
+"""Bucket policies, ACLs, ownership controls and the public access block, through boto3 and aws."""
+import json
+import pathlib
+import re
+
+from client_store import KEY, MIB, REGION, SECRET, ClientTest, value
+from harness import ROOT, curl
+
+ACCOUNTS = {"ann": "read,write /elsewhere/", "writer": "read,write", "dropper": "write",
+            "fetcher": "download"}
+EVERYONE = "http://acs.amazonaws.com/groups/global/AllUsers"
+
+
+class AccessTest(ClientTest):
+    """The bucket belongs to `self.s3`, and has the objects "a" and "pub/b"."""
+
+    VOLUMES = 1
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.cluster.master.stop()
+        with pathlib.Path(cls.cluster.path("credentials")).open("a") as file:
+            file.writelines("%s secret-of-%s %s\n" % (n, n, rights) for n, rights in ACCOUNTS.items())
+        cls.cluster.start_master()
+        cls.clients = {}
+
+    def client(self, name):
+        import boto3
+        import botocore.config
+        if name not in self.clients:
+            config = botocore.config.Config(retries={"total_max_attempts": 1},
+                                            signature_version=None if name else botocore.UNSIGNED)
+            self.clients[name] = self.cluster.boto3() if name == KEY else boto3.client(
+                "s3", REGION, endpoint_url=self.cluster.s3_url, config=config,
+                aws_access_key_id=name or None, aws_secret_access_key=name and "secret-of-" + name or None)
+        return self.clients[name]
+
+    def setUp(self):
+        super().setUp()
+        self.s3, self.ann, self.anyone = self.client(KEY), self.client("ann"), self.client("")
+        self.in_bucket = {"Bucket": self.bucket}
+        self.s3.create_bucket(**self.in_bucket)
+        for key in ("a", "pub/b"):
+            self.s3.put_object(**self.in_bucket, Key=key, Body=b"v")
+
+    def refused(self, code, call, **arguments):
+        import botocore.exceptions
+        with self.assertRaises(botocore.exceptions.ClientError) as caught:
+            call(**{**self.in_bucket, **arguments})
+        self.assertEqual(caught.exception.response["Error"]["Code"], code, caught.exception)
+        return caught.exception.response["Error"]["Message"]
+
+    def denied(self, call, **arguments):
+        return self.refused("AccessDenied", call, **arguments)
+
+    def statement(self, action, resource="/*", effect="Allow", principal="*", **more):
+        return {"Effect": effect, "Principal": principal, "Action": action,
+                "Resource": "arn:aws:s3:::" + self.bucket + resource, **more}
+
+    @staticmethod
+    def document(*statements):
+        return json.dumps({"Version": "2012-10-17", "Statement": statements})
+
+    def set_policy(self, *statements):
+        self.s3.put_bucket_policy(**self.in_bucket, Policy=self.document(*statements))
+
+    def native(self, path, *args):
+        """Returns the status of a request to the native API, which is unsigned by default."""
+        return curl("-L", *args, self.cluster.master.url + path).status
+
+    def expect_public(self, key, public=True):
+        if public:
+            self.assertEqual(self.anyone.get_object(**self.in_bucket, Key=key)["Body"].read(), b"v")
+        else:
+            self.denied(self.anyone.get_object, Key=key)
+        self.assertEqual(self.native("/%s/%s" % (self.bucket, key)), 200 if public else 401)
+
+    def is_public(self):
+        return self.s3.get_bucket_policy_status(**self.in_bucket)["PolicyStatus"]["IsPublic"]
+
+    @staticmethod
+    def grants(acl):
+        return [(g["Grantee"].get("ID") or g["Grantee"]["URI"], g["Permission"]) for g in acl["Grants"]]
+
+    def block(self, *switches):
+        self.s3.put_public_access_block(
+            **self.in_bucket, PublicAccessBlockConfiguration=dict.fromkeys(switches, True))
+
+    def set_ownership(self, ownership, **arguments):
+        self.s3.put_bucket_ownership_controls(
+            **{**self.in_bucket, **arguments}, OwnershipControls={"Rules": [{"ObjectOwnership": ownership}]})
+
+    def test_a_policy_makes_a_prefix_public_until_it_is_deleted(self):
+        self.refused("NoSuchBucketPolicy", self.client("writer").get_bucket_policy)
+        self.client("writer").delete_bucket_policy(**self.in_bucket)
+        self.expect_public("pub/b", False)
+        self.assertFalse(self.is_public())
+
+        # The policy lets anyone read and list below pub/, and nothing else.
+        text = self.document(
+            self.statement("s3:GetObject", "/pub/*"),
+            self.statement("s3:ListBucket", "", Condition={"StringLike": {"s3:prefix": "pub/*"}}))
+        self.program("aws", "s3api", "put-bucket-policy", "--bucket", self.bucket, "--policy", text)
+        self.assertEqual(self.s3.get_bucket_policy(**self.in_bucket)["Policy"], text)
+        self.assertTrue(self.is_public())
+        self.expect_public("pub/b")
+        self.expect_public("a", False)
+        self.assertEqual(self.anyone.list_objects_v2(**self.in_bucket, Prefix="pub/")["KeyCount"], 1)
+        self.denied(self.anyone.list_objects_v2)
+        self.denied(self.anyone.put_object, Key="pub/c")
+        self.denied(self.anyone.get_object, Key="pub/b", VersionId="null")
+        self.assertEqual([self.native(p + "?list") for p in ("/%s/pub/" % self.bucket, "/")], [200, 401])
+
+        # A writer can neither read nor change the policy.
+        self.denied(self.client("writer").get_bucket_policy)
+        self.denied(self.client("writer").delete_bucket_policy)
+        self.denied(self.client("writer").put_bucket_policy, Policy=text)
+
+        self.s3.delete_bucket_policy(**self.in_bucket)
+        self.expect_public("pub/b", False)
+
+    def test_a_deny_binds_administrators_and_the_native_api(self):
+        self.set_policy(self.statement("s3:*", "*", "Deny",
+                                       Condition={"Bool": {"aws:SecureTransport": False}}))
+        self.addCleanup(self.s3.delete_bucket_policy, **self.in_bucket)
+
+        # The Deny applies to S3 requests, and to each key of DeleteObjects.
+        self.denied(self.s3.get_object, Key="a")
+        self.denied(self.s3.list_objects)
+        errors = self.s3.delete_objects(**self.in_bucket, Delete={"Objects": [{"Key": "a"}]})["Errors"]
+        self.assertEqual([e["Code"] for e in errors], ["AccessDenied"])
+        self.assertIn("policy denies", errors[0]["Message"])
+
+        # It applies to the native API too.
+        for args in ((), ("-X", "DELETE"), ("-X", "UNLINK"), ("-X", "PUT", "-d", "w")):
+            self.expect(self.plain("a", *args), 403)
+
+        # An administrator cannot copy from the bucket, or list or watch any prefix that includes it.
+        admin = ("-u", KEY + ":" + SECRET)
+        self.assertEqual(self.native("/other/k?from=/%s/a" % self.bucket, "-X", "PUT", *admin), 403)
+        for path in ("/?list", "/?watch", "/buck?list", "/%s?list&sizes" % self.bucket):
+            self.assertEqual(self.native(path, *admin), 403)
+        self.assertEqual(self.native("/other?list", *admin), 200)
+
+    def test_a_policy_for_one_account_with_conditions(self):
+        ann = {"AWS": "arn:aws:iam:::user/ann"}
+        self.set_policy(
+            self.statement(["s3:GetObject", "s3:GetObjectTagging"], principal=ann,
+                           Condition={"StringEquals": {"s3:ExistingObjectTag/kind": "shared file"}}),
+            self.statement(["s3:PutObject", "s3:PutObjectTagging"], "/in/*", principal=ann,
+                           Condition={"StringLikeIfExists": {"s3:x-amz-copy-source": "*/pub/*"},
+                                      "IpAddress": {"aws:SourceIp": "127.0.0.0/8"}}),
+            self.statement("s3:PutObject", effect="Deny",
+                           Condition={"StringEquals": {"s3:RequestObjectTag/kind": "secret"}}))
+        self.assertFalse(self.is_public())
+
+        # Ann can read the objects only once they have the tag.
+        self.denied(self.ann.get_object, Key="a")
+        self.denied(self.ann.copy_object, Key="in/c", CopySource=self.bucket + "/pub/b")
+        for key in ("a", "pub/b"):
+            self.s3.put_object_tagging(**self.in_bucket, Key=key,
+                                       Tagging={"TagSet": [{"Key": "kind", "Value": "shared file"}]})
+        self.ann.get_object(**self.in_bucket, Key="a")
+        self.expect_public("a", False)
+
+        # She may write only below in/, copy only from pub/, and never use the denied tag.
+        self.ann.copy_object(**self.in_bucket, Key="in/c", CopySource=self.bucket + "/pub/b")
+        self.denied(self.ann.copy_object, Key="in/c", CopySource=self.bucket + "/a")
+        self.ann.put_object(**self.in_bucket, Key="in/d", Tagging="kind=plain")
+        self.denied(self.ann.put_object, Key="in/d", Tagging="kind=secret")
+        self.denied(self.ann.put_object, Key="out")
+
+    def test_a_similar_request_does_not_evade_a_deny(self):
+        self.set_policy(
+            self.statement("s3:ListBucket", "", "Deny"), self.statement("s3:GetObject", "/a", "Deny"),
+            self.statement("s3:PutObject", effect="Deny",
+                           Condition={"StringNotEquals": {"s3:RequestObjectTag/kind": "plain"}}))
+        self.addCleanup(self.s3.delete_bucket_policy, **self.in_bucket)
+        for query, status in (("a?record", 403), ("?unlinked", 403), ("?list&unlinked", 403), ("?list", 200)):
+            path = "/%s/%s&versions" % (self.bucket, query)
+            self.assertEqual(self.native(path, "-u", KEY + ":" + SECRET), status, path)
+        self.denied(self.s3.get_object_attributes, Key="a", ObjectAttributes=["ETag"])
+        copy = {"Key": "c", "CopySource": self.bucket + "/pub/b", "Tagging": "kind=plain"}
+        self.denied(self.s3.copy_object, **copy)
+        self.s3.copy_object(**self.in_bucket, **copy, TaggingDirective="REPLACE")
+
+    def test_download_does_not_read_versions(self):
+        fetcher = self.client("fetcher")
+        fetcher.get_object(**self.in_bucket, Key="a", VersionId="null")
+        self.s3.put_bucket_versioning(**self.in_bucket, VersioningConfiguration={"Status": "Enabled"})
+        second = self.s3.put_object(**self.in_bucket, Key="a", Body=b"w")["VersionId"]
+        fetcher.get_object(**self.in_bucket, Key="a")
+        self.s3.delete_object(**self.in_bucket, Key="a")
+        for version in ("null", second):
+            for call in (fetcher.get_object, fetcher.get_object_tagging, fetcher.get_object_retention):
+                self.denied(call, Key="a", VersionId=version)
+            path = "/%s/a?versionId=%s" % (self.bucket, version)
+            for name, status in (("fetcher", 403), ("writer", 200)):
+                self.assertEqual(self.native(path, "-u", "%s:secret-of-%s" % (name, name)), status)
+
+    def test_a_policy_reveals_missing_keys_only_if_it_allows_listing(self):
+        reading = self.statement("s3:GetObject")
+        self.set_policy(reading)
+        self.expect_public("a")
+        self.expect_public("none", False)
+        self.refused("NoSuchKey", self.client("fetcher").get_object, Key="none")
+        self.set_policy(reading, self.statement("s3:ListBucket", ""))
+        self.refused("NoSuchKey", self.anyone.get_object, Key="none")
+        self.assertEqual(self.native("/%s/none" % self.bucket), 404)
+
+    def test_only_an_administrator_deletes_a_protected_bucket(self):
+        writer = self.client("writer")
+        for key in ("a", "pub/b"):
+            writer.delete_object(**self.in_bucket, Key=key)
+        self.block("BlockPublicAcls")
+        self.denied(self.ann.delete_objects, Delete={"Objects": [{"Key": "a"}]})
+        self.assertIn("admin permission", self.denied(writer.delete_bucket))
+        self.s3.delete_bucket(**self.in_bucket)
+        body = ("<CreateBucketConfiguration><Tags><Tag><Key>k</Key><Value>v</Value></Tag></Tags>"
+                "</CreateBucketConfiguration>")
+        self.assertEqual(curl("-X", "PUT", "-u", "writer:secret-of-writer", "-d", body,
+                              "%s/%s" % (self.cluster.s3_url, self.bucket)).status, 403)
+        writer.create_bucket(**self.in_bucket)
+        writer.delete_bucket(**self.in_bucket)
+
+    def test_what_is_not_implemented_is_refused(self):
+        good = self.statement("s3:GetObject")
+        for text in ("{", "[]", self.document(), self.document({**good, "Unknown": 1}),
+                     self.document({**good, "Action": "s3:RestoreObject"}),
+                     self.document({**good, "Resource": "arn:aws:s3:::other/*"}),
+                     self.document({**good, "Condition": {"DateLessThan": {"aws:CurrentTime": "2030"}}}),
+                     self.document(*[good] * 300)):
+            self.refused("MalformedPolicy", self.s3.put_bucket_policy, Policy=text)
+        self.refused("NoSuchBucket", self.s3.put_bucket_policy, Bucket="none", Policy=self.document(good))
+        self.refused("InvalidArgument", self.s3.put_bucket_acl, ACL="public-ready")
+        self.refused("InvalidArgument", self.s3.put_bucket_acl, GrantRead="id=unknown")
+        self.refused("UnresolvableGrantByEmailAddress", self.s3.put_bucket_acl, GrantRead="emailAddress=a@b")
+        self.refused("InvalidRequest", self.s3.put_bucket_acl, ACL="private", GrantRead="id=ann")
+        self.refused("NoSuchKey", self.s3.put_object_acl, Key="none", ACL="private")
+
+    def test_bucket_acls(self):
+        # A writer cannot make the bucket public, and neither does creating it again.
+        self.client("writer").put_bucket_acl(**self.in_bucket, ACL="private")
+        self.denied(self.client("writer").put_bucket_acl, ACL="public-read")
+        self.s3.create_bucket(**self.in_bucket, ACL="public-read")
+        self.denied(self.anyone.list_objects)
+
+        # "authenticated-read" admits other access keys, but no anonymous client.
+        self.s3.put_bucket_acl(**self.in_bucket, ACL="authenticated-read")
+        self.ann.head_bucket(**self.in_bucket)
+        self.denied(self.anyone.list_objects)
+
+        # "public-read-write" lets anyone list and write, but not read the objects.
+        self.s3.put_bucket_acl(**self.in_bucket, ACL="public-read-write")
+        acl = self.s3.get_bucket_acl(**self.in_bucket)
+        self.assertEqual(self.grants(acl), [(EVERYONE, "READ"), (EVERYONE, "WRITE"), (KEY, "FULL_CONTROL")])
+        self.anyone.put_object(**self.in_bucket, Key="c", Body=b"v")
+        self.assertEqual(len(self.anyone.list_objects(**self.in_bucket)["Contents"]), 3)
+        self.expect_public("a", False)
+        self.refused("NoSuchKey", self.anyone.get_object, Key="none")
+
+        # A grant gives one access key exactly one permission.
+        grant = {"Grantee": {"Type": "CanonicalUser", "ID": "ann"}, "Permission": "READ_ACP"}
+        self.s3.put_bucket_acl(**self.in_bucket,
+                               AccessControlPolicy={"Owner": acl["Owner"], "Grants": [grant]})
+        self.assertEqual(self.grants(self.ann.get_bucket_acl(**self.in_bucket)), [("ann", "READ_ACP")])
+        self.denied(self.ann.list_objects)
+
+        # A new bucket gets the ACL of its creation.
+        self.s3.create_bucket(Bucket=self.bucket + "-new", ACL="public-read")
+        self.anyone.list_objects(Bucket=self.bucket + "-new")
+
+    def test_canned_acls_without_effect_are_accepted_as_in_earlier_releases(self):
+        writer, other = self.client("writer"), {"Bucket": self.bucket + "-other"}
+        for acl in ("public-read", "Private", "aws-exec-read", "publicRead"):
+            writer.put_object(**self.in_bucket, Key="a", Body=b"v", ACL=acl)
+            self.expect_public("a", False)
+        for client, acl in ((writer, "public-read"), (self.s3, "log-delivery-write"),
+                            (self.s3, "publicRead")):
+            client.create_bucket(**other, ACL=acl)
+            self.denied(self.anyone.list_objects, **other)
+            client.delete_bucket(**other)
+
+    def test_a_writer_can_create_a_bucket_with_acls_off_but_not_on(self):
+        writer, other = self.client("writer"), {"Bucket": self.bucket + "-other"}
+        self.assertIn("admin", self.denied(writer.create_bucket, **other, ObjectOwnership="ObjectWriter"))
+        for bucket in (other, self.in_bucket):
+            writer.create_bucket(**bucket, ObjectOwnership="BucketOwnerEnforced")
+        self.assertEqual(writer.get_bucket_ownership_controls(**other)["OwnershipControls"],
+                         {"Rules": [{"ObjectOwnership": "BucketOwnerEnforced"}]})
+        self.refused("OwnershipControlsNotFoundError", writer.get_bucket_ownership_controls)
+
+    def test_the_acl_of_an_upload_counts_only_if_acls_are_on(self):
+        public = {**self.in_bucket, "ACL": "public-read"}
+        self.s3.put_bucket_acl(**self.in_bucket, ACL="private")
+        self.s3.put_object(**public, Key="early", Body=b"v")
+        self.set_ownership("ObjectWriter")
+        self.expect_public("early", False)
+        self.s3.put_object(**public, Key="put", Body=b"v")
+        self.s3.copy_object(**public, Key="copy", CopySource=self.bucket + "/a")
+        self.s3.copy_object(**self.in_bucket, Key="private", CopySource=self.bucket + "/put")
+        upload = {**self.in_bucket, "Key": "parts"}
+        upload["UploadId"] = self.s3.create_multipart_upload(**public, Key="parts")["UploadId"]
+        part = {"PartNumber": 1, "ETag": self.s3.upload_part(**upload, PartNumber=1, Body=b"v")["ETag"]}
+        self.s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [part]})
+        for key in ("put", "copy", "parts", "private"):
+            self.expect_public(key, key != "private")
+        self.s3.put_object(**self.in_bucket, Key="put", Body=b"v")
+        self.expect_public("put", False)
+
+        self.set_ownership("BucketOwnerEnforced")
+        self.assertEqual(self.s3.get_bucket_ownership_controls(**self.in_bucket)["OwnershipControls"],
+                         {"Rules": [{"ObjectOwnership": "BucketOwnerEnforced"}]})
+        self.expect_public("copy", False)
+        self.s3.put_object(**self.in_bucket, Key="c", ACL="bucket-owner-full-control")
+        for call in (self.s3.put_object, self.s3.put_object_acl):
+            self.refused("AccessControlListNotSupported", call, Key="a", ACL="public-read")
+        self.refused("InvalidBucketAclWithObjectOwnership", self.s3.create_bucket, Bucket="contradiction",
+                     ACL="public-read", ObjectOwnership="BucketOwnerEnforced")
+        self.s3.delete_bucket_ownership_controls(**self.in_bucket)
+        self.refused("OwnershipControlsNotFoundError", self.s3.get_bucket_ownership_controls)
+
+    def test_object_acls(self):
+        self.denied(self.client("dropper").put_object_acl, Key="a", ACL="public-read")
+        self.program("aws", "s3api", "put-object-acl", "--bucket", self.bucket, "--key", "a",
+                     "--acl", "public-read")
+        self.assertEqual(self.grants(self.s3.get_object_acl(**self.in_bucket, Key="a")),
+                         [(EVERYONE, "READ"), (KEY, "FULL_CONTROL")])
+        self.expect_public("a")
+        self.denied(self.anyone.get_object_acl, Key="a")
+        self.s3.put_object_acl(**self.in_bucket, Key="a", GrantRead='id="ann", id=writer')
+        self.expect_public("a", False)
+        self.ann.get_object(**self.in_bucket, Key="a")
+        self.s3.put_object_acl(**self.in_bucket, Key="a", ACL="private")
+        self.denied(self.ann.get_object, Key="a")
+
+    def test_public_access_block(self):
+        self.refused("NoSuchPublicAccessBlockConfiguration", self.s3.get_public_access_block)
+        self.set_policy(self.statement("s3:GetObject", "/pub/*"))
+        self.s3.put_object_acl(**self.in_bucket, Key="a", ACL="public-read")
+
+        # The Block settings refuse new public ACLs and policies.
+        self.block("BlockPublicAcls", "BlockPublicPolicy")
+        self.assertEqual(self.s3.get_public_access_block(**self.in_bucket)["PublicAccessBlockConfiguration"],
+                         {"BlockPublicAcls": True, "IgnorePublicAcls": False, "BlockPublicPolicy": True,
+                          "RestrictPublicBuckets": False})
+        self.denied(self.s3.put_bucket_acl, ACL="authenticated-read")
+        self.denied(self.s3.put_object_acl, Key="a", ACL="public-read")
+        self.denied(self.s3.put_object, Key="c", ACL="public-read")
+        self.denied(self.s3.put_bucket_policy, Policy=self.s3.get_bucket_policy(**self.in_bucket)["Policy"])
+        self.denied(self.s3.put_bucket_policy, Policy=self.document(self.statement("s3:PutObject")))
+
+        # Only IgnorePublicAcls and RestrictPublicBuckets suspend existing public access, each its own kind.
+        for switch, hidden in (("BlockPublicAcls", None), ("IgnorePublicAcls", "a"),
+                               ("RestrictPublicBuckets", "pub/b")):
+            self.block(switch)
+            for key in ("a", "pub/b"):
+                self.expect_public(key, key != hidden)
+            grants = self.grants(self.s3.get_object_acl(**self.in_bucket, Key="a"))
+            self.assertEqual((EVERYONE, "READ") in grants, hidden != "a")
+        self.assertIn("public access block", self.denied(self.anyone.get_object, Key="pub/b"))
+
+        # Removing the block restores the access.
+        self.s3.delete_public_access_block(**self.in_bucket)
+        self.expect_public("pub/b")
+
+
+class Encryption(ClientTest):
+    VOLUMES = 1
+
+    def test_the_example_in_the_manual(self):
+        self.cluster.master.stop()
+        self.cluster.volumes[0].stop()
+        self.cluster.volumes[0].argv.append("--encrypted-disks")
+        self.cluster.start()
+        self.bucket, s3 = "photos", self.cluster.boto3(signature_version="s3v4")
+        s3.create_bucket(Bucket=self.bucket)
+        page = pathlib.Path(ROOT, "tools/manual/larder-policies.7.md").read_text()
+        files = {"cat.jpg": value(9 * MIB)}  # The CLI uploads this in two parts.
+        self.write(".", files)
+        self.program("sh", "-ec", re.search(r"### Demand encryption\n```sh\n(.*?)```", page, re.S)[1])
+        self.expect_stored(files)
+        self.assertIn("--sse", self.program("aws", "s3", "cp", "cat.jpg", "s3://photos/", fails=True))
+
+        target = {"Bucket": self.bucket, "Key": "k"}
+        for asked, statuses in (({}, [403, 403]), ({"x-amz-server-side-encryption": "AES256"}, [200, 204])):
+            url = s3.generate_presigned_url(
+                "put_object", {**target, **({"ServerSideEncryption": "AES256"} if asked else {})})
+            form = s3.generate_presigned_post(**target, Fields=dict(asked),
+                                              Conditions=[asked] if asked else [])
+            headers = [word for header in asked.items() for word in ("-H", ": ".join(header))]
+            fields = [word for field in form["fields"].items() for word in ("--form-string", "=".join(field))]
+            responses = [self.visit(url, *headers, "-T", "-", data=b"v"),
+                         self.visit(form["url"], *fields, "-F", "file=@-", data=b"form")]
+            self.assertEqual([response.status for response in responses], statuses, responses)

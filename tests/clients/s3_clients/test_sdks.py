@@ -1,0 +1,167 @@
+"""AWS's SDKs for Java, Go, JavaScript and Python work with their default settings, with and without TLS.
+
+Each program in sdks/ is given only the endpoint, the region and the access key. It finds the files "small"
+and "large" in its working directory. It uploads and downloads objects, reads a range, copies, lists in pages,
+deletes, and uses presigned URLs and the SDK's transfer manager. It fails if any result is wrong.
+
+With the further arguments KEY and KEY_MD5, a program tests only its transfer managers, with that encryption
+key (SSE-C). Each manager uploads, downloads and, if it can, copies "large". It also sends conditions that
+hold, and one that fails.
+
+The programs and the store run in a network namespace that has only loopback, so no default can lead an SDK to
+another host. cluster/s3_api/test_sdk_requests.py replays their requests in the first tier.
+"""
+import os
+import pathlib
+import shutil
+import subprocess
+import tempfile
+from urllib.parse import quote
+
+from client_keys import keyed
+from client_store import MIB, REGION, VENV, value
+from harness import SLOW, patience, poll
+from namespaces import NetworkTest, ip
+from s3 import texts
+from s3_stores import ROOT, credentials
+
+PROGRAMS = pathlib.Path(__file__).resolve().with_name("sdks")
+INSTALLED = pathlib.Path(VENV).with_name("sdks")  # by tools/internal/sdks.sh
+SMALL = value(300_001)
+LARGE = value(50 * MIB + 1)  # Iceberg uses a multipart upload from 48 MiB on, and the SDKs earlier.
+STORED = {"small": SMALL, "empty": b"", "odd/a b+c%20&ü": SMALL, "copy": SMALL, "presigned": SMALL,
+          "large": LARGE}
+
+
+class SdkCases:
+    """A subclass has LANGUAGE, the TOOLCHAIN to install, and the objects that only its program stores."""
+
+    MORE = {}
+    ENCRYPTED = ["keyed"]
+
+    def setUp(self):
+        self.sdk = INSTALLED / self.LANGUAGE
+        if not (self.sdk / "installed").exists():
+            self.skipTest(f"needs the {self.LANGUAGE} SDK. Install {self.TOOLCHAIN}, "
+                          "and run tools/deps.sh test")
+        self.home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.env = {"PATH": os.environ["PATH"], "HOME": str(self.home), "LC_ALL": "C.UTF-8",
+                    "AWS_EC2_METADATA_DISABLED": "true"}
+        self.command = self.build()
+        super().setUp()
+        ip(["link delete switch"])
+
+    def program(self, *argv, env=None):
+        done = subprocess.run(argv, cwd=self.home, env=env or self.env, text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              timeout=300 * SLOW * patience())
+        self.assertEqual(done.returncode, 0, done.stdout[-8000:] + (self.sdk / "versions").read_text())
+
+    def run_against(self, machine):
+        (self.home / "small").write_bytes(SMALL)
+        (self.home / "large").write_bytes(LARGE)
+        self.program(*self.command, machine.settings["s3"], REGION, *ROOT)
+        stored, s3 = STORED | self.MORE, machine.s3()
+        self.assertEqual(texts(s3.get("/bucket"), "Contents/Key"), sorted(stored))
+        for key, data in stored.items():
+            response = self.expect(machine.request("GET", "/bucket/" + quote(key)), 200)
+            self.assertTrue(response.body == data, key + " differs")
+        for key in "small", "copy":
+            headers = s3.head("/bucket/" + key).headers
+            self.assertEqual((headers["content-type"], headers["x-amz-meta-colour"]), ("text/x-test", "blue"))
+            self.assertNotIn("aws-chunked", headers.get("content-encoding", ""))
+        for key in filter(lambda key: stored[key] is LARGE, stored):
+            self.assertIn("-", s3.head("/bucket/" + key).headers["etag"], key + " was not a multipart upload")
+
+    def test_without_tls(self):
+        machine = self.machine()
+        machine.start("data", *credentials(self))
+        self.assertRegex(machine.settings["s3"], "^http://")
+        self.run_against(machine)
+
+    def test_with_tls(self):
+        machine = self.machine()
+        machine.start("data", "--tls", *credentials(self))
+        self.assertRegex(machine.settings["s3"], "^https://")
+        self.trust(machine.settings["tls-ca"])
+        self.run_against(machine)
+
+    def test_an_encryption_key_and_conditions(self):
+        machine = self.machine()
+        machine.start("data", "--tls", "--client-keys", *credentials(self))
+        self.trust(machine.settings["tls-ca"])
+        s3, data = machine.s3(), LARGE[:17 * MIB]
+        self.expect(s3.put("/bucket"), 200)
+        poll("the store accepts keys", 30 * SLOW, lambda: s3.put("/bucket/probe", b"", keyed()).status == 200)
+        (self.home / "small").write_bytes(SMALL)
+        (self.home / "large").write_bytes(data)
+
+        _, key, key_md5 = keyed().values()
+        self.program(*self.command, machine.settings["s3"], REGION, *ROOT, key, key_md5)
+
+        for name in self.ENCRYPTED:
+            response = self.expect(s3.get("/bucket/" + name, keyed()), 200)
+            self.assertTrue(response.body == data, name + " differs")
+            self.assertIn("-", response.headers["etag"], name + " was not a multipart upload")
+
+
+class Java(SdkCases, NetworkTest):
+    LANGUAGE, TOOLCHAIN = "java", "a JDK 17 or later and Maven"
+    MORE = {"large-copy": LARGE, "async": SMALL, "iceberg/small": SMALL, "iceberg/large": LARGE,
+            "crt": LARGE, "crt-copy": LARGE}
+    ENCRYPTED = ["keyed", "keyed-copy", "crt", "crt-copy"]
+
+    def build(self):
+        classes = ["-cp", f"{self.home}:{self.sdk}/lib/*"]
+        self.program("javac", *classes, "-d", self.home, PROGRAMS / "Sdk.java")
+        return ["java", *classes, "Sdk"]
+
+    def trust(self, ca):
+        self.program("keytool", "-importcert", "-noprompt", "-file", ca, "-keystore", "trusted.p12",
+                     "-storepass", "changeit")
+        self.command[1:1] = ["-Djavax.net.ssl.trustStore=trusted.p12",
+                             "-Djavax.net.ssl.trustStorePassword=changeit"]
+
+    def test_without_credentials(self):
+        """tools/start.sh starts such a store, which accepts any access key."""
+        machine = self.machine()
+        machine.start("data")
+        self.run_against(machine)
+
+
+class Go(SdkCases, NetworkTest):
+    LANGUAGE, TOOLCHAIN = "go", "Go"
+
+    def build(self):
+        for source in self.sdk / "go.mod", self.sdk / "go.sum", PROGRAMS / "sdk.go":
+            shutil.copy(source, self.home)
+        self.program("go", "build", "-buildvcs=false", "-o", "sdk", env=os.environ | {"GOPROXY": "off"})
+        return ["./sdk"]
+
+    def trust(self, ca):
+        # SSL_CERT_FILE is for net/http, which requests the presigned URLs.
+        self.env |= {"AWS_CA_BUNDLE": ca, "SSL_CERT_FILE": ca}
+
+
+class JavaScript(SdkCases, NetworkTest):
+    LANGUAGE, TOOLCHAIN = "javascript", "Node.js 20 or later and npm"
+
+    def build(self):
+        self.env["NODE_PATH"] = str(self.sdk / "node_modules")
+        return ["node", PROGRAMS / "sdk.js"]
+
+    def trust(self, ca):
+        self.env["NODE_EXTRA_CA_CERTS"] = ca
+
+
+class Python(SdkCases, NetworkTest):
+    LANGUAGE, TOOLCHAIN = "python", "python3-venv"
+    MORE = {"large-copy": LARGE}
+    ENCRYPTED = ["keyed", "keyed-copy"]
+
+    def build(self):
+        return [self.sdk / "bin/python", PROGRAMS / "sdk.py"]
+
+    def trust(self, ca):
+        # SSL_CERT_FILE is for http.client, which requests the presigned URLs.
+        self.env |= {"AWS_CA_BUNDLE": ca, "SSL_CERT_FILE": ca}

@@ -1,0 +1,100 @@
+"""boto3, aws, rclone and mc encrypt with their own key (SSE-C), over TLS and with their default settings."""
+import io
+import os
+import pathlib
+import re
+
+from client_keys import KEY, OTHER_KEY, keyed
+from client_store import CA, MIB, ClientTest, KeyedStore, value
+from harness import ROOT, SLOW, poll
+
+# The large file is above the thresholds at which boto3, aws and mc use multipart uploads.
+FILES = {"empty": b"", "a small+one": b"text", "large": value(17 * MIB)}
+
+
+def arguments(key=KEY, prefix=""):
+    return {prefix + "SSECustomerAlgorithm": "AES256", prefix + "SSECustomerKey": key}
+
+
+def curl_headers():
+    return [word for header in keyed().items() for word in ("-H", "%s: %s" % header)]
+
+
+class Clients(ClientTest):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = KeyedStore(tls=True, volumes=1)
+
+    def setUp(self):
+        super().setUp()
+        self.s3 = self.cluster.boto3(signature_version="s3v4")
+        self.s3.create_bucket(Bucket=self.bucket)
+        self.write("up", FILES)
+        url = self.presign(self.s3, "put_object", "probe")
+        poll("the store accepts keys", 30 * SLOW,
+             lambda: self.visit(url, *curl_headers(), "-T", str(self.home / "up/empty")).status == 200)
+
+    def presign(self, s3, operation, name):
+        return s3.generate_presigned_url(operation, {"Bucket": self.bucket, "Key": name, **arguments()})
+
+    def expect_encrypted(self, folder, key, files=FILES):
+        for name, data in files.items():
+            file = io.BytesIO()
+            self.s3.download_fileobj(self.bucket, f"{folder}/{name}", file, arguments(key))
+            self.assertTrue(file.getvalue() == data, name)
+
+    def test_boto3(self):
+        for name, data in FILES.items():
+            self.s3.upload_fileobj(io.BytesIO(data), self.bucket, "a/" + name, arguments())
+            self.s3.copy({"Bucket": self.bucket, "Key": "a/" + name}, self.bucket, "b/" + name,
+                         {**arguments(OTHER_KEY), **arguments(KEY, "CopySource")})
+        self.expect_encrypted("b", OTHER_KEY)
+
+    def test_presigned_urls_and_forms(self):
+        for s3 in self.s3, self.cluster.boto3():  # By default, boto3 presigns with Signature Version 2.
+            conditions = [dict([field]) for field in keyed().items()]
+            form = s3.generate_presigned_post(self.bucket, "form", keyed(), conditions)
+            fields = [word for field in form["fields"].items() for word in ("--form-string", "%s=%s" % field)]
+            self.expect(self.visit(form["url"], *fields, "-F", "file=text"), 204)
+            response = self.visit(self.presign(s3, "get_object", "form"), *curl_headers())
+            self.assertEqual(self.expect(response, 200).body, b"text")
+
+    def test_aws(self):
+        def copy(key, *args):
+            self.program("aws", "--endpoint-url", self.cluster.s3_url, "--ca-bundle", CA.cert, "s3", "cp",
+                         "--recursive", "--sse-c", "--sse-c-key", key, *args)
+        copy(KEY, "up", self.uri + "/a")
+        copy(OTHER_KEY, "--sse-c-copy-source", "--sse-c-copy-source-key", KEY,
+             self.uri + "/a", self.uri + "/b")
+        copy(OTHER_KEY, self.uri + "/b", "down")
+        self.expect_files("down", FILES)
+        self.expect_encrypted("b", OTHER_KEY)
+
+    def test_the_manuals_example(self):
+        page = pathlib.Path(ROOT, "tools/manual/larder-encryption.7.md").read_text()
+        script, shown = re.findall(r"```\w+\n(.*?)```", page.partition("## Encrypt with the client")[2], re.S)
+        settings = f"export AWS_ENDPOINT_URL={self.cluster.s3_url} AWS_CA_BUNDLE={CA.cert}\n"
+        self.assertEqual(self.program("bash", "-ec", settings + script.replace("photos", self.bucket)), shown)
+
+    def test_rclone(self):
+        rclone = ["rclone", "--ca-cert", CA.cert, "--retries=1", "--low-level-retries=1",
+                  "--s3-provider=Other", "--s3-env-auth", "--s3-endpoint", self.cluster.s3_url,
+                  "--s3-sse-customer-algorithm=AES256", "--s3-sse-customer-key", KEY]
+        a, b = (f":s3:{self.bucket}/{folder}" for folder in "ab")
+        for command in ("sync", "up", a), ("copy", a, b), ("check", "up", b), ("sync", b, "down"):
+            self.program(*rclone, *command)
+        self.expect_files("down", FILES)
+        self.program(*rclone, "rcat", b + "/piped", data=FILES["large"])
+        self.expect_encrypted("b", KEY, {**FILES, "piped": FILES["large"]})
+
+    def test_mc(self):
+        os.environ["SSL_CERT_FILE"] = CA.cert
+        mc, (a, b) = self.mc(), (f"store/{self.bucket}/{folder}/" for folder in "ab")
+        key_a, key_b = f"--enc-c={a}={KEY.hex()}", f"--enc-c={b}={OTHER_KEY.hex()}"
+        files = {**FILES, "large": value(65 * MIB)}  # mc copies in parts from 64 MiB.
+        self.write("up", files)
+        for source, target, *keys in ("up/", a, key_a), (a, b, key_a, key_b), (b, "down/", key_b):
+            self.program(*mc, "cp", "--recursive", *keys, source, target)
+        self.expect_files("down", files)
+        self.assertIn("SSE-C", self.program(*mc, "stat", key_a, a + "large"))
+        self.expect_encrypted("b", OTHER_KEY, files)

@@ -1,0 +1,420 @@
+"""Single sign-on with a real OpenID provider, npm's oidc-provider: people in Chromium, and workloads with
+boto3 and aws. The provider is at `localhost` and the console is not, so the browser sees two sites."""
+import contextlib
+import datetime
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+import urllib.parse
+from unittest import mock
+
+from access import Secret, basic, file_with
+from browser import ENTER, BrowserCase
+from console import Console
+from harness import SLOW, ClusterTest, Server, fetch, free_port, patience, poll
+from issuer import Issuer, exchange
+from s3 import endpoint_of, with_endpoint
+from sessions import FORM, policy, statement
+from client_store import CA, VENV
+from supervised import Machine
+
+import boto3  # `store` puts it on the path.
+import botocore.exceptions
+
+PACKAGES = pathlib.Path(VENV).with_name("oidc-provider")
+CLIENT_SECRET = "only+for/these:tests 100%"  # HTTP Basic authentication must encode it.
+ROOT_USER, ROOT_PASSWORD = "root", "only-for-these-tests"
+GROUPS = {"ann": ["staff", "photographers"], "bob": ["storage admins"], "eve": ["staff", "readwrite"],
+          "uploader": ["photographers"]}
+PHOTOGRAPHERS = policy(statement(["s3:ListBucket", "s3:GetObject", "s3:PutObject"],
+                                 ["arn:aws:s3:::photos", "arn:aws:s3:::photos/*"]))
+PROXY_NAME = "console.test"
+NGINX = """daemon off; master_process off; pid nginx.pid; events {}
+http { access_log off; client_body_temp_path body; server {
+    listen 127.0.0.1:%d ssl; ssl_certificate %s; ssl_certificate_key %s;
+    location / { proxy_set_header Host $http_host; proxy_pass %s; } } }
+"""
+needs_provider = unittest.skipUnless((PACKAGES / "installed").exists(),
+                                     "needs oidc-provider, which tools/deps.sh installs if it finds npm")
+
+
+class Site(contextlib.ExitStack):
+    """A provider, and a `larder server` that trusts it. The store has the buckets `photos` and `payroll`."""
+
+    def __init__(self, has_redirect_uri=False):
+        super().__init__()
+        self.has_redirect_uri = has_redirect_uri
+
+    def __enter__(self):
+        port, self.proxy_port = free_port(), free_port()
+        host = "127.1.%d.%d" % divmod(port, 256)  # No other test has this address, so its ports are free.
+        self.url, self.proxy_url = f"http://{host}:{port + 11}", f"https://{PROXY_NAME}:{self.proxy_port}"
+        with contextlib.ExitStack() as stack:
+            self.store = Machine(["--listen", host, "--port", port, "--s3", port + 10,
+                                  "--console", port + 11])
+            self.store.host = host
+            self.redirect_uris = [url + "/sign-in/callback" for url in (self.url, self.proxy_url)]
+            if self.has_redirect_uri:
+                self.redirect_uris = [self.proxy_url + "/oauth_callback"]
+                self.store.options += ["--oidc-redirect-uri", *self.redirect_uris]
+            stack.callback(self.store.close)
+            self._start_provider(stack)
+            self._start_store()
+            self.push(stack.pop_all())
+        return self
+
+    def _start_provider(self, stack):
+        port, (cert, key) = free_port(), CA.issue()
+        settings = {"port": port, "cert": cert, "key": key, "secret": CLIENT_SECRET, "groups": GROUPS,
+                    "redirectUris": self.redirect_uris,
+                    "workloads": ["reader", "uploader", "stranger"]}
+        argv = ["node", pathlib.Path(__file__).with_name("openid_provider.js"), json.dumps(settings)]
+        self.provider = Server("oidc-provider", argv, port, "/jwks", self.store.root / "provider.log")
+        self.provider.url = f"https://localhost:{port}"
+        self.provider.environment = {"PATH": os.environ["PATH"], "NODE_PATH": PACKAGES / "node_modules"}
+        stack.callback(self.provider.kill)
+        self.provider.start()
+
+    def _start_store(self):
+        self.store.env = ["LARDER_ROOT_USER=" + ROOT_USER, "LARDER_ROOT_PASSWORD=" + ROOT_PASSWORD]
+        self.store.options += [
+            "--name", PROXY_NAME, "--buckets", "photos,payroll", "--oidc-issuer", self.provider.url,
+            "--oidc-ca", CA.cert, "--oidc-client-id", "console",
+            "--oidc-client-secret-file", file_with(CLIENT_SECRET + "\n"), "--oidc-audience", "urn:larder",
+            "--oidc-policies", "photographers", "--oidc-admin", "storage admins",
+            "--oidc-subject", "reader=readonly"]
+        self.store.start("data")
+        self.store.larder("key", "policy", "set", "photographers", "-", data=PHOTOGRAPHERS.encode())
+        for key in "/photos/cat.txt", "/payroll/salaries.txt":
+            response = self.request("PUT", key, b"content")
+            assert response.status == 201, response
+
+    def request(self, method, key, body=None):
+        return fetch(method, self.store.url + key, body, basic(f"{ROOT_USER}:{ROOT_PASSWORD}"))
+
+    def token(self, workload, audience="urn:larder"):
+        """Returns an access token from the client credentials flow."""
+        form = {"grant_type": "client_credentials", "resource": audience}
+        client = basic(workload + ":" + urllib.parse.quote_plus(CLIENT_SECRET))
+        response = fetch("POST", self.provider.url + "/token", urllib.parse.urlencode(form).encode(),
+                         {**FORM, **client})
+        assert response.status == 200, response
+        return json.loads(response.body)["access_token"]
+
+
+class SiteTest(ClusterTest):
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.site = cls.enterClassContext(Site())
+
+    def _show_logs(self):
+        if self._has_failed():
+            print(self.site.store.logs(), self.site.provider.log_tail(), file=sys.stderr)
+
+
+@needs_provider
+class PeopleTest(SiteTest, BrowserCase):
+    # Only the browser ignores certificates. The master verifies the provider's.
+    BROWSER_FLAGS = ("--ignore-certificate-errors",
+                     f"--host-resolver-rules=MAP localhost 127.0.0.1, MAP {PROXY_NAME} 127.0.0.1, "
+                     "MAP * ~NOTFOUND, EXCLUDE 127.1.*")
+
+    def setUp(self):
+        self.console = self.site
+        self.clear_cookies()
+
+    def clear_cookies(self):
+        self.browser.do("goog/cdp/execute", cmd="Network.clearBrowserCookies", params={})
+
+    def open(self, url):
+        self.browser.do("url", url=url)
+
+    def text(self):
+        return self.browser.value("document.body.innerText")
+
+    def press_the_button(self, url=None):
+        self.open(url or self.console.url)
+        self.click("#sign-on")
+
+    def enter_password(self, person):
+        self.type("[name=login]", person)
+        self.type("[name=password]", "any" + ENTER)
+
+    def sign_on(self, person, then, url=None):
+        self.press_the_button(url)
+        self.enter_password(person)
+        self.click("[value=consent] + button")
+        self.browser.shows(then)
+
+    def pause_at_the_provider(self, person):
+        """Signs on, but returns the callback's URL instead of following it."""
+        self.browser.do("goog/cdp/execute", cmd="Network.setCookie",
+                        params={"url": self.site.provider.url, "name": "pause", "value": "1"})
+        self.sign_on(person, "Back to the console")
+        return self.browser.value("back.href")
+
+    def return_to(self, callback, then):
+        """Follows a link from the provider's site."""
+        self.element("#back")
+        self.browser.value("back.href = " + json.dumps(callback))
+        self.click("#back")
+        self.browser.shows(then)
+
+    def expect_signed_out(self):
+        self.open(self.console.url + "/keys")
+        self.element("#sign-in")
+
+    def upload(self, url, name):
+        path = pathlib.Path(self.home, name)
+        path.write_text("uploaded")
+        self.open(url + "/keys?prefix=/photos/")
+        self.browser.shows("cat.txt")
+        self.element("body.uploads")
+        self.type("#picker", str(path))
+        self.browser.shows("1 uploaded")
+        self.assertEqual(self.expect(self.site.request("GET", "/photos/" + name), 200).body, b"uploaded")
+
+    def test_a_group_from_userinfo_gives_its_policy(self):
+        self.sign_on("ann", "Sign out")
+        self.assertIn("ann", self.browser.value("document.querySelector('header').innerText"))
+        self.assertIn("photos", self.text())
+        self.assertNotIn("Overview", self.text())
+        self.upload(self.console.url, "dog.txt")
+        self.open(self.console.url + "/keys?prefix=/payroll/")
+        self.browser.shows("Sign out")
+        self.assertNotIn("salaries", self.text())
+
+        self.site.store.larder("key", "end-sessions")
+        self.expect_signed_out()
+        self.click("#sign-on")  # The provider still knows the person, so it shows no page.
+        self.browser.shows("Sign out")
+
+    def test_the_settings_for_aws_and_rclone_work_as_printed(self):
+        self.sign_on("ann", "Sign out")
+        self.browser.choose("My access key")
+        self.browser.shows("Your temporary access key")
+        self.element("body.scripted")
+        pathlib.Path(self.home, "note").write_text("mine")
+
+        # The store has no TLS, so a request for AWS's own endpoints would end at this unused proxy port.
+        environment = {"PATH": VENV + "/bin:" + os.environ["PATH"], "HOME": self.home,
+                       "AWS_EC2_METADATA_DISABLED": "true", "https_proxy": f"http://127.0.0.1:{free_port()}"}
+
+        # Each copied script lists the bucket, and sets up the tool for an upload.
+        for tool, upload in (("aws", 'aws --endpoint-url "$AWS_ENDPOINT_URL" s3 cp --quiet note s3://'),
+                             ("rclone", "rclone copyto note larder:")):
+            self.click(f".copy:has(#{tool}) button")
+            script = self.browser.value(f"{tool}.value.slice({tool}.selectionStart, {tool}.selectionEnd)")
+            self.assertIn(self.site.store.settings["s3"], script)
+            done = subprocess.run(["sh", "-ec", f"{script}\n{upload}photos/{tool}"], env=environment,
+                                  cwd=self.home, capture_output=True, text=True,
+                                  timeout=180 * SLOW * patience())
+            self.assertEqual(done.returncode, 0, done)
+            self.assertEqual([line.split()[-1] for line in done.stdout.splitlines()], ["photos"])
+            self.assertEqual(self.site.request("GET", "/photos/" + tool).body, b"mine")
+
+        # After signing out, going back does not show the secret key again.
+        self.click("header button")
+        self.element("#sign-in")
+        self.browser.do("back")
+        self.element("#sign-in")
+
+    def test_the_admin_value(self):
+        self.sign_on("bob", "Repair now")
+        self.open(self.console.url + "/keys?prefix=/payroll/")
+        self.browser.shows("salaries.txt")
+        self.assertNotIn("Access keys", self.text())
+
+    def test_another_person_signs_in_after_a_sign_out(self):
+        self.sign_on("bob", "Repair now")
+        self.click("header button")
+        self.element("#sign-in")
+        self.sign_on("ann", "Sign out")
+        self.assertNotIn("Overview", self.text())
+        self.site.store.larder("key", "end-sessions")
+        self.press_the_button()  # Nobody has signed out since, so the provider shows no page.
+        self.browser.shows("Sign out")
+
+    def test_a_person_without_a_grant_sees_the_claims(self):
+        """The group `readwrite` has the name of a policy, but --oidc-policies does not list it."""
+        self.sign_on("eve", "Single sign-on failed: the claim 'groups' (--oidc-claim) gives no valid policy")
+        for word in "from userinfo", "groups=['staff','readwrite']", "aud='console'":
+            self.assertIn(word, self.text())
+        self.expect_signed_out()
+
+    def test_a_person_cancels_at_the_provider(self):
+        self.press_the_button()
+        self.click("[href$=abort]")
+        self.browser.shows("access_denied")
+        self.expect_signed_out()
+
+    def test_a_wrong_state(self):
+        callback = self.pause_at_the_provider("ann")
+        self.return_to(re.sub(r"state=\w+", "state=" + "0" * 64, callback), "the state does not match")
+        self.expect_signed_out()
+        self.open(callback)  # Only the state was wrong.
+        self.browser.shows("Sign out")
+
+    def test_a_callback_from_another_browser(self):
+        callback = self.pause_at_the_provider("ann")
+        self.clear_cookies()
+        self.return_to(callback, "no sign-in in progress")
+        self.expect_signed_out()
+
+    def test_a_replayed_code(self):
+        used = self.pause_at_the_provider("ann")
+        self.return_to(used, "Sign out")
+        self.click("header button")
+        self.element("#sign-in")
+        self.open(used)
+        self.browser.shows("no sign-in in progress")
+        self.press_the_button()
+        self.enter_password("ann")
+        self.element("#back")
+        with_a_valid_state = re.sub(r"code=[^&]+", re.search(r"code=[^&]+", used)[0],
+                                    self.browser.value("back.href"))
+        self.return_to(with_a_valid_state, "invalid_grant")
+        self.expect_signed_out()
+
+    def start_proxy(self):
+        root, port = self.site.store.root, self.site.proxy_port
+        (root / "nginx.conf").write_text(NGINX % (port, *CA.issue(), self.console.url))
+        argv = [shutil.which("nginx") or "/usr/sbin/nginx", "-p", root, "-c", "nginx.conf", "-e", "stderr"]
+        proxy = Server("nginx", argv, port, "/console.css", root / "nginx.log")
+        proxy.url = "https://" + proxy.address
+        self.addCleanup(proxy.kill)
+        proxy.start()
+
+    def test_the_redirect_uri_has_another_name_than_the_browser(self):
+        self.site = self.console = self.enterContext(Site(has_redirect_uri=True))
+        self.start_proxy()
+        self.sign_on("bob", "Repair now")
+        self.assertEqual(self.browser.value("location.origin"), self.site.proxy_url)
+        self.click("header button")
+        self.element("#sign-in")
+        self.sign_on("ann", "photos")  # The sign-out counts under the first name too.
+
+    def test_behind_a_proxy_that_provides_tls(self):
+        self.start_proxy()
+        self.sign_on("ann", "Sign out", self.site.proxy_url)
+        self.assertEqual(self.browser.value("location.origin"), self.site.proxy_url)
+        cookies = self.browser.do("goog/cdp/execute", cmd="Network.getCookies", params={})["cookies"]
+        self.assertEqual([(cookie["secure"], cookie["httpOnly"]) for cookie in cookies], [(True, True)])
+        self.upload(self.site.proxy_url, "proxied.txt")
+
+    def test_an_access_key_works_while_the_provider_is_down(self):
+        self.site = self.console = self.enterContext(Site())
+        self.site.provider.kill()
+        self.site.store.restart("data")
+        self.press_the_button()
+        self.browser.shows("Single sign-on failed")
+        self.assertIn(self.site.provider.url, self.text())
+        self.sign_in(ROOT_USER, ROOT_PASSWORD, "Sign out")
+        self.upload(self.console.url, "with-a-key.txt")
+        self.assertIn(self.site.provider.url, self.site.store.larder("status", status=None))
+
+
+class PlainHttpTest(BrowserCase):
+    """Without TLS, a browser sends no Sec-Fetch headers to a name other than those of loopback."""
+    BROWSER_FLAGS = (f"--host-resolver-rules=MAP {PROXY_NAME} 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",)
+
+    def test_neither_the_issuer_nor_the_console_has_tls(self):
+        issuer, secret, port = Issuer(tls=False), Secret().options, free_port()
+        self.addCleanup(issuer.close)
+        origin = f"http://{PROXY_NAME}:{port}"
+        issuer.redirect_uri = origin + "/oauth_callback"
+        store = self.new_cluster(**with_endpoint(
+            "--credentials", file_with(f"{ROOT_USER} {ROOT_PASSWORD} keys\n"), *secret,
+            *issuer.options("--oidc-policies", "readwrite", "--oidc-redirect-uri", issuer.redirect_uri),
+            volume_options=secret, volumes=1, subvolumes=1))
+        poll("the master accepts tokens", 30 * SLOW, every=0.1, condition=lambda: exchange(
+            endpoint_of(store.master).port, issuer.token(groups=["readwrite"])).status == 200)
+
+        console = self.enterContext(Console(store, "--login", "--name", PROXY_NAME, *secret, port=port))
+        console.shows("single sign-on")
+
+        # Signing in works from both addresses, and ends at the configured origin.
+        for url in (origin, console.url):
+            self.browser.do("url", url=url)
+            self.click("#sign-on")
+            self.click("header button")
+            self.element("#sign-in")
+            self.assertEqual(self.browser.value("location.origin"), origin)
+
+        # After a sign-out, the issuer is told to ask for a login again.
+        self.assertEqual([query.get("prompt") for query in issuer.authorizations], [None, "login"])
+
+
+@needs_provider
+class WorkloadTest(SiteTest):
+    def setUp(self):
+        self.home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.token_file = self.home / "token"
+        # The store has no TLS, so a request for AWS's own endpoints would end at this unused proxy port.
+        self.enterContext(mock.patch.dict(
+            os.environ, clear=True, PATH=VENV + "/bin:" + os.environ["PATH"], HOME=str(self.home),
+            AWS_EC2_METADATA_DISABLED="true", https_proxy=f"http://127.0.0.1:{free_port()}",
+            AWS_WEB_IDENTITY_TOKEN_FILE=str(self.token_file), AWS_ENDPOINT_URL=self.site.store.settings["s3"],
+            AWS_ROLE_ARN="arn:aws:iam::000000000000:role/larder"))
+
+    def become(self, workload, **how):
+        self.token_file.write_text(self.site.token(workload, **how) + "\n")
+
+    def aws(self, *args, data="", fails=False):
+        done = subprocess.run(["aws", *args], input=data, capture_output=True, text=True,
+                              timeout=180 * SLOW * patience())
+        self.assertEqual(done.returncode != 0, fails, done)
+        return done.stderr if fails else done.stdout
+
+    def test_boto3_renews_its_key_with_the_new_token(self):
+        self.become("reader")
+        session = boto3.Session()
+        s3, target = session.client("s3"), {"Bucket": "photos", "Key": "boto3"}
+        self.assertEqual(s3.get_object(Bucket="payroll", Key="salaries.txt")["Body"].read(), b"content")
+        first = session.get_credentials().access_key
+        self.become("uploader")
+        with self.assertRaisesRegex(botocore.exceptions.ClientError, "AccessDenied"):
+            s3.put_object(**target, Body=b"value")
+
+        # boto3 renews a key that has less than 15 of its 60 minutes left. It has two references to its clock.
+        later = lambda: datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(minutes=46)
+        with (mock.patch("botocore.credentials._local_now", later),
+              mock.patch.object(session.get_credentials(), "_time_fetcher", later)):
+            s3.put_object(**target, Body=b"value")
+        self.assertNotEqual(session.get_credentials().access_key, first)
+        self.assertEqual(s3.get_object(**target)["Body"].read(), b"value")
+        with self.assertRaisesRegex(botocore.exceptions.ClientError, "AccessDenied"):
+            s3.get_object(Bucket="payroll", Key="salaries.txt")
+
+    def expire_the_cached_key(self):
+        """Makes aws believe that its key has expired, and returns that key."""
+        cache, = (self.home / ".aws/cli/cache").iterdir()
+        cached = json.loads(cache.read_text())
+        cached["Credentials"]["Expiration"] = datetime.datetime.now(datetime.timezone.utc).isoformat()
+        cache.write_text(json.dumps(cached))
+        return cached["Credentials"]["AccessKeyId"]
+
+    def test_aws_renews_its_key_and_reads_a_new_token(self):
+        upload = "s3", "cp", "-", "s3://photos/aws"
+        self.become("reader")
+        self.assertIn("AccessDenied", self.aws(*upload, data="value", fails=True))
+        first = self.expire_the_cached_key()
+        self.assertEqual(self.aws("s3", "cp", "s3://payroll/salaries.txt", "-"), "content")
+        self.assertNotEqual(self.expire_the_cached_key(), first)
+        self.become("uploader")
+        self.aws(*upload, data="value")
+        self.assertEqual(self.expect(self.site.request("GET", "/photos/aws"), 200).body, b"value")
+
+    def test_clients_show_why_a_token_is_refused(self):
+        for workload, audience, reason in (("stranger", "urn:larder", "AccessDenied.*stranger"),
+                                           ("reader", "urn:another", "InvalidIdentityToken.*urn:another")):
+            self.become(workload, audience=audience)
+            with self.assertRaisesRegex(botocore.exceptions.ClientError, reason):
+                boto3.Session().client("s3").list_buckets()

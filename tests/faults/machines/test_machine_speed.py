@@ -1,0 +1,156 @@
+"""How soon three machines serve again after one has failed, and what they cost while they are idle."""
+import os
+import pathlib
+import re
+import signal
+import subprocess
+import threading
+import time
+import unittest
+
+import means  # The import makes the harness available, so it comes first.
+from harness import fetch, poll
+from timing import has_speed_limit, real_timeouts, speed_limit
+
+import sdk_clients
+import secure
+from faulty_machines import FaultyMachinesTest, master_of
+from versioned_workload import s3_request
+
+INTERVAL = 0.2
+IDLE_SECONDS = 20
+SYNCS = "fsync,fdatasync,syncfs,sync,msync,sync_file_range"
+LIMITS = {"GET": 3, "PUT": 10}
+
+
+class Probe(threading.Thread):
+    """Sends a request at every interval, without retries, and without waiting for earlier ones."""
+
+    def __init__(self, master, api, method):
+        super().__init__(daemon=True)
+        self.master, self.api, self.method = master, api, method
+        self.stopping, self.successes, self.failures = threading.Event(), [], []
+
+    def request(self):
+        path, body = sdk_clients.FIXED, None
+        if self.method == "PUT":
+            path, body = f"/{sdk_clients.BUCKET}/{os.urandom(8).hex()}", bytes(4096)
+        start = time.monotonic()
+        try:
+            if self.api == "S3":
+                status = s3_request(self.master, self.method, path, body).status
+            else:
+                url = self.master.url + path
+                status = fetch(self.method, url, body, secure.headers(path), timeout=10).status
+        except OSError:
+            status = None
+        (self.successes if status in (200, 201, 204) else self.failures).append((start, time.monotonic()))
+
+    def run(self):
+        requests = []
+        while not self.stopping.wait(INTERVAL):
+            requests.append(threading.Thread(target=self.request, daemon=True))
+            requests[-1].start()
+        for request in requests:
+            request.join()
+
+    def outage(self, began, ended):
+        """Returns the longest time without a success, or the time until requests no longer failed or hung."""
+        ends = sorted([began, *(end for _, end in self.successes if began < end < ended), ended])
+        return max([later - earlier for earlier, later in zip(ends, ends[1:])]
+                   + [start - began for start, _ in self.failures if start < ended])
+
+
+def cpu_seconds(pids):
+    """This includes the children that a process has waited for."""
+    rows = [pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2].split() for pid in pids]
+    return sum(int(ticks) for row in rows for ticks in row[11:15]) / os.sysconf("SC_CLK_TCK")
+
+
+@real_timeouts
+class MachineSpeed(FaultyMachinesTest):
+    maxDiff = None
+
+    def begin(self):
+        sdk_clients.need_clients()
+        for machine in self.machines:
+            machine.more = {"master": ["--audit-days=30"], "volume": ["--scrub-days=30"]}
+        self.start_first()
+        self.start_others()
+        self.await_recovery()
+        sdk_clients.create_bucket(self, self.machines[0])
+
+    def measure(self, fault, victim, what):
+        probes = [Probe(master_of(machine), api, method) for machine in self.others(victim)
+                  for api in ("S3", "native") for method in LIMITS]
+        with sdk_clients.Clients(self, self.others(victim)) as clients:
+            clients.prepare_uploads()
+            clients.await_progress()
+            for probe in probes:
+                self.addCleanup(probe.stopping.set)
+                probe.start()
+            poll("every probe succeeds", 30, lambda: all(probe.successes for probe in probes))
+            began = time.monotonic()
+            with getattr(self, fault)(victim):
+                clients.release_uploads()
+                self.await_takeover(victim)
+                clients.await_progress()
+                time.sleep(max(2, began + LIMITS["PUT"] + 1 - time.monotonic()))
+                ended = time.monotonic()
+                for probe in probes:
+                    probe.stopping.set()
+                for probe in probes:
+                    probe.join()
+            self.await_recovery()
+        with self.subTest(what):
+            clients.check(what)
+            speed_limit(what + ": seconds of the longest write", clients.longest("writes"), LIMITS["PUT"])
+        for api, method in dict.fromkeys((probe.api, probe.method) for probe in probes):
+            with self.subTest(f"{what}: {api} {method}"):
+                speed_limit(f"{what}: seconds until {api} {method}s resume", max(
+                    probe.outage(began, ended) for probe in probes
+                    if (probe.api, probe.method) == (api, method)), LIMITS[method])
+
+    @has_speed_limit
+    def test_outages(self):
+        self.begin()
+        for fault in self.FAULTS:
+            for victim, leading in self.each_machine():
+                self.measure(fault, victim,
+                             "%s, %s, %s" % (victim.host, "leader" if leading else "follower", fault))
+
+    def count_syncs(self, pids):
+        log = self.machines[0].root / "syncs"
+        with subprocess.Popen(["strace", "-f", "-o", log, "-e", "trace=" + SYNCS, "-e", "signal=none",
+                               *(f"-p{pid}" for pid in pids)], stderr=subprocess.PIPE, text=True) as tracer:
+            for _ in pids:
+                self.assertIn("attached", tracer.stderr.readline())
+            time.sleep(IDLE_SECONDS)
+            tracer.send_signal(signal.SIGINT)
+            tracer.communicate()
+        return len(re.findall(r"(?m)^\d+ +\w+\(", log.read_text()))
+
+    @has_speed_limit
+    def test_idle_cost(self):
+        means.need_strace()
+        self.begin()
+        time.sleep(IDLE_SECONDS)  # The masters sync and trim the log for a while after the last write.
+
+        programs = {"supervisors": [machine.server.pid for machine in self.machines]}
+        for machine in self.machines:
+            for name, pid in machine.parts().items():
+                programs.setdefault("volumes" if name == "a" else name, []).append(pid)
+
+        before = {name: cpu_seconds(pids) for name, pids in programs.items()}
+        time.sleep(IDLE_SECONDS)
+        cores = {name: (cpu_seconds(pids) - before[name]) / IDLE_SECONDS for name, pids in programs.items()}
+        print("cores: " + ", ".join("%s %.3f" % pair for pair in cores.items()))
+        with self.subTest("processor"):
+            speed_limit("cores that three idle machines use", sum(cores.values()), 0.16)
+
+        pids = sum(programs.values(), [])
+        speed_limit("syncs per second of three idle machines", self.count_syncs(pids) / IDLE_SECONDS, 3)
+
+
+if __name__ == "__main__":
+    unittest.main()

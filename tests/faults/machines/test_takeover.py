@@ -1,0 +1,151 @@
+"""One of three machines takes over, with the steps that `larder take-over` runs. It gives nothing up, so the
+other two rejoin. No file that a client has written on either side may be destroyed."""
+import unittest
+
+import means  # noqa: F401  The import makes the harness available, so it comes first.
+from failover import recorded_volumes, status
+from harness import file_path
+from supervised import objects
+from timing import real_timeouts
+
+from faulty_machines import FaultyMachinesTest
+
+
+def problems(machine):
+    return " ".join(f"{found['problem']} {found['advice']}" for found in status(machine).get("problems", []))
+
+
+@real_timeouts
+class Takeover(FaultyMachinesTest):
+    def setUp(self):
+        super().setUp()
+        self.start_cluster(*self.machines)
+        self.survivor, *self.lost = self.machines
+
+    def take_over(self):
+        self.survivor.stop()
+        self.take_over_while_stopped()
+
+    def take_over_while_stopped(self):
+        survivor = self.survivor
+        (survivor / "a/min-replicas").write_text("1\n")
+        survivor.run("a", "--setup-only", "--sole-master")
+        survivor.start("a")
+
+        skipped = ",".join(f"{machine.host}:3001" for machine in self.lost)
+        survivor.larder("verify", "--repair", "--without", skipped)
+        self.assert_serves(survivor)
+
+    def change_objects(self):
+        self.stored |= self.fill(self.survivor, objects(3, "/later/"))
+        self.soon(lambda: self.survivor.request("DELETE", "/photos/0"), 204)
+        del self.stored["/photos/0"]
+
+    def assert_restarts_keep_it_writable(self):
+        """The lost volumes would stop counting after ten minutes, which is longer than the test waits."""
+        for fault in self.killed, self.without_power:
+            with fault(self.survivor):
+                pass
+            self.assert_serves(self.survivor)
+
+    def assert_reunited(self):
+        self.await_recovery()
+        self.survivor.larder("repair", "--wait")
+        for machine in self.machines:
+            self.assert_serves(machine)
+            self.soon(lambda machine=machine: machine.request("GET", "/photos/0"), 404)
+            self.assertEqual(status(machine)["min_replicas"], 2)
+
+        self.survivor.larder("repair", "--wait")
+        for key in self.stored:
+            self.assertEqual(len(recorded_volumes(self.survivor, key)), 3, key)
+
+    def test_the_survivor_restarts_and_the_others_return(self):
+        for machine in self.lost:
+            self.kill_processes(machine, self.stop_processes(machine))
+        self.take_over()
+        self.change_objects()
+        self.assert_restarts_keep_it_writable()
+
+        for machine in self.lost:
+            machine.start("a")
+        self.assert_reunited()
+
+        # The request outlasts the restarts in which the masters have formed their cluster.
+        if not any(list((machine / "a").glob("volume.old-*")) for machine in self.lost):
+            self.assertIn("Run 'larder verify --repair'", problems(self.survivor))
+        self.survivor.larder("verify", "--repair")
+        self.assertNotIn("verify --repair", problems(self.survivor))
+
+    def test_the_advice_works_while_one_machine_is_still_down(self):
+        returning, absent = self.lost
+        for machine in self.lost:
+            machine.stop()
+        self.take_over()
+        self.change_objects()
+
+        returning.start("a")
+        advice = f"verify --repair --without {absent.host}:3001"
+        returning.until("the status asks for a check", lambda: advice in problems(self.survivor))
+        returning.larder(*advice.split(), status=None)  # The later objects lack their third replica.
+        self.assertIn("also run it without that option", problems(self.survivor))
+        self.assert_serves(self.survivor)
+
+        absent.start("a")
+        self.assert_reunited()
+
+        follower = self.choose(False)
+        self.assertIn("Run 'larder verify --repair'", problems(follower))
+        follower.larder("verify", "--repair")
+        follower.until("the request ends", lambda: "verify --repair" not in problems(follower))
+
+    def test_the_later_of_two_takeovers_keeps_the_files_of_the_earlier(self):
+        earlier, later, absent = self.machines
+        for machine in self.lost:
+            machine.stop()
+
+        with self.cut_off(earlier):
+            common = dict(self.stored)
+            self.take_over()
+            self.soon(lambda: earlier.request("PUT", "/apart", b"apart"), 201)
+
+            self.survivor, self.lost, self.stored = later, [earlier, absent], common
+            self.take_over_while_stopped()
+            self.change_objects()
+
+        absent.start("a")
+        earlier.await_output("was used apart from the store")
+        self.assert_reunited()
+
+        kept = (earlier / "a").glob("volume.old-*" + file_path("/apart") + "*")
+        self.assertIn(b"apart", [file.read_bytes() for file in kept])
+
+    def test_both_sides_of_a_partition_accept_writes(self):
+        other = self.lost[0]
+        with self.cut_off(self.survivor):
+            self.take_over()
+            other.until("the other side accepts a write",
+                        lambda: other.request("PUT", "/apart", b"apart").status in (201, 204))
+            self.soon(lambda: other.request("DELETE", "/photos/1"), 204)
+            self.change_objects()
+            self.assert_restarts_keep_it_writable()
+
+        for machine in self.lost:
+            machine.await_output("was used apart from the store")
+        self.assert_reunited()
+        self.survivor.larder("verify", "--repair")
+        self.survivor.larder("scrub", "--wait")
+
+        for machine in self.lost:
+            kept = (machine / "a").glob("volume.old-*" + file_path("/apart") + "*")
+            self.assertIn(b"apart", [file.read_bytes() for file in kept])
+            self.survivor.until(f"the status names the files on {machine.host}", lambda machine=machine:
+                                f"{machine.host} has set old files aside" in problems(self.survivor))
+
+        other.larder("recover", "--unknown", "/apart", *(other / "a").glob("volume.old-*"), status=None)
+        self.stored["/apart"] = b"apart"
+        self.assert_serves(self.survivor)
+
+
+if __name__ == "__main__":
+    unittest.main()

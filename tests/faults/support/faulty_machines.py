@@ -1,0 +1,187 @@
+"""Three machines of `larder server` in the fault suite: their faults, and the test that starts them."""
+import contextlib
+import json
+import os
+import pathlib
+import shutil
+import signal
+import ssl
+import types
+from unittest import mock
+
+import means  # The import makes the harness available, so it comes first.
+from failover import FailoverTest, status
+from harness import poll
+from http11 import Raw
+from namespaces import ip
+from supervised import is_alive
+
+import secure
+from power import disks_for, stands_still
+
+NOWHERE = "02:00:00:00:00:01"  # No interface has this hardware address.
+
+
+def signal_all(pids, number):
+    for pid in pids:
+        os.kill(pid, number)
+
+
+class FaultyMachinesTest(FailoverTest):
+    """Each fault is a context manager, which starts the machine again at its end."""
+
+    FAULTS = ("without_power", "frozen", "cut_off", "killed")
+
+    def setUp(self):
+        super().setUp()
+        self.seed = means.seed()
+        print("FAULTS_SEED=%d" % self.seed)
+        secure.leave_out(self)
+        self.disks = disks_for(self, "xfs")
+        self.machines = self.new_hosts(3)
+        for machine in self.machines:
+            machine.top = pathlib.Path(self.disks.place(machine.host, "2G"))
+            machine.top.mkdir()
+            machine.disk = self.disks.disks[machine.host]
+
+    def start_first(self):
+        """Creates the store, and gives the clients what they need without reading a machine's disk."""
+        first = self.machines[0]
+        self.found(first)
+        self.account, self.ca = first.account(), shutil.copy(first.settings["tls-ca"], first.root)
+        self.enterContext(mock.patch.multiple(secure, ON=True, ADMIN=self.account, CLIENT=self.account))
+
+    def start_others(self):
+        for machine in self.machines[1:]:
+            self.join(machine, self.machines[0])
+        self.await_cluster(*self.machines)
+
+    def others(self, machine):
+        return [other for other in self.machines if other is not machine]
+
+    # --- Roles ---
+
+    def leader(self, witness):
+        """Returns the machine that the witness takes for the leader, or None."""
+        url = status(witness).get("cluster", {}).get("writer") or ""
+        return next((machine for machine in self.machines if url.endswith(machine.host + ":3000")), None)
+
+    def ask_etcd(self, machine, call, **arguments):
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        context.load_cert_chain(machine.home / "security/etcd.pem")
+        body = json.dumps(arguments)
+        with Raw(2998, 20, machine.host) as connection:
+            connection.sock = context.wrap_socket(connection.sock)
+            head = f"POST /v3/{call} HTTP/1.1\r\nHost: {machine.host}\r\nContent-Length: {len(body)}\r\n\r\n"
+            response = connection.send((head + body).encode()).answer()
+        return json.loads(response.body) if response else {}
+
+    def give_etcd_lead(self, machine):
+        def leads():
+            found = self.ask_etcd(machine, "maintenance/status")
+            member = found.get("header", {}).get("member_id")
+            if member and member != found.get("leader"):
+                for other in self.others(machine):  # Only the leader accepts this.
+                    self.ask_etcd(other, "maintenance/transfer-leadership", targetID=member)
+            return member and member == found.get("leader")
+        machine.until(f"{machine.host} has etcd's leader", leads)
+
+    def choose(self, leading, spared=()):
+        """Returns the machine with the leader, or another one. etcd's leader is then on the former."""
+        leader = self.machines[0].until("there is a leader", lambda: self.leader(self.machines[0]))
+        self.give_etcd_lead(leader)
+        return leader if leading else min(self.others(leader), key=lambda machine: machine in spared)
+
+    def each_machine(self):
+        """Yields the machine with both leaders, one with neither, and the third, with whether it leads."""
+        first = self.choose(True)
+        yield first, True
+        second = self.choose(False, [first])
+        yield second, False
+        third = next(machine for machine in self.machines if machine not in (first, second))
+        yield third, self.choose(True) is third
+
+    # --- Faults ---
+
+    def stop_processes(self, machine):
+        """Freezes the supervisor first, so that it starts nothing new. Returns all process IDs."""
+        machine.server.pause()
+        pids = machine.children()
+        signal_all(pids, signal.SIGSTOP)
+        poll("the programs stand still", 20, lambda: all(map(stands_still, pids)), 0.001)
+        return [*pids, machine.server.pid]
+
+    def kill_processes(self, machine, pids):
+        signal_all(pids, signal.SIGKILL)
+        machine.await_exit(-signal.SIGKILL)
+        poll("the programs have died", 20, lambda: not any(map(is_alive, pids)))
+
+    @contextlib.contextmanager
+    def killed(self, machine):
+        """The machine refuses connections."""
+        self.kill_processes(machine, self.stop_processes(machine))
+        yield
+        machine.start("a")
+
+    @contextlib.contextmanager
+    def frozen(self, machine):
+        """The machine accepts connections, and later continues with what it believed before."""
+        pids = self.stop_processes(machine)
+        try:
+            yield
+        finally:
+            signal_all(pids, signal.SIGCONT)
+            machine.server.resume()
+
+    @contextlib.contextmanager
+    def cut_off(self, machine):
+        """Packets between the machine and the other two vanish. Its clients still reach it."""
+        def change(command):
+            for other in self.others(machine):
+                ip([command % other.host], machine.prefix)
+                ip([command % machine.host], other.prefix)
+        change(f"neigh replace %s dev eth0 lladdr {NOWHERE} nud permanent")
+        try:
+            yield
+        finally:
+            change("neigh del %s dev eth0")
+
+    @contextlib.contextmanager
+    def without_power(self, machine):
+        """The machine falls silent, and loses whatever its index, etcd and volume have not synced."""
+        pids = self.stop_processes(machine)
+        self.disconnect(machine)
+        machine.disk.cut()
+        self.kill_processes(machine, pids)
+        yield
+        machine.disk.mount_again()
+        self.reconnect(machine)
+        machine.start("a")
+
+    def await_takeover(self, victim):
+        """Waits until the survivors have a leader, and know that the victim's volume is down."""
+        def has_noticed(machine):
+            leader = self.leader(machine)
+            return leader not in (None, victim) and any(
+                volume["state"] == "down" and victim.host in volume["address"]
+                for volume in volumes_of(machine))
+        for machine in self.others(victim):
+            machine.until(f"{machine.host} does without {victim.host}", lambda m=machine: has_noticed(m))
+
+    def await_recovery(self):
+        self.await_cluster(*self.machines)
+        for machine in self.machines:
+            machine.until(f"{machine.host} sees all volumes", lambda m=machine: [
+                volume["state"] for volume in volumes_of(m)] == ["up"] * 3)
+
+
+def volumes_of(machine):
+    response = machine.request("GET", "/admin/volumes")
+    return json.loads(response.body)["volumes"] if response.status == 200 else []
+
+
+def master_of(machine):
+    """Returns what the workloads need to know of a machine's master."""
+    return types.SimpleNamespace(name=machine.host, url=machine.url, address=machine.url.partition("//")[2],
+                                 endpoint=machine.s3())

@@ -1,0 +1,157 @@
+"""Ways to make a machine sick: its processes keep responding, but cannot do their job."""
+import contextlib
+import os
+import time
+import types
+from concurrent.futures import ThreadPoolExecutor
+
+import means  # The import makes the harness available, so it comes first.
+from availability import await_status
+from failover import without_descriptors
+from harness import fetch
+from timing import speed_limit
+
+import secure
+from faulty_machines import FaultyMachinesTest
+from inject import Injection
+from means import run
+
+PROMISE = "the store stays available if any one machine fails"
+# What `larder status` says about the victim of each fault.
+CAUSES = {"disk_hangs": "its index disk hangs",
+          "disk_full": "its index disk is full",
+          "disk_slow": "its index disk needs over half a second for a sync",
+          "disk_very_slow": "its index disk needs over half a second for a sync",
+          "firewalled": "the other masters cannot reach its port",
+          "refusing_new_connections": "the other masters cannot reach its port",
+          "without_volumes": "it reaches too few volumes for a write",
+          "without_descriptors": "it cannot write to its index disk (Too many open files)"}
+
+
+def timed_out_or_status(machine, method, key, body=None, timeout=15):
+    """Returns the status of a request, or None. It does not use the machine's disk, which may hang."""
+    try:
+        return fetch(method, machine.url + key, body, secure.headers(key), timeout=timeout).status
+    except OSError:
+        return None
+
+
+class SickMachinesTest(FaultyMachinesTest):
+    """Each fault is a context manager, which ends the trouble without restarting anything."""
+
+    def setUp(self):
+        super().setUp()
+        means.need_namespaces()
+        means.need_strace()
+
+    # --- Disks ---
+
+    @contextlib.contextmanager
+    def disk_hangs(self, machine):
+        thaw = means.undo_later(run, "fsfreeze", "--unfreeze", machine.disk.path)
+        run("fsfreeze", "--freeze", machine.disk.path)
+        try:
+            yield
+        finally:
+            means.undo_now(thaw)
+
+    @contextlib.contextmanager
+    def disk_full(self, machine):
+        """Another program leaves 12 MiB, which is less than the index's reserve."""
+        info, filler = os.statvfs(machine.disk.path), machine.disk.path + "/filler"
+        run("fallocate", "--length", str(info.f_bavail * info.f_frsize - (12 << 20)), filler)
+        try:
+            yield
+        finally:
+            os.unlink(filler)
+
+    @contextlib.contextmanager
+    def disk_slow(self, machine, seconds=0.7):
+        with contextlib.ExitStack() as stack:
+            for name in ("master", "etcd", "a"):
+                process = types.SimpleNamespace(pid=machine.parts()[name], poll=lambda: None)
+                stack.enter_context(Injection(process, "fsync,fdatasync,syncfs",
+                                              f"delay_enter={int(seconds * 1e6)}"))
+            yield
+
+    def disk_very_slow(self, machine):
+        return self.disk_slow(machine, 3)
+
+    def without_descriptors(self, machine):
+        return without_descriptors(machine)
+
+    # --- The network ---
+
+    @contextlib.contextmanager
+    def dropping(self, machine, hook, packets):
+        run(*machine.prefix, "nft", "-f", "-", data="table inet sick { chain rules { type filter hook "
+            f"{hook} priority 0; {packets} drop; }}; }}\n")
+        try:
+            yield
+        finally:
+            run(*machine.prefix, "nft", "delete table inet sick")
+
+    def firewalled(self, machine):
+        return self.dropping(machine, "input", "iifname eth0 tcp dport 3000")
+
+    def refusing_new_connections(self, machine):
+        """A stateful firewall admits the connections that were already established."""
+        return self.dropping(machine, "input", "iifname eth0 tcp dport 3000 tcp flags == syn")
+
+    def without_volumes(self, machine):
+        return self.dropping(machine, "output", "oifname eth0 tcp dport 3001")
+
+    def without_large_frames(self, machine, source):
+        return self.dropping(machine, "input",
+                             f"ip saddr {source.host} tcp sport 3000 meta length > 1400")
+
+    # --- What the others do ---
+
+    def says(self, machine, *phrases):
+        return await_status(lambda: machine.larder("status", status=None), *phrases)
+
+    def is_ready(self, machine):
+        return timed_out_or_status(machine, "GET", "/admin/ready") == 200
+
+    def accepts_write(self, machine):
+        key = f"/sick/{os.urandom(8).hex()}"
+        return timed_out_or_status(machine, "PUT", key, b"value") == 201
+
+    def await_writes(self, machines):
+        """Sends writes to the machines in turn, without waiting for earlier ones, until six in a row have
+        succeeded. Returns when the first of those ended."""
+        pool = self.enterContext(ThreadPoolExecutor(64))
+        attempts = []
+
+        def attempt(machine):
+            return self.accepts_write(machine) and time.monotonic()
+
+        def has_resumed():
+            attempts.append(pool.submit(attempt, machines[len(attempts) % len(machines)]))
+            time.sleep(0.4)
+            ends = [each.done() and each.result() for each in attempts]
+            return next((min(ends[i:i + 6]) for i in range(len(ends) - 5) if all(ends[i:i + 6])), None)
+        return machines[0].until("writes succeed again", has_resumed)
+
+    def await_isolation(self, victim, fault):
+        """Waits until the other two machines work without the victim, and name it and its trouble."""
+        began, what = time.monotonic(), f"{fault} on {victim.host}: seconds until "
+        resumed = self.await_writes(self.others(victim))
+        speed_limit(what + "the others accept writes", resumed - began, 20)
+        for machine in self.others(victim):
+            text = self.says(machine, f"the master on {victim.host}:3000 is sick: {CAUSES[fault]}")
+            self.assertNotIn(PROMISE, text)
+        speed_limit(what + "the status names it", time.monotonic() - began, 30)
+        for machine in self.others(victim):
+            machine.until(f"{machine.host} is ready under another leader", lambda m=machine:
+                          self.leader(m) not in (None, victim) and self.is_ready(m))
+
+    def start_all(self):
+        self.start_first()
+        self.start_others()
+        self.await_health()
+
+    def await_health(self):
+        self.await_recovery()
+        for machine in self.machines:
+            self.says(machine, PROMISE)
