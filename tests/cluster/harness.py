@@ -24,17 +24,15 @@ import http11
 import settling
 import stalls
 import timing
+from built_programs import BIN, ROOT, SANITIZED, SLOW
+from command_runner import ANY, run_larder
 # Tests find all that they need here.
 from http11 import Answer, Client, Raw, curl, fetch, patience, poll, quote, raw  # noqa: F401
 from layout import file_path, key_of_path, md5, mkv_path, placement, to_bytes  # noqa: F401
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-ROOT = os.path.dirname(os.path.dirname(HERE))
 SUPPORT = os.path.join(HERE, "support")
-BIN = os.path.abspath(os.environ.get("LARDER_BIN") or os.path.join(ROOT, "bin"))
-SANITIZED = "/san-" in BIN
 SMALL = bool(os.environ.get("CLUSTER_SMALL")) or SANITIZED
-SLOW = 5 if SANITIZED else 1  # how much longer things may take
 # Root needs no user namespace, in which it could not enter another user's private home directory.
 UNSHARE = ["unshare", "--map-root-user"] if os.getuid() else ["unshare"]
 COMPLAINTS = re.compile(r"ERROR: \w+Sanitizer|WARNING: ThreadSanitizer|runtime error:|Assertion `")
@@ -493,19 +491,18 @@ class Cluster:
                 e, json.dumps(self.work_left()[:5]), self.admin("/admin/volumes"),
                 self.admin("/admin/status"))) from None
 
-    def larder(self, *args, master=True, data=None, timeout=120):
-        """Runs the command-line tool."""
-        env = dict(os.environ)
-        env.pop("LARDER_MASTER", None)
-        if master:
-            env["LARDER_MASTER"] = self.url
-        done = subprocess.run([BIN + "/larder", *args], env=env, input=data,
-                              stdin=subprocess.DEVNULL if data is None else None,
-                              stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-                              timeout=timeout * SLOW * patience())
-        if done.returncode == 0 and settling.follows(args):
+    def run_larder(self, *args, master=True, variables=None, **options):
+        """Runs `larder` with this store's address, unless `master` is false; see command_runner.py."""
+        variables = {"LARDER_MASTER": self.url if master else None, **(variables or {})}
+        finished = run_larder(*args, variables=variables, **{"programs": BIN} | options)
+        if finished.exit_status == 0 and settling.follows(args):
             self.catch_up()
-        return done
+        return finished
+
+    def larder(self, *args, timeout=120, **options):
+        """Accepts any exit status. Only the tests that predate run_larder() call this."""
+        done = self.run_larder(*args, exit_status=ANY, timeout=timeout * SLOW * patience(), **options)
+        return subprocess.CompletedProcess(done.argv, done.exit_status, done.stdout_bytes, done.stderr_bytes)
 
     # --- files ---
 

@@ -7,6 +7,8 @@ import subprocess
 import tempfile
 import time
 
+from waiting import patience, wait_for
+
 TLS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # trusts the authorities of certificates.py
 SIGNERS = {}  # by port: what gives the headers that let a request in; see access.py
 UNRESERVED = set(b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~/")
@@ -248,22 +250,10 @@ class Client:
             connection.close()
 
 
-def patience():
-    """How many times as long as on an idle machine things may take now."""
-    return min(10, max(1, os.getloadavg()[0] / (os.cpu_count() or 1)))
-
-
 def poll(what, seconds, condition, every=0.02):
     """Waits until condition() says something true, and returns it; fails after so many seconds, or
     more where the machine is busy."""
-    began = time.monotonic()
-    while True:
-        value = condition()
-        if value:
-            return value
-        if time.monotonic() > began + seconds * patience():
-            raise AssertionError("not within %g s: %s" % (time.monotonic() - began, what))
-        time.sleep(every)
+    return wait_for(what, condition, within=seconds, every=every)
 
 
 def fetch(method, url, body=None, headers=None, follow=True, timeout=60):

@@ -44,8 +44,8 @@ class SecretMasters(S3Masters):
         http11.SIGNERS[volume.port] = SECRET.sign
         return volume
 
-    def larder(self, *args, **options):
-        return super().larder(*args, *SECRET.options, **options)
+    def run_larder(self, *args, **options):
+        return super().run_larder(*args, *SECRET.options, **options)
 
 
 class DepositTest(S3Test, MastersTest):

@@ -15,6 +15,7 @@ import http11
 import settling
 import timing
 from access import basic
+from command_runner import run_larder
 from harness import (BIN, COMPLAINTS, SLOW, ClusterTest, Raw, Server, fetch, file_path, free_port,
                      from_release, patience, poll)
 from s3 import S3
@@ -250,6 +251,13 @@ class Machine:
         settling.wait(self._survey, seconds * SLOW, healthy=True)
 
     # --- The store ---
+
+    def run_larder(self, *args, **options):
+        """Runs `larder --store` on this machine; see command_runner.py."""
+        finished = run_larder("--store", self.home, *args, prefix=self.prefix, **options)
+        if finished.exit_status == 0 and settling.follows(args):
+            self.catch_up()
+        return finished
 
     def larder(self, *args, status=0, data=b""):
         """Runs a command with --store, and returns its output. A `status` of None accepts any."""
