@@ -14,7 +14,8 @@ import shutil
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
-from means import Failed, poll, run
+from means import Failed, run
+from waiting import wait_for
 
 ACCESS_MS = 7
 PROGRAMS = ("nbdkit", "nbdfuse", "fusermount3", "losetup", "mkfs.ext4")
@@ -98,7 +99,7 @@ class HardDisk:
              *([] if self.parallel else ["serialize=all-requests"]),
              f"rdelay={self.access_ms}ms", f"wdelay={self.access_ms}ms", "fuamode=discard"],
             stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        poll("nbdfuse serves the disk", 30, lambda: os.path.getsize(self.file) > 0)
+        wait_for("nbdfuse serves the disk", lambda: os.path.getsize(self.file) > 0)
 
     def drop_cache(self):
         """Evicts the contents of the files from the page cache. The disk may be in use. Inodes and

@@ -6,10 +6,11 @@ from concurrent.futures import ThreadPoolExecutor
 
 import hard_disks
 import means
-from means import Failed, fetch, load, poll
+from means import Failed, fetch, load
 from rows import Row
 from rows_cpu import process_cpu_seconds
 from rows_s3 import ask, enable_s3
+from waiting import wait_for
 
 DAY = 24 * 3600
 RULE = ("<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter></Filter><Expiration>"
@@ -51,7 +52,7 @@ def expire(bucket):
 
 
 def wait_empty(bucket):
-    poll("the objects expire", 300, lambda: not first_key(bucket), every=0.05)
+    wait_for("the objects expire", lambda: not first_key(bucket), within=300, every=0.05)
 
 
 def delete_requests(bucket):
@@ -75,7 +76,7 @@ def expiry_rows(b):
         bucket = new_bucket(b, store, keys)
         first = first_key(bucket)
         expire(bucket)
-        poll("expiry begins", 60, lambda: first_key(bucket) != first, every=0.01)
+        wait_for("expiry begins", lambda: first_key(bucket) != first, every=0.01)
         return keys / timed(lambda: wait_empty(bucket))
 
     def by_request():
@@ -90,7 +91,7 @@ def expiry_rows(b):
         large, small = new_bucket(b, store, keys), new_bucket(b, store, 100)
         first = first_key(large)
         expire(large)
-        poll("expiry begins", 60, lambda: first_key(large) != first, every=0.01)
+        wait_for("expiry begins", lambda: first_key(large) != first, every=0.01)
         waited = timed(lambda: (expire(small), wait_empty(small)))
         return waited / (waited + timed(lambda: wait_empty(large)))
 
@@ -143,8 +144,8 @@ def audit_speed_row(b):
     def full_speed():
         rounds = audit_of(store)["rounds"]
         ask("POST", store.url + "/admin/scrub")
-        seconds = timed(lambda: poll("the audit ends", 600, lambda: audit_of(store)["rounds"] > rounds,
-                                     every=0.1))
+        seconds = timed(lambda: wait_for("the audit ends",
+                                         lambda: audit_of(store)["rounds"] > rounds, within=600, every=0.1))
         audit = audit_of(store)
         if audit["keys"] < keys or audit["files"] < 3 * keys:
             raise Failed(f"the audit was incomplete: {audit}")
@@ -162,7 +163,7 @@ def audit_speed_row(b):
 
 def audit_pace_row(b, store, keys):
     def pace():
-        poll("the audit begins", 120, lambda: audit_of(store)["keys"], every=0.5)
+        wait_for("the audit begins", lambda: audit_of(store)["keys"], every=0.5)
         before = audit_of(store)["keys"]
         seconds = timed(lambda: time.sleep(5 * b.seconds))
         audit = audit_of(store)

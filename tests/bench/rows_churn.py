@@ -11,9 +11,10 @@ from pathlib import Path
 import means
 import rows_cpu
 from clocks import DAY, Clock
-from means import MIB, Failed, fetch, load, poll
+from means import MIB, Failed, fetch, load
 from rows import Row
 from rows_s3 import ask, enable_s3
+from waiting import wait_for
 
 MONTHS, LIVE = 12, 2000
 KEYS, VERSIONS, BUCKETS, ACCESS_KEYS = 14000, 4000, 100, 50  # Each month creates and deletes so many.
@@ -73,8 +74,8 @@ class AgingStore(means.Store):
             for action in ("add", "remove"):
                 self.change_access_key(action, f"user-{month}-{number}")
         self.clock.shift((month + 1) * 30 * DAY)
-        poll("the master has noticed the jump", 60, lambda: b"confirm-clock" in fetch(
-            "GET", self.url + "/admin/status").body, every=0.2)
+        wait_for("the master has noticed the jump",
+                 lambda: b"confirm-clock" in fetch("GET", self.url + "/admin/status").body, every=0.2)
         self.larder("confirm-clock")
 
     def wait_until_idle(self):
@@ -85,7 +86,7 @@ class AgingStore(means.Store):
             before = cpu_seconds()
             time.sleep(10)
             return cpu_seconds() - before < 0.2
-        poll("the servers are idle", 600, is_idle)
+        wait_for("the servers are idle", is_idle, within=600)
 
     def index_mib(self):
         return sum(path.stat().st_size for path in Path(self.db).rglob("*")) / MIB

@@ -11,8 +11,9 @@ from pathlib import Path
 import means
 from certificates import Authority
 from client_keys import keyed
-from means import MIB, Failed, Server, free_port, poll
+from means import MIB, Failed, Server, free_port
 from rows import Row
+from waiting import wait_for
 
 SIZE, USER, PASSWORD = 256 * MIB, "bench", "only-for-this-benchmark"
 TARGETS, REPEATS = {"put": 1.25, "get": 2.0}, {"put": 1, "get": 4}
@@ -49,7 +50,7 @@ class Store:
                                    "MINIO_BROWSER": "off", "MINIO_ROOT_USER": USER,
                                    "MINIO_ROOT_PASSWORD": PASSWORD}
         stack.callback(self.server.start(wait=False).stop)
-        poll("the store creates a bucket", 60, self.creates_bucket)
+        wait_for("the store creates a bucket", self.creates_bucket)
         self.curl(*SIGNED_PUT, json.dumps(PUBLIC), self.url + "?policy=")
 
     def curl(self, *words):

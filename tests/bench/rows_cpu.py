@@ -14,9 +14,10 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
 import means
-from means import MIB, Failed, fetch, load, poll
+from means import MIB, Failed, fetch, load
 from rows import Row
 from rows_s3 import SIGNED, ask, enable_s3
+from waiting import wait_for
 
 SIZES = {"1K": 1024, "4K": 4096, "1M": MIB, "64M": 64 * MIB}
 # The read rows cycle through this many objects.
@@ -172,7 +173,7 @@ class MeasuredStore:
             return (not status["work"] and census["whole"] and not census["below"]
                     and census["keys"] >= self.filled)
         if self.filled:
-            poll("the master has finished the background work of the fill", 60, finished, every=0.1)
+            wait_for("the master has finished the background work of the fill", finished, every=0.1)
 
     def measure(self):
         """Performs the next run, and returns the CPU time per operation in microseconds."""

@@ -8,8 +8,9 @@ import math
 import time
 
 import means
-from means import Failed, fetch, load, poll
+from means import Failed, fetch, load
 from rows import Row
+from waiting import wait_for
 
 LIMIT = 0.83  # A drain may take a fifth longer.
 # The name, the size of an object, and the number of objects with BENCH_SECONDS=1.
@@ -40,7 +41,7 @@ class DrainedStore:
         volume = next(self.turns)
         keys, began = self.keys_on(volume), time.monotonic()
         self.admin("POST", "drain", volume.url.encode())
-        poll("the volume is empty", 300, lambda: self.is_empty(volume), every=0.03)
+        wait_for("the volume is empty", lambda: self.is_empty(volume), within=300, every=0.03)
         rate = keys / (time.monotonic() - began)
         self.admin("POST", "drain?stop", volume.url.encode())
         return rate

@@ -10,11 +10,12 @@ from pathlib import Path
 
 import means
 from access import Secret
-from means import MIB, Failed, fetch, free_port, load, poll
+from means import MIB, Failed, fetch, free_port, load
 from rows import Row
 
 sys.path.append(os.path.join(os.path.dirname(means.HERE), "clients", "support"))
 from real_minio import Minio  # noqa: E402
+from waiting import wait_for  # noqa: E402
 
 KEYS, SIZE = 12, 32  # The number of objects, and the MiB of each.
 LARGE = {"prefix": "/large/", "size": f"{SIZE}M", "keys": KEYS}
@@ -39,8 +40,8 @@ class Store(means.Store):
 
     def lose_a_volume(self):
         self.volumes[0].kill()
-        poll("the volume is down", 60,
-             lambda: b'"state":"down"' in fetch("GET", self.url + "/admin/volumes").body)
+        wait_for("the volume is down",
+                 lambda: b'"state":"down"' in fetch("GET", self.url + "/admin/volumes").body)
 
     def files(self, pattern="*"):
         return [file for volume in self.volumes for file in Path(volume.dir).glob("??/??/" + pattern)]
@@ -53,14 +54,14 @@ class Store(means.Store):
         began = time.monotonic()
         means.run([means.BIN + "/larder", "-m", self.url, "rebalance", *self.tool_options], 600)
         seconds = time.monotonic() - began
-        poll("only fragments are left", 120, lambda: len(self.files()) == self.fragments())
+        wait_for("only fragments are left", lambda: len(self.files()) == self.fragments())
         return seconds
 
     def restart_master(self, *options):
         self.master.stop()
         self.master.argv += options
         self.master.start()
-        poll("the master can write", 60, lambda: fetch("GET", self.url + "/admin/ready").status == 200)
+        wait_for("the master can write", lambda: fetch("GET", self.url + "/admin/ready").status == 200)
 
     def repair(self):
         """Removes the files of the fullest volume, and returns the MiB per second that return to it."""
@@ -117,7 +118,7 @@ def clients_row(b):
             cycles(store)
             quiet.append(cycles(store))
             store.restart_master("--erasure", "4+2")
-            poll("the conversion has begun", 120, store.fragments, every=0.2)
+            wait_for("the conversion has begun", store.fragments, every=0.2)
             result, converted = cycles(store), store.fragments() // 6
             if converted >= keys:
                 raise Failed("the conversion ran out of objects")

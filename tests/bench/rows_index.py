@@ -8,11 +8,12 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import means
-from means import MIB, Failed, fetch, load, poll
+from means import MIB, Failed, fetch, load
 from rows import Row
 from rows_cpu import process_cpu_seconds
 from rows_s3 import ask, enable_s3
 from slow_index import SlowIndex
+from waiting import wait_for
 
 ACCESS_MS, COLD_PER_SECOND = 7, 100
 COMPACTION_SECONDS = 30
@@ -117,8 +118,8 @@ def seconds_until_ready(store):
         store.master.stop(60)
     began = time.monotonic()
     store.master.start()
-    poll("the master can write", 600, lambda: fetch("GET", store.url + "/admin/ready").status == 200,
-         every=0.01)
+    wait_for("the master can write",
+             lambda: fetch("GET", store.url + "/admin/ready").status == 200, within=600, every=0.01)
     return time.monotonic() - began
 
 

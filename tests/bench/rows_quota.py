@@ -5,7 +5,8 @@ import json
 import means
 import rows_cpu
 from master_cost import WORKLOAD, MasterOnly, compare
-from means import Failed, fetch, poll
+from means import Failed, fetch
+from waiting import wait_for
 
 LIMIT = 1.03
 
@@ -30,7 +31,7 @@ class QuotaStore(MasterOnly):
         means.run([means.BIN + "/larder", "-m", self.store.url, "bucket", "bench", "--create",
                    *["--quota", "1T"] * self.quota], 60)
         if self.quota:
-            poll("the bucket is counted", 60, lambda: self.usage() == 0)
+            wait_for("the bucket is counted", lambda: self.usage() == 0)
 
     def measure(self):
         used = super().measure()

@@ -13,8 +13,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import hard_disks
 import means
-from means import Failed, fetch, load, poll
+from means import Failed, fetch, load
 from rows import Row
+from waiting import wait_for
 
 SECONDS = 12  # This is the period of the pauses in master/repair/repair_pace.c.
 SHARE = 20  # This is the default of --repair-share.
@@ -86,7 +87,7 @@ class DamagedStore:
             with uncached(evicted):
                 store.start()
                 if share:
-                    poll("the repair is at full speed", 60, lambda: self.repaired() >= 15 * len(self.disks))
+                    wait_for("the repair is at full speed", lambda: self.repaired() >= 15 * len(self.disks))
                 yield
         finally:
             store.stop(remove=False)

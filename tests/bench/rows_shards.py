@@ -6,8 +6,9 @@ import os
 import time
 
 import means
-from means import Failed, Server, fetch, free_port, load, poll
+from means import Failed, Server, fetch, free_port, load
 from rows import Row
+from waiting import wait_for
 
 MILLIONS = 10 if os.environ.get("FULL") else 1
 KEYS = MILLIONS * 1000000
@@ -43,17 +44,17 @@ class Sharded(means.Store):
         self.joined.append(Server("shard", [
             means.BIN + "/larder-master", "--port", str(port), "--db", home, "--join", self.url,
             "--log-level", "error"], port, "/admin/health", home + ".log").start())
-        poll("it is let in", 60, self.moves)
+        wait_for("it is let in", self.moves)
         self.began = time.monotonic()
 
     def begin_removal(self):
-        poll("it may leave", 60, lambda: fetch("POST", self.url + "/admin/shards?remove",
+        wait_for("it may leave", lambda: fetch("POST", self.url + "/admin/shards?remove",
                                                self.joined[-1].url.encode()).status == 200)
         self.began = time.monotonic()
 
     def end_move(self):
         """Waits for the end of the move, and returns its duration in seconds."""
-        poll("the move ends", 600, lambda: not self.moves(), every=0.05)
+        wait_for("the move ends", lambda: not self.moves(), within=600, every=0.05)
         took = time.monotonic() - self.began
         if len(map_of(self.master)["shards"]) == len(self.joined):
             self.joined.pop().stop(60)
@@ -72,7 +73,7 @@ class Sharded(means.Store):
             master.stop(60)
             master.start()
         for master in [self.master, *self.joined]:
-            poll("it has read its index", 120, lambda url=master.url: (
+            wait_for("it has read its index", lambda url=master.url: (
                 fetch("GET", url + "/admin/ready").status == 200
                 and b"\nlarder_index_warming 0" in fetch("GET", url + "/admin/metrics").body))
         self.wait_quiet()
@@ -87,7 +88,7 @@ class Sharded(means.Store):
             before = ticks()
             time.sleep(0.25)
             return ticks() - before <= 3
-        poll("the masters are idle", 120, is_quiet)
+        wait_for("the masters are idle", is_quiet)
 
     def moved(self):
         """Returns the number of records that the current move has moved so far."""
@@ -136,7 +137,7 @@ def busy_row(b, store, name, what, clients):
         else:
             at_rest()
         (store.begin_join if joins else store.begin_removal)()
-        poll("records move", 60, store.moved)
+        wait_for("records move", store.moved)
         first, began = store.moved(), time.monotonic()
         found = clients(b, store)
         rate = (store.moved() - first) / (time.monotonic() - began)

@@ -17,7 +17,7 @@ import disk_stores
 import hard_disks
 import means
 from disk_stores import Download, Larder, Minio, object_path
-from means import MIB, Failed, poll
+from means import MIB, Failed
 from rows import Row
 
 sys.path.append(os.path.join(means.HERE, "peers"))
@@ -25,6 +25,7 @@ import load as s3load  # noqa: E402
 import switch  # noqa: E402
 from servers import Failure, retry  # noqa: E402
 from workload import exactly  # noqa: E402
+from waiting import wait_for  # noqa: E402
 
 LINK_RATE = 110  # MiB per second, which is what Gigabit Ethernet carries
 LATENCY = {"access_ms": 5, "parallel": True}
@@ -55,7 +56,7 @@ def convert(store):
         store.command("rebalance")
         files = [file for disk in store.all_disks() for file in disk.glob("larder/**/??/??/*")]
         return all(file.stat().st_size < FILM_MIB * MIB for file in files)
-    poll("only fragments are left", 300, is_coded, every=1)
+    wait_for("only fragments are left", is_coded, within=300, every=1)
 
 
 def paused_row(b, row, network, load):

@@ -7,8 +7,9 @@ import json
 import time
 
 import means
-from means import Failed, fetch, poll
+from means import Failed, fetch
 from rows import Row
+from waiting import wait_for
 
 KEYS, BUCKETS, VOLUMES, DISKS = 10_000_000, 1000, 120, 10
 NAMES = ["status-" + name for name in ("start", "failure", "return", "du", "buckets")]
@@ -39,7 +40,7 @@ class LargeStore(means.Store):
     def seconds_until(self, action, below):
         began = time.monotonic()
         action()
-        poll("the status is right", 600, lambda: self.shows(below), every=0.1)
+        wait_for("the status is right", lambda: self.shows(below), within=600, every=0.1)
         return time.monotonic() - began
 
     def time_start(self):

@@ -7,7 +7,7 @@ import subprocess
 import tempfile
 import time
 
-from waiting import patience, wait_for
+from waiting import patience, wait_for  # noqa: F401
 
 TLS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # trusts the authorities of certificates.py
 SIGNERS = {}  # by port: what gives the headers that let a request in; see access.py

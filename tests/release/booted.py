@@ -6,8 +6,8 @@ import platform
 
 import http11
 from containers import ContainerTest
-from harness import poll
 from offsite_drill import Host
+from waiting import wait_for
 
 # The packages work only on the Debian release that built them, which is this machine's.
 DEBIAN = platform.freedesktop_os_release()
@@ -37,7 +37,7 @@ class Container(Host):
         test.shell(f"""podman run "${{podman_flags[@]}}" -d --name {self.name} {flags} \\
                            --http-proxy=false --systemd always -v "$PWD/safe:{test.safe}" {IMAGE}""")
         has_booted = f"podman exec {self.name} systemctl is-active multi-user.target"
-        poll("systemd has booted", 60, lambda: test.succeeds(has_booted), every=0.2)
+        wait_for("systemd has booted", lambda: test.succeeds(has_booted), every=0.2)
 
     def destroy(self):
         self.test.shell(f"podman rm --force --ignore --time 0 {self.name}")

@@ -6,6 +6,7 @@ import procedures
 from booted import DEBIAN, BootedTest, Container
 from containers import ContainerTest
 from harness import poll
+from waiting import wait_for
 
 NAME = f"larder-apt-upgrade-{os.getpid()}"
 CONTAINERFILE = """
@@ -237,7 +238,7 @@ class CopyJobUpgradeTest(BootedTest):
 
         store.larder("put", "photos/late", "-", data="late")
         self.copy_again(store, unit)
-        poll("the new object is copied", 120, lambda: "late\n" in store.run("ls", target / "photos"), every=1)
+        wait_for("the new object is copied", lambda: "late\n" in store.run("ls", target / "photos"), every=1)
         return store
 
     def test_a_continuous_copy_continues(self):

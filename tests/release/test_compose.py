@@ -6,7 +6,8 @@ import shlex
 
 import test_image
 from compose_services import KEY, SERVER, SERVICES
-from harness import ROOT, poll
+from harness import ROOT
+from waiting import wait_for
 
 IMAGE = os.path.abspath(os.environ.get("LARDER_MINIO_IMAGE")
                         or os.path.join(ROOT, "build/release-tier/image-minio.tar"))
@@ -26,7 +27,7 @@ class ComposeTest(test_image.StoreTest):
             if self.succeeds(self.inside(check)):
                 return True
             self.assertEqual(self.shell("docker inspect -f '{{.State.Running}}' larder"), "true\n")
-        poll("the health check passes", 60, is_healthy, every=0.5)
+        wait_for("the health check passes", is_healthy, every=0.5)
 
     def assert_unprivileged(self):
         """Checks every process of larder's programs, as the kernel of the host sees it."""
@@ -50,7 +51,7 @@ class ComposeTest(test_image.StoreTest):
             self.assertEqual(self.shell("docker inspect -f '{{.State.Running}}' larder"), "true\n")
             log = self.shell("docker logs larder")
             return len(re.findall(r"(?m)^API: http://localhost:\d+$", log)) == count
-        poll("the log has the line 'API:'", 60, has_started, every=0.2)
+        wait_for("the log has the line 'API:'", has_started, every=0.2)
         self.shell(self.inside(f"curl -fsS http://localhost:{service.port}/minio/health/ready"))
         if "mc " in service.script:
             self.await_health("test -e /tmp/done; rm /tmp/done")

@@ -12,7 +12,8 @@ import unittest
 
 import procedures
 from containers import ContainerTest
-from harness import ROOT, poll
+from harness import ROOT
+from waiting import wait_for
 
 IMAGE = os.path.abspath(os.environ.get("LARDER_IMAGE") or os.path.join(ROOT, "build/release-tier/image.tar"))
 VERSION = subprocess.check_output([os.path.join(ROOT, "tools/package/version.sh")], text=True).strip()
@@ -53,7 +54,7 @@ class StoreTest(ContainerTest):
             log = self.shell("docker logs larder 2>&1")
             self.assertTrue(is_alive, log)
             return "Try it" in log
-        poll("the store runs", 60, is_running, every=0.2)
+        wait_for("the store runs", is_running, every=0.2)
 
     def stop(self):
         self.shell("docker stop larder")
@@ -76,7 +77,7 @@ class StoreTest(ContainerTest):
         for host in "first", "second":
             self.shell(f"docker run -d --name larder --hostname {host} {shlex.join(options)} "
                        f"{image or service['image']} {service['command']}")
-            poll("the health check passes", 60, lambda: self.succeeds(check))
+            wait_for("the health check passes", lambda: self.succeeds(check))
             self.await_store()
             if host == "first":
                 self.s3(user, "-X", "PUT", url)

@@ -1,8 +1,9 @@
 """The drill of cluster/support/offsite_drill.py, in which each machine is a container with systemd."""
 from booted import BootedTest, Container
-from harness import free_port, poll
+from harness import free_port
 from offsite_drill import Drill
 from supervised import Endpoint
+from waiting import wait_for
 
 
 class LoopbackContainer(Container):
@@ -36,13 +37,13 @@ class OffsiteDrillTest(Drill, BootedTest):
         store.run("systemctl", "stop", "larder-server")
         self.copy_again(store, nightly + ".timer")
         state = "systemctl", "show", "--property=SubState", nightly
-        poll("the copy waits for its retry", 120, lambda: "auto-restart" in store.run(*state), every=1)
+        wait_for("the copy waits for its retry", lambda: "auto-restart" in store.run(*state), every=1)
 
         # Like a reboot, this cancels the retry.
         store.run("systemctl", "stop", nightly + ".timer", nightly)
         store.run("systemctl", "start", "larder-server")
         store.run("systemctl", "start", nightly + ".timer")
-        poll("the timer catches up", 120, lambda: "photos/late" in store.run("find", self.safe), every=1)
+        wait_for("the timer catches up", lambda: "photos/late" in store.run("find", self.safe), every=1)
 
     def test_the_first_copy_survives_a_hangup(self):
         store, target = self.new_host().start_store(), self.safe / "copy"
@@ -56,7 +57,7 @@ class OffsiteDrillTest(Drill, BootedTest):
             until [ -e /run/copying ]; do kill -0 $!; sleep 0.1; done
             kill -HUP $!; wait $! || touch /run/go""")
         store.larder("put", "photos/late", "-", data="late")
-        poll("the copy continues", 120, lambda: "copy/photos/late" in store.run("find", target), every=1)
+        wait_for("the copy continues", lambda: "copy/photos/late" in store.run("find", target), every=1)
 
         # Setup shows the unit's result, without its log.
         said = store.larder("offsite", "setup", target, "--nightly")

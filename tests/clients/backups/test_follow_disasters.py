@@ -7,9 +7,10 @@ import subprocess
 import time
 
 from following import SAME_TIME, FollowCase
-from harness import build_release, from_release, poll, quote
+from harness import build_release, from_release, quote
 from kinds import OLD_MS, import_claim
 from s3 import endpoint_of
+from waiting import wait_for
 
 
 class DisasterTest(FollowCase):
@@ -196,7 +197,7 @@ class DisasterTest(FollowCase):
 
     def next_second(self):
         moment = int(time.time()) + 1.1
-        poll("the next second begins", 10, lambda: time.time() > moment)
+        wait_for("the next second begins", lambda: time.time() > moment, within=10)
 
     def copy_once(self, *args):
         follower = self.follow(*args)
@@ -270,7 +271,7 @@ class DisasterTest(FollowCase):
         self.wipe()
         self.downgrade()
         follower = self.follow("--allow-empty", "store:", "copy:")
-        poll("the command decides", 90, lambda: follower.stamped() or follower.process.poll())
+        wait_for("the command decides", lambda: follower.stamped() or follower.process.poll())
         self.assertEqual(self.copied(), 1)
         self.assertEqual(follower.exit_status(), 2, follower.log())
         self.expect(self.source.put("/photos/a", b"replaced"), 201)
@@ -356,7 +357,7 @@ class DisasterTest(FollowCase):
         for file, text in (staging / "a", "whole"), (staging / "b", "part"), (copy / "b", "old"):
             file.write_text(text)
         follower = self.follow("store:", str(copy))
-        poll("the watch begins", 90, lambda: "event=watching" in follower.log())
+        wait_for("the watch begins", lambda: "event=watching" in follower.log())
         self.assertEqual({file.name: file.read_text() for file in copy.iterdir()}, {"a": "whole", "b": "old"})
 
     def test_a_failed_download_holds_up_no_other_overwrite(self):

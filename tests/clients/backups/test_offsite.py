@@ -9,9 +9,10 @@ import time
 
 from client_store import ODD_NAMES
 from following import Follower
-from harness import BIN, ROOT, SLOW, patience, poll
+from harness import BIN, ROOT, SLOW, patience
 from s3 import texts
 from supervised import ServerTest
+from waiting import wait_for
 
 REMOTE = "rclone config create %s s3 provider=Other endpoint=%s access_key_id=%s secret_access_key=%s"
 REMOTES = [REMOTE % ("store", "STORE_URL", "reader", "READER_SECRET"),
@@ -92,7 +93,7 @@ class OffsiteTest(ServerTest):
     def next_second(self):
         """Returns a time that is after everything so far, and before everything that follows."""
         moment = int(time.time()) + 1
-        poll("that time has passed", 10, lambda: time.time() > moment + 1)
+        wait_for("that time has passed", lambda: time.time() > moment + 1, within=10)
         return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(moment))
 
     def test_the_copy_survives_damage_to_the_store(self):

@@ -10,12 +10,13 @@ from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import access
-from harness import BIN, SLOW, patience, poll
+from harness import BIN, SLOW, patience
 from importing import DEFAULT_RETENTION, HEADERS, LOCK, ODD_KEYS, WITH_LOCK, ImportTest
 from real_minio import ROOT_PASSWORD, ROOT_USER, Minio, mc_environment
 from receivers import Receiver, targets_file
 from s3 import PART, S3, text, texts
 from s3_stores import ROOT, credentials
+from waiting import wait_for
 
 PAGE = pathlib.Path(__file__).parents[3] / "tools/manual/larder-migration.7.md"
 
@@ -308,7 +309,7 @@ class FromMinio(ImportTest):
         for victim in (None, self.minio, self.larder.master):
             enough = min(arrived() + 5, len(keys))
             process = self.start_import("--jobs", "1")
-            poll("more objects arrive", 60 * SLOW, lambda enough=enough: arrived() >= enough, every=0.001)
+            wait_for("more objects arrive", lambda enough=enough: arrived() >= enough, every=0.001)
             (victim or process).kill()
             process.send_signal(signal.SIGINT)
             self.finish(process)

@@ -12,11 +12,12 @@ from urllib.parse import parse_qsl
 
 from client_keys import blocking, keyed
 from client_store import CA, KEY, REGION, SECRET, ClientTest, KeyedStore
-from harness import ROOT, SLOW, Raw, poll
+from harness import ROOT, Raw
 from locks import EARLY, HOLD, MODE, UNTIL, configuration, versioning
 from real_minio import Minio
 from s3 import S3, b64, delete_document, text
 from sessions import policy, statement
+from waiting import wait_for
 
 PAST, FUTURE = "Mon, 01 Jan 2001 00:00:00 GMT", "Fri, 01 Jan 2100 00:00:00 GMT"
 SSE = "x-amz-server-side-encryption"
@@ -204,7 +205,7 @@ class KnownHeaders(ClientTest):
     def connect_to_larder(self):
         client = self.connect(int(self.cluster.s3_address.rpartition(":")[2]), (KEY, SECRET))
         client.prepare("PUT", "/probe")
-        poll("the store accepts keys", 30 * SLOW, lambda: client.put("/probe/k", b"", keyed()).status == 200)
+        wait_for("the store accepts keys", lambda: client.put("/probe/k", b"", keyed()).status == 200)
         return client
 
     def connect_to_minio(self):

@@ -9,10 +9,11 @@ import tempfile
 from urllib.parse import urlencode
 
 from certificates import Authority
-from harness import ROOT, SLOW, Server, fetch, free_port, poll
+from harness import ROOT, Server, fetch, free_port
 from receivers import Receiver, targets_file
 from s3 import with_endpoint
 from shards import ShardsTest
+from waiting import wait_for
 
 FILES = pathlib.Path(ROOT, "tools/monitoring")
 RULES = (FILES / "larder-alerts.yml").read_text()
@@ -45,12 +46,11 @@ class Prometheus(ShardsTest):
         return [one for one in series if math.isfinite(float(one["value"][1]))]
 
     def wait_for(self, query, meanwhile=lambda: None):
-        return poll(query, 30 * SLOW, lambda: self.query(query) or meanwhile(), every=0.2)
+        return wait_for(query, lambda: self.query(query) or meanwhile(), every=0.2)
 
     def wait_for_alert(self, c, text):
         """An alert disappears for a moment whenever a scrape times out."""
-        poll("an alert says " + text, 30 * SLOW,
-             lambda: text in str(c.admin("/api/v1/alerts", self.prometheus)))
+        wait_for("an alert says " + text, lambda: text in str(c.admin("/api/v1/alerts", self.prometheus)))
 
     def test_dashboard_and_alerts(self):
         c = self.new_cluster(**with_endpoint("--webhooks", targets_file(hook=Receiver(self))))

@@ -6,9 +6,10 @@ import shutil
 import subprocess
 
 from client_store import VENV, value
-from harness import BIN, ROOT, SLOW, patience, poll
+from harness import BIN, ROOT, SLOW, patience
 from namespaces import NetworkTest
 from transcript import SECRET_KEY, on_terminal
+from waiting import wait_for
 
 MC = os.path.join(os.path.dirname(VENV), "mc/bin")
 FILES = {"cat.jpg": value(48213), "monday.tar": value(10240), "documents/a.txt": b"hello\n",
@@ -128,8 +129,7 @@ class Applications(PageTest):
 
         self.assertEqual(self.run_here("cat", "photos/cat.jpg").stdout, FILES["cat.jpg"])
         self.assertNotEqual(self.run_here("sh", "-c", "echo more >>photos/cat.jpg").returncode, 0)
-        poll("the mount is idle", 60 * SLOW,
-             lambda: self.run_here("fusermount3", "-u", "photos").returncode == 0)
+        wait_for("the mount is idle", lambda: self.run_here("fusermount3", "-u", "photos").returncode == 0)
         for name in "cat.jpg", "monday.tar":
             self.assertEqual(self.run_here("larder", "get", "photos/" + name).stdout, FILES[name])
 

@@ -4,7 +4,7 @@ import json
 import os
 
 from client_store import CA, MIB, ClientTest, sample, value
-from harness import poll
+from waiting import wait_for
 
 
 class Plain(ClientTest):
@@ -59,9 +59,9 @@ class Plain(ClientTest):
         def api(operation, *args):
             out = self.program(*self.command, "s3api", operation, "--bucket", self.bucket, *args)
             return json.loads(out or "{}")
-        [begun] = poll("it has begun", 30, lambda: api("list-multipart-uploads").get("Uploads"))
+        [begun] = wait_for("it has begun", lambda: api("list-multipart-uploads").get("Uploads"))
         which = ["--key", "key", "--upload-id", begun["UploadId"]]
-        poll("a part is there", 30, lambda: api("list-parts", *which).get("Parts"))
+        wait_for("a part is there", lambda: api("list-parts", *which).get("Parts"))
         upload.kill()
         api("abort-multipart-upload", *which)
         self.expect_stored({"key": b"old"})

@@ -8,10 +8,11 @@ import io
 import os
 import urllib.parse
 
-from harness import Raw, poll
+from harness import Raw
 from client_store import MIB, ODD_NAMES, ClientTest, value
 
 from botocore.exceptions import ClientError  # `store` puts it on the path.
+from waiting import wait_for
 
 
 class Plain(ClientTest):
@@ -111,7 +112,7 @@ class Plain(ClientTest):
             self.expect(self.visit(url.replace("/key", "/other")), 403)
             self.expect(self.visit(url, "-X", "DELETE"), 403)
             brief = sign("get_object", at, ExpiresIn=1)
-            poll("it has expired", 10, lambda: self.visit(brief).status == 403, every=0.5)
+            wait_for("it has expired", lambda: self.visit(brief).status == 403, within=10, every=0.5)
 
     def test_put_that_breaks_off_leaves_the_old_value(self):
         etag = self.put("key", b"old")["ETag"]
@@ -161,7 +162,7 @@ class Plain(ClientTest):
         self.s3.abort_multipart_upload(**upload)
         with self.refused("NoSuchUpload"):
             self.s3.upload_part(**upload, PartNumber=2, Body=b"late")
-        poll("the part is gone", 60, lambda: not on_disk(), every=0.2)
+        wait_for("the part is gone", lambda: not on_disk(), every=0.2)
 
 
 class Tls(Plain):

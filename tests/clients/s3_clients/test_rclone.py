@@ -3,7 +3,7 @@ metadata."""
 import os
 
 from client_store import CA, KEY, MIB, SECRET, ClientTest, sample, value
-from harness import poll
+from waiting import wait_for
 
 COMMAND = ["rclone", "--ca-cert", CA.cert, "--retries=1", "--low-level-retries=1", "--s3-upload-cutoff=6M"]
 
@@ -50,7 +50,7 @@ class Plain(RcloneTest):
             return "UploadId" in self.rclone("backend", "list-multipart-uploads", self.remote)
         self.rclone("mkdir", self.remote)
         upload = self.begin(*COMMAND, "rcat", self.remote + "/key", data=value(11 * MIB))
-        poll("it has begun", 30, unfinished)
+        wait_for("it has begun", unfinished)
         upload.kill()
         self.assertEqual(self.rclone("lsf", self.remote), "")
         self.rclone("backend", "cleanup", self.remote, "-o", "max-age=0s")

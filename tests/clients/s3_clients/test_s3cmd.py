@@ -3,7 +3,7 @@ Signature Version 2."""
 import re
 
 from client_store import CA, KEY, MIB, SECRET, ClientTest, sample, value
-from harness import poll
+from waiting import wait_for
 
 
 class Plain(ClientTest):
@@ -44,8 +44,8 @@ class Plain(ClientTest):
     def test_killed_upload_is_continued(self):
         files, uri = {"key": value(11 * MIB)}, self.uri + "/key"
         upload = self.begin("s3cmd", "put", "-", uri, data=files["key"][:6 * MIB])
-        begun = poll("it has begun", 30, lambda: re.search(r"/key\t(\S+)", self.s3cmd("multipart", self.uri)))
-        poll("a part is there", 30, lambda: str(5 * MIB) in self.s3cmd("listmp", uri, begun[1]))
+        begun = wait_for("it has begun", lambda: re.search(r"/key\t(\S+)", self.s3cmd("multipart", self.uri)))
+        wait_for("a part is there", lambda: str(5 * MIB) in self.s3cmd("listmp", uri, begun[1]))
         upload.kill()
         self.write(".", files)
         self.s3cmd("put", "--continue-put", "key", uri)

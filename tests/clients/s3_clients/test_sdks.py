@@ -20,10 +20,11 @@ from urllib.parse import quote
 
 from client_keys import keyed
 from client_store import MIB, REGION, VENV, value
-from harness import SLOW, patience, poll
+from harness import SLOW, patience
 from namespaces import NetworkTest, ip
 from s3 import texts
 from s3_stores import ROOT, credentials
+from waiting import wait_for
 
 PROGRAMS = pathlib.Path(__file__).resolve().with_name("sdks")
 INSTALLED = pathlib.Path(VENV).with_name("sdks")  # by tools/internal/sdks.sh
@@ -92,7 +93,7 @@ class SdkCases:
         self.trust(machine.settings["tls-ca"])
         s3, data = machine.s3(), LARGE[:17 * MIB]
         self.expect(s3.put("/bucket"), 200)
-        poll("the store accepts keys", 30 * SLOW, lambda: s3.put("/bucket/probe", b"", keyed()).status == 200)
+        wait_for("the store accepts keys", lambda: s3.put("/bucket/probe", b"", keyed()).status == 200)
         (self.home / "small").write_bytes(SMALL)
         (self.home / "large").write_bytes(data)
 

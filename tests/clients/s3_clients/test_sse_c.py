@@ -6,7 +6,8 @@ import re
 
 from client_keys import KEY, OTHER_KEY, keyed
 from client_store import CA, MIB, ClientTest, KeyedStore, value
-from harness import ROOT, SLOW, poll
+from harness import ROOT
+from waiting import wait_for
 
 # The large file is above the thresholds at which boto3, aws and mc use multipart uploads.
 FILES = {"empty": b"", "a small+one": b"text", "large": value(17 * MIB)}
@@ -31,8 +32,8 @@ class Clients(ClientTest):
         self.s3.create_bucket(Bucket=self.bucket)
         self.write("up", FILES)
         url = self.presign(self.s3, "put_object", "probe")
-        poll("the store accepts keys", 30 * SLOW,
-             lambda: self.visit(url, *curl_headers(), "-T", str(self.home / "up/empty")).status == 200)
+        wait_for("the store accepts keys",
+                 lambda: self.visit(url, *curl_headers(), "-T", str(self.home / "up/empty")).status == 200)
 
     def presign(self, s3, operation, name):
         return s3.generate_presigned_url(operation, {"Bucket": self.bucket, "Key": name, **arguments()})

@@ -6,7 +6,8 @@ import pathlib
 import shutil
 import tempfile
 
-from harness import SLOW, ClusterTest, Server, fetch, free_port, poll
+from harness import SLOW, ClusterTest, Server, fetch, free_port
+from waiting import wait_for
 
 TAB, ENTER = "\ue004", "\ue007"
 FLAGS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
@@ -62,7 +63,7 @@ class Browser(contextlib.ExitStack):
                 last_error = error
                 return False
         try:
-            return poll(what, 30 * SLOW, holds, every=0.1)
+            return wait_for(what, holds, within=30 * SLOW, every=0.1)
         except AssertionError as timeout:
             raise timeout from last_error
 

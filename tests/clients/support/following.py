@@ -9,10 +9,11 @@ import subprocess
 import time
 import unittest
 
-from harness import BIN, SLOW, patience, poll
+from harness import BIN, SLOW, patience
 from prerequisites import version_of
 from s3 import S3Test, endpoint_of, with_endpoint
 from shards import ShardsTest
+from waiting import wait_for
 
 SAME_TIME = {"x-amz-meta-mtime": "1700000000"}
 
@@ -40,7 +41,9 @@ class Follower:
 
     def wait(self, what, condition):
         try:
-            return poll(what, 90 * SLOW, lambda: self.process.poll() is not None or condition(), every=0.2)
+            return wait_for(what,
+                            lambda: self.process.poll() is not None or condition(),
+                            within=90 * SLOW, every=0.2)
         except AssertionError as error:
             raise AssertionError(f"{error}\n{self.log()}") from None
         finally:

@@ -4,7 +4,8 @@ import urllib.parse
 
 from browser import ENTER, TAB, Browser
 from console import Console
-from harness import SLOW, ClusterTest, poll
+from harness import ClusterTest
+from waiting import wait_for
 
 
 class BrowserTest(ClusterTest):
@@ -86,7 +87,7 @@ class BrowserTest(ClusterTest):
         self.assertIsNone(b.value("document.querySelector('main img')"))
         b.choose(f"Download /{name}/page.html")
         saved = b.downloads / "page.html"
-        poll("it is saved", 30 * SLOW, lambda: saved.exists() and saved.read_text() == value)
+        wait_for("it is saved", lambda: saved.exists() and saved.read_text() == value)
         self.assertEqual(urllib.parse.urlsplit(b.value("location.href")).path, "/keys")
 
     def test_on_a_phone_without_script(self):

@@ -3,11 +3,11 @@ import pathlib
 import tempfile
 import zipfile
 
-from browser import ENTER, BrowserCase
 from access import basic, file_with
+from browser import ENTER, BrowserCase
 from console import Console
-from harness import SLOW, poll
 from s3 import endpoint_of, texts, with_endpoint
+from waiting import wait_for
 
 ACCOUNTS = "root root-secret admin\nteam s&cr+t%é read,write /team/\ndropper d write /inbox/\n"
 ROOT = basic("root:root-secret")
@@ -47,7 +47,7 @@ class BrowserEditTest(BrowserCase):
 
     def downloaded(self, name):
         path = self.browser.downloads / name
-        poll(name + " is downloaded", 30 * SLOW, lambda: zipfile.is_zipfile(path))
+        wait_for(name + " is downloaded", lambda: zipfile.is_zipfile(path))
         with zipfile.ZipFile(path) as archive:
             return {entry: archive.read(entry).decode() for entry in archive.namelist()}
 
@@ -201,8 +201,8 @@ class BrowserEditTest(BrowserCase):
         self.pick(self.write("canceled", "x" * 8_000_000))
         b.shows("1 canceled")
         self.expect(self.stored("/inbox/canceled"), 404)
-        poll("the key is free again", 30 * SLOW,
-             lambda: self.cluster.put("/inbox/canceled", "x", **ROOT).status == 201)
+        wait_for("the key is free again",
+                 lambda: self.cluster.put("/inbox/canceled", "x", **ROOT).status == 201)
 
     def test_a_large_folder_is_deleted_in_rounds(self):
         for i in range(1001):

@@ -3,7 +3,8 @@ import tempfile
 
 from access import basic, file_with
 from browser import Browser
-from harness import SLOW, ClusterTest, fetch, poll
+from harness import SLOW, ClusterTest, fetch
+from waiting import wait_for
 
 ADMIN = "boss:a-long-password"
 PAGE = b"""<body><script>
@@ -56,8 +57,10 @@ class SandboxTest(ClusterTest):
         url, volume = self.cluster.url + "/admin/drain", self.cluster.volumes[0].url.encode()
         for origin in ("null", "https://elsewhere.test"):
             self.expect(fetch("POST", url, volume, {**basic(ADMIN), "Origin": origin}), 403)
-        poll("the master's own origin is accepted", 10 * SLOW,
-             lambda: fetch("POST", url, volume, {**basic(ADMIN), "Origin": self.cluster.url}).status < 300)
+        wait_for("the master's own origin is accepted",
+                 lambda: fetch("POST", url, volume, {**basic(ADMIN),
+                         "Origin": self.cluster.url}).status < 300,
+                 within=10 * SLOW)
 
     def test_only_media_is_relayed_without_a_sandbox(self):
         types = {"video/mp4": False, "application/pdf": False, "image/svg+xml": True, "text/plain": True,

@@ -4,10 +4,11 @@ import hashlib
 import json
 
 from access import Secret, basic, file_with
-from harness import SLOW, Cluster, build_release, fetch, from_release, poll
+from harness import Cluster, build_release, fetch, from_release
 from masters import MastersTest
 from s3 import S3Test, endpoint_of, with_endpoint
 from shards import Shards, ShardsTest
+from waiting import wait_for
 
 ACCOUNTS = ("root secret admin\nreader secret read\nowner secret admin /owned/\n"
             "partial secret read /listed/a/\nanonymous - download,write /by-account/ /by-prefix/in/\n")
@@ -36,7 +37,7 @@ class BucketCommandTest(S3Test):
         def current():
             page = json.loads(self.bucket_text("--json", *args, user=user))
             return page["current"] and page
-        page = poll("the totals are current", 30 * SLOW, current, every=0.3)
+        page = wait_for("the totals are current", current, every=0.3)
         return {bucket["name"]: bucket for bucket in page["buckets"]}
 
     def settings(self, name):

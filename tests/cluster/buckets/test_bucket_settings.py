@@ -8,12 +8,13 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from corruption import spoil
-from harness import SLOW, fetch, free_port, poll
+from harness import SLOW, fetch, free_port
 from masters import MastersTest
 from s3 import S3Test, b64, endpoint_of, files_of, texts, with_endpoint
 from shards import ShardsTest, owner
 from timing import racing
 from tool_cases import BackupTest
+from waiting import wait_for
 
 
 def tag_elements(tags):
@@ -40,7 +41,7 @@ class SettingsTest(S3Test):
         def known():
             tags = self.tags(s3, bucket)
             return tags != 503 and [tags]
-        self.assertEqual(poll("the settings", 10 * SLOW, known), [expected])
+        self.assertEqual(wait_for("the settings", known, within=10 * SLOW), [expected])
 
 
 class OneMaster(SettingsTest):
@@ -219,8 +220,8 @@ class Sharded(SettingsTest, ShardsTest):
         self.enter(store.master)
         bucket = self.bucket_at(1, [1, 2])
         self.set_tags({"a": "1"}, bucket=bucket)
-        poll("the bucket's first, empty settings to be removed", 30 * SLOW,
-             lambda: len(files_of(store, "/admin/s3/c" + bucket)) == 1)
+        wait_for("the bucket's first, empty settings to be removed",
+                 lambda: len(files_of(store, "/admin/s3/c" + bucket)) == 1)
 
         self.rebuild(store, second, store.master)
         store.master.stop()
@@ -260,12 +261,12 @@ class Sharded(SettingsTest, ShardsTest):
         self.ok(self.s3.put(lonely, b""))
         self.expect(fetch("PUT", second.url + "/admin/settings-copies",
                           ("%s 0 %s\n%s 0 %s\n" % (lonely[1:], value, self.bucket[1:], value)).encode()), 204)
-        poll("the copy", 10 * SLOW, lambda: self.tags(bucket=lonely) == {"late": "1"})
+        wait_for("the copy", lambda: self.tags(bucket=lonely) == {"late": "1"}, within=10 * SLOW)
         self.assertEqual([self.tags(each) for each in endpoints], [{"before": "join"}] * 2)
 
         self.ok(self.s3.put(store.key_of(store.master, buckets[0] + "/k"), b"v"))
         second.stop()
-        poll("the shard to be down", 10 * SLOW, lambda: "event=down" in store.master.log_text())
+        wait_for("the shard to be down", lambda: "event=down" in store.master.log_text(), within=10 * SLOW)
         self.refused(self.s3.put(buckets[0], tagging({"a": "1"}), tagging=""), 503, "ServiceUnavailable")
         self.assertEqual(self.tags(bucket=buckets[0]), {"via": "1"})
 

@@ -12,12 +12,13 @@ from contextlib import suppress
 from pathlib import Path
 
 from access import Secret, file_with
-from harness import SLOW, build_release, fetch, free_port, poll
+from harness import SLOW, build_release, fetch, free_port
 from masters import MastersTest
 from s3 import S3Test, endpoint_of, files_of, with_endpoint
 from s3_stores import ANN, READER, ROOT, credentials
 from shards import ShardsTest, owner
 from supervised import LARDER, ServerTest
+from waiting import wait_for
 
 KEY = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=root-password"]
 EXISTS = 409, "BucketAlreadyOwnedByYou"
@@ -310,10 +311,10 @@ class Sharded(CreationTest, ShardsTest):
             self.assertNotEqual(self.ok(self.s3.get(bucket, policy="")).body, policy(bucket))
 
         second.stop()
-        poll("the shard to be down", 10 * SLOW, lambda: "event=down" in store.master.log_text())
+        wait_for("the shard to be down", lambda: "event=down" in store.master.log_text(), within=10 * SLOW)
         self.expect(create(self.s3, "/later"), 503)
         second.start()
-        poll("the bucket to be created", 20 * SLOW, lambda: create(self.s3, "/later").status == 200)
+        wait_for("the bucket to be created", lambda: create(self.s3, "/later").status == 200)
 
     def test_a_shard_of_1_3_0_still_stores_policies(self):
         store = self.new_store(**with_endpoint(volumes=1))
@@ -326,9 +327,9 @@ class Sharded(CreationTest, ShardsTest):
         # The old shard is the one that stores this bucket's settings.
         bucket = next(name for name in map("/old-{}".format, range(999))
                       if owner("/admin/s3/c" + name, [1, 2]) == 2)
-        poll("both shards to serve", 20 * SLOW, lambda: self.s3.put(bucket).status == 200)
-        poll("the policy to be stored", 20 * SLOW,
-             lambda: self.s3.put(bucket, policy(bucket), policy="").status == 204)
+        wait_for("both shards to serve", lambda: self.s3.put(bucket).status == 200)
+        wait_for("the policy to be stored",
+                 lambda: self.s3.put(bucket, policy(bucket), policy="").status == 204)
 
         # That shard cannot honour a condition.
         self.expect(self.s3.request("PUT", bucket, policy(bucket, "a"), {"If-Match": "*"}, policy=""), 503)
@@ -354,7 +355,7 @@ class Followers(CreationTest, MastersTest):
 
         response = s3.delete(bucket)
         if says("the deletion took too long, or a master has restarted. Try again"):
-            poll("the cancelled deletion is undone", 30 * SLOW, is_undone, every=0.1)
+            wait_for("the cancelled deletion is undone", is_undone, every=0.1)
         self.expect(response, 204)
 
     def test_a_follower_passes_the_request_on(self):

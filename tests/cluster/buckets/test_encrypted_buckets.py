@@ -2,10 +2,11 @@
 import os
 from unittest import mock
 
-from harness import SLOW, fetch, poll
+from harness import SLOW, fetch
 from s3 import text
 from s3_stores import ROOT, ShardedS3Test, basic, credentials
 from sessions import Session, ask, policy, statement
+from waiting import wait_for
 
 HEADER = "x-amz-server-side-encryption"
 METHOD = ("<ApplyServerSideEncryptionByDefault><SSEAlgorithm>%s</SSEAlgorithm>%s"
@@ -33,7 +34,7 @@ class Encryption(ShardedS3Test):
     def test_confirmed_only_while_all_disks_are_encrypted(self):
         c = self.store(volumes=2, volume_options=["--encrypted-disks"])
         self.refused(self.s3.get(self.bucket, encryption=""), 404, NOT_FOUND)
-        poll("the volumes' reports", 10 * SLOW, lambda: self.configure(AES).status == 200)
+        wait_for("the volumes' reports", lambda: self.configure(AES).status == 200, within=10 * SLOW)
         self.ok(self.configure(METHOD % ("AES256", "<KMSMasterKeyID/>") +
                                "<BucketKeyEnabled>true</BucketKeyEnabled>"
                                "<BlockedEncryptionTypes><EncryptionType>SSE-C</EncryptionType>"
@@ -56,7 +57,8 @@ class Encryption(ShardedS3Test):
         c.volumes[1].stop()
         c.volumes[1].argv.remove("--encrypted-disks")
         c.volumes[1].start()
-        poll("the volume's report", 10 * SLOW, lambda: self.s3.get(self.bucket, encryption="").status == 404)
+        wait_for("the volume's report",
+                 lambda: self.s3.get(self.bucket, encryption="").status == 404, within=10 * SLOW)
         c.settle()
         refusal = self.configure(AES)
         self.refused(refusal, 501, "NotImplemented")
@@ -67,7 +69,8 @@ class Encryption(ShardedS3Test):
     def test_a_forwarded_write_is_confirmed(self):
         self.sharded(2, volume_options=["--encrypted-disks"])
         key = next(self.keys_at(2, [1, 2]))
-        poll("the confirmations", 10 * SLOW, lambda: self.confirmations(key) == {"AES256"}, every=0.1)
+        wait_for("the confirmations",
+                 lambda: self.confirmations(key) == {"AES256"}, within=10 * SLOW, every=0.1)
 
 
 class Policies(ShardedS3Test):
@@ -100,7 +103,7 @@ class Policies(ShardedS3Test):
         key, asking, silent = self.bucket + "/k", [{HEADER: "AES256"}, {HEADER: "aes256"}], [{}, {HEADER: ""}]
         self.ok(self.s3.put(self.bucket + "/source", b"v"))
         narrow = policy(self.rule("Allow", "StringEquals", "AES256"), statement("s3:GetObject", "*"))
-        poll("the volume's report", 10 * SLOW, lambda: ask(self.s3, Policy=narrow).status == 200)
+        wait_for("the volume's report", lambda: ask(self.s3, Policy=narrow).status == 200, within=10 * SLOW)
         session = Session.of(self.s3, Policy=narrow)
         self.expect(self.deny("StringEquals", "AES256"), 204)
         self.expect_uploads(self.s3, key, silent, asking)

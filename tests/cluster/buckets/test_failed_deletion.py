@@ -11,13 +11,14 @@ import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import BIN, SLOW, build_release, fetch, from_release, poll
+from harness import BIN, SLOW, build_release, fetch, from_release
 from locks import MODE, LockTest, configuration
 from masters import MastersTest
 from s3 import S3Test, endpoint_of, with_endpoint
 from s3_stores import S3Masters
 from shards import ShardsTest, owner
 from timing import racing
+from waiting import wait_for
 
 VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 LOOKUP = re.compile(rb"(GET|HEAD|POST) /(?!admin/shards)")
@@ -145,7 +146,7 @@ class FailedDeletionTest(S3Test, ShardsTest):
                 yield deletion
             finally:
                 resumed.set()
-        poll("the search to resume", 60 * SLOW, lambda: succeeds or gate.admit)
+        wait_for("the search to resume", lambda: succeeds or gate.admit)
         gate.admit, gate.marked = None, False
 
     def test_no_upload_escapes_the_lock(self):
@@ -238,7 +239,7 @@ class LeftMarkTest(LockTest, MastersTest):
         self.ok(self.s3.head(self.bucket))
 
     def await_undo(self, master):
-        poll("the deletion to be undone", 60 * SLOW, lambda: "event=deletion-undone" in master.log_text())
+        wait_for("the deletion to be undone", lambda: "event=deletion-undone" in master.log_text())
         self.ok(self.s3.head(self.bucket))
         self.is_locked(self.put())
 

@@ -2,12 +2,13 @@
 import os
 import shutil
 
-from harness import SLOW, free_port, poll
+from harness import free_port
 from lifecycles import MARKERS, PAST, SHORT_DAY, TAG, TAGGED, LifecycleTest, abort, days, noncurrent, rule
 from masters import MastersTest
 from s3 import endpoint_of, files_of, texts, with_endpoint
 from shards import ShardsTest
 from tool_cases import BackupTest
+from waiting import wait_for
 
 
 class OneMaster(LifecycleTest):
@@ -37,13 +38,13 @@ class OneMaster(LifecycleTest):
 
         # Only the objects and uploads that match an enabled rule, and are old enough, are removed.
         self.wait_listed(["future/1", "off/1", "old/1", "size/2", "size/4", "tag/plain", "tag/removed"])
-        poll("the parts to be deleted", 20 * SLOW, lambda: not files_of(c, "/admin/s3/p%s/up/" % self.bucket))
+        wait_for("the parts to be deleted", lambda: not files_of(c, "/admin/s3/p%s/up/" % self.bucket))
         self.assertEqual(texts(self.s3.get(self.bucket, uploads=""), "Upload/UploadId"),
                          [uploads["age/u"], uploads["old/u"]])
 
         # The rules also apply to an object that is written later.
         self.put("age/2")
-        poll("a later pass", 20 * SLOW, lambda: self.s3.head(self.bucket + "/age/2").status == 404)
+        wait_for("a later pass", lambda: self.s3.head(self.bucket + "/age/2").status == 404)
 
     def test_versions_and_locks(self):
         c = self.store(*SHORT_DAY, volumes=1)
@@ -121,8 +122,7 @@ class Sharded(LifecycleTest, ShardsTest):
             self.put("short/%d" % i)
             self.ok(self.s3.post("%s/short/%d" % (self.bucket, i), uploads=""))
         self.wait_listed(["long/%d" % i for i in range(8)])
-        poll("the uploads to end", 20 * SLOW,
-             lambda: not texts(self.s3.get(self.bucket, uploads=""), "Upload/Key"))
+        wait_for("the uploads to end", lambda: not texts(self.s3.get(self.bucket, uploads=""), "Upload/Key"))
 
 
 class Clustered(LifecycleTest, MastersTest):

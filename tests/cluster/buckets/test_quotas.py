@@ -5,10 +5,11 @@ import re
 import tempfile
 
 from access import basic, file_with
-from harness import SLOW, Cluster, fetch, free_port, poll
+from harness import Cluster, fetch, free_port
 from masters import MastersTest
 from s3 import PART, S3Test, delete_document, endpoint_of, text, with_endpoint
 from s3_stores import ShardedS3Test
+from waiting import wait_for
 
 ROOT, OWNER, APP = ((name, name + "-secret") for name in ("root", "owner", "app"))
 ACCOUNTS = "root root-secret admin\nowner owner-secret admin /bucket-\napp app-secret read,write\n"
@@ -29,7 +30,7 @@ class QuotaTest(S3Test):
         return json.loads(response.body)["quotas"].get(self.bucket[1:]) if response.status == 200 else None
 
     def wait_usage(self, master, expected):
-        poll("a usage of %s" % expected, 20 * SLOW, lambda: self.usage(master) == expected)
+        wait_for("a usage of %s" % expected, lambda: self.usage(master) == expected)
 
     def limit(self, master, size, used=0):
         self.ok(self.s3.put(self.bucket, quota(size), quota=""))
@@ -199,7 +200,7 @@ class Enforcement(QuotaTest):
             ("bytes", self.bucket[1:], 60), ("objects", self.bucket[1:], 1),
             ("quota_bytes", self.bucket[1:], 100),
             ("quota_refusals_total", self.bucket[1:], 1), ("bytes", "a%20%22b%22%5C", 3))}
-        poll("the metrics", 30 * SLOW, lambda: expected <= set(self.metrics().splitlines()), every=0.1)
+        wait_for("the metrics", lambda: expected <= set(self.metrics().splitlines()), every=0.1)
 
     def test_metrics_prefer_quotas_and_then_large_buckets(self):
         self.limit(self.master, 100)
@@ -210,7 +211,7 @@ class Enforcement(QuotaTest):
         def shown():
             names = re.findall(r'^larder_bucket_bytes\{bucket="(.*)"', self.metrics(), re.M)
             return len(names) >= 1000 and "zzz-large" in names and names
-        names = poll("the metrics", 30 * SLOW, shown, every=0.1)
+        names = wait_for("the metrics", shown, every=0.1)
         self.assertEqual((len(names), len(set(names))), (1000, 1000))
         self.assertIn(self.bucket[1:], names)
 
@@ -271,9 +272,9 @@ class Sharded(QuotaTest, ShardedS3Test):
             if status == 200:
                 self.ok(self.s3.put(keys[1], b"x" * 50))
             return status == 200
-        poll("the second shard to refuse", 30 * SLOW, lambda: not grows(), every=0.1)
+        wait_for("the second shard to refuse", lambda: not grows(), every=0.1)
         self.expect(self.s3.delete(keys[0]), 204)
-        poll("the second shard to accept", 30 * SLOW, grows, every=0.1)
+        wait_for("the second shard to accept", grows, every=0.1)
 
 
 class Followers(QuotaTest, MastersTest):

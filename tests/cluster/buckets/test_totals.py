@@ -2,10 +2,11 @@
 import json
 
 from access import basic, file_with
-from harness import SLOW, fetch, poll
+from harness import fetch
 from masters import MastersTest
 from s3 import S3Test
 from shards import ShardsTest
+from waiting import wait_for
 
 VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 
@@ -15,7 +16,7 @@ def current(get):
     def look():
         page = get()
         return page.get("current") and page
-    return poll("the totals are current", 30 * SLOW, look)
+    return wait_for("the totals are current", look)
 
 
 class BucketTest(S3Test):
@@ -96,8 +97,9 @@ class FollowerTest(MastersTest):
         c = self.new_masters(masters=2, etcds=1, volumes=1)
         leader, follower = c.writer(), c.followers()[0]
         self.expect(c.put_at(leader, "/bucket/a", b"123"), 201)
-        poll("the follower has counted the object", 30 * SLOW,
-             lambda: current(lambda: c.admin("/admin/status", follower)["buckets"])["total"]["bytes"] == 3)
+        wait_for("the follower has counted the object",
+                 lambda: current(lambda: c.admin("/admin/status", follower)["buckets"])["total"]["bytes"]
+                         == 3)
         self.expect(c.put_at(leader, "/bucket/b", b"45"), 201)
         done = c.larder("-m", follower.url, "du", "-b", "bucket")
         self.assertEqual(done.stdout.split(), [b"5", b"2", b"keys", b"/bucket/"], done)

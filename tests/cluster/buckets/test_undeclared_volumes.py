@@ -1,28 +1,31 @@
 """While a bucket has default encryption, no object reaches a new volume without --encrypted-disks."""
-from harness import SLOW, fetch, free_port, poll
+from harness import SLOW, fetch, free_port
 from s3_stores import DEFAULT_ENCRYPTION, ShardedS3Test
 from tool_cases import ToolTest
+from waiting import wait_for
 
 PLAIN = ["--no-encrypted-disks"]
 
 
 class Undeclared(ShardedS3Test, ToolTest):
     def encrypt_bucket(self):
-        poll("the volumes' reports", 10 * SLOW,
-             lambda: self.s3.put(self.bucket, DEFAULT_ENCRYPTION, encryption="").status == 200)
+        wait_for("the volumes' reports",
+                 lambda: self.s3.put(self.bucket, DEFAULT_ENCRYPTION, encryption="").status == 200,
+                 within=10 * SLOW)
 
     def assert_not_added(self, c, *args):
         self.assertIn(f"the bucket {self.bucket[1:]} has default encryption",
                       self.run_tool(c, 1, "add-volume", *args).stderr.decode())
 
     def await_status(self, c, text):
-        poll("the status", 10 * SLOW, lambda: text in c.larder("status").stdout.decode())
+        wait_for("the status", lambda: text in c.larder("status").stdout.decode(), within=10 * SLOW)
 
     def test_a_new_volume_is_refused(self):
         c = self.store(volumes=1, volume_options=["--encrypted-disks"])
         self.encrypt_bucket()
         plain = c.new_volume(options=[*PLAIN, "--master", c.master.address])
-        poll("the refused registration", 10 * SLOW, lambda: "has default encryption" in plain.log_text())
+        wait_for("the refused registration",
+                 lambda: "has default encryption" in plain.log_text(), within=10 * SLOW)
         self.assert_not_added(c, plain.address)
         self.assert_not_added(c, f"127.0.0.1:{free_port()}")
         member = c.new_volume()

@@ -11,9 +11,10 @@ from tempfile import TemporaryDirectory
 from access import file_with
 from console import Console
 from console_user import User, text_of
-from harness import SLOW, ClusterTest, build_release, fetch, from_release, poll
+from harness import ClusterTest, build_release, fetch, from_release
 from masters import MastersTest, have_etcd
 from shards import ShardsTest
+from waiting import wait_for
 
 SECRET = ("--secret", file_with("the secret of this test's cluster\n"))
 
@@ -46,8 +47,8 @@ class Decisions:
     def test_existing_keys_protection_and_quotas(self):
         self.begin("--protect")
         self.larder("bucket", "small", "--create", "--quota", "1K")
-        poll("the quota is in force", 30 * SLOW,
-             lambda: "small" in self.cluster.admin("/admin/totals?quotas")["quotas"])
+        wait_for("the quota is in force",
+                 lambda: "small" in self.cluster.admin("/admin/totals?quotas")["quotas"])
         self.patiently(lambda: self.cluster.put("/small/a", "x"), 201)
         folder = self.enterContext(TemporaryDirectory())
         Path(folder, "a").write_text("x")

@@ -2,12 +2,13 @@
 
 import json
 
-from harness import SLOW, build_release, fetch, poll
+from harness import build_release, fetch
 from imported_users import policy, statement
 from importing import LOCK, WITH_LOCK, ImportTest, hold, retention, tagging
 from kinds import set_tags
 from s3 import PART, endpoint_of, text, with_endpoint
 from s3_stores import ANN, ROOT, S3Masters, ShardedS3Test, basic, credentials
+from waiting import wait_for
 
 RELEASE = "bcd1197c"
 LEAVE = "--leave-locked-versions"
@@ -29,7 +30,7 @@ class Again(ImportTest, ShardedS3Test):
         def is_counted():
             response = self.ok(fetch("GET", self.master_url + "/admin/totals?quotas", None, basic(ROOT)))
             return "vault" in json.loads(response.body)["quotas"]
-        poll("the quota is in force", 30 * SLOW, is_counted)
+        wait_for("the quota is in force", is_counted)
 
     def check_changes_in_place(self, **first_run):
         keys = ["/vault/small", "/vault/parts"]

@@ -6,12 +6,13 @@ import subprocess
 import time
 
 from access import Secret, file_with
-from harness import BIN, SLOW, build_release, curl, fetch, from_release, poll, start_together
+from harness import BIN, SLOW, build_release, curl, fetch, from_release, start_together
 from importing import LOCK, WITH_LOCK, ImportTest
 from kinds import OLD_DATE, OLD_ISO, OLD_MS, import_claim
 from lifecycles import days, noncurrent
 from s3 import b64, endpoint_of, etag, joined_etag, text, texts, with_endpoint
 from s3_stores import ANN, ROOT, basic
+from waiting import wait_for
 
 PARTS = [b"first part", b"end"]
 CONTENT = b"".join(PARTS)
@@ -112,7 +113,7 @@ class Times(TimesTest):
         self.ok(self.s3.put("/home/z", b"x", import_claim(OLD_MS)))
         document = rules(old=noncurrent(NoncurrentDays=9) + days(9))
         self.ok(self.s3.put("/home", document, lifecycle=""))
-        poll("the objects expire", 30 * SLOW, lambda: not texts(self.s3.get("/home"), "Contents/Key"))
+        wait_for("the objects expire", lambda: not texts(self.s3.get("/home"), "Contents/Key"))
         self.assertEqual(self.s3.get(KEY, versionId=own["version"]).body, b"my own")
 
     def test_an_ordinary_access_key_cannot_choose_a_time(self):
@@ -242,7 +243,7 @@ class Expiry(TimesTest):
         self.run_import(copied=2)
         self.expect(self.s3.delete("/home/deleted"), 204)
         self.ok(self.s3.put("/home", rules(tidy=days(30)), lifecycle=""))
-        poll("the object expires", 30 * SLOW, lambda: self.s3.head(KEY).status == 404)
+        wait_for("the object expires", lambda: self.s3.head(KEY).status == 404)
 
         output = self.run_import("--replace-settings", status=1, copied=1, kept=1)
         self.assertIn("kept /home/deleted: it was deleted in larder", output)

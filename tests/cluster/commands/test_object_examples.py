@@ -4,8 +4,9 @@ import re
 import subprocess
 import unittest
 
-from harness import BIN, SLOW, patience, poll
+from harness import BIN, SLOW, patience
 from supervised import ServerTest
+from waiting import wait_for
 
 
 class Examples(ServerTest):
@@ -49,7 +50,7 @@ class Examples(ServerTest):
             def reports_a_change():
                 self.store.larder("put", "docs/new", data=b"new")
                 return "/docs/new" in (self.store / "events").read_text()
-            poll(line, 60 * SLOW, reports_a_change)
+            wait_for(line, reports_a_change)
             watcher.kill()
 
     def test_access_keys(self):

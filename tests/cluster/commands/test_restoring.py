@@ -9,11 +9,12 @@ import subprocess
 import time
 
 from access import file_with
-from harness import BIN, SLOW, Cluster, fetch, md5, poll
+from harness import BIN, SLOW, Cluster, fetch, md5
 from http11 import quote
 from rebuilds import RebuildTest, tagging
 from s3 import S3Test, with_endpoint
 from shards import Shards, ShardsTest
+from waiting import wait_for
 
 NAMES = ["a", "a\x01", "a\x01g", "sub/<b> '\"%41+ü\\udc80"]
 
@@ -42,7 +43,7 @@ class FolderTest(S3Test):
     def moment(self):
         """Returns a time after all versions so far, and before all later ones."""
         ms = max(version["time"] for version in self.versions()) + 1
-        poll("the clock passes the moment", 10, lambda: time.time() * 1000 > ms + 1, every=0.002)
+        wait_for("the clock passes the moment", lambda: time.time() * 1000 > ms + 1, within=10, every=0.002)
         zone = datetime.timezone(datetime.timedelta(hours=-3))
         return datetime.datetime.fromtimestamp(ms / 1000, zone).isoformat(" ", "milliseconds")
 

@@ -8,10 +8,11 @@ import signal
 import subprocess
 
 from failover import FailoverTest, status
-from harness import BIN, COMPLAINTS, SLOW, patience, poll
+from harness import BIN, COMPLAINTS, SLOW, patience
 from offsite_drill import needs_rclone
 from test_help_examples import commands, example_lines
 from timing import no_stalls
+from waiting import wait_for
 
 # Each of these commands uses what the earlier commands have stored.
 EVERYDAY = "put sync get ls du share cp mv unlink find watch rm undo bench".split()
@@ -106,7 +107,7 @@ class Shell:
                 assert not process.poll(), "the example has failed"
                 return self.run(probe) == 0
             try:
-                poll(script, 15 * SLOW, has_worked, every=0.3)
+                wait_for(script, has_worked, within=15 * SLOW, every=0.3)
             except AssertionError as error:
                 raise AssertionError(f"{error}\n{self.read('output')}") from error
 

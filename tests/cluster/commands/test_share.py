@@ -2,9 +2,10 @@
 import subprocess
 
 from access import file_with
-from harness import SLOW, Cluster, poll
+from harness import Cluster
 from s3 import S3Test, with_endpoint
 from supervised import ServerTest
+from waiting import wait_for
 
 
 def download(url, *options):
@@ -51,7 +52,7 @@ class SecuredTest(S3Test):
         self.assertEqual(download(url.replace("/a?", "/b?"))[1], 403)
         self.assertIn("Expires=7200&", self.share(self.key, "--expires", "in 2 hours"))
         url = self.share(self.key, "--expires", "1s")
-        poll("the URL expires", 30 * SLOW, lambda: download(url)[1] == 403, every=0.5)
+        wait_for("the URL expires", lambda: download(url)[1] == 403, every=0.5)
         for text, cause in (("7d1s", "7 days"), ("9999999d", "7 days"), ("0", "second"), ("soon", "soon")):
             self.assertIn(cause, self.share(self.key, "--expires", text, status=2))
 

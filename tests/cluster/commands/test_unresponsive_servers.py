@@ -7,9 +7,10 @@ import threading
 import time
 import unittest
 
-from harness import BIN, SLOW, ClusterTest, Server, free_port, poll, server_command
+from harness import BIN, SLOW, ClusterTest, Server, free_port, server_command
 from masters import MastersTest
 from timing import real_timeouts
+from waiting import wait_for
 
 SOON = 20 * SLOW  # This allows for a busy machine. A command that hangs would wait for minutes.
 
@@ -62,8 +63,8 @@ class MasterTest(ClusterTest):
             tool = subprocess.Popen([BIN + "/larder", "get", "-m", c.url, "/k", file],
                                     stderr=subprocess.PIPE)
             self.addCleanup(tool.stderr.close)
-            poll("the value is asked for", SOON,
-                 lambda: any(n.startswith("got") for n in os.listdir(c.dir)))
+            wait_for("the value is asked for",
+                     lambda: any(n.startswith("got") for n in os.listdir(c.dir)), within=SOON)
             time.sleep(0.5)  # The request has usually begun by now, but any moment will do.
             tool.send_signal(number)
             self.assertEqual(tool.wait(SOON), 1)
@@ -79,7 +80,7 @@ class MasterTest(ClusterTest):
                 with open("/proc/%d/stat" % tool.pid) as file:
                     is_asleep = file.read().rpartition(")")[2].split()[0] == "S"
                 return is_asleep and select.select([tool.stdout], [], [], 0)[0]
-            poll("the pipe is full", SOON, is_blocked, every=0.1)
+            wait_for("the pipe is full", is_blocked, within=SOON, every=0.1)
             tool.send_signal(signal.SIGINT)
             self.assertEqual(tool.wait(SOON), 1)
             self.assertIn(b"interrupted", tool.stderr.read())

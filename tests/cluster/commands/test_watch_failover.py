@@ -1,9 +1,10 @@
 """`larder watch` leaves a master that responds, but cannot serve a watch."""
 import unittest
 
-from harness import SLOW, ClusterTest, free_port, poll
+from harness import ClusterTest, free_port
 from masters import Masters, have_etcd
 from timing import racing
+from waiting import wait_for
 
 
 @unittest.skipUnless(have_etcd(), "needs etcd")
@@ -23,7 +24,7 @@ class WatchFailover(ClusterTest):
             done = c.larder("watch", "-m", f"{cut_off.url},{leader.url}", "--since=0", "-n1", "/photos/")
             self.assertIn(b"put /photos/cat ", done.stdout, done.stderr)
             return b"waiting to watch" in done.stderr
-        poll("the first master refuses the watch", 120 * SLOW, was_refused)
+        wait_for("the first master refuses the watch", was_refused)
 
 
 if __name__ == "__main__":

@@ -5,12 +5,13 @@ from client_keys import keyed
 from coded_recovery import Recovery
 from corruption import strip, url_of
 from failover import FailoverTest
-from harness import BIN, SLOW, build_release, fetch, free_port, from_release, poll
+from harness import BIN, SLOW, build_release, fetch, free_port, from_release
 from masters import MastersTest
 from s3 import S3Test, endpoint_of, files_of, with_endpoint
 from s3_stores import S3Masters, ShardedS3Test
 from supervised import LARDER, ServerTest
 from timing import racing
+from waiting import wait_for
 
 TEXT = b"confidential"
 
@@ -34,13 +35,13 @@ def switch(server, programs, **how):
 
 class Fence(S3Test):
     def await_stored(self, key, body=TEXT):
-        poll("the object is stored", 60 * SLOW, lambda: self.s3.put(key, body, keyed()).status == 200)
+        wait_for("the object is stored", lambda: self.s3.put(key, body, keyed()).status == 200)
 
     def await_refusal(self, advice):
         """The body has the wrong MD5, so an early attempt does not mark the store."""
         headers = {**keyed(), "Content-MD5": "A" * 22 + "=="}
-        poll("encryption is refused", 60 * SLOW,
-             lambda: advice in self.s3.put(self.bucket + "/probe", TEXT, headers).body)
+        wait_for("encryption is refused",
+                 lambda: advice in self.s3.put(self.bucket + "/probe", TEXT, headers).body)
 
     def fails(self, argv, message):
         done = subprocess.run(argv, capture_output=True, text=True, timeout=60 * SLOW)
@@ -96,7 +97,7 @@ class OneMaster(Fence, Recovery):
         c.start_master(ready=False)
         self.await_stored(key, TEXT * 10000)  # The volume's release is now unknown.
         old.start()
-        poll("the volume is read-only", 30 * SLOW, lambda: "too old" in str(c.admin("/admin/volumes")))
+        wait_for("the volume is read-only", lambda: "too old" in str(c.admin("/admin/volumes")))
         c.request("REBALANCE", key)
         self.assertEqual(len(files_of(c, key)), 2)
 
@@ -108,7 +109,7 @@ class OneMaster(Fence, Recovery):
 
         # After its upgrade, the volume gets the replica and can no longer be downgraded.
         switch(old, BIN)
-        poll("the upgraded volume has a replica", 60 * SLOW, lambda: len(files_of(c, key)) == 3)
+        wait_for("the upgraded volume has a replica", lambda: len(files_of(c, key)) == 3)
         self.refuses_downgrade(old, ".larder/id")
 
     def test_a_file_without_attributes_is_not_served_without_a_master(self):
@@ -168,7 +169,7 @@ class Sharded(Fence, ShardedS3Test):
         # After a downgrade, that shard serves its plain copy, but cannot copy or read the encrypted object.
         switch(second, earlier())
         old = endpoint_of(second)
-        poll("the earlier release serves", 60 * SLOW, lambda: old.get(target).body == TEXT)
+        wait_for("the earlier release serves", lambda: old.get(target).body == TEXT)
         self.assertGreaterEqual(old.copy(key, target).status, 400)
         self.assertGreaterEqual(old.get(key).status, 400)
 

@@ -7,10 +7,11 @@ import unittest
 from coded_recovery import CODED, SIZE, Recovery, put_back
 from coding import PAUSED, content, files_of, wait_labels
 from corruption import flip_in_file, url_of
-from harness import BIN, SLOW, build_release, fetch, from_release, poll, start_together
+from harness import BIN, SLOW, build_release, fetch, from_release, start_together
 from histories import versioning
 from masters import Masters, have_etcd
 from s3 import with_endpoint
+from waiting import wait_for
 
 EARLIER = "bcd1197c"
 OPTIONS = ("--erasure", "2+1", "--erasure-above", "64", "--grace", "0", "--overwrite", *PAUSED)
@@ -82,17 +83,17 @@ class CodedStore(Recovery):
         c.master.stop()  # It would repair the first file before the others are found.
         for file in files:
             fetch("GET", url_of(c, file.path), None, {"Larder-Internal": "1"})
-        poll("the files are in the quarantine", 30 * SLOW,
-             lambda: not any(os.path.exists(file.path) for file in files))
+        wait_for("the files are in the quarantine",
+                 lambda: not any(os.path.exists(file.path) for file in files))
 
         # The earlier release cannot repair the two objects.
         c.start_master()
-        poll("the earlier release gives up", 60 * SLOW,
-             lambda: c.admin("/admin/status")["repair"]["unrepairable"] == 2)
+        wait_for("the earlier release gives up",
+                 lambda: c.admin("/admin/status")["repair"]["unrepairable"] == 2)
 
         # This release restores them from the quarantined files.
         self.run_release(BIN)
-        poll("the files are back", 60 * SLOW, lambda: all(os.path.exists(file.path) for file in files))
+        wait_for("the files are back", lambda: all(os.path.exists(file.path) for file in files))
         self.is_intact()
 
     def test_its_rebuilt_index(self):
@@ -144,7 +145,7 @@ class CodedStore(Recovery):
         disk = c.record("/short")["volumes"][0]
         volume, name = c.volume_of(disk), disk.partition("/")[2]
         os.rename(f"{volume.dir}/{name}", c.path("old"))
-        poll("the disk is down", 20 * SLOW, lambda: any(
+        wait_for("the disk is down", lambda: any(
             entry["name"] == volume.address and entry["subvolumes"][name]["state"] == "down"
             for entry in c.admin("/admin/volumes")["volumes"]))
         self.earlier_command("remove-volume", "--lost", disk)

@@ -1,7 +1,8 @@
 """Deposits work across releases. Older servers never take a receipt or an adoption for an empty object."""
 from depositing import BODY, DepositTest, count
-from harness import SLOW, build_release, from_release, poll, start_together
+from harness import build_release, from_release, start_together
 from timing import no_stalls
+from waiting import wait_for
 
 
 @no_stalls
@@ -80,7 +81,7 @@ class MixedReleases(DepositTest):
         connection = self.held(self.object_key, BODY)
         self.follower.pause()  # It would otherwise become the leader.
         self.switch(self.leader, self.old)
-        poll("the old release leads", 30 * SLOW, lambda: self.cluster.state(self.leader)["role"] == "writer")
+        wait_for("the old release leads", lambda: self.cluster.state(self.leader)["role"] == "writer")
         self.follower.resume()
         self.cluster.settle()
         self.fails_cleanly(self.finish(connection))

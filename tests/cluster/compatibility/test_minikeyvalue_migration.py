@@ -3,7 +3,8 @@ import signal
 import subprocess
 
 import minikeyvalue
-from harness import BIN, ClusterTest, placement, poll
+from harness import BIN, ClusterTest, placement
+from waiting import wait_for
 
 
 class SubvolumesTest(ClusterTest):
@@ -97,7 +98,7 @@ class CommandLineTest(ClusterTest):
                 return open(c.master.log, "rb").close() is None
             except FileNotFoundError:
                 return False
-        poll("the log has its name again", 20, is_reopened)
+        wait_for("the log has its name again", is_reopened, within=20)
         self.expect(c.put("/a", "value"), 201)
 
 

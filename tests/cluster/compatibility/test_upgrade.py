@@ -7,12 +7,13 @@ import unittest
 import zlib
 
 from batches import Objects
-from harness import BIN, SLOW, build_release, fetch, free_port, from_release, poll, start_together
+from harness import BIN, SLOW, build_release, fetch, free_port, from_release, start_together
 from histories import HistoryTest
 from masters import have_etcd
 from s3 import b64, endpoint_of, files_of, joined_etag, text, with_endpoint
 from shards import Groups, Shards, ShardsTest
-from timing import racing, no_stalls
+from timing import no_stalls, racing
+from waiting import wait_for
 
 VALUES = {**{"/k%02d" % n: b"value %d" % n for n in range(20)},
           "/ü /%41?": b"odd", "/" + "long" * 200: b"long", "/large": bytes(range(256)) * 8000}
@@ -145,8 +146,8 @@ class UpgradeTest(EveryRelease, ShardsTest):
         old = store.add_master()
         old.argv = self.as_earlier(old)
         old.start(wait=False)
-        poll("the old master refuses the log or the checkpoint", 20 * SLOW,
-             lambda: "damaged-entry" in old.log_text() or "version 2" in old.log_text())
+        wait_for("the old master refuses the log or the checkpoint",
+                 lambda: "damaged-entry" in old.log_text() or "version 2" in old.log_text())
         self.assertNotEqual(store.get_at(old, "/bucket/key", "stale", follow=False).status, 302)
 
     def test_new_master_with_old_volume_servers(self):
@@ -208,12 +209,12 @@ class ShardedUpgradeTest(UpgradeTest):
         subprocess.run([self.earlier + "/larder", "backup", "-m", store.url, store.path("backup")],
                        check=True)
         self.start(store, BIN)
-        poll("the old shard makes the statement unknown", 30 * SLOW,
-             lambda: "too old" in store.admin("/admin/status")["survives"]["text"])
+        wait_for("the old shard makes the statement unknown",
+                 lambda: "too old" in store.admin("/admin/status")["survives"]["text"])
         shard.stop()
         shard.argv = from_release(BIN, shard.argv)
         shard.start()
-        poll("both shards are up", 30 * SLOW, lambda: store.larder("status").returncode == 0)
+        wait_for("both shards are up", lambda: store.larder("status").returncode == 0)
         self.assertEqual(store.own_keys(shard), own_keys)
         self.assert_whole(store)
 
@@ -332,12 +333,12 @@ class FailoverUpgradeTest(VersionedUpgradeTest):
         store.volumes[0].pause()
         self.expect(fetch("POST", store.url + "/admin/scrub"), 204)
         # "running" is already true while the pass is only requested.
-        poll("the pass begins", 20 * SLOW, lambda: store.admin("/admin/status")["audit"]["forced"])
+        wait_for("the pass begins", lambda: store.admin("/admin/status")["audit"]["forced"])
 
         # The earlier release is stopped in the middle of the audit.
         store.master.ask_to_end()
         # The master closes its port and interrupts the audit in one step, later than it logs "stopping".
-        poll("the master closes its port", 20 * SLOW, lambda: is_closed(store.master.port))
+        wait_for("the master closes its port", lambda: is_closed(store.master.port))
         store.volumes[0].resume()
         store.master.stop()
         self.assertIn("event=interrupted", store.master.log_text())
@@ -345,7 +346,7 @@ class FailoverUpgradeTest(VersionedUpgradeTest):
         self.start(store, BIN)
         self.assert_whole(store)
         if os.environ.get("SOAK"):
-            poll("the audit resumes", 120 * SLOW, lambda: "event=resumed" in store.master.log_text())
+            wait_for("the audit resumes", lambda: "event=resumed" in store.master.log_text())
 
 
 class NotifyingUpgradeTest(EveryRelease, ShardsTest):
@@ -371,11 +372,11 @@ class NotifyingUpgradeTest(EveryRelease, ShardsTest):
         for key, value in VALUES.items():
             self.expect(store.put(key, value), 201)
         lists = [pathlib.Path(volume.dir, ".larder/members") for volume in store.volumes]
-        poll("the volumes have the member list", 20 * SLOW, lambda: all(path.exists() for path in lists))
+        wait_for("the volumes have the member list", lambda: all(path.exists() for path in lists))
         lost.kill()
         self.tool(store, "remove-volume", "--lost", "--yes", lost.address)
-        poll("the other volumes know of the loss", 20 * SLOW,
-             lambda: all("given_up" in path.read_text() for path in lists[:-1]))
+        wait_for("the other volumes know of the loss",
+                 lambda: all("given_up" in path.read_text() for path in lists[:-1]))
 
         self.start(store, BIN)
         store.wait_master_ready()

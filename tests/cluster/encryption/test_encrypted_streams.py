@@ -6,8 +6,9 @@ from ciphertexts import CiphertextTest, larder_decrypt
 from client_keys import FRAME_TEXT, keyed
 from coding import files_of, parse_path
 from depositing import temporary_files
-from harness import SANITIZED, SLOW, Raw, poll
+from harness import SANITIZED, SLOW, Raw
 from s3 import MIB, PART, b64, texts
+from waiting import wait_for
 
 
 class Streams(CiphertextTest):
@@ -20,7 +21,7 @@ class Streams(CiphertextTest):
                 if parse_path(path)[0].startswith(prefix.encode())]
 
     def stores_nothing(self):
-        poll("no file is left", 30 * SLOW, lambda: not (
+        wait_for("no file is left", lambda: not (
             temporary_files(self.cluster.volumes) or files_of(self.cluster, self.object_key)
             or self.files_below("/admin/s3/p")))
         self.expect(self.s3.head(self.object_key, keyed()), 404)

@@ -9,12 +9,13 @@ from access import file_with
 from certificates import Authority
 from client_keys import FRAME_TEXT, KEY, OTHER_KEY, blocking, keyed
 from depositing import BODY, DepositTest
-from harness import SLOW, Cluster, Raw, poll
+from harness import Cluster, Raw
 from lifecycles import PAST, SHORT_DAY, LifecycleTest, rule as lifecycle_rule
 from namespaces import NetworkTest
 from receivers import Receiver, document, rule, targets_file
 from s3 import PART, S3, S3Test, b64, endpoint_of, etag, files_of, text, texts, with_endpoint
 from s3_stores import DEFAULT_ENCRYPTION, ROOT, ShardedS3Test
+from waiting import wait_for
 
 SSE, CRC = "x-amz-server-side-encryption", "x-amz-checksum-crc32"
 ALGORITHM, KEY_HEADER, KEY_MD5 = keyed()
@@ -40,7 +41,7 @@ class KeyedTest(S3Test):
         self.assertTrue(self.confirmed(self.s3.get(path, sending(key), **query), key).body == body)
 
     def await_keys(self, path):
-        poll("the store accepts keys", 30 * SLOW, lambda: self.s3.put(path, b"", keyed()).status == 200)
+        wait_for("the store accepts keys", lambda: self.s3.put(path, b"", keyed()).status == 200)
 
     def create(self, path, key=KEY, headers=None):
         response = self.s3.post(path, None, {**sending(key), **(headers or {})}, uploads="")
@@ -234,7 +235,7 @@ class OneMaster(KeyedTest, LifecycleTest):
         def access_log():
             files = pathlib.Path(self.cluster.path("access")).rglob("*")
             return "".join(file.read_text() for file in files if file.is_file())
-        poll("the access log is written", 20 * SLOW, lambda: last in access_log())
+        wait_for("the access log is written", lambda: last in access_log())
         seen = access_log() + self.cluster.master.log_text() + str([(r.headers, r.body) for r, *_ in cases])
         for name in KEY_HEADER, KEY_MD5:
             self.assertNotIn(max(re.findall(r"\w+", keyed()[name]), key=len), seen)

@@ -3,9 +3,10 @@ import os
 
 from coding import PAUSED, content, files_of, labels_in_record, labels_of, labels_on_disks
 from converting import ConversionTest
-from harness import BIN, SLOW, build_release, from_release, poll
+from harness import BIN, build_release, from_release
 from shards import Shards, owner
 from timing import racing
+from waiting import wait_for
 
 EARLIER = "48906a19"
 REPLICAS = ["replica"] * 3
@@ -45,7 +46,7 @@ class ShardTest(ConversionTest):
     def have(self, c, labels):
         self.run_tool(c, 0, "rebalance")
         for key in KEYS:
-            poll("only these files are left", 60 * SLOW, lambda key=key: labels_on_disks(c, key) == labels)
+            wait_for("only these files are left", lambda key=key: labels_on_disks(c, key) == labels)
             self.reads(c, key, content(key))
 
     def test_rolling_restarts_set_change_and_forget_the_code(self):
@@ -80,7 +81,7 @@ class ShardTest(ConversionTest):
         shard = c.new_shard([])
         shard.argv = from_release(build_release(EARLIER), shard.argv)
         shard.start()
-        poll("it is refused", 30 * SLOW, lambda: "erasure coding" in shard.log_text())
+        wait_for("it is refused", lambda: "erasure coding" in shard.log_text())
         self.assertFalse(c.map(c.master)["joins"])
         with racing():
             self.restart_shard(c, shard, BIN)

@@ -2,7 +2,7 @@
 from coded_recovery import put_back, save
 from coding import content, files_of
 from converting import PROVE, ConversionTest
-from harness import SLOW, poll
+from waiting import wait_for
 
 
 class AdoptionTest(ConversionTest):
@@ -23,7 +23,7 @@ class AdoptionTest(ConversionTest):
 
         self.expect(c.delete("/deleted"), 204)
         self.release_all()
-        poll("the deletion has left no trace", 60 * SLOW, lambda: not c.record("/deleted"))
+        wait_for("the deletion has left no trace", lambda: not c.record("/deleted"))
 
         # The fragments appear after the delete, and a rebuild finds them. The key stays deleted.
         self.lose_index(c)
@@ -32,4 +32,4 @@ class AdoptionTest(ConversionTest):
                       "--volumes", ",".join(c.names()))
         c.start_master()
         self.expect(c.get("/deleted"), 404)
-        poll("the fragments are removed", 60 * SLOW, lambda: not files_of(c, "/deleted"))
+        wait_for("the fragments are removed", lambda: not files_of(c, "/deleted"))

@@ -3,20 +3,21 @@ import os
 
 from coding import LARGE, PAUSED, CodedTest, content, convert, files_of, labels_of, wait_labels
 from corruption import attributes
-from harness import SLOW, md5, poll
+from harness import md5
 from histories import HistoryTest
 from locks import HOLD, LockTest
 from s3 import PART, etag, joined_etag, text
 from s3_stores import ShardedS3Test
 from tool_cases import run
+from waiting import wait_for
 
 FRAGMENTS, REPLICAS = labels_of("2+1"), ["replica"] * 3
 HEADERS = {"content-type": "text/odd", "cache-control": "no-store"}
 
 
 def wait_files(c, key, labels):
-    poll(f"{key} has the files {labels}", 60 * SLOW,
-         lambda: [file.label for file in files_of(c, key)] == sorted(labels))
+    wait_for(f"{key} has the files {labels}",
+             lambda: [file.label for file in files_of(c, key)] == sorted(labels))
 
 
 class Edits(CodedTest):
@@ -136,4 +137,4 @@ class Locks(CodedTest, LockTest):
         self.ok(self.hold("OFF"))
         self.has(self.object_key, content(1), {HOLD: "OFF", "x-amz-tagging-count": None})
         self.expect(self.s3.delete(self.object_key, versionId=version), 204)
-        poll("the fragments are gone", 60 * SLOW, lambda: not any(map(os.path.exists, paths)))
+        wait_for("the fragments are gone", lambda: not any(map(os.path.exists, paths)))

@@ -4,8 +4,8 @@ import shutil
 import unittest
 
 from coding import CodedTest, content, files_of, labels_of, labels_on_disks, wait_labels
-from harness import SLOW, poll
 from histories import versioning
+from waiting import wait_for
 
 
 class Life(CodedTest):
@@ -57,8 +57,8 @@ class Life(CodedTest):
         self.ok(versioning(self.s3, self.bucket))
         second = self.ok(self.s3.put(key, content(1))).headers["x-amz-version-id"]
         self.ok(self.s3.put(key, content(2)))
-        poll("all versions are converted", 60 * SLOW,
-             lambda: labels_on_disks(c, key) == sorted(3 * labels_of("2+1")), every=0.1)
+        wait_for("all versions are converted",
+                 lambda: labels_on_disks(c, key) == sorted(3 * labels_of("2+1")), every=0.1)
 
         # One volume is lost and another is drained.
         lost, drained, last = c.volumes

@@ -4,8 +4,8 @@ import os
 from coded_recovery import CODED, REPLICAS, SIZE, Recovery, put_back, remove
 from coding import MANIFEST, content, files_of, labels_on_disks
 from corruption import strip
-from harness import SLOW, poll
 from locks import LATE, MODE, UNTIL
+from waiting import wait_for
 
 
 def unseal(files):
@@ -65,7 +65,7 @@ class Rebuild(Recovery):
         # The scrub restores the manifests of the other objects, and keeps the fragments of the lost one.
         c.larder("scrub", "--wait", "--patience", "1s")
         for key in ["/most", "/early"] if backup else ["/most"]:
-            poll("the seals are restored", 60 * SLOW, lambda key=key: not c.record(key).get("missing"))
+            wait_for("the seals are restored", lambda key=key: not c.record(key).get("missing"))
             self.reads(c, key, self.values[key])
         self.expect(c.get("/all"), 503)
         self.assertEqual(labels_on_disks(c, "/all"), CODED)

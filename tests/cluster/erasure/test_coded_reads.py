@@ -8,7 +8,7 @@ from access import Secret
 from certificates import Authority
 from coding import LARGE, PAUSED, CodedTest, content, convert, files_of, labels_of, wait_labels
 from console import Console
-from harness import BIN, SLOW, Raw, fetch, md5, poll, start_together
+from harness import BIN, SLOW, Raw, fetch, md5, start_together
 from histories import versioning
 from masters import MastersTest
 from minikeyvalue import write_index
@@ -17,6 +17,7 @@ from s3 import MIB, endpoint_of, etag, with_endpoint
 from s3_stores import S3Masters, ShardedS3Test
 from timing import no_stalls
 from tool_cases import BackupTest, run
+from waiting import wait_for
 
 CODED = ("--erasure", "2+1", *PAUSED)
 HUGE = 48 * MIB  # The sockets' buffers cannot hold this much.
@@ -27,7 +28,7 @@ GATHERS = "larder_volume_gathers_total"
 def take_down(c, volume):
     volume.kill()
     c.client.close()
-    poll("the volume is down", 30 * SLOW, lambda: any(
+    wait_for("the volume is down", lambda: any(
         v["name"] == volume.address and v["state"] == "down" for v in c.admin("/admin/volumes")["volumes"]))
 
 
@@ -72,7 +73,7 @@ class ReadTest(CodedTest):
         self.ok(self.s3.put(key, value))
         download = self.begin_download(key)
         convert(c, key, self.code)
-        poll("the replicas are gone", 60 * SLOW, lambda: len(files_of(c, key)) == 3)
+        wait_for("the replicas are gone", lambda: len(files_of(c, key)) == 3)
         self.restart_volumes(c)  # One of them still has its replica open.
         self.ends_with(download, value)
 
@@ -108,7 +109,7 @@ class Reads(ReadTest):
         for file in lost:
             os.rename(file.path, c.path(file.label))
         self.is_unavailable(c, key)
-        poll("the key is checked", 30 * SLOW, lambda: len(c.record(key).get("missing", ())) == 2)
+        wait_for("the key is checked", lambda: len(c.record(key).get("missing", ())) == 2)
         os.rename(c.path(lost[0].label), lost[0].path)
         self.reads_everywhere(c, key, value)
 
@@ -195,7 +196,7 @@ class Downloads(ReadTest):
             for byte in 0, HUGE - 1:
                 self.expect(self.s3.get(key, {"Range": f"bytes={byte}-{byte}"}), 206)
             return metric(local, GATHERS) == before + 2
-        poll("the local server gathers both ends", 30 * SLOW, gathers_locally, every=0.2)
+        wait_for("the local server gathers both ends", gathers_locally, every=0.2)
         download = self.begin_download(key)
         local.kill()
         self.ends_with(download, value)

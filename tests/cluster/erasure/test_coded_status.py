@@ -8,6 +8,7 @@ from converting import ENCODE, PARITY_DATA, ConversionTest
 from harness import SLOW, fetch, poll, start_together
 from masters import Masters, have_etcd
 from shards import ShardsTest
+from waiting import wait_for
 
 
 def metrics(c):
@@ -45,8 +46,8 @@ class StatusTest(CodedTest, ShardsTest):
             page.update(c.admin("/admin/status"))
             return {part: {name: page.get(part, {}).get(name) for name in wanted[part]} for part in wanted}
         try:
-            poll(f"the status has {wanted}", 30 * SLOW, lambda: found() == wanted and page["census"]["whole"],
-                 every=0.1)
+            wait_for(f"the status has {wanted}",
+                     lambda: found() == wanted and page["census"]["whole"], within=30 * SLOW, every=0.1)
         except AssertionError as error:
             raise AssertionError("%s\n%s" % (error, found())) from error
         return page
@@ -64,7 +65,7 @@ class Status(StatusTest):
         c = self.zoned_store("2+1", "abc")
         warning = "large objects survive the loss of only 1 zone, whereas 3 replicas survive the loss of 2"
         self.await_status(c, survives={"zones": 1, "volumes": 1})
-        poll("the master logs the warning", 30 * SLOW, lambda: warning in c.master.log_text())
+        wait_for("the master logs the warning", lambda: warning in c.master.log_text())
         self.put_coded(c, "/coded")
         self.expect(c.put("/waiting", content(1)), 201)
         self.expect(c.put("/small", "x"), 201)
@@ -127,7 +128,7 @@ class Status(StatusTest):
             for prefix in "/coded", "/waiting":
                 self.expect(c.put(c.key_of(shard, prefix), content(1)), 201)
             key = c.key_of(shard, "/coded")
-            poll("the object is converted", 60 * SLOW, lambda key=key, shard=shard: (
+            wait_for("the object is converted", lambda key=key, shard=shard: (
                 c.request("REBALANCE", key).status == 204 and "labels" in c.admin(key + "?record", shard)))
             poll("no replica is left to be taken back", 60 * SLOW, every=0.1,
                  condition=lambda key=key: len(files_of(c, key)) == 3)

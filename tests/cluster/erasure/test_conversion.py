@@ -4,10 +4,10 @@ import time
 
 from coding import content, convert, files_of, labels_in_record, labels_of, labels_on_disks, wait_labels
 from converting import ENCODE, PROVE, ConversionTest
-from harness import SLOW, poll
 from healing import wait_state
 from s3 import damage
 from timing import no_stalls, real_timeouts
+from waiting import wait_for
 from watching import Watch
 
 REPLICAS = ["replica"] * 3
@@ -39,7 +39,7 @@ class JobTest(ConversionTest):
         self.assertEqual(set(labels_on_disks(c, "/key")), {"replica"})
         c.volumes[0].start()
         wait_labels(c, "/key", labels_of("3+1"))
-        poll("nothing waits", 30 * SLOW, lambda: not c.admin("/admin/status")["erasure"]["waiting"])
+        wait_for("nothing waits", lambda: not c.admin("/admin/status")["erasure"]["waiting"])
 
     def test_volumes_that_cannot_reach_each_other_are_reported_until_they_can(self):
         c = self.relayed_store(*SOON)
@@ -50,7 +50,7 @@ class JobTest(ConversionTest):
 
         def is_reported():
             return "cannot reach " + source in " ".join(c.larder("status").stdout.decode().split())
-        poll("the status reports it", 60 * SLOW, is_reported, every=0.2)
+        wait_for("the status reports it", is_reported, every=0.2)
         trap.release()
         wait_labels(c, "/key", labels_of("2+1"))
         self.assertFalse(is_reported())
@@ -73,7 +73,7 @@ class JobTest(ConversionTest):
         wait_labels(c, "/first", labels_of("2+1"))
         keep_busy()
         self.assertEqual(labels_on_disks(c, "/second"), REPLICAS)
-        poll("the job continues", 40 * SLOW, lambda: labels_on_disks(c, "/second") == labels_of("2+1"))
+        wait_for("the job continues", lambda: labels_on_disks(c, "/second") == labels_of("2+1"))
 
 
 class RebalanceTest(ConversionTest):

@@ -4,10 +4,11 @@ import shutil
 import unittest
 
 from converting import ConversionTest
-from harness import SLOW, free_port, poll, start_together
+from harness import free_port, start_together
 from masters import Masters, have_etcd
 from s3 import endpoint_of
 from timing import real_timeouts
+from waiting import wait_for
 
 EAGER_AUDIT = ("--orphan-after", "1ms")
 
@@ -76,7 +77,7 @@ class InterruptedTest(ConversionTest):
         # The leader stalls in the middle of its conversions, and continues them after it has been replaced.
         self.stop_after_each_step(c)
         deposed.pause()
-        poll("the follower leads", 60 * SLOW, lambda: (c.state(successor) or {}).get("role") == "writer")
+        wait_for("the follower leads", lambda: (c.state(successor) or {}).get("role") == "writer")
         self.release_all()
         deposed.resume()
         self.pool.shutdown()

@@ -1,9 +1,9 @@
 """A conversion gives way to edits, shard moves and a shutdown, and a wrong fragment removes no replica."""
 from coding import IMMEDIATE, content, convert, labels_in_record, labels_of, labels_on_disks, wait_labels
 from converting import CUT, DECODE, ENCODE, FIRST_DATA, PARITY_DATA, PROVE, SEAL, ConversionTest
-from harness import SLOW, poll
 from shards import Shards, owner
 from timing import racing
+from waiting import wait_for
 
 REPLICAS = ["replica"] * 3
 
@@ -79,8 +79,8 @@ class YieldTest(ConversionTest):
 
         # The late requests neither bring back the deleted object nor overwrite the new one.
         self.release_all()
-        poll("the late pulls fail", 60 * SLOW,
-             lambda: sum(volume.log_text().count("?gather=") for volume in c.volumes) >= 2)
+        wait_for("the late pulls fail",
+                 lambda: sum(volume.log_text().count("?gather=") for volume in c.volumes) >= 2)
         self.assertEqual(labels_on_disks(c, "/deleted"), [])
         self.reads(c, "/reused", b"new")
         self.verify(c)
@@ -94,7 +94,7 @@ class YieldTest(ConversionTest):
             shard = c.join(["--grace", "0", *IMMEDIATE])
         self.assertIn(key, c.own_keys(shard))
         self.release_all()
-        poll("the shard converts the key", 60 * SLOW, lambda: labels_on_disks(c, key) == labels_of("2+1"))
+        wait_for("the shard converts the key", lambda: labels_on_disks(c, key) == labels_of("2+1"))
         self.reads(c, key, content(key))
 
 

@@ -9,9 +9,10 @@ import time
 import http11
 from access import Secret
 from coding import LARGE, CodedTest, files_of, labels_of, wait_labels
-from harness import SLOW, Raw, build_release, from_release, md5, poll
+from harness import SLOW, Raw, build_release, from_release, md5
 from replicas import metric
 from s3 import MIB
+from waiting import wait_for
 
 HUGE = 48 * MIB  # The sockets' buffers cannot hold a fragment of this object.
 EARLIER = "bcd1197c"
@@ -76,7 +77,7 @@ class DirectReads(CodedTest):
             volume.argv = from_release(build_release(EARLIER), volume.argv)
             volume.start()
         self.cluster.catch_up()
-        poll("the reads are direct", 30 * SLOW, lambda: self.reads_directly() == 0)
+        wait_for("the reads are direct", lambda: self.reads_directly() == 0)
 
     def test_a_slow_reader_outlasts_the_idle_timeout_and_an_overwrite(self):
         self.prepare(HUGE, volume_options=["--download-pause", "1s"])
@@ -105,7 +106,7 @@ class DirectReads(CodedTest):
     def lose_the_first_fragment(self):
         lost = self.files.pop(0).volume
         lost.kill()
-        poll("the volume is down", 30 * SLOW, lambda: any(
+        wait_for("the volume is down", lambda: any(
             v["name"] == lost.address and v["state"] == "down"
             for v in self.cluster.admin("/admin/volumes")["volumes"]))
 
@@ -134,7 +135,7 @@ class DirectReads(CodedTest):
             self.has(self.name, self.value)
             self.has_range(7, LARGE // 2 + 7)
             return self.gathers() == before
-        poll("the master decodes", 30 * SLOW, is_direct, every=0.1)
+        wait_for("the master decodes", is_direct, every=0.1)
 
     def test_a_volume_server_is_asked_before_a_download_is_cut_off(self):
         self.prepare(HUGE)
@@ -162,7 +163,7 @@ class DirectReads(CodedTest):
                     return found.read() == expected
             except FileNotFoundError:
                 return False
-        poll("the fragment is repaired", 60 * SLOW, is_repaired, every=0.5)
+        wait_for("the fragment is repaired", is_repaired, every=0.5)
         wait_labels(self.cluster, self.name, labels_of(self.code))
 
     def test_a_missing_fragment_is_repaired(self):
@@ -184,7 +185,7 @@ class DirectReads(CodedTest):
             count = self.gathers()
             self.has_range(0, 0)
             return self.gathers() == count
-        poll("the abandoned download has made way", 30 * SLOW, is_direct, every=0.1)
+        wait_for("the abandoned download has made way", is_direct, every=0.1)
         self.overwrite()
         for download in downloads:
             self.complete(download)

@@ -9,6 +9,7 @@ from coding import MANIFEST, CodedTest, content, convert, files_of, labels_of, l
 from corruption import attributes, flip_in_file, forget_checksums, start, strip, url_of
 from harness import SLOW, fetch, md5, poll
 from no_attributes import deny_attributes
+from waiting import wait_for
 
 SIZES = {"/small-fragments": 1500001, "/large-fragments": 3000001}
 
@@ -86,7 +87,7 @@ class LostAttributes(CodedTest):
             c.request("POST", "/admin/scrub")
             self.assertIn("replica", labels_on_disks(c, "/key"))
             return "replica" in c.record("/key").get("labels", ["replica"])
-        poll("the replica is taken back", 60 * SLOW, is_taken_back, every=0.2)
+        wait_for("the replica is taken back", is_taken_back, every=0.2)
         self.reads(c, "/key", value)
 
     def test_a_head_has_a_fragment_verified_and_sealed(self):
@@ -98,7 +99,7 @@ class LostAttributes(CodedTest):
         def doubt():
             return self.expect(fetch("HEAD", url_of(c, path)), 200).headers.get("larder-unverified")
         self.assertEqual(doubt(), "seal")
-        poll("the fragment is verified", 60 * SLOW, lambda: not doubt())
+        wait_for("the fragment is verified", lambda: not doubt())
         self.assertTrue(is_sealed(path))
 
     def test_a_disk_without_attributes_serves_fragments_but_accepts_none(self):

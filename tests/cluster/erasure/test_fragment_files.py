@@ -11,10 +11,11 @@ from pathlib import Path
 from coding import MANIFEST, content
 from corruption import flip_in_file, start
 from depositing import temporary_files
-from harness import SLOW, Cluster, build_release, free_port, from_release, md5, poll
+from harness import SLOW, Cluster, build_release, free_port, from_release, md5
 from http11 import Raw
 from stalling_relay import StallingRelay
 from volume_requests import MIB, VolumeTest
+from waiting import wait_for
 
 EARLIER = "48906a19"
 WIDTH = MIB + 5000
@@ -159,8 +160,7 @@ class Files(FragmentTest):
         return relay, "%s %s" % (md5(OBJECT), relay.url + self.name)
 
     def wait_pulling(self, wanted):
-        poll("a pull is running: %s" % wanted, 60 * SLOW,
-             lambda: bool(temporary_files([self.volume])) == wanted)
+        wait_for("a pull is running: %s" % wanted, lambda: bool(temporary_files([self.volume])) == wanted)
 
     def test_a_late_pull_leaves_a_newer_object_alone(self):
         (relay, source), path = self.stalled_source(), "/sv00" + self.name

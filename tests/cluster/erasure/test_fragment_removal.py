@@ -4,10 +4,11 @@ import pathlib
 import shutil
 
 from coding import CodedTest, content, convert, files_of, labels_in_record, labels_of, wait_labels
-from harness import SLOW, poll, start_together
+from harness import start_together
 from healing import wait_state
 from layout import md5
 from tool_cases import ToolTest
+from waiting import wait_for
 
 FRAGMENTS = labels_of("2+1")
 
@@ -100,7 +101,7 @@ class FragmentRemoval(CodedTest, ToolTest):
         shutil.copytree(c.path("saved"), lost[5].volume.dir, dirs_exist_ok=True)
         self.scrub(c)
         self.reads(c, "/lost", value)
-        poll("each fragment is back on its volume", 60 * SLOW, lambda: files_of(c, "/lost") == lost)
+        wait_for("each fragment is back on its volume", lambda: files_of(c, "/lost") == lost)
         self.expect(c.get("/deleted"), 404)
         self.expect(c.get("/replaced"), 503)
 

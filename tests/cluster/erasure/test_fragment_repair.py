@@ -5,10 +5,10 @@ import shutil
 
 import corruption
 from coding import MANIFEST, CodedTest, content, convert, files_of, labels_of, wait_labels
-from harness import SLOW, poll
 from healing import wait_state
 from layout import md5
 from tool_cases import ToolTest
+from waiting import wait_for
 
 
 def describe(file):
@@ -78,7 +78,7 @@ class FragmentRepair(CodedTest, ToolTest):
         c = self.coded_store("2+1", "--down-after", "1s")
         self.fill(c)
         self.destroy(c, c.volumes[0])
-        poll("the keys are flagged", 30 * SLOW, lambda: {r["key"] for r in c.work_left()} >= set(self.before))
+        wait_for("the keys are flagged", lambda: {r["key"] for r in c.work_left()} >= set(self.before))
         c.catch_up()
         self.assertEqual({len(files_of(c, key)) for key in self.before}, {2})
         self.is_readable(c)
@@ -145,8 +145,8 @@ class FragmentRepair(CodedTest, ToolTest):
         self.fill(c)
         c.volume_options = []
         added = {self.add_volume(c, "--zone", zone) for zone in "bc"}
-        poll("each zone has a fragment", 60 * SLOW,
-             lambda: all(added < {file.volume for file in files_of(c, key)} for key in self.before))
+        wait_for("each zone has a fragment",
+                 lambda: all(added < {file.volume for file in files_of(c, key)} for key in self.before))
         self.heals(c)
         self.destroy(c, *c.volumes[:3])
         self.is_readable(c)

@@ -16,9 +16,10 @@ from access import Secret
 from certificates import Authority
 from coding import CodedTest, content, files_of, labels_of, wait_labels
 from corruption import flip_in_file, strip
-from harness import SLOW, ClusterTest, fetch, file_path, md5, poll, start_together
+from harness import SLOW, ClusterTest, fetch, file_path, md5, start_together
 from replicas import metric
 from timing import has_speed_limit, speed_limit
+from waiting import wait_for
 
 MIB = 1 << 20
 DOUBLE = bytes(byte << 1 ^ (0x11d if byte & 0x80 else 0) for byte in range(256))
@@ -231,8 +232,8 @@ class Reading(GatherTest):
         self.start(3, Authority().options() + self.secret.options)
         self.place(24 * MIB)
         with self.download(self.target()) as response:
-            poll("the download is parked", 30 * SLOW,
-                 lambda: metric(self.holder(2), "larder_volume_reads_verified_total") > 1)
+            wait_for("the download is parked",
+                     lambda: metric(self.holder(2), "larder_volume_reads_verified_total") > 1)
             for number in self.fragments:
                 os.unlink(self.file(number))
             self.assertTrue(response.read() == self.value)
@@ -365,7 +366,7 @@ class SimulatedSource(GatherTest):
                                          [(number, ANY_MD5, self.address + path) for number in numbers])
 
     def wait_until_sources_are_closed(self):
-        poll("the sources are closed", 20 * SLOW, lambda: len(self.source.ended) == len(self.source.begun))
+        wait_for("the sources are closed", lambda: len(self.source.ended) == len(self.source.begun))
 
     def test_offsets_above_4_gib(self):
         self.simulate()
@@ -541,7 +542,7 @@ class TroubledSource(GatherTest):
         target = self.first_of_two(source, [address, address + "/sv01"])
         connection.request("GET", target, None, {"Range": "bytes=0-%d" % (len(source.fragment) - 1)})
         response = connection.getresponse()
-        poll("the download is parked", 30 * SLOW, lambda: source.is_parked)
+        wait_for("the download is parked", lambda: source.is_parked)
         self.assertTrue(response.read() == source.fragment)
 
 

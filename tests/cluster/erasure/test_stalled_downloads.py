@@ -6,8 +6,9 @@ import time
 from urllib.parse import urlsplit
 
 from coding import CodedTest, files_of
-from harness import SLOW, Raw, build_release, from_release, poll
+from harness import SLOW, Raw, build_release, from_release
 from s3 import MIB
+from waiting import wait_for
 
 LIMIT = 1.3 * MIB
 EARLIER = "bcd1197c"
@@ -57,14 +58,14 @@ class StalledDownloads(CodedTest):
             return len(samples) >= 4 and max(samples[-4:]) <= LIMIT
 
         try:
-            poll("the sockets hold little memory", 30 * SLOW, is_low, every=0.3)
+            wait_for("the sockets hold little memory", is_low, every=0.3)
         finally:
             print("KiB per download:", samples[-1] // 1024)
 
     def overwrite(self):
         old = files_of(self.cluster, self.name)
         self.ok(self.s3.put(self.name, b"new"))
-        poll("the fragments are gone", 60 * SLOW, lambda: not any(os.path.exists(file.path) for file in old))
+        wait_for("the fragments are gone", lambda: not any(os.path.exists(file.path) for file in old))
 
     def complete(self, downloads):
         for download in downloads:
@@ -78,8 +79,8 @@ class StalledDownloads(CodedTest):
         self.complete(downloads[:200:10] + downloads[200:])
         for download in downloads:
             download.close()
-        poll("the volumes have closed the fragments", 30 * SLOW,
-             lambda: not any(map(removed_files_in_use, self.cluster.volumes)))
+        wait_for("the volumes have closed the fragments",
+                 lambda: not any(map(removed_files_in_use, self.cluster.volumes)))
 
     def test_small_fragments_and_redirected_clients(self):
         self.prepare(4 * MIB)

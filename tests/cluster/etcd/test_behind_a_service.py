@@ -6,9 +6,10 @@ from unittest import mock
 
 from access import Secret, basic, file_with
 from access_logs import await_line
-from harness import SLOW, fetch, poll
+from harness import fetch
 from http11 import SIGNERS, curl
 from masters import MastersTest
+from waiting import wait_for
 
 SECRET = Secret()
 APP = basic("app:the-secret-of-app")
@@ -22,7 +23,7 @@ def await_probe(master, status, query="?serving", text=b""):
     def matches():
         answer = probe(master, query)
         return answer.status == status and text in answer.body
-    poll(f"/admin/ready{query} of {master.name} returns {status} {text}", 30 * SLOW, matches, every=0.1)
+    wait_for(f"/admin/ready{query} of {master.name} returns {status} {text}", matches, every=0.1)
 
 
 class BehindAServiceTest(MastersTest):

@@ -6,6 +6,7 @@ import unittest
 from certificates import Authority
 from harness import SLOW, fetch, poll, start_together
 from masters import Masters, MastersTest, base64_of
+from waiting import wait_for
 
 
 class WithCertificates(Masters):
@@ -45,7 +46,7 @@ class CertificateTest(MastersTest):
         start_together(c.volumes)
         master.start()
         c.put_soon(master, "/key", "value", seconds=60)
-        poll("etcd is healthy", 30 * SLOW, lambda: c.state(master)["etcd"][0]["healthy"])
+        wait_for("etcd is healthy", lambda: c.state(master)["etcd"][0]["healthy"])
 
 
 class ClusterOptionsTest(MastersTest):
@@ -57,7 +58,7 @@ class ClusterOptionsTest(MastersTest):
 
         # On its own, the joining master waits and refuses requests.
         joiner.start()
-        poll("it waits", 30 * SLOW, lambda: "waiting-for-log" in joiner.log_text())
+        wait_for("it waits", lambda: "waiting-for-log" in joiner.log_text())
         for query in ("", "stale"):
             self.assertIn(b"--cluster-join", self.expect(c.get_at(joiner, "/key", query), 503).body)
         self.assertNotIn("store-published", joiner.log_text())
@@ -65,17 +66,17 @@ class ClusterOptionsTest(MastersTest):
         # It joins as soon as the founder has started.
         founder.start()
         c.put_soon(founder, "/key", "value", seconds=60)
-        poll("it has joined", 60 * SLOW, lambda: c.get_at(joiner, "/key").body == b"value")
+        wait_for("it has joined", lambda: c.get_at(joiner, "/key").body == b"value")
 
         # The founder reports only the options that differ, and only while the other master runs.
-        said = poll("the difference is reported", 60 * SLOW,
-                    lambda: c.state(founder).get("options_differ"), every=0.5)
+        said = wait_for("the difference is reported",
+                        lambda: c.state(founder).get("options_differ"), every=0.5)
         for option in ("--protect", "--s3-domain=example.com"):
             self.assertIn("%s runs with %s, but %s without it" % (joiner.address, option, founder.address),
                           said)
         self.assertNotIn("--replicas", said)
         joiner.stop()
-        poll("it is over", 30 * SLOW, lambda: "options_differ" not in c.state(founder))
+        wait_for("it is over", lambda: "options_differ" not in c.state(founder))
 
     def test_waiting_for_a_master_with_the_index_is_not_an_error(self):
         c = self.new_masters(masters=1)
@@ -85,10 +86,10 @@ class ClusterOptionsTest(MastersTest):
             c.etcd("kv/deleterange", key=base64_of(name + b"/"), range_end=base64_of(name + b"0"))
         joiner = c.add_master()
         joiner.start()
-        poll("it waits", 30 * SLOW, lambda: "waiting-for-checkpoint" in joiner.log_text())
+        wait_for("it waits", lambda: "waiting-for-checkpoint" in joiner.log_text())
         self.assertNotIn("not enough volumes", joiner.log_text())
         c.master.start()
-        poll("it has joined", 60 * SLOW, lambda: c.get_at(joiner, "/key").body == b"value")
+        wait_for("it has joined", lambda: c.get_at(joiner, "/key").body == b"value")
 
     def test_advice_with_a_managed_etcd(self):
         c = self.new_masters(masters=1, master_options=["--cluster-maintain"])
@@ -96,8 +97,8 @@ class ClusterOptionsTest(MastersTest):
         head = base64_of(b"/larder/head")
 
         def advice(event):
-            lines = poll(event, 30 * SLOW,
-                         lambda: [line for line in c.master.log_text().splitlines() if event in line])
+            lines = wait_for(event,
+                             lambda: [line for line in c.master.log_text().splitlines() if event in line])
             self.assertNotIn("--cluster-prefix", lines[0])
             return lines[0]
         c.etcd("kv/deleterange", key=head)
@@ -112,20 +113,20 @@ class ClusterOptionsTest(MastersTest):
     def test_health_of_each_member(self):
         c = self.new_masters(masters=1, etcds=3)
 
-        def wait_for(*healthy):
+        def wait_for_health(*healthy):
             poll("the members are %s" % (healthy,), 60 * SLOW, every=0.2,
                  condition=lambda: tuple(m["healthy"] for m in c.state(c.master)["etcd"]) == healthy)
-        wait_for(True, True, True)
+        wait_for_health(True, True, True)
         for member, etcd in zip(c.state(c.master)["etcd"], c.etcds):
             self.assertEqual(member["url"], etcd.url)
             self.assertRegex(member["version"], r"^3\.\d+\.\d+")
         c.etcds[0].pause()
-        wait_for(False, True, True)
+        wait_for_health(False, True, True)
         c.put_soon(c.master, "/key", "value", seconds=60)
         c.etcds[1].kill()
-        wait_for(False, False, False)  # The last one responds, but has no quorum.
+        wait_for_health(False, False, False)  # The last one responds, but has no quorum.
         c.etcds[0].resume()
-        wait_for(True, False, True)
+        wait_for_health(True, False, True)
 
     def test_a_high_term_of_an_earlier_log_pauses_no_writes(self):
         c = self.new_masters(masters=1)

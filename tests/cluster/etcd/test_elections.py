@@ -3,10 +3,11 @@ import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import SLOW, Raw, fetch, free_port, poll, start_together
+from harness import SLOW, Raw, fetch, free_port, start_together
 from masters import MastersTest, base64_of
 from s3 import endpoint_of
 from timing import has_speed_limit, no_stalls, speed_limit
+from waiting import wait_for
 
 
 def timed(began, request):
@@ -27,8 +28,7 @@ class ElectionTest(MastersTest):
             master.argv += ["--s3", str(free_port())]
         start_together(c.volumes)
         c.start_master()
-        poll("there is a bucket", 30 * SLOW,
-             lambda: endpoint_of(c.master).put("/bucket").status in (200, 409))
+        wait_for("there is a bucket", lambda: endpoint_of(c.master).put("/bucket").status in (200, 409))
 
         # Writes through both APIs arrive just after the leader has died or stalled.
         for fault in ("kill", "pause"):
@@ -82,7 +82,7 @@ class ElectionTest(MastersTest):
         c.start_master()
         leader, (other,) = c.writer(), c.followers()
         endpoint = endpoint_of(leader)
-        poll("there is a bucket", 30 * SLOW, lambda: endpoint.put("/bucket").status in (200, 409))
+        wait_for("there is a bucket", lambda: endpoint.put("/bucket").status in (200, 409))
         lease = c.etcd("kv/range", key=base64_of(b"/larder/writer"))[1]["kvs"][0]["lease"]
 
         with Raw(endpoint.port) as connection:
@@ -92,9 +92,9 @@ class ElectionTest(MastersTest):
             # The leader is paused and replaced, and its successor stores an object.
             leader.pause()
             self.assertEqual(c.etcd("lease/revoke", ID=lease)[0], 200)
-            poll("there is a new leader", 60 * SLOW, lambda: c.state(other)["role"] == "writer")
-            poll("it has stored an object", 60 * SLOW,
-                 lambda: endpoint_of(other).put("/bucket/new", b"value").status == 200)
+            wait_for("there is a new leader", lambda: c.state(other)["role"] == "writer")
+            wait_for("it has stored an object",
+                     lambda: endpoint_of(other).put("/bucket/new", b"value").status == 200)
 
             # The former leader may refuse the delete, but may report success only if the object is gone.
             connection.send(endpoint.request_head("DELETE", "/bucket/new"))

@@ -3,8 +3,8 @@ import threading
 import unittest
 
 from etcd_quota import QuotaCases
-from harness import SLOW, poll
 from masters import MastersTest
+from waiting import wait_for
 
 
 class FullEtcdTest(MastersTest):
@@ -19,21 +19,21 @@ class FullEtcdTest(MastersTest):
 
     def test_a_stalled_append_does_not_cost_the_leader_its_place(self):
         c = self.new_full("--session-ttl", "10m", masters=1)
-        poll("writes get 507", 30 * SLOW, lambda: c.put_at(c.master, "/during", "value").status == 507)
+        wait_for("writes get 507", lambda: c.put_at(c.master, "/during", "value").status == 507)
 
         # etcd stalls during an append.
         c.etcds[0].pause()
         stalled = threading.Thread(target=c.put_at, args=(c.master, "/stalled", "value"))
         stalled.start()
-        poll("the append stalls", 30 * SLOW, lambda: "append-unanswered" in c.master.log_text())
+        wait_for("the append stalls", lambda: "append-unanswered" in c.master.log_text())
         c.etcds[0].resume()
         stalled.join()
 
         # The master remains the leader, and serves reads.
-        poll("the term is suspended", 30 * SLOW, lambda: "term-suspended" in c.master.log_text())
+        wait_for("the term is suspended", lambda: "term-suspended" in c.master.log_text())
         self.assertEqual(c.state(c.master)["role"], "writer")
         self.expect(c.put_at(c.master, "/during", "value"), 507)
-        poll("reads work", 30 * SLOW, lambda: c.get_at(c.master, "/before").status == 200)
+        wait_for("reads work", lambda: c.get_at(c.master, "/before").status == 200)
 
         # Writes work again once etcd has space.
         revision = self.delete(c, b"/filler/", b"/filler0")
@@ -44,7 +44,7 @@ class FullEtcdTest(MastersTest):
     def test_maintenance_with_a_leader(self):
         c = self.new_full("--cluster-maintain", masters=1, etcds=3)
         self.delete(c, b"/filler/", b"/filler0")
-        poll("etcd is defragmented", 90 * SLOW, lambda: "event=defragmented" in c.master.log_text())
+        wait_for("etcd is defragmented", lambda: "event=defragmented" in c.master.log_text())
         c.put_soon(c.master, "/after", "value", seconds=90)
 
     def test_maintenance_without_a_leader(self):

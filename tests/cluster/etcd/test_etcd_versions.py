@@ -6,8 +6,9 @@ import unittest
 
 import masters
 from etcd_quota import QuotaCases
-from harness import SLOW, fetch, poll
+from harness import fetch
 from timing import racing
+from waiting import wait_for
 
 CACHE = os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"),
                      "larder-tests")
@@ -61,9 +62,9 @@ class ConfigFileTest(masters.MastersTest):
         c.write(c.etcd_argv, "enable-grpc-gateway: false\n")
         with racing():  # The master cannot use this etcd.
             etcd.start()
-        poll("a refusal says what to do", 20 * SLOW,
-             lambda: advice in fetch("GET", master.url + "/before").body.decode())
-        poll("so does the log", 20 * SLOW, lambda: advice in master.log_text())
+        wait_for("a refusal says what to do",
+                 lambda: advice in fetch("GET", master.url + "/before").body.decode())
+        wait_for("so does the log", lambda: advice in master.log_text())
 
         # The master recovers without a restart once the gateway is enabled.
         etcd.kill()

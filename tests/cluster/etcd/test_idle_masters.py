@@ -6,9 +6,10 @@ import re
 import unittest
 
 from certificates import Authority
-from harness import SLOW, fetch, poll
+from harness import fetch
 from masters import MastersTest
 from timing import no_stalls, real_timeouts
+from waiting import wait_for
 
 RENEWALS = 18  # Two masters need almost seven seconds for these.
 
@@ -44,7 +45,7 @@ class IdleMastersTest(MastersTest):
             samples.append(count_work(self.cluster))
             periods = (samples[-1] - earlier for earlier in samples)
             return any(work["LeaseKeepAlive"] >= RENEWALS and is_quiet(work) for work in periods)
-        poll(what, 60 * SLOW, has_passed, every=0.5)
+        wait_for(what, has_passed, every=0.5)
 
     def test_most_requests_to_etcd_renew_a_lease(self):
         self.await_period("etcd gets no more other requests than renewals",
@@ -55,8 +56,8 @@ class IdleMastersTest(MastersTest):
         for path, option in zip(self.authority.issue("DNS:other.invalid"), ("--tls-cert", "--tls-key")):
             os.replace(path, self.tls[self.tls.index(option) + 1])
         for master in self.cluster.masters:
-            poll(f"{master.name} rejects the certificate", 60 * SLOW,
-                 lambda m=master: re.search("master-unreachable.*not for this address", log_of(m)))
+            wait_for(f"{master.name} rejects the certificate",
+                     lambda m=master: re.search("master-unreachable.*not for this address", log_of(m)))
 
 
 if __name__ == "__main__":

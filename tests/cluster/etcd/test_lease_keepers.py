@@ -5,9 +5,10 @@ import subprocess
 import time
 from http.server import BaseHTTPRequestHandler
 
-from harness import SLOW, SUPPORT, fetch, poll
+from harness import SUPPORT, fetch
 from lossy_relay import Loopback
 from masters import MastersTest
+from waiting import wait_for
 
 
 class SlowEndpoint(Loopback):
@@ -46,5 +47,5 @@ class LeaseKeepersTest(MastersTest):
         endpoints = [SlowEndpoint(self, c.etcds[0].url) for _ in range(2)]
         master.argv[master.argv.index("--cluster") + 1] = ",".join("http://" + e.address for e in endpoints)
         master.start()
-        poll("each endpoint has renewals", 30 * SLOW, lambda: all(e.renewals >= 3 for e in endpoints))
+        wait_for("each endpoint has renewals", lambda: all(e.renewals >= 3 for e in endpoints))
         master.stop()

@@ -3,8 +3,9 @@ import http.server
 import json
 import threading
 
-from harness import SLOW, fetch, poll
+from harness import fetch
 from masters import MastersTest, base64_of
+from waiting import wait_for
 
 
 class FailingEtcd(http.server.BaseHTTPRequestHandler):
@@ -37,19 +38,19 @@ class OtherEtcd(MastersTest):
         def keys():
             return json.loads(fetch("GET", ours.url + "/admin/digest").body)["keys"]
         before, logged = keys(), len(ours.master.log_text())
-        poll("the master has tried both endpoints", 30 * SLOW,
-             lambda: "etcd-does-not-answer" in ours.master.log_text()[logged:] or keys() != before)
+        wait_for("the master has tried both endpoints",
+                 lambda: "etcd-does-not-answer" in ours.master.log_text()[logged:] or keys() != before)
         self.expect(ours.get_at(ours.master, "/other/29", follow=False), 503)
         self.assertEqual(keys(), before)
         ours.start_etcds()
-        poll("the store is back", 30 * SLOW, lambda: ours.get_at(ours.master, "/ours").status == 200)
+        wait_for("the store is back", lambda: ours.get_at(ours.master, "/ours").status == 200)
 
     def test_a_master_waits_for_its_own_etcd(self):
         ours, _ = self.two_stores()
         ours.etcds[0].kill()
         ours.master.start()
         ours.start_etcds()
-        poll("the store is back", 30 * SLOW, lambda: ours.get_at(ours.master, "/ours").status == 200)
+        wait_for("the store is back", lambda: ours.get_at(ours.master, "/ours").status == 200)
 
     def test_its_own_etcd_fails_while_the_index_is_compared_with_the_log(self):
         ours, other = self.two_stores()

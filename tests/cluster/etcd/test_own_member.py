@@ -1,9 +1,10 @@
 """Under `larder server`, the leader's commits return to its own member of etcd."""
 import re
 
-from harness import SLOW, fetch, poll
+from harness import fetch
 from masters import MastersTest
 from timing import no_stalls, real_timeouts
+from waiting import wait_for
 
 
 def transactions(etcd):
@@ -26,4 +27,4 @@ class OwnMember(MastersTest):
             before = transactions(own)
             stored = all(c.put_at(c.master, "/k", "x").status == 201 for _ in range(5))
             return stored and transactions(own) >= before + 10
-        poll("the commits go to the first member", 90 * SLOW, commits_go_there, every=1)
+        wait_for("the commits go to the first member", commits_go_there, every=1)

@@ -7,11 +7,12 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from http.server import BaseHTTPRequestHandler
 
-from harness import SLOW, Raw, fetch, free_port, poll, start_together
+from harness import SLOW, Raw, fetch, free_port, start_together
 from lossy_relay import Loopback
 from masters import MastersTest, base64_of
 from s3 import endpoint_of, text
 from timing import no_stalls
+from waiting import wait_for
 
 LOG = base64_of(b"/larder/log/").encode()
 DELETED = "/plain/only"  # Its bucket has no marker, so the bucket exists only as long as this key does.
@@ -91,8 +92,7 @@ class ReadsBesideCommitsTest(MastersTest):
             master.argv += ["--s3", str(free_port())]
         start_together(c.volumes)
         c.start_master()
-        poll("there is a bucket", 30 * SLOW,
-             lambda: endpoint_of(c.master).put("/bucket").status in (200, 409))
+        wait_for("there is a bucket", lambda: endpoint_of(c.master).put("/bucket").status in (200, 409))
         self.expect(endpoint_of(c.master).put("/bucket/other", b"value"), 200)
 
     def reads_pass(self, deletion):
@@ -114,8 +114,8 @@ class ReadsBesideCommitsTest(MastersTest):
         c = self.cluster
         c.put_soon(c.writer(), DELETED, "value", seconds=60)
         for master in c.masters:
-            poll("%s is up to date" % master.name, 30 * SLOW,
-                 lambda m=master: c.get_at(m, "/", "list").status == 200)
+            wait_for("%s is up to date" % master.name,
+                     lambda m=master: c.get_at(m, "/", "list").status == 200)
         url = c.url_at(c.writer(), DELETED)
         with ThreadPoolExecutor(1) as pool, contextlib.ExitStack() as stack:
             stack.callback(self.relay.release)
@@ -146,7 +146,7 @@ class ReadsBesideCommitsTest(MastersTest):
         def numbers():
             found = fetch("GET", url).headers["larder-log-head"].split()[1].split(".")
             return len(found) == 2 and "-" not in found and found  # It takes a read lease.
-        return int(poll("the leader responds for each slot", 30 * SLOW, numbers)[0])
+        return int(wait_for("the leader responds for each slot", numbers)[0])
 
     def test_writes_of_objects_change_nothing_that_all_reads_wait_for(self):
         endpoint = endpoint_of(self.cluster.writer())
@@ -156,8 +156,8 @@ class ReadsBesideCommitsTest(MastersTest):
 
         # A change of a bucket's settings concerns every read.
         earlier = self.needed_by_other()
-        poll("versioning is on", 30 * SLOW,
-             lambda: endpoint.put("/versioned", versioning, versioning="").status == 200)
+        wait_for("versioning is on",
+                 lambda: endpoint.put("/versioned", versioning, versioning="").status == 200)
         self.cluster.url = self.cluster.writer().url
         self.cluster.settle()
         before = self.needed_by_other()

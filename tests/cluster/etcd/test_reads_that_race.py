@@ -5,10 +5,11 @@ import socket
 import socketserver
 import unittest
 
-from harness import SLOW, free_port, poll, start_together
+from harness import free_port, start_together
 from lossy_relay import Loopback
 from masters import MastersTest
 from s3 import endpoint_of
+from waiting import wait_for
 
 FILE = b"L2J1Y2tldC9r"  # The names of the files of /bucket/k begin with this.
 
@@ -35,8 +36,7 @@ class ReadsThatRace(MastersTest):
             master.argv += ["--s3", str(free_port())]
         start_together(c.volumes)
         c.start_master()
-        poll("there is a bucket", 30 * SLOW,
-             lambda: endpoint_of(c.master).put("/bucket").status in (200, 409))
+        wait_for("there is a bucket", lambda: endpoint_of(c.master).put("/bucket").status in (200, 409))
         leader, follower = endpoint_of(c.writer()), endpoint_of(c.followers()[0])
 
         # The relay deletes the key just as the follower asks for its file.

@@ -3,10 +3,11 @@ import random
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import SLOW, ClusterTest, fetch, poll
+from harness import SLOW, ClusterTest, fetch
 from masters import MastersTest
 from slow_index import FOREVER_MS, SlowIndex
 from timing import races, real_timeouts
+from waiting import wait_for
 
 
 def readiness(master):
@@ -21,7 +22,7 @@ def await_refusal(master, cause):
     def is_refused():
         response = readiness(master)
         return response and response.status == 503 and cause in response.body
-    poll(f"{master.name} is not ready", 60 * SLOW, is_refused, every=0.2)
+    wait_for(f"{master.name} is not ready", is_refused, every=0.2)
 
 
 class SoleMasterTest(ClusterTest):

@@ -2,10 +2,11 @@
 import json
 from http.server import BaseHTTPRequestHandler
 
-from harness import SLOW, fetch, poll
+from harness import SLOW, fetch
 from lossy_relay import Loopback
 from masters import MastersTest, base64_of
 from timing import racing
+from waiting import wait_for
 
 LOG = base64_of(b"/larder/log/")
 
@@ -51,7 +52,7 @@ class UnconfirmedLeaderTest(MastersTest):
         with racing():  # Its term is never confirmed.
             old.start()
         self.addCleanup(old.kill)  # It would keep retrying the append until its lease ends.
-        poll("the term has begun", 30 * SLOW, lambda: relay.refuses)
+        wait_for("the term has begun", lambda: relay.refuses)
 
         # Its successor stores a key, which the former leader must not report as absent.
         lease = c.etcd("kv/range", key=base64_of(b"/larder/writer"))[1]["kvs"][0]["lease"]

@@ -1,9 +1,9 @@
 """A master of a cluster that listens on all addresses publishes one that others can use."""
 import unittest
 
-from harness import SLOW, poll
 from masters import Masters, base64_of, have_etcd
 from namespaces import NetworkTest
+from waiting import wait_for
 
 
 @unittest.skipUnless(have_etcd(), "needs etcd")
@@ -30,5 +30,5 @@ class WildcardTest(NetworkTest):
             master.start()
 
             self.assertEqual(c.state(master)["address"], f"{expected}:{master.port}")
-            poll("the former position is gone", 30 * SLOW,
-                 lambda key=key: "kvs" not in c.etcd("kv/range", key=key)[1])
+            wait_for("the former position is gone",
+                     lambda key=key: "kvs" not in c.etcd("kv/range", key=key)[1])

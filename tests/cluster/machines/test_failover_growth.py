@@ -2,9 +2,10 @@
 import signal
 
 from failover import ETCD, FailoverTest, roster, seats, status
-from harness import fetch, poll
+from harness import fetch
 from supervised import objects
 from timing import no_stalls, racing
+from waiting import wait_for
 
 
 class Growth(FailoverTest):
@@ -93,7 +94,7 @@ class Growth(FailoverTest):
                  (first, lambda: roster(first)["mode"] == "cluster"),
                  (second, lambda: (second / "a/index").exists())]
         for machine, has_happened in steps:
-            poll("the next step is taken", 120, has_happened, every=0.005)
+            wait_for("the next step is taken", has_happened, every=0.005)
             machine.stop(signal.SIGKILL)
             machine.launch("a", "--listen", "0.0.0.0")
 
@@ -173,7 +174,7 @@ class WithoutEtcd(FailoverTest):
         with racing():  # The store must serve while it tries to form a cluster.
             self.join(third, first)
         self.assert_serves(first)
-        poll("the attempt is given up", 180, lambda: roster(first).get("failure"), every=0.5)
+        wait_for("the attempt is given up", lambda: roster(first).get("failure"), within=180, every=0.5)
         self.assertIn("etcd on 10.9.0.3 does not respond", first.larder("status", status=None))
         self.await_sole(first, second, third)
         self.assert_serves(first)

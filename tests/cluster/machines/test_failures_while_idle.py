@@ -12,10 +12,11 @@ import unittest
 from access import basic
 from block_devices import Disk, need_disks
 from failover import FailoverTest, status
-from harness import SLOW, fetch, poll
+from harness import fetch
 from http11 import temp_root
 from supervised import objects
 from timing import has_speed_limit, real_timeouts, speed_limit
+from waiting import wait_for
 
 IDLE_SECONDS = float(os.environ.get("TEST_IDLE_SECONDS", "30"))
 
@@ -30,7 +31,7 @@ def sees_failure(machine):
 
 def seconds_until(what, condition):
     began = time.monotonic()
-    poll(what, 60 * SLOW, condition, every=0.05)
+    wait_for(what, condition, every=0.05)
     return time.monotonic() - began
 
 

@@ -9,9 +9,10 @@ from coded_pods import files_on
 from coding import content
 from corruption import flip_in_file
 from failover import FailoverTest, status
-from harness import SLOW, fetch, patience, poll
+from harness import SLOW, fetch, patience
 from shards import ShardsTest
 from supervised import LARDER, is_alive
+from waiting import wait_for
 
 
 def status_on_terminal(machine):
@@ -51,7 +52,7 @@ class OkToStop(FailoverTest):
         self.addCleanup(third.server.process.send_signal, signal.SIGCONT)
         etcd = third.parts()["etcd"]
         os.kill(etcd, signal.SIGKILL)
-        poll("etcd has died", 30 * SLOW, lambda: not is_alive(etcd))
+        wait_for("etcd has died", lambda: not is_alive(etcd))
         self.assertIn("Do not stop", first.larder("ok-to-stop", "store2", status=1))
 
     def test_a_corrupt_fragment_is_repaired_first(self):
@@ -99,8 +100,8 @@ class WithShards(ShardsTest):
         for number in range(20):
             self.expect(store.put(f"/{number}", "content"), 201)
 
-        poll("the machine may stop", 30 * SLOW,
-             lambda: b"may be stopped" in store.larder("ok-to-stop", "localhost").stdout)
+        wait_for("the machine may stop",
+                 lambda: b"may be stopped" in store.larder("ok-to-stop", "localhost").stdout)
         second.kill()
         self.assertIn(b"the store cannot tell", store.larder("ok-to-stop", "localhost").stdout)
 
@@ -110,8 +111,8 @@ class UntestableDisk(ShardsTest):
         store = self.new_store(volumes=2, subvolumes=1)
         volume = store.volumes[0]
         os.makedirs(volume.dir + "/sv01/.larder/id")  # Reading a directory counts as an I/O error.
-        poll("the subvolume has failed", 30 * SLOW,
-             lambda: b"read-only" in fetch("GET", volume.url + "/admin/health").body)
+        wait_for("the subvolume has failed",
+                 lambda: b"read-only" in fetch("GET", volume.url + "/admin/health").body)
 
         host = volume.address.rpartition(":")[0]
         self.assertIn(b"Do not stop", store.larder("ok-to-stop", host).stdout)

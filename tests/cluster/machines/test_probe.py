@@ -6,11 +6,12 @@ import time
 import unittest
 
 from failover import status
-from harness import SLOW, fetch, file_path, poll
+from harness import fetch, file_path
 from namespaces import ip
 from orchestrated import OrchestratedTest, passes, probe
 from supervised import objects
 from timing import real_timeouts
+from waiting import wait_for
 
 FULL = ["--reserve=1000T"]
 
@@ -59,7 +60,7 @@ class Probe(OrchestratedTest):
                 return False
             page = status(machine)
             return page and page["repair"]["rounds"] and not page["sweep"]["running"]
-        poll("the leader has run the repair", 90 * SLOW, lambda: any(map(has_ended, self.pods)), every=0.2)
+        wait_for("the leader has run the repair", lambda: any(map(has_ended, self.pods)), every=0.2)
 
     def assert_held_up(self, machine):
         def is_held_up():
@@ -151,13 +152,13 @@ class Probe(OrchestratedTest):
         # If they are gone, two of the remaining machines fail in their place.
         for machine in later:
             machine.stop()
-        poll("only one machine passes", 60 * SLOW,
-             lambda: sum(map(reports_risk, kept)) == 2 and any(map(passes, kept)), every=0.2)
+        wait_for("only one machine passes",
+                 lambda: sum(map(reports_risk, kept)) == 2 and any(map(passes, kept)), every=0.2)
 
         # One machine still passes after the leader has stopped.
         leader = next(filter(passes, kept))
         leader.stop()
-        poll("the next leader passes", 60 * SLOW, lambda: any(map(passes, kept)), every=0.2)
+        wait_for("the next leader passes", lambda: any(map(passes, kept)), every=0.2)
 
         self.launch(leader, *later)
         self.await_probe(*machines)
@@ -193,7 +194,7 @@ class Probe(OrchestratedTest):
         # One machine passes nevertheless, and it is the leader.
         began = time.monotonic()
         self.launch(*self.pods)
-        ready = poll("a machine passes", 90 * SLOW, lambda: next(filter(passes, self.pods), None), every=0.2)
+        ready = wait_for("a machine passes", lambda: next(filter(passes, self.pods), None), every=0.2)
         # For this long, Kubernetes might take an earlier leader for ready too.
         self.assertGreater(time.monotonic() - began, 18)
         for machine in self.pods:

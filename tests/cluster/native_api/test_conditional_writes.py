@@ -4,8 +4,9 @@ import shutil
 import threading
 import unittest
 
-from harness import Client, ClusterTest, Raw, fetch, file_path, poll, quote
+from harness import Client, ClusterTest, Raw, fetch, file_path, quote
 from masters import MastersTest
+from waiting import wait_for
 
 LONG_AGO = "Sat, 01 Jan 2000 00:00:00 GMT"
 LATER = "Fri, 01 Jan 2100 00:00:00 GMT"
@@ -183,7 +184,7 @@ class KeepingConditionsTest(ClusterTest):
         self.expect(c.put("/k", "2", If_Match=tag), 503)
         self.expect(c.put("/k", "2", If_None_Match="*"), 412)  # The index alone can decide this.
         c.volumes[0].start()
-        poll("it is written", 30, lambda: c.put("/k", "2", If_Match=tag).status == 201)
+        wait_for("it is written", lambda: c.put("/k", "2", If_Match=tag).status == 201)
 
 
 class MastersConditionsTest(MastersTest):

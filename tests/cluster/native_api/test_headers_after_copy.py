@@ -3,7 +3,8 @@ import gzip
 import os
 import unittest
 
-from harness import SLOW, ClusterTest, Raw, curl, fetch, poll, quote
+from harness import ClusterTest, Raw, curl, fetch, quote
+from waiting import wait_for
 
 FIELDS = {"Cache-Control": "max-age=60, public", "Content-Disposition": 'attachment; filename="a b"',
           "Content-Encoding": "gzip", "Content-Language": "de, en",
@@ -60,8 +61,8 @@ class FieldsTest(ClusterTest):
             self.expect(c.request("PUT", key, os.urandom(size), FIELDS), 201)
         gone = c.volumes[0].address
         self.expect(fetch("POST", c.url + "/admin/drain", gone.encode()), 200)
-        poll("the volume is empty", 60 * SLOW, lambda: all(
-            gone not in place for key in keys for place in c.record(key)["volumes"]))
+        wait_for("the volume is empty",
+                 lambda: all(gone not in place for key in keys for place in c.record(key)["volumes"]))
         for key in keys:
             for place in c.record(key)["volumes"]:
                 found = c.request("HEAD", key, follow=False).headers["location"]

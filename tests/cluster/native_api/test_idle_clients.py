@@ -4,7 +4,8 @@ import time
 import unittest
 from pathlib import Path
 
-from harness import SLOW, ClusterTest, Raw, fetch, file_path, poll
+from harness import ClusterTest, Raw, fetch, file_path
+from waiting import wait_for
 
 MIB = 1024 * 1024
 PAUSE = 7  # A master would not wait this long for a volume server that accepts no data.
@@ -67,8 +68,8 @@ class PausesTest(ClusterTest):
 
         with Raw(volume.port, rcvbuf=4096) as connection:
             connection.send(b"GET %s HTTP/1.1\r\nHost: x\r\n\r\n" % path.encode())
-            poll("the volume ends the download", 30 * SLOW,
-                 lambda: "the client stopped reading the response" in volume.log_text(), every=0.1)
+            wait_for("the volume ends the download",
+                     lambda: "the client stopped reading the response" in volume.log_text(), every=0.1)
             self.assertLess(len(connection.answer().body), len(value))
 
 

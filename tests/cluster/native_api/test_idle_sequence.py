@@ -2,7 +2,8 @@
 import unittest
 
 import replicas
-from harness import ClusterTest, poll
+from harness import ClusterTest
+from waiting import wait_for
 
 
 class IdleTest(ClusterTest):
@@ -15,7 +16,7 @@ class IdleTest(ClusterTest):
         volume.stop()
         before = replicas.stamps(volume)
         volume.start()
-        poll("the stamps rise", 30, lambda: replicas.stamps(volume) != before)
+        wait_for("the stamps rise", lambda: replicas.stamps(volume) != before)
         replicas.wait_recorded(c, [c.master])
         self.assertEqual(c.admin("/admin/status")["sequence"], sequence)
 

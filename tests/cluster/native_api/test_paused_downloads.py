@@ -10,8 +10,9 @@ import unittest
 from pathlib import Path
 
 from certificates import Authority
-from harness import SANITIZED, SLOW, ClusterTest, Raw, file_path, poll
+from harness import SANITIZED, SLOW, ClusterTest, Raw, file_path
 from s3 import S3Test
+from waiting import wait_for
 
 MIB = 1024 * 1024
 
@@ -61,8 +62,8 @@ class StalledVolumeDownloadTest(ClusterTest):
                 self.assertTrue(piece)
                 first.buffer += piece
             if not SANITIZED:
-                poll("the buffers are released", 10 * SLOW,
-                     lambda: held_memory(volume) - before < len(objects) * MIB)
+                wait_for("the buffers are released",
+                         lambda: held_memory(volume) - before < len(objects) * MIB, within=10 * SLOW)
 
             # Every download then continues with the right bytes.
             for download, body in zip(downloads, objects.values()):
@@ -81,7 +82,7 @@ class PausedDownloadTest(S3Test):
         def asleep():
             states.append(any(map(is_running, servers)))
             return states[-5:] == [False] * 5
-        poll("the servers sleep", 10 * SLOW, asleep)
+        wait_for("the servers sleep", asleep, within=10 * SLOW)
 
     def test_a_client_stops_reading(self):
         c = self.store(volumes=1)

@@ -6,7 +6,8 @@ import time
 import unittest
 
 from certificates import Authority
-from harness import SANITIZED, SLOW, ClusterTest, Raw, fetch, poll
+from harness import SANITIZED, SLOW, ClusterTest, Raw, fetch
+from waiting import wait_for
 
 MIB = 1024 * 1024
 
@@ -30,7 +31,7 @@ class SlowClientTest(ClusterTest):
             def master_has_stopped_reading():
                 totals.append(bytes_sent(store.volumes[0]))
                 return totals[-1] > MIB and totals[-1] - totals[-2] < 2 * len(content)
-            poll("the socket is full", 60 * SLOW, master_has_stopped_reading, every=0.3)
+            wait_for("the socket is full", master_has_stopped_reading, every=0.3)
             for number in range(count):
                 response = connection.answer()
                 self.assertTrue(response and response.body == content, number)

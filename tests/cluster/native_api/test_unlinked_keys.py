@@ -1,8 +1,9 @@
 """A PUT over an unlinked key leaves the hidden object alone until it has stored the new one."""
 import os
 
-from harness import SLOW, md5, poll
+from harness import md5
 from s3 import S3Test, files_of, joined_etag
+from waiting import wait_for
 
 
 class UnlinkedTest(S3Test):
@@ -23,7 +24,7 @@ class UnlinkedTest(S3Test):
                 return found == [(False, content)] * 2
             except FileNotFoundError:
                 return False
-        poll("only the expected replicas are left", 60 * SLOW, is_so)
+        wait_for("only the expected replicas are left", is_so)
 
     def test_a_put_that_fails(self):
         c = self.store("--max-value", "100000", volumes=2, replicas=2)

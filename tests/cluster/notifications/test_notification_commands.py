@@ -9,13 +9,14 @@ import unittest
 from unittest import mock
 
 from access import Secret, file_with
-from harness import BIN, SLOW, ClusterTest, fetch, patience, poll
+from harness import BIN, SLOW, ClusterTest, fetch, patience
 from masters import MastersTest, have_etcd
 from receivers import Receiver, document, rule, targets_file, write_targets
 from shards import ShardsTest
 from supervised import ServerTest
 from terminals import on_terminal
 from timing import racing
+from waiting import wait_for
 
 MINIO = "MINIO_NOTIFY_WEBHOOK_"
 
@@ -50,8 +51,8 @@ class BucketAndStatus(CommandTest):
         self.expect(c.put("/photos/b", b"b"), 201)
         table = (r"\nWEBHOOK +BACKLOG +OLDEST +DELIVERED +DROPPED\s+first +0 +- +3 +0\s+"
                  r"second +2 +\d+:\d\d +0 +1\s+Last error: [^\n]*500")
-        poll("the status has the figures", 60 * SLOW,
-             lambda: re.search(table, c.larder("status").stdout.decode()), every=0.3)
+        wait_for("the status has the figures",
+                 lambda: re.search(table, c.larder("status").stdout.decode()), every=0.3)
         self.assertRegex(on_terminal(c, "status")[1], table)
         self.assertNotIn("\nwebhooks", c.larder("status").stdout.decode())
 
@@ -84,12 +85,11 @@ class Follower(CommandTest, MastersTest):
             "--webhooks", targets_file(hook=Receiver(self, status=500)), *secret, "--credentials",
             file_with("root secret admin\nanonymous - read,write /photos/\n")])
         with mock.patch.dict(os.environ, LARDER_ACCESS_KEY="root", LARDER_SECRET_KEY="secret"):
-            poll("the bucket exists", 30 * SLOW,
-                 lambda: c.larder("bucket", "photos", "--create").returncode == 0)
+            wait_for("the bucket exists", lambda: c.larder("bucket", "photos", "--create").returncode == 0)
             self.command(c, "bucket", "photos", "--notify", "hook")
             self.expect(c.put("/photos/a", b"a"), 201)
             for master in c.masters:
-                poll("the status has the figures", 60 * SLOW, lambda master=master: re.search(
+                wait_for("the status has the figures", lambda master=master: re.search(
                     r"\nhook +1 +\d+:\d\d +0 +0\n  Last error: .*500",
                     c.larder("-m", master.url, "status").stdout.decode()), every=0.3)
 
@@ -154,8 +154,8 @@ class LeavingShard(CommandTest, ShardsTest):
         self.addCleanup(command.wait)
         self.addCleanup(command.kill)
         reason = r"waiting: the webhook target 'hook' .* shard 2: .*503.*remove-shard --force"
-        poll("the command waits or ends", 60 * SLOW,
-             lambda: re.search(reason, log.read_text()) or command.poll() is not None)
+        wait_for("the command waits or ends",
+                 lambda: re.search(reason, log.read_text()) or command.poll() is not None)
         self.assertIsNone(command.poll(), log.read_text())
         return command, log
 

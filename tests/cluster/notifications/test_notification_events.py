@@ -2,13 +2,13 @@
 import os
 import time
 
-from harness import SLOW, fetch, md5, poll
-from lifecycles import MARKERS, PAST, SHORT_DAY, noncurrent
-from lifecycles import rule as lifecycle_rule
+from harness import fetch, md5
+from lifecycles import MARKERS, PAST, SHORT_DAY, noncurrent, rule as lifecycle_rule
 from notifying import NotificationTest
 from prerequisites import seconds_of
 from receivers import rule
 from s3 import PART, delete_document, files_of, joined_etag, text, texts
+from waiting import wait_for
 
 PUT, POST, COPY = "ObjectCreated:Put", "ObjectCreated:Post", "ObjectCreated:Copy"
 JOIN = "ObjectCreated:CompleteMultipartUpload"
@@ -104,7 +104,7 @@ class Events(NotificationTest):
         self.set_rules(lifecycle_rule(noncurrent(NoncurrentDays=1)))
         self.wait_listed([third], "Version/VersionId")
         self.set_rules(lifecycle_rule(PAST))
-        (marker,) = poll("the object expires", 20 * SLOW, lambda: self.listed("DeleteMarker/VersionId"))
+        (marker,) = wait_for("the object expires", lambda: self.listed("DeleteMarker/VersionId"))
         self.set_rules(lifecycle_rule(MARKERS + noncurrent(NoncurrentDays=1)))
         self.wait_listed([], "DeleteMarker/Key")
         self.assertEqual([(event.name, event.version) for event in self.all_events(c.master)[seen:]],
@@ -126,11 +126,11 @@ class Events(NotificationTest):
 
         os.unlink(files_of(c, self.bucket + "/1")[0])
         c.larder("verify", "--repair")
-        poll("the replica is back", 20 * SLOW, lambda: len(files_of(c, self.bucket + "/1")) == 2)
+        wait_for("the replica is back", lambda: len(files_of(c, self.bucket + "/1")) == 2)
         draining = max(c.volumes, key=lambda volume: len(c.files(volume)))
         self.expect(fetch("POST", c.url + "/admin/drain", draining.url.encode()), 200)
-        poll("the volume is drained", 60 * SLOW,
-             lambda: not c.admin("/admin/volume-keys?volume=" + draining.address)["keys"])
+        wait_for("the volume is drained",
+                 lambda: not c.admin("/admin/volume-keys?volume=" + draining.address)["keys"])
         self.check(c)
         self.assertEqual(self.receiver.keys(),
                          self.receiver.keys(self.bucket) | self.receiver.keys("/probes/"))

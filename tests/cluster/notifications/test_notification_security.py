@@ -3,8 +3,9 @@ import os
 
 from access import Secret, basic, file_with
 from certificates import Authority
-from harness import SLOW, ClusterTest, curl, fetch, free_port, poll, start_together
+from harness import ClusterTest, curl, fetch, free_port, start_together
 from receivers import Receiver, document, rule, targets_file, wait_queue, write_targets
+from waiting import wait_for
 
 ROOT = "root:the-secret-of-root"
 PATH, TOKEN = "/private-path?private-query", "private-token"
@@ -57,7 +58,7 @@ class Security(ClusterTest):
 
         # The message about an invalid line must not quote it.
         write_targets(targets, **lines, swapped="%s %s" % (TOKEN, lines["own"]))
-        poll("the file is refused", 20 * SLOW, lambda: "event=bad-webhooks" in c.master.log_text())
+        wait_for("the file is refused", lambda: "event=bad-webhooks" in c.master.log_text())
         for page in ("/admin/status", "/admin/metrics", "/admin/ready"):
             shown.append(self.expect(fetch("GET", c.url + page, None, basic(ROOT)), 200).body.decode())
         done = c.larder("status", "--tls-ca", own.cert, "--credentials", file_with(ROOT.replace(":", " ")))

@@ -6,11 +6,12 @@ from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 from clocks import Clock
-from harness import SLOW, build_release, from_release, poll
+from harness import build_release, from_release
 from masters import base64_of
 from receivers import Receiver, targets_file
 from shards import Groups, ShardsTest
 from tool_cases import BackupTest
+from waiting import wait_for
 
 KEYS = ["/photos/%d" % number for number in range(12)]
 
@@ -177,8 +178,7 @@ class SeveralMasters(SequencerTest):
         self.cluster.wait_connected()
         # A rebuilt shard asks clients to retry until it has the settings of the buckets again.
         absent = self.cluster.key_of(shard, "/photos/absent")
-        poll("the shard has the settings", 30 * SLOW,
-             lambda: self.cluster.at(shard, "DELETE", absent).status == 404)
+        wait_for("the shard has the settings", lambda: self.cluster.at(shard, "DELETE", absent).status == 404)
         self.write()
         self.cluster.remove(shard)
         self.write()
@@ -217,7 +217,7 @@ class SeveralMasters(SequencerTest):
         follower = self.cluster.followers()[0]
         self.restart_as_older_release(follower)
         key = base64_of(b"/larder/positions/" + follower.address.encode())
-        poll("the follower has published its release", 30 * SLOW, lambda: b"skips" not in b"".join(
+        wait_for("the follower has published its release", lambda: b"skips" not in b"".join(
             base64.b64decode(kv["value"]) for kv in self.cluster.etcd("kv/range", key=key)[1].get("kvs", [])))
         self.move_and_fail_over(self.join_rebuilt_shard())
         self.wait_delivered()

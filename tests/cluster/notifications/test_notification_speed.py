@@ -4,10 +4,11 @@ import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import ROOT, poll
+from harness import ROOT
 from notifying import NotificationTest
 from receivers import wait_queue, write_targets
 from timing import ENFORCES_SPEED, has_speed_limit, speed_limit
+from waiting import wait_for
 
 UNSYNCED = ["--sync", "none"]
 BACKLOG = 100000 if ENFORCES_SPEED else 200
@@ -31,7 +32,7 @@ class Speed(NotificationTest):
         wait_queue(c.master, "app", backlog=count)
         began, total = cpu_seconds(c.master), len(self.receiver.accepted) + count
         write_targets(self.targets, app=self.receiver)
-        poll("the backlog arrives", 600, lambda: len(self.receiver.accepted) >= total)
+        wait_for("the backlog arrives", lambda: len(self.receiver.accepted) >= total, within=600)
         wait_queue(c.master, "app", backlog=0, delivered=count)
         events = self.receiver.accepted[total - count:]
         return (cpu_seconds(c.master) - began) / count, events[-1].arrived - events[0].arrived

@@ -2,11 +2,12 @@
 import re
 import threading
 
-from harness import SANITIZED, SLOW, fetch, free_port, poll
+from harness import SANITIZED, SLOW, fetch, free_port
 from notifying import NotificationTest
 from receivers import ENDLESS, HANG, Receiver, rule, targets_file, wait_queue, write_targets
 from s3 import MIB
 from shards import ShardsTest
+from waiting import wait_for
 
 UNSYNCED = ["--sync", "none"]
 
@@ -53,7 +54,7 @@ class Targets(NotificationTest, ShardsTest):
 
         # The master must stop cleanly with a POST in progress.
         self.put("3-last")
-        poll("the POST hangs", 20 * SLOW, lambda: hanging.posts[-1].key.endswith("-last"))
+        wait_for("the POST hangs", lambda: hanging.posts[-1].key.endswith("-last"))
 
     def test_a_receiver_that_hangs_from_the_start(self):
         hanging = Receiver(self, lambda event: 200 if event.key in {e.key for e in hanging.posts} else HANG)
@@ -92,8 +93,8 @@ class Targets(NotificationTest, ShardsTest):
     def assert_dropped(self, master, count, cause):
         wait_queue(master, "app", dropped=count)
         pattern = r'target=app event=dropped count=(\d+) cause="[^"]*' + cause
-        poll("%d drops are logged" % count, 20 * SLOW,
-             lambda: sum(map(int, re.findall(pattern, master.log_text()))) == count)
+        wait_for("%d drops are logged" % count,
+                 lambda: sum(map(int, re.findall(pattern, master.log_text()))) == count)
         self.assertIn(b'\nlarder_webhook_dropped_total{target="app"} %d\n' % count,
                       fetch("GET", master.url + "/admin/metrics").body)
 
@@ -144,7 +145,7 @@ class Targets(NotificationTest, ShardsTest):
         write_targets(self.targets, second=moved)
         self.wait_problem(c.master, "--webhooks file could not be reloaded", is_reported=False)
         wait_queue(c.master, "second", configured=True)
-        poll("the target is gone", 20 * SLOW, lambda: len(c.admin("/admin/status")["webhooks"]) == 1)
+        wait_for("the target is gone", lambda: len(c.admin("/admin/status")["webhooks"]) == 1)
         self.notify(rule("app"), rule("second", prefix="other"))  # A rule may keep a removed target.
         self.put("without-a-target")
         c.master.stop()

@@ -2,12 +2,12 @@
 import json
 import os
 
-from harness import SLOW, poll
 from lifecycles import PAST, LifecycleTest, rule
 from locks import LockTest
 from namespaces import NetworkTest
 from s3 import endpoint_of
 from s3_stores import READER, ROOT, credentials
+from waiting import wait_for
 
 HUGE_RESERVE = ["--reserve", "1000T"]
 DENY = {"Version": "2012-10-17", "Statement": [
@@ -36,8 +36,7 @@ class LargeReserve(LockTest, LifecycleTest):
         offline.stop()
         self.make_full([full])
         for state in ('"full"', '"down"'):
-            poll("a volume is " + state, 20 * SLOW,
-                 lambda s=state: s in json.dumps(c.admin("/admin/volumes")))
+            wait_for("a volume is " + state, lambda s=state: s in json.dumps(c.admin("/admin/volumes")))
         self.expect(self.s3.delete(self.object_key), 503)
         offline.start()
         self.patiently(lambda: self.s3.delete(self.object_key), 204)
@@ -47,8 +46,7 @@ class LargeReserve(LockTest, LifecycleTest):
             server.stop()
             server.argv += HUGE_RESERVE
             server.start()
-        poll("the store is full", 20 * SLOW,
-             lambda: self.s3.put(self.bucket + "/new", b"value").status == 507)
+        wait_for("the store is full", lambda: self.s3.put(self.bucket + "/new", b"value").status == 507)
 
     def can_be_emptied(self, servers_of):
         c = self.store(volumes=2)
@@ -66,7 +64,7 @@ class LargeReserve(LockTest, LifecycleTest):
         self.ok(self.hold("OFF", versionId=held))
         self.expect(self.s3.delete(self.object_key, versionId=held), 204)
         self.set_rules(rule(PAST, "expires"))
-        poll("the object expires", 20 * SLOW, lambda: self.s3.get(self.bucket + "/expires").status == 404)
+        wait_for("the object expires", lambda: self.s3.get(self.bucket + "/expires").status == 404)
         self.expect(self.s3.put(self.bucket + "/new", b"value"), 507)
         self.expect(c.put("/empty", b"", Larder_Empty="1"), 507)
 

@@ -1,5 +1,6 @@
 """A client that follows a redirect late never reads a file that the master has not published."""
-from harness import SLOW, ClusterTest, Raw, fetch, poll
+from harness import ClusterTest, Raw, fetch
+from waiting import wait_for
 
 
 class LateRedirects(ClusterTest):
@@ -17,7 +18,7 @@ class LateRedirects(ClusterTest):
         other, = set(c.volumes) - {volume}
         other.pause()
         with Raw(c.port).send(b"PUT /k HTTP/1.1\r\nHost: x\r\nContent-Length: 6\r\n\r\nfailed"):
-            poll("one volume has the file", 20 * SLOW, lambda: c.files(volume))
+            wait_for("one volume has the file", lambda: c.files(volume))
             c.master.kill()
         other.kill()
         self.expect(fetch("GET", location, follow=False), 302, 404)
@@ -27,4 +28,4 @@ class LateRedirects(ClusterTest):
         location = self.redirect_then_delete(c)
         self.expect(c.put("/k", "newer"), 201)
         self.assertNotEqual(fetch("GET", location, follow=False).status, 200)
-        poll("the volume refers to its master", 20 * SLOW, lambda: fetch("GET", location).body == b"newer")
+        wait_for("the volume refers to its master", lambda: fetch("GET", location).body == b"newer")

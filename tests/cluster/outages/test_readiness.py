@@ -4,9 +4,10 @@ import os
 import threading
 import unittest
 
-from harness import SMALL, ClusterTest, fetch, poll
+from harness import SMALL, ClusterTest, fetch
 from masters import MastersTest
 from timing import real_timeouts
+from waiting import wait_for
 
 ROUNDS = int(os.environ.get("CLUSTER_ROUNDS") or (4 if SMALL else 10))
 
@@ -27,7 +28,7 @@ def write_when_ready(test, c, number):
             return fetch("GET", c.url + "/admin/ready").status == 200
         except OSError:
             return False
-    poll("it is ready", 30, ready, every=0.002)
+    wait_for("it is ready", ready, every=0.002)
     for i in range(3):
         key = "/r/%s/%d" % (number, i)
         test.expect(fetch("PUT", c.key_url(key), b"value"), 201)

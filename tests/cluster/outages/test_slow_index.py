@@ -2,9 +2,10 @@
 import random
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import SLOW, ClusterTest, fetch, poll
+from harness import SLOW, ClusterTest, fetch
 from s3 import endpoint_of, with_endpoint
 from slow_index import FOREVER_MS, SlowIndex
+from waiting import wait_for
 
 # The keys are long and random, so that they do not fit in the cache, and a block holds only a few.
 KEYS = [f"/bucket/{n:03}" + random.Random(n).randbytes(490).hex() for n in range(600)]
@@ -20,8 +21,7 @@ class SlowIndexTest(ClusterTest):
             try:
                 response = pool.submit(request, *arguments)
                 while not response.done():
-                    poll("a read hangs", 30 * SLOW, lambda: self.disk.waiting() or response.done(),
-                         every=0.002)
+                    wait_for("a read hangs", lambda: self.disk.waiting() or response.done(), every=0.002)
                     self.read_cached_key()
                     self.disk.release()
             finally:

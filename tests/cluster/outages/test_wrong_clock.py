@@ -7,13 +7,14 @@ import time
 
 import procedures
 from clocks import DAY, YEAR, Clock
-from harness import BIN, SLOW, fetch, poll
+from harness import BIN, fetch
 from lifecycles import LifecycleTest, days, noncurrent, rule
 from locks import MODE, UNTIL, LockTest, configuration
 from masters import MastersTest
 from prerequisites import seconds_of
 from s3 import text, texts, with_endpoint
 from timing import racing
+from waiting import wait_for
 
 ONE_YEAR = configuration("<Mode>COMPLIANCE</Mode><Years>1</Years>")
 EXPIRY = rule(days(30) + noncurrent(NoncurrentDays=1))
@@ -39,10 +40,10 @@ class OneMaster(LockTest, LifecycleTest):
         return " ".join(str(p) for p in self.cluster.admin("/admin/status")["problems"] if "clock" in str(p))
 
     def wait_warning(self, pattern):
-        poll("a warning like %r" % pattern, 20 * SLOW, lambda: re.search(pattern, self.warning()))
+        wait_for("a warning like %r" % pattern, lambda: re.search(pattern, self.warning()))
 
     def wait_trusted(self):
-        poll("the warning ends", 20 * SLOW, lambda: not self.warning())
+        wait_for("the warning ends", lambda: not self.warning())
 
     def apply_rules(self):
         """Returns after a pass that began later than this call."""
@@ -51,7 +52,7 @@ class OneMaster(LockTest, LifecycleTest):
         for _ in range(2):
             before = passes()
             self.set_rules(EXPIRY, rule(days(1000 + before), "other"))
-            poll("a pass", 20 * SLOW, lambda before=before: passes() > before)
+            wait_for("a pass", lambda before=before: passes() > before)
 
     def is_kept(self, version):
         self.apply_rules()
@@ -216,6 +217,6 @@ class Followers(MastersTest):
 
         def warns():
             return "already reached" in str(c.admin("/admin/status", follower)["problems"])
-        poll("the follower warns", 20 * SLOW, warns)
+        wait_for("the follower warns", warns)
         self.expect(fetch("POST", follower.url + "/admin/confirm-clock"), 204)
         self.assertFalse(warns())

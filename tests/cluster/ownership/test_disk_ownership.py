@@ -5,9 +5,9 @@ import shutil
 import unittest
 
 import minikeyvalue
-from harness import (SLOW, ClusterTest, Server, fetch, file_path, free_port, mkv_path, placement,
-                     poll, server_command)
+from harness import ClusterTest, Server, fetch, file_path, free_port, mkv_path, placement, server_command
 from timing import racing
+from waiting import wait_for
 
 FAST = ("--orphan-after", "1ms", "--grace", "100ms")
 
@@ -37,8 +37,7 @@ class OwnersTest(ClusterTest):
         cluster.start_master()
 
     def wait_ready(self, server):
-        poll("it can write", 30 * SLOW,
-             lambda: fetch("GET", server.url + "/admin/ready").status == 200)
+        wait_for("it can write", lambda: fetch("GET", server.url + "/admin/ready").status == 200)
 
     def says(self, server, *texts):
         """Waits until the master's reason for not using each volume contains the texts. Returns the
@@ -47,13 +46,13 @@ class OwnersTest(ClusterTest):
             volumes = json.loads(fetch("GET", server.url + "/admin/volumes").body)["volumes"]
             whys = [v["why"] for v in volumes]
             return whys if all(t in w for w in whys for t in texts) and whys else None
-        return poll("it says %r" % (texts,), 20 * SLOW, look)
+        return wait_for("it says %r" % (texts,), look)
 
     def scrub(self, server):
         """Runs a complete audit at full speed."""
         rounds = json.loads(fetch("GET", server.url + "/admin/status").body)["audit"]["rounds"]
         self.expect(fetch("POST", server.url + "/admin/scrub"), 204)
-        poll("an audit is over", 60 * SLOW, lambda: json.loads(
+        wait_for("an audit is over", lambda: json.loads(
             fetch("GET", server.url + "/admin/status").body)["audit"]["rounds"] > rounds)
 
     def fill(self, cluster, count=20, name="v"):
@@ -106,8 +105,8 @@ class OwnersTest(ClusterTest):
             end()
             old = self.master_beside(cluster, cluster.path("copy"), *FAST)
             self.says(old, "this index is older than", "verify --repair")
-            poll("it counts as restored", 20 * SLOW, lambda: json.loads(
-                fetch("GET", old.url + "/admin/status").body)["restored"])
+            wait_for("it counts as restored",
+                     lambda: json.loads(fetch("GET", old.url + "/admin/status").body)["restored"])
             self.expect(fetch("DELETE", old.url + "/before/1"), 503)
             old.stop()
             self.start_again(cluster)
@@ -131,7 +130,7 @@ class OwnersTest(ClusterTest):
         os.rename(cluster.path("copy"), cluster.path("index"))
         cluster.client.close()
         cluster.start_master(ready=False)
-        poll("it counts as restored", 20 * SLOW, lambda: cluster.admin("/admin/status")["restored"])
+        wait_for("it counts as restored", lambda: cluster.admin("/admin/status")["restored"])
         done = cluster.larder("verify", "--repair")
         self.assertEqual(done.returncode, 0, done.stderr)
         cluster.wait_master_ready()
@@ -177,8 +176,8 @@ class OwnersTest(ClusterTest):
         for volume in cluster.volumes:
             volume.kill()
             volume.start()
-        poll("all volumes are up", 20 * SLOW, lambda: all(
-            v["state"] == "up" for v in cluster.admin("/admin/volumes")["volumes"]))
+        wait_for("all volumes are up",
+                 lambda: all(v["state"] == "up" for v in cluster.admin("/admin/volumes")["volumes"]))
         cluster.wait_master_ready()
         values.update(self.fill(cluster, name="more"))
         self.check(cluster, values)
@@ -247,9 +246,9 @@ class OwnersTest(ClusterTest):
         for name in os.listxattr(source):
             os.setxattr(orphan, name, os.getxattr(source, name))
 
-        poll("the disk is claimed", 20 * SLOW, lambda: owner(volume, "sv00"))
+        wait_for("the disk is claimed", lambda: owner(volume, "sv00"))
         self.scrub(cluster.master)
-        poll("the orphan is gone", 20 * SLOW, lambda: not os.path.exists(orphan))
+        wait_for("the orphan is gone", lambda: not os.path.exists(orphan))
         self.assertEqual(cluster.get("/a/b").body, b"value")
 
     def test_taken_over_with_a_volume_away(self):
@@ -271,15 +270,15 @@ class OwnersTest(ClusterTest):
         for volume in cluster.volumes[:2]:
             volume.start()
         cluster.start_master(ready=False)
-        poll("two volumes are up", 20 * SLOW, lambda: [v["state"] for v in cluster.admin(
-            "/admin/volumes")["volumes"]].count("up") == 2)
+        wait_for("two volumes are up",
+                 lambda: [v["state"] for v in cluster.admin("/admin/volumes")["volumes"]].count("up") == 2)
 
         # The third volume is still accepted at the next start.
         cluster.master.stop()
         cluster.volumes[2].start()
         self.start_again(cluster)
-        poll("all volumes are up", 20 * SLOW, lambda: [v["state"] for v in cluster.admin(
-            "/admin/volumes")["volumes"]].count("up") == 3)
+        wait_for("all volumes are up",
+                 lambda: [v["state"] for v in cluster.admin("/admin/volumes")["volumes"]].count("up") == 3)
 
     def test_removed_volume_is_free(self):
         """A volume that was drained and removed can join another store, unlike a volume with objects."""
@@ -289,10 +288,9 @@ class OwnersTest(ClusterTest):
         # Removing the volume releases all of its disks.
         leaves = cluster.volumes[0]
         self.assertEqual(cluster.larder("drain", "--wait", leaves.address).returncode, 0)
-        poll("it can be removed", 30 * SLOW,
-             lambda: cluster.larder("remove-volume", leaves.address).returncode == 0)
+        wait_for("it can be removed", lambda: cluster.larder("remove-volume", leaves.address).returncode == 0)
         disks = cluster.admin("/admin/health", leaves)["subvolumes"]  # They are released one by one.
-        poll("it has no owner", 20 * SLOW, lambda: not any(owner(leaves, disk) for disk in disks))
+        wait_for("it has no owner", lambda: not any(owner(leaves, disk) for disk in disks))
 
         # Another store can then claim it.
         port = free_port()
@@ -325,7 +323,7 @@ class OwnersTest(ClusterTest):
             volume.start()
 
         # The master says where the disk belongs, and the scrub removes none of its files.
-        poll("it is said", 20 * SLOW, lambda: any(
+        wait_for("it is said", lambda: any(
             "its location is %s/%s: mount it there" % (first.address, disk) in v["why"]
             for v in cluster.admin("/admin/volumes")["volumes"]))
         self.scrub(cluster.master)

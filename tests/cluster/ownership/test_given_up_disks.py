@@ -4,10 +4,10 @@ import os
 import pathlib
 import shutil
 
-from harness import SLOW, poll
 from healing import HealingTest
 from masters import MastersTest
 from tool_cases import BackupTest
+from waiting import wait_for
 
 REFUSAL = "has files from before the store"
 
@@ -22,19 +22,19 @@ class GivenUpTest(HealingTest, BackupTest):
         self.values = self.fill(c, 4)
         self.files = c.files(lost)
         self.assertEqual(len(self.files), 4)
-        poll("the volumes have the member list", 20 * SLOW,
-             lambda: all(member_list(volume).exists() for volume in c.volumes))
+        wait_for("the volumes have the member list",
+                 lambda: all(member_list(volume).exists() for volume in c.volumes))
         lost.kill()
         c.volumes.remove(lost)
         self.run_tool(c, 0, "remove-volume", "--lost", lost.address)
         for key in "/heal/0", "/heal/1":
             self.soon(lambda key=key: c.delete(key), 204)
             del self.values[key]
-        poll("the deletions have left no trace", 30 * SLOW,
-             lambda: not c.record("/heal/0") and not c.record("/heal/1"))
+        wait_for("the deletions have left no trace",
+                 lambda: not c.record("/heal/0") and not c.record("/heal/1"))
         self.values["/heal/1"] = b"rewritten"
         self.soon(lambda: c.put("/heal/1", b"rewritten"), 201)
-        poll("the volumes know of the loss", 20 * SLOW, lambda: all(
+        wait_for("the volumes know of the loss", lambda: all(
             json.loads(member_list(volume).read_text()).get("given_up") for volume in c.volumes))
 
     def assert_stays_out(self, c, lost, *options):
@@ -61,7 +61,7 @@ class GivenUpTest(HealingTest, BackupTest):
 
         lost.stop()
         moved = c.new_volume(directory=lost.dir, options=["--master", c.master.address])
-        poll("its own log says why", 20 * SLOW, lambda: REFUSAL in moved.log_text())
+        wait_for("its own log says why", lambda: REFUSAL in moved.log_text())
         self.assert_stays_out(c, moved)
 
         c.client.close()
@@ -69,8 +69,7 @@ class GivenUpTest(HealingTest, BackupTest):
         c.master = c.new_master(volumes=[*members, moved.address])
         c.start_master(ready=False)
         self.wait_state(c, moved, "foreign")
-        poll("the member list names it", 20 * SLOW,
-             lambda: moved.address in member_list(c.volumes[0]).read_text())
+        wait_for("the member list names it", lambda: moved.address in member_list(c.volumes[0]).read_text())
         self.assertIn(REFUSAL, self.run_tool(c, 2, "verify", "--repair").stderr.decode())
         self.repair(c, "--adopt")
         self.assert_stays_out(c, moved)
@@ -105,7 +104,7 @@ class GivenUpTest(HealingTest, BackupTest):
         self.start_restored(c, path)
         c.volumes.append(lost)
         lost.start()
-        poll("it has registered", 20 * SLOW, lambda: lost.address in self.states(c))
+        wait_for("it has registered", lambda: lost.address in self.states(c))
         self.repair(c)
         self.assert_stays_out(c, lost)
 
@@ -117,7 +116,7 @@ class GivenUpTest(HealingTest, BackupTest):
         self.assertRegex(c.larder("recover", lost.dir + ".old").stdout.decode(), r"unknown +/heal/0")
 
         # The master may have counted during the repair, and counts again only after a pause.
-        poll("the status succeeds", 30 * SLOW, lambda: c.larder("status").returncode == 0, every=0.2)
+        wait_for("the status succeeds", lambda: c.larder("status").returncode == 0, every=0.2)
         self.wait_healed(c, self.values, 3)
 
 

@@ -4,9 +4,10 @@ import http.server
 import os
 import threading
 
-from harness import SLOW, poll
+from harness import SLOW
 from healing import HealingTest
 from tool_cases import BackupTest
+from waiting import wait_for
 
 
 class GivenUpSubvolume(HealingTest, BackupTest):
@@ -35,7 +36,7 @@ class GivenUpSubvolume(HealingTest, BackupTest):
                     if v["name"] == self.volume.address)
 
     def await_disk(self, state):
-        poll("the disk is " + state, 20 * SLOW, lambda: self.entry()["subvolumes"]["sv01"]["state"] == state)
+        wait_for("the disk is " + state, lambda: self.entry()["subvolumes"]["sv01"]["state"] == state)
 
     def unmount(self):
         os.rename(self.directory, self.cluster.path("old"))
@@ -50,7 +51,7 @@ class GivenUpSubvolume(HealingTest, BackupTest):
         self.assertIn("has given up the disk", self.run_tool(self.cluster, status, *args).stderr.decode())
 
     def assert_stays_out(self):
-        poll("the disk is refused", 20 * SLOW, lambda: "sv01 was given up" in self.entry()["why"])
+        wait_for("the disk is refused", lambda: "sv01 was given up" in self.entry()["why"])
         self.assert_refuses(2, "verify")
         self.assertEqual(self.disk_files(), self.files)
         self.assertNotEqual(self.cluster.get(self.deleted).status, 200)

@@ -4,7 +4,8 @@ import threading
 import time
 import unittest
 
-from harness import SLOW, ClusterTest, poll
+from harness import SLOW, ClusterTest
+from waiting import wait_for
 
 OWNER = "/.larder/owner"
 
@@ -62,9 +63,9 @@ class LateOwnerWrites(ClusterTest):
         c = self.claim_during_read()
         time.sleep(1.1)
         self.dav.proceed.set()
-        poll("the master notices the claim, or overwrites it", 30 * SLOW,
-             lambda: self.dav.files[OWNER] != self.claim
-             or c.admin("/admin/volumes")["volumes"][0]["state"] == "foreign")
+        wait_for("the master notices the claim, or overwrites it",
+                 lambda: self.dav.files[OWNER] != self.claim
+                 or c.admin("/admin/volumes")["volumes"][0]["state"] == "foreign")
         self.assertEqual(self.dav.files[OWNER], self.claim)
 
     def test_a_release(self):

@@ -3,9 +3,10 @@ import os
 import pathlib
 import shutil
 
-from harness import SLOW, file_path, poll
+from harness import file_path
 from healing import HealingTest
 from http11 import fetch
+from waiting import wait_for
 
 REFUSAL = "could bring back deleted or replaced objects"
 
@@ -20,7 +21,7 @@ class OldDisksTest(HealingTest):
     def delete(self, key):
         self.soon(lambda: self.cluster.delete(key), 204)
         del self.values[key]
-        poll("the deletion has left no trace", 30 * SLOW, lambda: not self.cluster.record(key))
+        wait_for("the deletion has left no trace", lambda: not self.cluster.record(key))
 
     def assert_refused(self, *options):
         done = self.run_tool(self.cluster, 1, "add-volume", *options, self.old.address)

@@ -4,9 +4,10 @@ import os
 import shutil
 import unittest
 
-from harness import SLOW, fetch, free_port, poll
+from harness import fetch, free_port
 from masters import MastersTest
 from tool_cases import BackupTest
+from waiting import wait_for
 
 LISTS = "/?list", "/b/?list&sizes", "/?unlinked"
 S3_LISTS = "/", "/b", "/b?list-type=2"
@@ -22,8 +23,8 @@ class IndexTest(BackupTest):
 
     def refusal(self, url, cause):
         """Waits until a GET is refused for this cause."""
-        poll("%s is refused" % url, 30 * SLOW, lambda: (
-            lambda answer: answer.status == 503 and cause in answer.body)(fetch("GET", url)))
+        wait_for("%s is refused" % url,
+                 lambda: (lambda answer: answer.status == 503 and cause in answer.body)(fetch("GET", url)))
 
     def assert_lists_refused(self, c, cause):
         for url in [c.url + path for path in LISTS] + [self.s3 + path for path in S3_LISTS]:
@@ -49,8 +50,8 @@ class ChangedObjectsTest(IndexTest):
         self.expect(c.put("/b/new", "new"), 201)
 
     def assert_only_current_objects(self, c):
-        poll("all volumes are up", 30 * SLOW,
-             lambda: all(v["state"] == "up" for v in c.admin("/admin/volumes")["volumes"]))
+        wait_for("all volumes are up",
+                 lambda: all(v["state"] == "up" for v in c.admin("/admin/volumes")["volumes"]))
         for url in c.url + "/b/%s", c.url + "/b/%s?relay", self.s3 + "/b/%s":
             self.assertEqual(self.patiently(lambda u=url: fetch("GET", u % "same"), 200).body, b"old")
             for name in "new", *CHANGED:
@@ -165,8 +166,7 @@ class ChangedObjectsTest(IndexTest):
         self.addCleanup(second.stop)
         try:
             second.start()
-            poll("the copy writes", 60 * SLOW,
-                 lambda: fetch("PUT", second.url + "/b/new", b"x").status == 201)
+            wait_for("the copy writes", lambda: fetch("PUT", second.url + "/b/new", b"x").status == 201)
         finally:
             first.resume()
 
@@ -191,8 +191,8 @@ class EmptyIndexTest(IndexTest):
             self.assertIn(b"another store", self.expect(answer, 503).body)
         self.expect(c.get("/b/new"), 200)
         old.stop()
-        poll("it is down", 30 * SLOW,
-             lambda: any(v["state"] == "down" for v in c.admin("/admin/volumes")["volumes"]))
+        wait_for("it is down",
+                 lambda: any(v["state"] == "down" for v in c.admin("/admin/volumes")["volumes"]))
         self.expect(c.get("/b/k"), 503)
         self.run_tool(c, 0, "remove-volume", "--lost", old.address)
         self.patiently(lambda: c.get("/b/k"), 404)
@@ -258,14 +258,14 @@ class SeededClusterTest(MastersTest):
         c.etcds[0].pause()  # The master checks the volumes before it can become the leader.
         try:
             master.start()
-            poll("all volumes were checked", 60 * SLOW,
-                 lambda: all(v["state"] != "unknown" for v in c.admin("/admin/volumes")["volumes"]))
+            wait_for("all volumes were checked",
+                     lambda: all(v["state"] != "unknown" for v in c.admin("/admin/volumes")["volumes"]))
         finally:
             c.etcds[0].resume()
 
         # The other volumes do reveal it. The master refuses reads, and does not claim that one volume.
-        poll("it counts as outdated", 30 * SLOW,
-             lambda: json.loads(fetch("GET", master.url + "/admin/status").body)["restored"])
+        wait_for("it counts as outdated",
+                 lambda: json.loads(fetch("GET", master.url + "/admin/status").body)["restored"])
         for path in "/after", "/?list":
             self.expect(fetch("GET", c.url + path), 503)
         master.stop()

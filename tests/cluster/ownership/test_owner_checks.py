@@ -5,8 +5,9 @@ import socket
 import time
 import unittest
 
-from harness import SLOW, ClusterTest, fetch, file_path, poll
+from harness import ClusterTest, fetch, file_path
 from timing import no_stalls
+from waiting import wait_for
 
 
 class OwnerChecks(ClusterTest):
@@ -39,13 +40,13 @@ class OwnerChecks(ClusterTest):
             disk(**{"Larder-Turn": epoch})
             volume.pause()
             return time.monotonic() - began < 0.3
-        poll("the volume pauses soon after a heartbeat", 30 * SLOW, pause_after_heartbeat)
+        wait_for("the volume pauses soon after a heartbeat", pause_after_heartbeat)
         time.sleep(1.1)
         with socket.create_connection(("127.0.0.1", volume.port)) as connection:
             connection.sendall(b"GET /admin/health?owners HTTP/1.0\r\n\r\n")
             volume.resume()
             self.assertIn(b'"heard":true', connection.makefile("rb").read())
-        poll("the silent owner becomes inactive", 30 * SLOW, lambda: not disk()["heard"])
+        wait_for("the silent owner becomes inactive", lambda: not disk()["heard"])
 
 
 if __name__ == "__main__":

@@ -6,10 +6,11 @@ import shutil
 import time
 import unittest
 
-from harness import SLOW, fetch, free_port, poll
+from harness import SLOW, fetch, free_port
 from shards import Shards, ShardsTest
 from timing import no_stalls, racing
 from tool_cases import BackupTest
+from waiting import wait_for
 
 REGISTRATION_WAIT = 1.5  # The seconds for which a master without volumes waits for them to register.
 READ_WAIT = 1.9  # A read waits at least this many seconds for the volumes to confirm the index.
@@ -28,7 +29,7 @@ class WrongIndexTest(BackupTest):
             status = c.larder("status").stdout
             self.assertRegex(status, b"^writes (and reads )?are refused")
             return status.startswith(b"writes and reads")
-        poll("the status says that reads are refused", 30 * SLOW, says_so)
+        wait_for("the status says that reads are refused", says_so)
 
     def start_empty(self, c, volumes):
         """Starts a master with an empty index, and checks its first response. Returns False if the volumes
@@ -40,8 +41,8 @@ class WrongIndexTest(BackupTest):
         response = fetch("GET", c.url + "/b/k")
 
         if response.status == 404 and not volumes and time.monotonic() - began > REGISTRATION_WAIT:
-            poll("the volumes have registered", 10 * SLOW,
-                 lambda: len(c.admin("/admin/volumes")["volumes"]) == len(c.volumes))
+            wait_for("the volumes have registered",
+                     lambda: len(c.admin("/admin/volumes")["volumes"]) == len(c.volumes), within=10 * SLOW)
             c.catch_up()
             return False
         self.expect(response, 503)
@@ -57,10 +58,12 @@ class WrongIndexTest(BackupTest):
             volume.stop()
             volume.argv += ["--master", c.master.address]
             volume.start()
-            poll("the volume has registered", 10 * SLOW,
-                 lambda v=volume: "result=registered" in pathlib.Path(c.path(v.name + ".log")).read_text())
+            wait_for("the volume has registered",
+                     lambda v=volume: "result=registered"
+                             in pathlib.Path(c.path(v.name + ".log")).read_text(),
+                     within=10 * SLOW)
         for volumes in [], c.names():
-            poll("the volumes register in time", 20 * SLOW, lambda v=volumes: self.start_empty(c, v))
+            wait_for("the volumes register in time", lambda v=volumes: self.start_empty(c, v))
             self.assert_reads_refused(c, "http://127.0.0.1:%d" % port)
 
     def test_empty_index_with_a_blank_volume(self):
@@ -71,8 +74,10 @@ class WrongIndexTest(BackupTest):
         used, blank = c.volumes[0], c.new_volume()
         c.master = c.new_master(volumes=[used.address, blank.address])
         c.start_master(ready=False)
-        poll("the blank volume is claimed", 10 * SLOW,
-             lambda: sorted(v["state"] for v in c.admin("/admin/volumes")["volumes"]) == ["foreign", "up"])
+        wait_for("the blank volume is claimed",
+                 lambda: sorted(v["state"]
+                         for v in c.admin("/admin/volumes")["volumes"]) == ["foreign", "up"],
+                 within=10 * SLOW)
 
         # Owning the blank volume does not make the master trust its empty index.
         self.assert_reads_refused(c, "http://127.0.0.1:%d" % port)
@@ -96,13 +101,13 @@ class WrongIndexTest(BackupTest):
         other.master = other.new_master(volumes=[used])
         other.start_master(ready=False)
         log = pathlib.Path(other.master.log)
-        poll("the volume is foreign", 10 * SLOW, lambda: "to=foreign" in log.read_text())
+        wait_for("the volume is foreign", lambda: "to=foreign" in log.read_text(), within=10 * SLOW)
 
         # The volume stays foreign throughout, even after its own master has stopped.
         owner.client.close()
         owner.master.stop()
-        poll("the claim is refused", 30 * SLOW,
-             lambda: "volume=%s disk= event=not-claimed" % used in log.read_text())
+        wait_for("the claim is refused",
+                 lambda: "volume=%s disk= event=not-claimed" % used in log.read_text())
         self.assertNotIn("from=foreign", log.read_text())
 
     def test_a_new_store_has_no_keys(self):
@@ -115,7 +120,7 @@ class WrongIndexTest(BackupTest):
             began = time.monotonic()
             response = c.get("/k")
             return None if response.status == 503 and time.monotonic() - began > READ_WAIT else response
-        self.expect(poll("the volume confirms the index", 30 * SLOW, read), 404)
+        self.expect(wait_for("the volume confirms the index", read), 404)
 
     def test_an_older_index_claims_no_minority(self):
         c = self.new_cluster(volumes=3, replicas=2)
@@ -140,8 +145,8 @@ class WrongIndexTest(BackupTest):
         os.rename(c.path("index"), c.path("newer"))
         os.rename(c.path("older"), c.path("index"))
         c.start_master(ready=False)
-        poll("the master waits for the others", 10 * SLOW,
-             lambda: "only 1 of 3" in json.dumps(c.admin("/admin/volumes")))
+        wait_for("the master waits for the others",
+                 lambda: "only 1 of 3" in json.dumps(c.admin("/admin/volumes")), within=10 * SLOW)
         for method, key, body in ("GET", "/after", None), ("PUT", "/new", b"x"), ("DELETE", "/before", None):
             self.assertRegex(self.expect(fetch(method, c.url + key, body), 503).body,
                              b"fewer than half of the volumes.*Start the other.*remove-volume --lost")
@@ -212,8 +217,8 @@ class RestoredIndexTest(BackupTest):
 
         # Once that volume is back, the repair finds every key.
         self.repair(c)
-        poll("both volumes are up", 20 * SLOW,
-             lambda: [v["state"] for v in c.admin("/admin/volumes")["volumes"]] == ["up", "up"])
+        wait_for("both volumes are up",
+                 lambda: [v["state"] for v in c.admin("/admin/volumes")["volumes"]] == ["up", "up"])
         for key in self.keys:
             self.assertEqual(self.expect(c.get(key), 200).body, key.encode())
         self.expect(c.get("/new"), 200)
@@ -226,10 +231,10 @@ class RestoredIndexTest(BackupTest):
         path, _ = self.backup(c)
 
         self.run_tool(c, 0, "drain", "--wait", leaves.address)
-        poll("it is removed", 30 * SLOW, lambda: c.larder("remove-volume", leaves.address).returncode == 0)
-        poll("the member list omits it", 10 * SLOW, lambda: (
+        wait_for("it is removed", lambda: c.larder("remove-volume", leaves.address).returncode == 0)
+        wait_for("the member list omits it", lambda: (
             lambda body: stays.address in body and leaves.address not in body)(
-                fetch("GET", stays.url + "/admin/members").body.decode()))
+                fetch("GET", stays.url + "/admin/members").body.decode()), within=10 * SLOW)
 
         # The repair learns that the volume was removed, and keeps a volume that was added after the restore.
         self.lose_index(c)

@@ -5,8 +5,9 @@ import shutil
 import time
 import unittest
 
-from harness import SLOW, ClusterTest, Server, fetch, free_port, poll, server_command
+from harness import SLOW, ClusterTest, Server, fetch, free_port, server_command
 from timing import racing
+from waiting import wait_for
 
 FAST = ("--orphan-after", "1ms", "--grace", "100ms")
 
@@ -45,7 +46,7 @@ class PlainOwnersTest(ClusterTest):
 
     def says(self, server, *texts):
         """Waits until the master reports all its volumes as foreign, with the texts in each reason."""
-        return poll("it says %r" % (texts,), 20 * SLOW, lambda: all(
+        return wait_for("it says %r" % (texts,), lambda: all(
             v["state"] == "foreign" and all(t in v["why"] for t in texts)
             for v in self.volumes(server)))
 
@@ -101,8 +102,8 @@ class PlainOwnersTest(ClusterTest):
             shutil.rmtree(c.path("old"), ignore_errors=True)
             shutil.copytree(c.path("copy"), c.path("old"))
             old = self.master_beside(c, c.path("old"))
-            poll("it says so", 20 * SLOW, lambda m=old: all(
-                "this index is older than" in v["why"] for v in self.volumes(m)))
+            wait_for("it says so",
+                     lambda m=old: all("this index is older than" in v["why"] for v in self.volumes(m)))
             self.expect(fetch("DELETE", old.url + "/before/1"), 503)
             old.stop()
             if not c.master.running():
@@ -119,8 +120,8 @@ class PlainOwnersTest(ClusterTest):
 
         def ready():
             return [fetch("GET", m.url + "/admin/ready").status == 200 for m in (c.master, second)]
-        poll("one has it", 20 * SLOW, lambda: any(ready()))
-        poll("the other has not", 20 * SLOW, lambda: sorted(
+        wait_for("one has it", lambda: any(ready()))
+        wait_for("the other has not", lambda: sorted(
             v["state"] for m in (c.master, second) for v in self.volumes(m)) == ["foreign", "up"])
 
     def test_restart(self):
@@ -149,15 +150,14 @@ class PlainOwnersTest(ClusterTest):
         # A renewal in progress would overwrite the other master's claim. Renewals are a second apart.
         def pause_between_renewals():
             c.master.resume()
-            poll("the master renews its claim", 20 * SLOW, is_just_renewed)
+            wait_for("the master renews its claim", is_just_renewed)
             c.master.pause()
             return is_just_renewed()
         try:
-            poll("the master pauses between two renewals", 30 * SLOW, pause_between_renewals)
+            wait_for("the master pauses between two renewals", pause_between_renewals)
             os.remove(owner_file(c.volumes[0]))
             second = self.master_beside(c, c.path("other"))
-            poll("the other has it", 20 * SLOW,
-                 lambda: fetch("GET", second.url + "/admin/ready").status == 200)
+            wait_for("the other has it", lambda: fetch("GET", second.url + "/admin/ready").status == 200)
         finally:
             c.master.resume()
         self.says(c.master, "belongs to store " + owner(c.volumes[0])[0])
@@ -176,7 +176,7 @@ class PlainOwnersTest(ClusterTest):
         c.start_master()
         self.check(c, self.fill(c, "v"))
 
-        poll("it is said", 10 * SLOW, lambda: "event=no-owner" in c.master.log_text())
+        wait_for("it is said", lambda: "event=no-owner" in c.master.log_text(), within=10 * SLOW)
         time.sleep(1)
         self.assertEqual(c.master.log_text().count("event=no-owner"), 1)
         self.assertEqual(self.volumes(c.master)[0]["state"], "up")
@@ -195,7 +195,7 @@ class PlainOwnersTest(ClusterTest):
         for old, new, kind in ((nginx, larder, "larder"), (larder, nginx, "plain")):
             old.stop()
             new.start()
-            poll("it is used", 20 * SLOW, lambda k=kind: [
+            wait_for("it is used", lambda k=kind: [
                 (v["state"], v["kind"], v["why"]) for v in self.volumes(c.master)] == [
                     ("up", k, "")])
             c.wait_master_ready()
@@ -210,9 +210,8 @@ class PlainOwnersTest(ClusterTest):
         c = self.nginx_cluster(volumes=2, replicas=1)
         leaves = c.volumes[0]
         self.assertEqual(c.larder("drain", "--wait", leaves.address).returncode, 0)
-        poll("it can be removed", 30 * SLOW,
-             lambda: c.larder("remove-volume", leaves.address).returncode == 0)
-        poll("it has no owner", 20 * SLOW, lambda: not owner(leaves))
+        wait_for("it can be removed", lambda: c.larder("remove-volume", leaves.address).returncode == 0)
+        wait_for("it has no owner", lambda: not owner(leaves))
 
     def test_garbage_stays_for_a_while(self):
         """The janitor waits for ten seconds after a claim, but a client's DELETE removes files at once."""
@@ -232,7 +231,7 @@ class PlainOwnersTest(ClusterTest):
             self.start_again(c)
         self.expect(c.delete("/v/1"), 204)
         self.assertEqual(c.places_with("/v/1"), [])
-        poll("the janitor has removed it", 40 * SLOW, lambda: not c.places_with("/v/0"))
+        wait_for("the janitor has removed it", lambda: not c.places_with("/v/0"))
         self.assertGreater(time.monotonic() - began, 10)
 
     def test_few_requests(self):

@@ -3,9 +3,10 @@ import os
 import shutil
 import unittest
 
-from harness import SLOW, fetch, file_path, poll
+from harness import fetch, file_path
 from timing import racing
 from tool_cases import OperatorTest
+from waiting import wait_for
 
 
 class WrongIndexTest(OperatorTest):
@@ -29,7 +30,7 @@ class WrongIndexTest(OperatorTest):
         os.rename(c.path("copy"), c.path("index"))
         c.client.close()
         c.start_master(ready=False)
-        poll("it counts as restored", 20 * SLOW, lambda: c.admin("/admin/status")["restored"])
+        wait_for("it counts as restored", lambda: c.admin("/admin/status")["restored"])
         return c
 
     def test_nobody_waits_for_a_master_that_does_nothing(self):
@@ -40,8 +41,7 @@ class WrongIndexTest(OperatorTest):
     def test_older_copy(self):
         c = self.with_older_copy()
         self.assertIn("newer index", self.advice(c))
-        poll("the volume is not said to be away", 20 * SLOW,
-             lambda: b"outdated copy" in c.get("/before").body)
+        wait_for("the volume is not said to be away", lambda: b"outdated copy" in c.get("/before").body)
 
     def test_writes_are_taken_when_that_is_said(self):
         c = self.with_older_copy()
@@ -58,7 +58,7 @@ class WrongIndexTest(OperatorTest):
             shutil.rmtree(c.path("index"))
             c.master = c.new_master(volumes=volumes)
             c.start_master(ready=False)
-            poll("it asks for the right index", 20 * SLOW, lambda: "is --db right?" in self.advice(c))
+            wait_for("it asks for the right index", lambda: "is --db right?" in self.advice(c))
         self.assertEqual(len(c.places_with("/k")), 1)
 
     def test_rebuild_with_many_tombstones(self):

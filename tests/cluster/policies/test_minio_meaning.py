@@ -6,7 +6,7 @@ import threading
 
 import mc_admin
 from access import Secret, file_with
-from harness import SLOW, build_release, fetch, free_port, from_release, poll
+from harness import build_release, fetch, free_port, from_release
 from imported_users import SECRET, policy, statement
 from importing import ImportTest, Relay
 from masters import MastersTest
@@ -15,6 +15,7 @@ from s3_stores import ANN, ROOT, Guarded, S3Masters, basic, credentials
 from sessions import Session
 from shards import ShardsTest
 from timing import racing
+from waiting import wait_for
 
 EARLIER = "bcd1197c"
 PUBLIC = {"x-amz-acl": "public-read"}
@@ -258,19 +259,19 @@ class MixedReleases(Accounts):
         advice = b"after " + self.RELEASE.encode()
         self.restart(other, from_release(build_release(self.COMMIT), current))
         old = endpoint_of(other, account=ROOT)
-        poll("the earlier release serves", 60 * SLOW, lambda: old.put(key, b"v").status == 200)
+        wait_for("the earlier release serves", lambda: old.put(key, b"v").status == 200)
         # The leader learns of the earlier release from its next announcement.
         number = iter(range(10000))
 
         def is_noticed():
             self.keep_from_leading(other)
             return advice in self.add_policy(f"unused{next(number)}", unsigned).body
-        poll("the earlier release is noticed", 60 * SLOW, is_noticed, every=0.2)
+        wait_for("the earlier release is noticed", is_noticed, every=0.2)
         self.assertIn(advice, self.expect(self.put_policy(), 501).body)
         self.ok(old.get(key))
         self.restart(other, current)
-        poll("the policy is accepted", 60 * SLOW, lambda: self.put_policy().status == 204)
-        poll("the upgraded master serves", 60 * SLOW, lambda: old.get(key).status == 200)
+        wait_for("the policy is accepted", lambda: self.put_policy().status == 204)
+        wait_for("the upgraded master serves", lambda: old.get(key).status == 200)
         self.ok(self.add_policy("unsigned", unsigned))
 
 
@@ -281,7 +282,7 @@ class Followers(MixedReleases, MastersTest):
         """A leader of the earlier release would refuse the policy itself, without the advice."""
         if self.cluster.leader_and_follower(ROOT)[0] is other:
             other.stop()
-            poll("the current release leads", 60 * SLOW, lambda: fetch(
+            wait_for("the current release leads", lambda: fetch(
                 "DELETE", self.master.url + "/k", None, basic(ROOT), follow=False).status == 404)
             other.start()
             self.cluster.wait_master_ready()
@@ -305,8 +306,7 @@ class Shards(MixedReleases, ShardsTest):
         late.argv = from_release(build_release(self.COMMIT), late.argv)
         with racing():
             late.start(wait=False)
-        poll("the earlier release cannot join", 60 * SLOW,
-             lambda: self.RELEASE + " cannot read" in late.log_text())
+        wait_for("the earlier release cannot join", lambda: self.RELEASE + " cannot read" in late.log_text())
 
 
 class ConditionalWrites:

@@ -5,13 +5,14 @@ import shutil
 
 from access import Secret
 from corruption import spoil
-from harness import SLOW, curl, free_port, poll
+from harness import SLOW, curl, free_port
 from masters import MastersTest
 from s3 import S3Test, endpoint_of, files_of, with_endpoint
-from s3_stores import ROOT, S3Masters, Guarded, credentials
+from s3_stores import ROOT, Guarded, S3Masters, credentials
 from shards import ShardsTest
 from timing import racing
 from tool_cases import BackupTest
+from waiting import wait_for
 
 ADMIN = ("-u", ":".join(ROOT))
 
@@ -92,7 +93,8 @@ class OneMaster(PolicyTest, BackupTest):
         self.restore(c, backup)
         c.master.argv += credentials(self)
         c.start_master(ready=False)
-        poll("a signed read", 10 * SLOW, lambda: endpoint_of(c.master, account=ROOT).get(key).status == 200)
+        wait_for("a signed read",
+                 lambda: endpoint_of(c.master, account=ROOT).get(key).status == 200, within=10 * SLOW)
         self.refused(self.s3.get(key), 403, "AccessDenied")
         self.expect(curl(c.master.url + key), 401)
 

@@ -3,11 +3,12 @@ import json
 import subprocess
 
 from access import Secret
-from harness import BIN, SLOW, curl, free_port, poll
+from harness import BIN, SLOW, curl, free_port
 from masters import MastersTest
 from s3 import S3Test, with_endpoint
 from s3_stores import ROOT, Guarded, S3Masters, credentials
 from shards import ShardsTest
+from waiting import wait_for
 
 PROXY, STRANGER = "127.0.0.2", "127.0.0.3"
 TRUST = ["--trusted-proxy", PROXY + ",10.0.0.0/8,fd00::/8,::ffff:172.16.0.0/108"]
@@ -48,8 +49,9 @@ class ProxyTest(S3Test):
                                 statuses[is_denied])
 
     def await_log(self, masters):
-        poll("the log names the client", 10 * SLOW,
-             lambda: any("peer=192.0.2.1 event=refused" in master.log_text() for master in masters))
+        wait_for("the log names the client",
+                 lambda: any("peer=192.0.2.1 event=refused" in master.log_text() for master in masters),
+                 within=10 * SLOW)
 
 
 class Followers(ProxyTest, MastersTest):

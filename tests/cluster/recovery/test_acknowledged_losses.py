@@ -18,6 +18,7 @@ from shards import ShardsTest
 from terminals import on_terminal
 from timing import real_timeouts
 from tool_cases import BackupTest, run
+from waiting import wait_for
 
 EARLIER = "bcd1197c"
 ONE_LOSS = "the loss of 1 object has been acknowledged"
@@ -45,7 +46,7 @@ class LossTest(BackupTest):
         c.larder("scrub", "--wait")
         run(self, c, 0, "repair", "--wait")
         self.assertEqual(run(self, c, 0, "lost"), "")
-        poll("the status has no loss", 30 * SLOW, lambda: not c.admin("/admin/status")["problems"])
+        wait_for("the status has no loss", lambda: not c.admin("/admin/status")["problems"])
 
     def acknowledge(self, c, *args):
         self.assertRegex(run(self, c, 0, "lost", "--acknowledge", *args), "^acknowledged /")
@@ -185,8 +186,7 @@ class Replicas(LossTest, LockTest):
         c.master.stop()
         c.master.argv = from_release(programs, c.master.argv)
         c.start_master()
-        poll("the master has counted its objects", 30 * SLOW,
-             lambda: c.admin("/admin/status")["census"]["whole"])
+        wait_for("the master has counted its objects", lambda: c.admin("/admin/status")["census"]["whole"])
         self.assertIn("no available replica", run(self, c, 1, "status"))
         self.assertIn("too old", run(self, c, 1, "lost", "--acknowledge", "/lost"))
 
@@ -236,7 +236,7 @@ class Remnants(LossTest, coding.CodedTest):
             flip_in_file(file.path, offset)
             fetch("GET", url_of(c, file.path), None,
                   {"Larder-Internal": "1", "Range": f"bytes={offset}-{offset}"})
-        poll("both are in the quarantine", 30 * SLOW, lambda: len(self.quarantined(c)) == 2)
+        wait_for("both are in the quarantine", lambda: len(self.quarantined(c)) == 2)
         c.start_master()
         return c
 

@@ -4,10 +4,10 @@ import os
 from coded_recovery import put_back, save
 from coding import files_of
 from corruption import strip
-from harness import SLOW, poll
 from locks import LATE, MODE, UNTIL
 from rebuilds import RebuildTest
 from s3 import texts
+from waiting import wait_for
 
 DESCRIBED = {"x-amz-meta-m": "kept", "x-amz-tagging": "t=kept"}
 NAMES = ("etag", "last-modified", "x-amz-meta-m", "x-amz-tagging-count", MODE, UNTIL)
@@ -85,7 +85,7 @@ class CopiedDisks(RebuildTest):
         put_back(original)
         self.run_tool(c, 0, "add-volume", c.new_volume().address)
         self.run_tool(c, 0, "drain", c.names()[0])
-        poll("the old replicas are gone", 30 * SLOW, lambda: not c.files(c.volumes[0]))
+        wait_for("the old replicas are gone", lambda: not c.files(c.volumes[0]))
         self.rebuild(c)
         self.assertEqual(self.tags(key), ["kept"])
 

@@ -1,7 +1,7 @@
 """The response to a copy has the time that listings show afterwards."""
 from clocks import Clock
-from harness import SLOW, poll
 from s3 import S3Test, text, with_endpoint
+from waiting import wait_for
 
 
 class CopyTimes(S3Test):
@@ -20,8 +20,8 @@ class CopyTimes(S3Test):
         self.cluster.wait_idle()
         self.cluster.volumes[0].pause()
         with self.s3.begin("PUT", self.copy, None, {"x-amz-copy-source": self.source}, **query) as connection:
-            poll("the copy has started", 20 * SLOW,
-                 lambda: self.cluster.admin("/admin/status")["queues"]["locked_keys"])
+            wait_for("the copy has started",
+                     lambda: self.cluster.admin("/admin/status")["queues"]["locked_keys"])
             self.clock.shift(5)
             self.cluster.volumes[0].resume()
             return text(self.ok(connection.answer("PUT")), "LastModified")

@@ -1,12 +1,13 @@
 """Whatever is acknowledged after a failed write still holds after a rebuild."""
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import SLOW, fetch, poll
+from harness import fetch
 from healing import wait_state
 from locks import EARLY, LATE, versioning
 from rebuilds import RebuildTest, tagging
 from s3 import delete_document, text, texts
 from timing import no_stalls, racing
+from waiting import wait_for
 
 
 class FailedWrites(RebuildTest):
@@ -20,8 +21,8 @@ class FailedWrites(RebuildTest):
                 volume.pause()
             responses = [pool.submit(request) for request in requests]
             try:
-                poll("the first volume has the files", 30 * SLOW,
-                     lambda: len(c.files(first)) == before + len(requests))
+                wait_for("the first volume has the files",
+                         lambda: len(c.files(first)) == before + len(requests))
             finally:
                 for volume in c.volumes:
                     volume.kill()
@@ -143,7 +144,7 @@ class FailedWrites(RebuildTest):
         with racing():  # The retries must not wait for the janitor.
             self.start_volumes(c, c.volumes[:1])
         for request, status in zip(requests, (404, 204), strict=True):
-            poll("a volume records the deletion", 30 * SLOW, lambda r=request, s=status: r().status == s)
+            wait_for("a volume records the deletion", lambda r=request, s=status: r().status == s)
 
         # A rebuild brings back neither the bucket nor the upload.
         self.rebuild(c)
@@ -175,8 +176,8 @@ class FailedWrites(RebuildTest):
         with racing():  # The retries must not wait for the janitor.
             self.start_volumes(c, c.volumes[:1])
         for request, status in requests:
-            poll("a volume records the deletion", 30 * SLOW, lambda r=request, s=status: r().status == s)
-        poll("a volume records the deletion", 30 * SLOW, batch)
+            wait_for("a volume records the deletion", lambda r=request, s=status: r().status == s)
+        wait_for("a volume records the deletion", batch)
         self.rebuild(c)
         for key in (*keys, self.object_key):
             self.patiently(lambda key=key: c.get(key), 404)

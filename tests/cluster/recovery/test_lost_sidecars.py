@@ -3,12 +3,13 @@ import glob
 import os
 
 from access import file_with
-from harness import SLOW, key_of_path, poll, start_together
+from harness import key_of_path, start_together
 from locks import versioning
 from rebuilds import RebuildTest, tagging
 from s3 import damage, endpoint_of, files_of, text
 from s3_stores import ROOT, credentials
 from sessions import policy, statement
+from waiting import wait_for
 
 SETTINGS, SIDECARS = "/admin/s3/c/", "/admin/s3/h"
 
@@ -33,15 +34,16 @@ class LostSidecars(RebuildTest):
             self.cluster.client.request("GET", volume.url + path[len(volume.dir):], follow=False)
 
     def wait_gone(self, paths):
-        poll("the files are in quarantine", 30 * SLOW, lambda: not any(map(os.path.exists, paths)))
+        wait_for("the files are in quarantine", lambda: not any(map(os.path.exists, paths)))
 
     def test_the_scrub_rewrites_them_from_the_index(self):
         contents = list(map(self.read, self.files))
         for path in self.files:
             damage(path)
         self.cluster.larder("scrub", "--wait")
-        poll("the files are intact", 30 * SLOW,
-             lambda: all(map(os.path.exists, self.files)) and list(map(self.read, self.files)) == contents)
+        wait_for("the files are intact",
+                 lambda: all(map(os.path.exists, self.files))
+                         and list(map(self.read, self.files)) == contents)
         self.verify(self.cluster)
         self.rebuild(self.cluster)
         self.assertEqual(text(self.read_back(self.other, versioning=""), "Status"), "Enabled")
@@ -135,8 +137,9 @@ class LostSidecars(RebuildTest):
 
         paths = tag(again) + tag(lost)
         self.quarantine(paths)
-        poll("the sidecars are rewritten", 30 * SLOW,
-             lambda: c.master.log_text().count("rewrite-from-index") >= 2 and all(map(os.path.exists, paths)))
+        wait_for("the sidecars are rewritten",
+                 lambda: c.master.log_text().count("rewrite-from-index") >= 2
+                         and all(map(os.path.exists, paths)))
         c.wait_idle()
         for key in (again, lost):
             self.expect(self.s3.delete(key), 204)

@@ -3,9 +3,10 @@ import os
 import shutil
 
 import procedures
-from harness import SLOW, file_path, poll
+from harness import file_path
 from healing import HealingTest
 from old_disks import RSYNC_STEPS
+from waiting import wait_for
 
 PAGE, HEADING = RSYNC_STEPS
 
@@ -41,7 +42,7 @@ class MissingFilesTest(HealingTest):
         self.run_tool(c, 0, "remove-volume", "--lost", "--yes", old.address)
         for key in "/heal/0", "/heal/1":
             self.soon(lambda key=key: c.delete(key), 204)
-            poll("the deletion has left no trace", 30 * SLOW, lambda key=key: not c.record(key))
+            wait_for("the deletion has left no trace", lambda key=key: not c.record(key))
             files.remove(file_path(key)[1:])
         del values["/heal/0"], values["/heal/2"]
         values["/heal/1"] = b"rewritten"
@@ -69,7 +70,7 @@ class MissingFilesTest(HealingTest):
 
         # The key is deleted and reused, and the new object is then lost with its volume.
         self.soon(lambda: c.delete("/key"), 204)
-        poll("the deletion has left no trace", 30 * SLOW, lambda: not c.record("/key"))
+        wait_for("the deletion has left no trace", lambda: not c.record("/key"))
         self.soon(lambda: c.put("/key", b"second"), 201)
         new = c.new_volume()
         self.run_tool(c, 0, "add-volume", new.address)

@@ -8,11 +8,12 @@ import time
 import unittest
 
 from block_devices import can_mount, works
-from harness import BIN, SLOW, poll
+from harness import BIN, SLOW
 from kinds import succeeded
 from offsite_drill import ODD_NAMES, Host, configure, needs_rclone, new_directory
 from s3 import texts
 from supervised import ServerTest
+from waiting import wait_for
 
 
 def files_below(directory):
@@ -330,12 +331,12 @@ class List(CopyTest):
                                stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         self.addCleanup(job.wait)
         self.addCleanup(job.terminate)
-        poll("the job has compared", 180 * SLOW, stamp.exists)
+        wait_for("the job has compared", stamp.exists, within=180 * SLOW)
 
         self.delete("b")
         self.put({"a": b"later"})
         file = self.target / "docs/a"
-        poll("the changes are copied", 180 * SLOW, lambda: works("grep", "later", file))
+        wait_for("the changes are copied", lambda: works("grep", "later", file), within=180 * SLOW)
         self.assertRegex(self.offsite("check"), "(?s)1 newer file.*1 file unchecked")
         self.assertEqual([(night / "docs/a").read_bytes() for night in self.nights()], [b"first"] * 2)
 

@@ -6,13 +6,14 @@ import shutil
 
 from coding import CodedTest, content, files_of
 from corruption import flip_in_file, url_of
-from harness import BIN, SLOW, build_release, fetch, file_path, from_release, md5, poll
+from harness import BIN, build_release, fetch, file_path, from_release, md5
 from healing import wait_state
 from locks import LATE, MODE, UNTIL
 from rebuilds import RebuildTest
 from s3 import MIB, texts
 from supervised import ServerTest
 from tool_cases import run
+from waiting import wait_for
 
 BLOCK = 32 * 1024
 
@@ -28,7 +29,7 @@ def quarantine(c, paths, offsets=None):
     for path, offset in zip(paths, offsets or [0] * len(paths), strict=True):
         flip_in_file(path, offset)
         fetch("GET", url_of(c, path), None, {"Larder-Internal": "1", "Range": f"bytes={offset}-{offset}"})
-    poll("the files are in quarantine", 30 * SLOW, lambda: not any(map(os.path.exists, paths)))
+    wait_for("the files are in quarantine", lambda: not any(map(os.path.exists, paths)))
 
 
 class OneDisk(RebuildTest):
@@ -44,7 +45,7 @@ class OneDisk(RebuildTest):
             quarantine(c, paths_of(c, self.object_key, "." + version))
         for name in "deleted", "again":
             self.patiently(lambda name=name: self.s3.delete("/plain/" + name), 204)
-        poll("the records are gone", 30 * SLOW, lambda: all(
+        wait_for("the records are gone", lambda: all(
             fetch("GET", f"{c.url}/plain/{name}?record").status == 404 for name in ("deleted", "again")))
         self.ok(self.s3.put("/plain/again", b"successor"))
 
@@ -138,7 +139,7 @@ class Salvage(RebuildTest, CodedTest):
         c.master.stop()
         quarantine(c, paths, [i * BLOCK for i in range(len(paths))])
         self.rebuild(c, 1)
-        poll("the object is repaired", 60 * SLOW, lambda: all(map(os.path.exists, paths)), every=0.2)
+        wait_for("the object is repaired", lambda: all(map(os.path.exists, paths)), every=0.2)
         self.assertEqual(md5(self.soon(lambda: c.get("/key"), 200).body), md5(value))
 
     def test_replicas(self):

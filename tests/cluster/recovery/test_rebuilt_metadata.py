@@ -8,13 +8,14 @@ import unittest
 
 from access import file_with
 from clocks import YEAR, Clock
-from harness import BIN, SLOW, build_release, fetch, file_path, from_release, poll, start_together
+from harness import BIN, build_release, fetch, file_path, from_release, start_together
 from layout import placement
 from locks import LATE, MODE, UNTIL, LockTest
 from no_attributes import deny_attributes
 from s3 import endpoint_of, files_of, texts, with_endpoint
 from sessions import policy, statement
 from tool_cases import BackupTest
+from waiting import wait_for
 
 LOCKED = {MODE: "COMPLIANCE", UNTIL: LATE, "Content-Type": "text/odd", "x-amz-meta-m": "kept"}
 NAMES = (*LOCKED, "Last-Modified")
@@ -193,7 +194,7 @@ class LostAttributes(MetadataTest):
         # The new replica has attributes, so a later rebuild believes it.
         self.run_tool(c, 0, "add-volume", "127.0.0.1:%d" % c.new_volume().port)
         self.run_tool(c, 0, "drain", c.names()[0])
-        poll("the old replicas are gone", 30 * SLOW, lambda: not c.files(c.volumes[0]))
+        wait_for("the old replicas are gone", lambda: not c.files(c.volumes[0]))
         self.rebuild(c)
         self.is_locked(version)
         self.ok(self.hold("OFF", versionId=version))
@@ -223,7 +224,7 @@ class Times(MetadataTest):
         target.start()
         self.run_tool(c, 0, "add-volume", c.names()[1])
         self.run_tool(c, 0, "drain", c.names()[0])
-        poll("the old replicas are gone", 30 * SLOW, lambda: not c.files(c.volumes[0]))
+        wait_for("the old replicas are gone", lambda: not c.files(c.volumes[0]))
         self.rebuild(c)
         self.assertEqual(self.times(c), expected)
 
@@ -254,7 +255,7 @@ class Times(MetadataTest):
                         "--subvolumes", "2", "--volumes", c.names()[0]],
                        env={**os.environ, **clock.environment()}, capture_output=True, check=True)
         c.start_master()
-        poll("a warning", 20 * SLOW, lambda: "confirm-clock" in str(c.admin("/admin/status")["problems"]))
+        wait_for("a warning", lambda: "confirm-clock" in str(c.admin("/admin/status")["problems"]))
 
 
 class CompleteEntries(MetadataTest):

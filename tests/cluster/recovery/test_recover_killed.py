@@ -7,8 +7,9 @@ import subprocess
 import unittest
 
 from coding import files_of
-from harness import BIN, SLOW, file_path, poll
+from harness import BIN, SLOW, file_path
 from old_disks import OldDiskTest
+from waiting import wait_for
 
 
 @unittest.skipUnless(shutil.which("strace"), "strace is not installed")
@@ -62,7 +63,7 @@ class Killed(OldDiskTest):
                     self.kill_after(self.start(self.only(key)), step)
                 else:
                     process = self.start(self.only(key), "linkat", "delay_exit=600s")
-                    poll("the file has its name", 60 * SLOW, lambda key=key: files_of(c, key))
+                    wait_for("the file has its name", lambda key=key: files_of(c, key))
                     self.kill(process)
             self.forget(key)
             self.assertEqual(files_of(c, key), [])
@@ -89,7 +90,7 @@ class Killed(OldDiskTest):
         c = self.lose("/key")
         process = self.start(self.only("/key"), "utimensat", "signal=STOP")
         trace = pathlib.Path(c.path("trace"))
-        poll("it has stopped", 60 * SLOW, lambda: trace.exists() and "stopped by" in trace.read_text())
+        wait_for("it has stopped", lambda: trace.exists() and "stopped by" in trace.read_text())
         self.forget("/key")
         os.killpg(process.pid, signal.SIGCONT)
         self.kill_after(process, "does not confirm")
@@ -98,7 +99,7 @@ class Killed(OldDiskTest):
     def test_the_file_appears_after_the_lock_has_ended(self):
         c = self.lose("/key")
         process = self.start(self.only("/key"), "linkat", "delay_enter=8s:when=1")
-        poll("the file is announced", 60 * SLOW, lambda: c.record("/key").get("garbage"))
+        wait_for("the file is announced", lambda: c.record("/key").get("garbage"))
         self.forget("/key")
         self.kill_after(process, "Waiting")
         self.assertEqual(files_of(c, "/key"), [])
@@ -108,8 +109,8 @@ class Killed(OldDiskTest):
         c = self.lose("/key")
         process = self.start(self.only("/key"), "linkat", "signal=STOP")
         trace = pathlib.Path(c.path("trace"))
-        poll("it has stopped", 60 * SLOW, lambda: trace.exists() and "stopped by" in trace.read_text())
+        wait_for("it has stopped", lambda: trace.exists() and "stopped by" in trace.read_text())
         c.master.kill()
         self.addCleanup(c.start_master)
         os.killpg(process.pid, signal.SIGCONT)
-        poll("the file is withdrawn", 60 * SLOW, lambda: not files_of(c, "/key"))
+        wait_for("the file is withdrawn", lambda: not files_of(c, "/key"))

@@ -11,7 +11,7 @@ from access import Secret, file_with
 from client_keys import keyed
 from coding import files_of
 from corruption import flip_in_file
-from harness import SLOW, fetch, file_path, poll
+from harness import fetch, file_path
 from late_md5 import WHOLE, LateTest
 from locks import HOLD, LATE, MODE, UNTIL, configuration, versioning
 from masters import MastersTest
@@ -19,6 +19,7 @@ from old_disks import OldDiskTest, snapshot
 from rebuilds import tagging
 from s3 import S3Test, endpoint_of, text, texts
 from shards import ShardsTest
+from waiting import wait_for
 
 PAGE = "tools/manual/larder-recovery.7.md"
 HEADERS = {"content-type": "text/plain", "x-amz-meta-colour": "blue", "x-amz-tagging": "t=first"}
@@ -63,8 +64,8 @@ class Objects(UnknownTest):
             listed += f"<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag></Part>"
         self.ok(self.s3.post(key, f"<CompleteMultipartUpload>{listed}</CompleteMultipartUpload>".encode(),
                              uploadId=upload))
-        poll("the upload's files are gone", 30 * SLOW, lambda: not any(
-            upload in name for name, _ in self.keys_in(self.cluster.volumes[0].dir)))
+        wait_for("the upload's files are gone",
+                 lambda: not any(upload in name for name, _ in self.keys_in(self.cluster.volumes[0].dir)))
 
     def test_objects_return_as_they_were(self):
         c = self.one_replica("--client-keys")
@@ -232,7 +233,7 @@ class Objects(UnknownTest):
         before, path = self.view(key), file_path(key)
         old = self.copy_of(c.volumes[0])
         self.upload(key)
-        poll("the first file is gone", 30 * SLOW, lambda: len(files_of(c, key)) == 1)
+        wait_for("the first file is gone", lambda: len(files_of(c, key)) == 1)
         c.catch_up()
         os.renames(old + path, c.volumes[0].dir + path)
 
@@ -437,7 +438,7 @@ class Quarantine(UnknownTest):
                 if is_chosen(key):
                     flip_in_file(str(path), 1)
                     fetch("GET", f"{volume.url}/{path.relative_to(volume.dir)}", follow=False)
-                    poll("the file is in quarantine", 30 * SLOW, lambda path=path: not path.exists())
+                    wait_for("the file is in quarantine", lambda path=path: not path.exists())
 
         quarantine(lambda key: key in self.values)
         self.forget("/deleted")

@@ -1,8 +1,8 @@
 """`larder verify` refuses options that it would ignore, and gives advice that works."""
 import shutil
 
-from harness import SLOW, poll
 from tool_cases import BackupTest
+from waiting import wait_for
 
 
 class Verify(BackupTest):
@@ -24,8 +24,8 @@ class Verify(BackupTest):
         c.volumes[0].start()
         self.restore(c, backup)
         c.start_master(ready=False)
-        poll("the master notices", 20 * SLOW, lambda: any(
-            volume["state"] == "foreign" for volume in c.admin("/admin/volumes")["volumes"]))
+        wait_for("the master notices",
+                 lambda: any(volume["state"] == "foreign" for volume in c.admin("/admin/volumes")["volumes"]))
 
         # The repair fails with a command to run, and succeeds after that command.
         advice = self.run_tool(c, 2, "verify", "--repair").stderr.decode()

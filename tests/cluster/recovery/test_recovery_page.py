@@ -4,10 +4,11 @@ import os
 import unittest
 
 import procedures
-from harness import key_of_path, poll
+from harness import key_of_path
 from masters import have_etcd
 from shards import Groups, ShardsTest
 from timing import racing
+from waiting import wait_for
 
 PAGE = "tools/manual/larder-recovery.7.md"
 SERVICES = "tools/manual/larder-services.7.md"
@@ -68,7 +69,7 @@ class RecoveryPageTest(ShardsTest):
             with racing():  # A restored shard leaves the status partial until a later step.
                 master.start()
             if "larder restore" in skip:
-                poll("the master is ready", 30, lambda: store.admin("/admin/status", master)["ready"])
+                wait_for("the master is ready", lambda: store.admin("/admin/status", master)["ready"])
                 store.wait_connected()
 
         follow(store, master, start, skip, shard)
@@ -78,7 +79,7 @@ class RecoveryPageTest(ShardsTest):
         verified = store.larder("verify")
         self.assertEqual(verified.returncode, 0, verified)
         self.assertTrue(verified.stdout.endswith(b"all is well\n"), verified)
-        poll("the status is good", 30, lambda: store.larder("status").returncode == 0, every=0.2)
+        wait_for("the status is good", lambda: store.larder("status").returncode == 0, every=0.2)
         found = collections.defaultdict(list)
         for volume in store.volumes:
             for path in store.files(volume):
@@ -109,10 +110,10 @@ class RecoveryPageTest(ShardsTest):
 
         def start():
             first.start()
-            poll("it is the leader", 30, lambda: store.report(first)["writes"])
+            wait_for("it is the leader", lambda: store.report(first)["writes"])
             second.start()
             if way == REBUILD:
-                poll("the master is ready", 30, lambda: store.admin("/admin/status", first)["ready"])
+                wait_for("the master is ready", lambda: store.admin("/admin/status", first)["ready"])
 
         for prefix, way in ("/restored", RESTORE), ("/rebuilt", REBUILD):
             for master in store.masters:

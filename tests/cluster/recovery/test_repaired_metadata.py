@@ -2,11 +2,11 @@
 import json
 import os
 
-from harness import SLOW, poll
 from healing import wait_state
 from locks import LATE, MODE, UNTIL, versioning
 from rebuilds import RebuildTest
 from s3 import files_of, text
+from waiting import wait_for
 
 LOCKED = {MODE: "COMPLIANCE", UNTIL: LATE}
 FIELDS = "user.larder.fields"
@@ -43,7 +43,7 @@ class RepairedMetadata(RebuildTest):
         # The drain writes the locks from the index, so a rebuild finds them.
         self.add_volume(c)
         self.run_tool(c, 0, "drain", c.names()[0])
-        poll("the old replicas are gone", 30 * SLOW, lambda: not c.files(c.volumes[0]))
+        wait_for("the old replicas are gone", lambda: not c.files(c.volumes[0]))
         self.rebuild(c)
         self.read_back(keys[0])
         self.assertEqual([self.lock_of(key) for key in keys], [("COMPLIANCE", LATE, None)] * 4)
@@ -63,14 +63,13 @@ class RepairedMetadata(RebuildTest):
         self.add_volume(c)
         lost.kill()
         self.run_tool(c, 0, "remove-volume", "--lost", "--yes", c.names()[0])
-        poll("the other volume has them", 30 * SLOW,
-             lambda: contents <= set(map(self.read, paths(c, c.volumes[1]))))
+        wait_for("the other volume has them", lambda: contents <= set(map(self.read, paths(c, c.volumes[1]))))
 
         self.ok(self.s3.put(other + "/k", b"value"))
         member_list = os.path.join(c.volumes[1].dir, ".larder/members")
-        poll("the other volume knows of the removal", 30 * SLOW,
-             lambda: os.path.exists(member_list)
-             and lost.address not in str(json.loads(self.read(member_list))["volumes"]))
+        wait_for("the other volume knows of the removal",
+                 lambda: os.path.exists(member_list)
+                 and lost.address not in str(json.loads(self.read(member_list))["volumes"]))
 
         # A rebuild from the other volume finds the settings.
         self.lose_index(c)

@@ -3,9 +3,9 @@ import os
 import shutil
 
 from clocks import Clock
-from harness import SLOW, poll
 from s3 import S3Test, files_of, with_endpoint
 from tool_cases import BackupTest
+from waiting import wait_for
 
 HIDDEN = ": a file that is not served may be newer"
 
@@ -92,7 +92,7 @@ class RestartedKeys(S3Test, BackupTest):
         backup, _ = self.backup(c)
 
         holder.start()
-        poll("the deletion has ended", 30 * SLOW, lambda: not c.record(key))
+        wait_for("the deletion has ended", lambda: not c.record(key))
         self.write(key, b"last")
 
         # The repair without the volume reports the key, and a later repair adopts the new object.

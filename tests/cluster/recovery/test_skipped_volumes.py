@@ -2,10 +2,10 @@
 import os
 import shutil
 
-from harness import SLOW, poll
 from healing import HealingTest
 from s3 import files_of
 from tool_cases import BackupTest
+from waiting import wait_for
 
 VERIFY = ("verify", "--settle", "1ms")
 OPTIONS = ["--overwrite", "--grace", "0s"]
@@ -106,7 +106,7 @@ class SkippedVolumes(HealingTest, BackupTest):
         # The status explains that the newer epoch is usual after a restore.
         c.master.stop()
         self.restore_index(c, backup)
-        why = poll("the disk is judged", 20 * SLOW, lambda: c.admin("/admin/volumes")["volumes"][0]["why"])
+        why = wait_for("the disk is judged", lambda: c.admin("/admin/volumes")["volumes"][0]["why"])
         self.assertIn("usual after a restore", why)
 
         # The repair says that the loss is older than the backup.

@@ -9,9 +9,10 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from corruption import flip_in_file, forget_checksums
-from harness import SLOW, Raw, fetch, poll
+from harness import SLOW, Raw, fetch
 from layout import file_path
 from s3 import MIB, S3Test, files_of
+from waiting import wait_for
 
 BLOCK = 32 * 1024
 PAGE = 63 * BLOCK  # bytes of an object that one page of its checksum file covers
@@ -101,7 +102,7 @@ class RangeTest(ChecksumTest):
         flip_in_file(self.path, 5 * MIB)
         self.expect_range(0, 100)
         self.expect(self.range_of(5 * MIB - 10, 5 * MIB + 10), 404, 302, 503)
-        poll("the replica is in the quarantine", 20 * SLOW, lambda: not os.path.exists(self.path))
+        wait_for("the replica is in the quarantine", lambda: not os.path.exists(self.path))
 
     def test_a_whole_read_stops_before_the_corrupt_block(self):
         c = self.one_replica()
@@ -113,8 +114,8 @@ class RangeTest(ChecksumTest):
     def test_a_corrupt_replica_breaks_off_only_one_download(self):
         """The scrub needs much longer to examine this object than the client needs to try again."""
         c = self.store(volumes=2)
-        poll("the volume knows its master", 20 * SLOW,
-             lambda: fetch("GET", c.volumes[0].url + file_path("/none"), follow=False).status == 302)
+        wait_for("the volume knows its master",
+                 lambda: fetch("GET", c.volumes[0].url + file_path("/none"), follow=False).status == 302)
         key, data = self.bucket + "/large", DATA * 6
         self.ok(self.s3.put(key, data))
         self.path = next(path for path in files_of(c, key) if path.startswith(c.volumes[0].dir + "/"))
@@ -145,8 +146,8 @@ class RangeTest(ChecksumTest):
             except FileNotFoundError:
                 return False
         self.assertLessEqual(len(self.received(c)), 5 * MIB)
-        poll("the volume reports it", 30 * SLOW, lambda: "event=reported" in c.master.log_text())
-        poll("the replica is repaired", 30 * SLOW, intact, every=0.2)
+        wait_for("the volume reports it", lambda: "event=reported" in c.master.log_text())
+        wait_for("the replica is repaired", intact, every=0.2)
 
     def test_an_older_corrupt_object_sends_nothing(self):
         c = self.one_replica()
@@ -159,7 +160,7 @@ class RangeTest(ChecksumTest):
 
 class FileTest(ChecksumTest):
     def expect_one_backfill(self, volume):
-        poll("the backfill is logged", 20 * SLOW, lambda: backfills(volume))
+        wait_for("the backfill is logged", lambda: backfills(volume))
         self.assertEqual(backfills(volume), 1)
 
     def test_concurrent_readers_verify_an_older_object_once(self):
@@ -205,11 +206,11 @@ class FileTest(ChecksumTest):
         c = self.one_replica()
         self.ok(self.s3.put(self.key, b"small"))
         self.put_in_parts(self.bucket + "/parts", [DATA[:5 * MIB], DATA[5 * MIB:]])
-        poll("only the joined object has checksums", 20 * SLOW, lambda: len(checksum_files(c)) == 1)
+        wait_for("only the joined object has checksums", lambda: len(checksum_files(c)) == 1)
         self.has(self.bucket + "/parts", DATA)
         self.assertEqual(backfills(c.volumes[0]), 0)
         self.expect(self.s3.delete(self.bucket + "/parts"), 204)
-        poll("no checksums are left", 20 * SLOW, lambda: not checksum_files(c))
+        wait_for("no checksums are left", lambda: not checksum_files(c))
 
     def test_a_huge_object_spills_its_checksums(self):
         """Above about 250 MiB, the checksums are written in several pieces."""

@@ -8,9 +8,10 @@ import unittest
 
 from coding import CodedTest, content, files_of
 from corruption import flip_in_file, start, url_of
-from harness import SLOW, fetch, poll
+from harness import fetch
 from healing import wait_state
 from s3 import MIB
+from waiting import wait_for
 
 KEYS = [f"/key{number}" for number in range(40)]
 
@@ -33,19 +34,19 @@ class FutileTest(CodedTest):
         for _ in range(3):
             before = c.admin("/admin/status")["repair"]["rounds"]
             self.expect(fetch("POST", c.url + "/admin/acknowledge-loss?key=/bell"), 409)
-            poll("a round has ended", 60 * SLOW,
-                 lambda before=before: c.admin("/admin/status")["repair"]["rounds"] > before)
+            wait_for("a round has ended",
+                     lambda before=before: c.admin("/admin/status")["repair"]["rounds"] > before)
 
     def assert_comes_to_rest(self, c, metric=b"operations_total", limit=25):
         def is_at_rest():
             before = total(c, metric)
             self.run_rounds(c)
             return total(c, metric) - before < limit
-        poll("the janitor is at rest", 30 * SLOW, is_at_rest)
+        wait_for("the janitor is at rest", is_at_rest)
 
     def await_queue(self, c, length):
-        poll(f"the queue has {length} keys", 60 * SLOW,
-             lambda: c.admin("/admin/status")["repair"]["queue"] == length)
+        wait_for(f"the queue has {length} keys",
+                 lambda: c.admin("/admin/status")["repair"]["queue"] == length)
 
 
 class OfflineVolume(FutileTest):
@@ -77,7 +78,7 @@ class OfflineVolume(FutileTest):
         for path in paths:
             os.unlink(path)
         c.larder("scrub", "--master-only")
-        poll("the replicas are back", 60 * SLOW, lambda: all(map(os.path.exists, paths)))
+        wait_for("the replicas are back", lambda: all(map(os.path.exists, paths)))
         self.assert_comes_to_rest(c)
 
         flip_in_file(paths[-1], 0)
@@ -86,7 +87,7 @@ class OfflineVolume(FutileTest):
         def is_repaired():
             with contextlib.suppress(FileNotFoundError):
                 return pathlib.Path(paths[-1]).read_bytes() == b"value"
-        poll("the report leads to a repair", 60 * SLOW, is_repaired)
+        wait_for("the report leads to a repair", is_repaired)
         c.volumes[2].start()
         self.await_queue(c, 0)
 
@@ -104,8 +105,7 @@ class CorruptObjects(FutileTest):
 
         # The repair of an earlier key causes reports too, and the master's log does not name the key.
         report = f'{os.path.basename(files[0].path)}" master={c.master.address} status=204'
-        poll("the volume server has reported the file", 60 * SLOW,
-             lambda: report in files[0].volume.log_text())
+        wait_for("the volume server has reported the file", lambda: report in files[0].volume.log_text())
         return value, files
 
     def test_the_first_repair_combines_the_replicas(self):
@@ -147,12 +147,12 @@ class CorruptObjects(FutileTest):
         c.request("REBALANCE", "/lost")
         self.assertEqual(c.larder("lost", "--acknowledge", "/lost").returncode, 0)
         self.assert_comes_to_rest(c, b"sent_bytes_total", MIB // 2)
-        poll("no conversion waits", 60 * SLOW, lambda: not c.admin("/admin/status")["erasure"].get("waiting"))
+        wait_for("no conversion waits", lambda: not c.admin("/admin/status")["erasure"].get("waiting"))
 
         pathlib.Path(files[1].path).write_bytes(value)
         done = c.larder("repair", "--wait")
         self.assertEqual(done.returncode, 0, done)
-        poll("the object is repaired", 60 * SLOW, lambda: len(files_of(c, "/lost")) >= 3)
+        wait_for("the object is repaired", lambda: len(files_of(c, "/lost")) >= 3)
         self.reads(c, "/lost", value)
 
     def test_skipping_lost_blocks_does_not_flood_the_log(self):

@@ -4,13 +4,14 @@ import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import SLOW, free_port, poll
+from harness import free_port
 from http11 import Raw
 from late_md5 import MD5, PARTS, WHOLE, LateTest
 from masters import MastersTest, have_etcd
 from s3 import PART, endpoint_of, etag, files_of, joined_etag, text, with_endpoint
 from shards import ShardsTest
 from timing import no_stalls, racing
+from waiting import wait_for
 from watching import Watch
 
 
@@ -65,7 +66,7 @@ class RequestTest(LateTest):
         # A watch reports the real MD5, and keeps the events in order.
         watch = Watch(c, key, since=since)
         self.addCleanup(watch.close)
-        poll("both events have arrived", 20 * SLOW, lambda: len(watch.events) == 2)
+        wait_for("both events have arrived", lambda: len(watch.events) == 2)
         self.assertEqual([(data["key"], '"%s"' % data["md5"]) for _, _, data in watch.events],
                          [(key, etag(WHOLE)), (key + "2", etag(b"later"))])
 
@@ -76,7 +77,7 @@ class RequestTest(LateTest):
         c = self.store(volumes=2)
         with Raw(c.master.port) as upload:
             upload.send(b"PUT /large HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2000000\r\n\r\nfirst")
-            poll("the upload has begun", 20 * SLOW, lambda: self.work(c, "/large"))
+            wait_for("the upload has begun", lambda: self.work(c, "/large"))
             waiting, wanted = self.pending(c, "waiting"), self.pending(c, "wanted")
             self.assertEqual(c.record(wanted)["md5"], MD5)
 
@@ -156,8 +157,8 @@ class FailureTest(LateTest):
         lost = self.pending(c, "lost")
         volume = c.volume_of(self.work(c, lost)["volumes"][0])
         volume.kill()
-        poll("the volume is removed", 20 * SLOW,
-             lambda: c.larder("remove-volume", "--lost", "--yes", volume.address).returncode == 0)
+        wait_for("the volume is removed",
+                 lambda: c.larder("remove-volume", "--lost", "--yes", volume.address).returncode == 0)
         unfinished.close()
         self.assert_finished(c, lost)
 
@@ -213,7 +214,7 @@ class FollowerTest(LateTest, MastersTest):
         follower.argv += ["--s3", str(free_port())]
         follower.start()
         leader.stop()  # The master with the S3 endpoint becomes the leader.
-        poll("it accepts writes", 30 * SLOW, lambda: endpoint_of(follower).put("/ready").status == 200)
+        wait_for("it accepts writes", lambda: endpoint_of(follower).put("/ready").status == 200)
         leader.start()
         c.wait_master_ready()
 

@@ -1,12 +1,13 @@
 """A pending MD5 is completed on every replica after a shard move, a change of leader or a drain."""
 import unittest
 
-from harness import SLOW, free_port, poll
+from harness import free_port
 from late_md5 import MD5, EventTest
 from masters import Masters, MastersTest, have_etcd
 from s3 import endpoint_of, with_endpoint
 from shards import ShardsTest, owner
 from timing import races, racing
+from waiting import wait_for
 
 
 class ShardMoveTest(EventTest, ShardsTest):
@@ -91,7 +92,7 @@ class DrainTest(EventTest):
         self.assert_pending_everywhere(c, key)
         self.tool(c, "drain", "--no-wait", volume.address)
         upload.close()
-        poll("the volume has no files", 20 * SLOW, lambda: not c.files(volume))
+        wait_for("the volume has no files", lambda: not c.files(volume))
         self.assert_intact(c, key)
         self.tool(c, "verify", "--deep")
 

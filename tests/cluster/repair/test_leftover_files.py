@@ -4,10 +4,10 @@ import os
 import shutil
 
 from clocks import YEAR, Clock
-from harness import SLOW, poll
 from rebuilds import RebuildTest
 from s3 import damage, files_of, with_endpoint
 from timing import no_stalls
+from waiting import wait_for
 
 
 class LeftoverFiles(RebuildTest):
@@ -42,20 +42,18 @@ class LeftoverFiles(RebuildTest):
         clock.shift(5 * YEAR)
         self.expect(c.put("/k", b"new"), 201)
         clock.shift(0)
-        poll("the old file is gone", 20 * SLOW, lambda: len(files_of(c, "/k")) == 1)
+        wait_for("the old file is gone", lambda: len(files_of(c, "/k")) == 1)
 
     @no_stalls
     def test_a_report_of_corruption_is_repeated_after_a_timeout(self):
         c = self.new_cluster(volumes=2, replicas=2)
         self.expect(c.put("/k", b"value"), 201)
         volume, path = c.volumes[0], files_of(c, "/k")[0]
-        poll("the volume knows where to report", 20 * SLOW,
-             lambda: c.admin("/admin/health", volume).get("master"))
+        wait_for("the volume knows where to report", lambda: c.admin("/admin/health", volume).get("master"))
         c.master.pause()
         damage(path)
         c.client.request("GET", volume.url + path[len(volume.dir):], follow=False)
-        poll("the report has timed out", 30 * SLOW, lambda: "trying again" in volume.log_text())
+        wait_for("the report has timed out", lambda: "trying again" in volume.log_text())
         c.master.kill()  # It would otherwise still find the first report in its socket.
         c.start_master()
-        poll("the replica is repaired", 60 * SLOW,
-             lambda: os.path.exists(path) and self.read(path) == b"value")
+        wait_for("the replica is repaired", lambda: os.path.exists(path) and self.read(path) == b"value")

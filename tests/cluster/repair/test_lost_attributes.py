@@ -9,9 +9,10 @@ from concurrent.futures import ThreadPoolExecutor
 import minikeyvalue
 from access import Secret
 from corruption import LARGE, SMALL, attributes, flip_in_file, forget_checksums, start, strip, url_of
-from harness import SLOW, Cluster, fetch, md5, mkv_path, placement, poll
+from harness import Cluster, fetch, md5, mkv_path, placement
 from s3 import MIB, S3Test, files_of, with_endpoint
 from shards import Shards
+from waiting import wait_for
 
 HEADERS = {"content-type": "text/x-kept", "x-amz-meta-colour": "red"}
 
@@ -40,7 +41,7 @@ class AttributesTest(S3Test):
         def repaired():
             paths = files_of(c, key)
             return len(paths) == c.replicas and all(holds(path, data) for path in paths)
-        poll("%s is repaired" % key, 60 * SLOW, repaired)
+        wait_for("%s is repaired" % key, repaired)
 
 
 class ReplicasTest(AttributesTest):
@@ -203,13 +204,13 @@ class OtherStoresTest(AttributesTest):
         flip_in_file(paths[b"/corrupt"][0], 5000)
         os.truncate(paths[b"/truncated"][0], 500)
         start(c)
-        poll("the master trusts its index", 30 * SLOW, lambda: c.get("/absent").status == 404)
+        wait_for("the master trusts its index", lambda: c.get("/absent").status == 404)
 
         # Readers get the right bytes, and the corrupt replicas are repaired.
         for key, (path, _) in paths.items():
             url = url_of(c, path).replace("+", "%2B")
             self.assertTrue(self.ok(fetch("GET", url, follow=True)).body == SMALL, key)
-            poll("the replica is intact", 60 * SLOW, lambda path=path: holds(path, SMALL))
+            wait_for("the replica is intact", lambda path=path: holds(path, SMALL))
 
         # A file gets attributes only if the index knows its MD5.
         self.assertEqual(attributes(paths[b"/a???"][0]), {"md5": md5(SMALL), "size": str(len(SMALL))})
@@ -229,5 +230,5 @@ class OtherStoresTest(AttributesTest):
             self.patiently(lambda: c.put(key, SMALL), 201)
             path, = files_of(c, key)
             strip(path)
-            poll("the attributes are back", 30 * SLOW,
-                 lambda: self.ok(fetch("GET", url_of(c, path))) and "md5" in attributes(path))
+            wait_for("the attributes are back",
+                     lambda: self.ok(fetch("GET", url_of(c, path))) and "md5" in attributes(path))

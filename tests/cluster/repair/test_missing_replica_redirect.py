@@ -2,8 +2,9 @@
 import os
 import unittest
 
-from harness import SLOW, ClusterTest, fetch, poll
+from harness import ClusterTest, fetch
 from masters import MastersTest
+from waiting import wait_for
 
 
 def lose(c, volume, key):
@@ -20,8 +21,8 @@ class HoleTest(ClusterTest):
         c = self.new_cluster(volumes=2)
         self.expect(c.put("/k", "value"), 201)
         for volume in c.volumes:
-            poll("%s knows its master" % volume.name, 20 * SLOW,
-                 lambda v=volume: c.admin("/admin/health", v).get("master") == c.url[7:])
+            wait_for("%s knows its master" % volume.name,
+                     lambda v=volume: c.admin("/admin/health", v).get("master") == c.url[7:])
         url, place = lose(c, c.volumes[0], "/k")
         answer = self.expect(fetch("GET", url, follow=False), 302)
         self.assertEqual(answer.headers["location"],
@@ -33,12 +34,12 @@ class HoleTest(ClusterTest):
         c = self.new_cluster(volumes=2)
         self.expect(c.put("/k", "value"), 201)
         volume = c.volumes[0]
-        poll("the volume knows its master", 20 * SLOW, lambda: c.admin("/admin/health", volume).get("master"))
+        wait_for("the volume knows its master", lambda: c.admin("/admin/health", volume).get("master"))
         (path,) = c.files(volume)
         disk = path.partition("/")[0]
         os.rename(os.path.join(volume.dir, disk), c.path("unmounted"))
-        poll("the volume misses the disk", 20 * SLOW,
-             lambda: c.admin("/admin/health", volume)["subvolumes"][disk]["state"] == "missing")
+        wait_for("the volume misses the disk",
+                 lambda: c.admin("/admin/health", volume)["subvolumes"][disk]["state"] == "missing")
         self.assertEqual(self.expect(fetch("GET", volume.url + "/" + path), 200).body, b"value")
 
 
@@ -61,7 +62,7 @@ class MasterTest(MastersTest):
             return location.startswith(other.url + "/k") and location
 
         # Follow this redirect, because the next may name the frozen master if a health check is late.
-        location = poll("readers are sent to the other", 20 * SLOW, redirect_to_other)
+        location = wait_for("readers are sent to the other", redirect_to_other)
         self.assertEqual(fetch("GET", location).body, b"value")
 
 

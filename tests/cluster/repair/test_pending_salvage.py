@@ -4,10 +4,11 @@ import pathlib
 import shutil
 
 from corruption import flip_in_file, start, url_of
-from harness import BIN, SLOW, build_release, fetch, from_release, md5, poll
+from harness import BIN, build_release, fetch, from_release, md5
 from late_md5 import MD5, PARTS, WHOLE, LateTest
 from placed_parts import ON_ANY_EXT4, is_on_ext4, uploads_on
 from s3 import MIB, files_of, with_endpoint
+from waiting import wait_for
 
 BLOCK = 32 * 1024
 
@@ -33,7 +34,7 @@ class PendingSalvage(LateTest):
     def quarantine(self, path, offset):
         flip_in_file(path, offset)
         fetch("GET", url_of(self.cluster, path), None, {"Larder-Internal": "1", "Range": f"bytes={offset}-"})
-        poll("the file is in the quarantine", 30 * SLOW, lambda: not pathlib.Path(path).exists())
+        wait_for("the file is in the quarantine", lambda: not pathlib.Path(path).exists())
 
     def stop_master(self):
         """Kills the master, because the end of the open upload would let it compute the MD5."""
@@ -104,7 +105,7 @@ class PendingSalvage(LateTest):
         for number, path in enumerate(self.begin(replicas=2, release=build_release("dd3da6e7"))):
             self.quarantine(path, (1 + 5 * number) * MIB)
         self.unfinished.close()
-        poll("the object is lost", 30 * SLOW, lambda: self.key.encode() in self.cluster.larder("lost").stdout)
+        wait_for("the object is lost", lambda: self.key.encode() in self.cluster.larder("lost").stdout)
 
         # The master and the volume servers have different releases for a while.
         for server in self.cluster.volumes[0], self.cluster.master, self.cluster.volumes[1]:
@@ -133,7 +134,7 @@ class PendingSalvage(LateTest):
         [path] = self.begin(replicas=1)
         self.quarantine(path, 6 * MIB)
         self.expect(self.s3.delete(self.key), 204)
-        poll("the key is forgotten", 30 * SLOW, lambda: not self.work(self.cluster, self.key))
+        wait_for("the key is forgotten", lambda: not self.work(self.cluster, self.key))
 
         self.pending(self.cluster, parts=[bytes(len(part)) for part in PARTS])
         pathlib.Path(path).unlink()

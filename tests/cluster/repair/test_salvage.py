@@ -8,8 +8,9 @@ import shutil
 
 from coding import CodedTest, content, files_of, labels_of, wait_labels
 from corruption import flip_in_file, start, url_of
-from harness import SLOW, fetch, md5, poll, seed
+from harness import fetch, md5, seed
 from s3 import MIB, with_endpoint
+from waiting import wait_for
 
 BLOCK = 32 * 1024
 WIDTH = MIB + 9 * BLOCK + 5  # The size of a fragment, which is large enough to have block checksums.
@@ -51,7 +52,7 @@ class SalvageTest(CodedTest):
                 flip_in_file(files[position].path, offset)
             fetch("GET", url_of(self.cluster, files[position].path), None,
                   {"Larder-Internal": "1", "Range": f"bytes={places[0]}-{places[0]}"})
-        poll("the files are in the quarantine", 30 * SLOW, lambda: len(self.quarantined()) == len(offsets))
+        wait_for("the files are in the quarantine", lambda: len(self.quarantined()) == len(offsets))
         self.urls = [url_of(self.cluster, file.path) for file in files]
 
     def contents(self):
@@ -83,7 +84,7 @@ class SalvageTest(CodedTest):
 
     def await_repair(self, labels):
         intact = list(map(md5, self.intact))
-        poll("the files are intact again", 60 * SLOW, lambda: self.contents() == intact, every=0.2)
+        wait_for("the files are intact again", lambda: self.contents() == intact, every=0.2)
         wait_labels(self.cluster, self.key, labels)
         self.cluster.settle()
         self.reads(self.cluster, self.key, self.value)
@@ -220,8 +221,9 @@ class Replicas(SalvageTest):
         full.argv += ["--reserve", "1000T"]
         full.start()
         c.start_master(ready=False)
-        poll("the repair is complete", 20 * SLOW,
-             lambda: len(files_of(c, self.key)) == 3 and full.address not in c.record(self.key)["volumes"])
+        wait_for("the repair is complete",
+                 lambda: len(files_of(c, self.key)) == 3
+                         and full.address not in c.record(self.key)["volumes"])
         self.assertEqual(self.contents(), [md5(self.value)] * 3)
 
     def test_a_volume_with_needed_blocks_is_not_given_up(self):
@@ -232,8 +234,8 @@ class Replicas(SalvageTest):
             volume.argv += ["--reserve", "1000T"]
             volume.start()
         c.start_master(ready=False)
-        poll("the master knows that the replicas are corrupt", 60 * SLOW,
-             lambda: c.admin("/admin/status")["repair"]["unrepairable"])
+        wait_for("the master knows that the replicas are corrupt",
+                 lambda: c.admin("/admin/status")["repair"]["unrepairable"])
         refusal = self.expect(fetch("POST", c.url + "/admin/remove-volume?lost", c.names()[0].encode()), 409)
         self.assertIn(b"last available replica of 1 key.", refusal.body)
         self.assertEqual(md5(self.ok(self.s3.get(self.key)).body), md5(self.value))
@@ -312,7 +314,7 @@ class Votes(SalvageTest):
         c = self.store_replicas(size=100)
         self.corrupt(dict.fromkeys(range(3), [5]))
         c.start_master()
-        poll("a vote has failed", 60 * SLOW, lambda: "expected MD5" in c.master.log_text())
+        wait_for("a vote has failed", lambda: "expected MD5" in c.master.log_text())
         self.expect(self.s3.get(self.key), 500, 503)
         self.assertEqual(files_of(c, self.key), [])
         self.expect(fetch("GET", f"{self.urls[0]}?salvage=100&md5={md5(self.value)}&unverified", None,

@@ -4,9 +4,10 @@ import subprocess
 import unittest
 
 import replicas
-from harness import SLOW, fetch, poll
+from harness import fetch
 from timing import racing
 from tool_cases import BackupTest
+from waiting import wait_for
 
 
 class StaleReplicaTest(BackupTest):
@@ -14,7 +15,7 @@ class StaleReplicaTest(BackupTest):
         def settled():
             states = [volume["state"] for volume in c.admin("/admin/volumes")["volumes"]]
             return states.count("down") == 3 - up and "unknown" not in states
-        poll("%d volumes are up" % up, 30 * SLOW, settled)
+        wait_for("%d volumes are up" % up, settled)
 
     def test_only_a_rolled_back_volume_is_up(self):
         c = self.new_cluster(volumes=3, subvolumes=1)
@@ -50,10 +51,9 @@ class StaleReplicaTest(BackupTest):
             return sweep["finished"] and not sweep["running"]
 
         check()
-        poll("the sweep has ended", 30 * SLOW, swept)
+        wait_for("the sweep has ended", swept)
         check()
-        poll("status counts the keys", 30 * SLOW,
-             lambda: b"no available replica" in c.larder("status").stdout)
+        wait_for("status counts the keys", lambda: b"no available replica" in c.larder("status").stdout)
         status = c.larder("status").stdout
         self.assertIn(b"Bring back the volumes", status)
         self.assertNotIn(b"delete", status)

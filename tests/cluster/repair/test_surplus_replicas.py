@@ -1,8 +1,9 @@
 """A volume that is offline while its keys are repaired leaves no surplus replica behind."""
 import unittest
 
-from harness import SLOW, ClusterTest, placement, poll
+from harness import ClusterTest, placement
 from healing import wait_state
+from waiting import wait_for
 
 
 class SurplusTest(ClusterTest):
@@ -36,7 +37,7 @@ class SurplusTest(ClusterTest):
         self.stop(c, second, fourth)
         self.start(c, first, third)
         self.start(c, fourth)
-        poll("the repair has ended", 30 * SLOW, lambda: len(c.record(key)["volumes"]) > 2, every=0.1)
+        wait_for("the repair has ended", lambda: len(c.record(key)["volumes"]) > 2, every=0.1)
         self.assertCountEqual(c.places_with(key), places)
 
         self.start(c, second)

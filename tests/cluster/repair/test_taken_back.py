@@ -3,8 +3,9 @@ import os
 import shutil
 import subprocess
 
-from harness import SLOW, Raw, poll
+from harness import SLOW, Raw
 from healing import HealingTest
+from waiting import wait_for
 
 
 class TakenBack(HealingTest):
@@ -43,7 +44,7 @@ class TakenBack(HealingTest):
             download.buffer = download.sock.recv(1)
             self.run_tool(c, 0, "add-volume", c.new_volume().address)
             self.run_tool(c, 0, "drain", "--no-wait", old.address)
-            poll("the object has moved", 60 * SLOW,
-                 lambda: old not in map(c.volume_of, c.record("/large")["volumes"]))
+            wait_for("the object has moved",
+                     lambda: old not in map(c.volume_of, c.record("/large")["volumes"]))
             old.kill()
             self.assertTrue(self.expect(download.answer(), 200).body == value)

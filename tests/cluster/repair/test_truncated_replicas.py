@@ -4,8 +4,9 @@ import os
 
 import minikeyvalue
 from corruption import LARGE, SMALL, attributes, start, strip, url_of
-from harness import SLOW, fetch, md5, mkv_path, placement, poll
+from harness import fetch, md5, mkv_path, placement
 from s3 import S3Test
+from waiting import wait_for
 
 KEY = b"/bucket/object"
 
@@ -33,7 +34,7 @@ class TruncatedTest(S3Test):
 
     def start(self, c):
         start(c)
-        poll("the master trusts its index", 30 * SLOW, lambda: c.get("/absent").status == 404)
+        wait_for("the master trusts its index", lambda: c.get("/absent").status == 404)
 
     def test_verify_and_stat_blame_no_replica_without_an_md5(self):
         c, _, _ = self.imported(SMALL, has_md5=False)
@@ -82,6 +83,6 @@ class TruncatedTest(S3Test):
         volume = c.volume_of(places[0])
         c.master.stop()
         self.assertEqual(fetch("POST", volume.url + "/admin/scrub").status // 100, 2)
-        poll("the round ends", 60 * SLOW, lambda: not c.admin("/admin/scrub", volume)["running"])
+        wait_for("the round ends", lambda: not c.admin("/admin/scrub", volume)["running"])
         report = c.admin("/admin/scrub", volume)
         self.assertEqual((report["values"], report.get("skipped")), (0, 1))

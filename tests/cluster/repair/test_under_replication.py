@@ -4,8 +4,9 @@ import os
 import unittest
 from unittest import mock
 
-from harness import SLOW, ClusterTest, poll
+from harness import ClusterTest
 from s3_stores import READER, ROOT, basic, credentials
+from waiting import wait_for
 
 
 class UnderReplication(ClusterTest):
@@ -18,7 +19,7 @@ class UnderReplication(ClusterTest):
         def counted():
             census = c.admin("/admin/status")["census"]
             return census["below"] == 1 and census["copies"][8:] == [1, 0]
-        poll("the key counts as under-replicated", 30 * SLOW, counted, every=0.1)
+        wait_for("the key counts as under-replicated", counted, every=0.1)
 
     def test_a_listing_without_the_admin_permission(self):
         c = self.new_cluster(volumes=1, master_options=credentials(self), start=False)

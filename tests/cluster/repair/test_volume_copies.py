@@ -8,10 +8,11 @@ import unittest
 
 from block_devices import can_mount
 from corruption import flip_in_file
-from harness import SLOW, Cluster, poll
+from harness import Cluster
 from replicas import metric
 from s3 import MIB, S3Test, etag, files_of, text, with_endpoint
 from s3_stores import ShardedS3Test
+from waiting import wait_for
 
 DATA = random.Random(3).randbytes(3 * MIB + 77)
 FALLBACK = "event=copy-through-master"
@@ -126,7 +127,7 @@ class LocalTest(CopyTest):
         self.addCleanup(self.end_repairs, c, source)
         self.despite_bad_replicas(c, lambda: self.ok(self.s3.copy(source, copy)))
         self.expect_replicas(c, copy)
-        poll("the source is repaired", 30 * SLOW, lambda: os.path.exists(missing))
+        wait_for("the source is repaired", lambda: os.path.exists(missing))
 
     def test_a_source_without_an_intact_replica_is_not_copied(self):
         c, source, copy = self.cluster, self.source(), self.bucket + "/copy"
@@ -194,7 +195,7 @@ class FallbackTest(CopyTest):
         c.start_master()
         self.enter(c.master)
         self.ok(self.s3.copy(self.source(), self.bucket + "/copy"))
-        poll("the fallback is logged", 30 * SLOW, lambda: FALLBACK in c.master.log_text())
+        wait_for("the fallback is logged", lambda: FALLBACK in c.master.log_text())
         c.wait_idle()
         self.expect_replicas(c, self.bucket + "/copy")
 

@@ -1,11 +1,12 @@
 """Clients may send their configured headers with every request, without gaining a right or losing a lock."""
 from access import file_with
 from client_keys import OTHER_KEY, blocking, keyed
-from harness import SLOW, Cluster, Raw, poll
+from harness import Cluster, Raw
 from locks import EARLY, HOLD, LATE, MODE, UNTIL, LockTest
 from s3 import delete_document, endpoint_of, text, texts, with_endpoint
 from s3_stores import ROOT
 from sessions import Session, policy, statement
+from waiting import wait_for
 
 ALGORITHM = "x-amz-server-side-encryption-customer-algorithm"
 
@@ -18,8 +19,8 @@ class ConfiguredHeaders(LockTest):
 
     def setUp(self):
         self.enter(self.cluster.master, account=ROOT)
-        poll("the store accepts keys", 30 * SLOW,
-             lambda: self.s3.put(self.object_key, b"old", keyed()).status == 200)
+        wait_for("the store accepts keys",
+                 lambda: self.s3.put(self.object_key, b"old", keyed()).status == 200)
 
     def send_unsigned(self, unsigned, method, body=None, signed=None, **query):
         head = self.s3.request_head(method, self.object_key, body, signed, **query)

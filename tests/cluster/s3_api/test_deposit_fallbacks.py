@@ -1,10 +1,11 @@
 """A follower forwards the body to the leader whenever a deposit might fail or break a promise."""
 import http11
 from depositing import BODY, SECRET, DepositTest, SecretMasters, temporary_files
-from harness import SLOW, poll, start_together
+from harness import start_together
 from s3_stores import S3Masters
 from shards import Joining
 from timing import no_stalls
+from waiting import wait_for
 
 
 
@@ -67,7 +68,7 @@ class Fallbacks(DepositTest):
 
         distant = c.volumes[2]
         distant.pause()
-        poll("the follower has given up on the zone", 30 * SLOW, lambda: any(
+        wait_for("the follower has given up on the zone", lambda: any(
             (volume["name"], volume["state"]) == (distant.address, "down")
             for volume in c.admin("/admin/volumes", self.follower)["volumes"]), every=0.1)
 

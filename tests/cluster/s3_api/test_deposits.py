@@ -5,16 +5,17 @@ import time
 import zlib
 
 from access import file_with
-from coding import needs_replicas
 from access_logs import await_line
+from coding import needs_replicas
 from depositing import BODY, SECRET, DepositTest, SecretMasters, count, temporary_files
-from harness import SLOW, Cluster, Raw, fetch, free_port, md5, poll, start_together
+from harness import Cluster, Raw, fetch, free_port, md5, start_together
 from locks import EARLY, HOLD, MODE, UNTIL
 from receivers import Receiver, document, rule, targets_file
 from s3 import MIB, PART, S3, b64, endpoint_of, etag, files_of, sha256, text, texts
 from s3_stores import FIELDS, READER, ROOT
 from sessions import Session, forge, policy, put_in_signed_chunks, statement
 from timing import no_stalls
+from waiting import wait_for
 
 CRC, SHA = "x-amz-checksum-crc32", "x-amz-checksum-sha256"
 WITH_LOCK = {"x-amz-bucket-object-lock-enabled": "true"}
@@ -70,7 +71,7 @@ class Uploads(DepositTest):
             return self.cluster.admin("/admin/totals?quotas",
                                       master)["quotas"].get(self.bucket[1:]) is not None
         self.ok(self.s3.put(self.bucket, b"<BucketQuota><Bytes>%d</Bytes></BucketQuota>" % size, quota=""))
-        poll("the leader knows the bucket's size", 30 * SLOW, lambda: is_counted(self.leader))
+        wait_for("the leader knows the bucket's size", lambda: is_counted(self.leader))
 
     def test_objects(self):
         for body in BODY, PART[:MIB - 10], PART:
@@ -217,8 +218,7 @@ class Uploads(DepositTest):
 
             # Neither does an abandoned upload.
             with self.held(self.object_key, body):
-                poll("the upload has begun", 30 * SLOW,
-                     lambda: len(temporary_files(self.cluster.volumes)) >= 3)
+                wait_for("the upload has begun", lambda: len(temporary_files(self.cluster.volumes)) >= 3)
             self.await_no_temporary_files()
 
             self.ok(self.s3.put(self.bucket + "/next", BODY))
@@ -234,7 +234,7 @@ class Uploads(DepositTest):
                        session.begin("PUT", "/locked/session", BODY),
                        S3(self.s3.port, ROOT, skew=seconds - 900).begin("PUT", "/locked/date", BODY),
                        self.s3.begin("PUT", "/locked/retention", BODY, lock)]
-        poll("all of them have expired", 2 * seconds + 10, lambda: time.time() > end + 2)
+        wait_for("all of them have expired", lambda: time.time() > end + 2, within=2 * seconds + 10)
         self.refused(session.put("/locked/session", BODY), 400, "ExpiredToken")
         return [self.enterContext(connection).send(BODY).answer().status for connection in connections]
 
@@ -289,7 +289,7 @@ class Versions(DepositTest):
         master = Cluster.new_master(c, [*SECRET.options, "--s3", str(free_port())])
         c.masters.append(master)
         master.start()
-        poll("it is ready", 30 * SLOW, lambda: fetch("GET", master.url + "/admin/ready").status == 200)
+        wait_for("it is ready", lambda: fetch("GET", master.url + "/admin/ready").status == 200)
         self.s3 = endpoint_of(master)
 
     def test_events_locks_and_a_rebuild(self):

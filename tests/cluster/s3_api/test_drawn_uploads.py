@@ -7,9 +7,10 @@ import os
 import random
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import SLOW, poll, seed
+from harness import seed
 from placed_parts import MIB, ON_ANY_EXT4, SIZE, content, is_on_ext4, uploads_on
 from s3 import S3Test, etag, parts_document, texts
+from waiting import wait_for
 
 ODDITIES = "gap", "unequal", "twice", "subset", "late", "broken off", "abort", "none"
 
@@ -78,7 +79,7 @@ class DrawnUploads(S3Test):
             expected = self.run_upload(key, rng, oddities)
 
             self.wait_no_uploads(cluster)
-            poll("the shared file is gone", 20 * SLOW, lambda: not uploads_on(cluster.volumes[0]))
+            wait_for("the shared file is gone", lambda: not uploads_on(cluster.volumes[0]))
             if expected is None:
                 self.expect(self.s3.get(key), 404)
             else:

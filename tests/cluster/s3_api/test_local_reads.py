@@ -9,6 +9,7 @@ from s3 import MIB, PART, S3Test, with_endpoint
 from s3_stores import S3Masters
 from stalling_relay import StallingRelay
 from timing import no_stalls, real_timeouts
+from waiting import wait_for
 
 BODY = PART[:20000]  # It is too large for a batch, so its replica would otherwise be chosen at random.
 READS = 20
@@ -58,7 +59,7 @@ class LocalReads(S3Test, MastersTest):
 
     def prefers(self, volume):
         """This may take several rounds, because a late health check suspends the preference."""
-        poll(f"all reads go to {volume.name}", 30 * SLOW, lambda: self.reads_only_from(volume), every=0.2)
+        wait_for(f"all reads go to {volume.name}", lambda: self.reads_only_from(volume), every=0.2)
 
     def test_a_follower(self):
         self.start(self.new_masters(masters=2, start=False))
@@ -139,7 +140,7 @@ class LocalReads(S3Test, MastersTest):
                 return True
             download.close()
             return False
-        poll("a download waits for the first volume", 30 * SLOW, stalls_at_the_relay)
+        wait_for("a download waits for the first volume", stalls_at_the_relay)
 
         before = reads_at([self.local])
         for _ in range(READS):

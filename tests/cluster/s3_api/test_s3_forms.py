@@ -7,10 +7,11 @@ import unittest
 from xml.etree import ElementTree
 
 from access import basic, file_with
-from harness import SLOW, Cluster, free_port, md5, poll
+from harness import Cluster, free_port, md5
 from masters import have_etcd
 from s3 import MIB, PART, V4, S3Test, b64, endpoint_of, etag, text, with_endpoint
 from shards import Groups, ShardsTest, owner
+from waiting import wait_for
 
 ROOT, READER = ("root", "the-secret-of-root"), ("reader", "the-secret-of-reader")
 FORM = {"Content-Type": "multipart/form-data; boundary=BOUNDARY"}
@@ -236,11 +237,11 @@ class Forwarded(FormTest, ShardsTest):
         follower.stop()
         follower.argv += ["--s3", str(free_port())]
         follower.start()
-        poll("it serves", 30 * SLOW, lambda: endpoint_of(follower).put("/ready").status == 200)
+        wait_for("it serves", lambda: endpoint_of(follower).put("/ready").status == 200)
 
         # Until its first heartbeat, it may forward to a follower of shard 1. When it then learns who leads
         # that shard, it fails the requests in progress with 503, as after a change of leader.
-        poll("it knows the leader of shard 1", 30 * SLOW, lambda: store.at(
+        wait_for("it knows the leader of shard 1", lambda: store.at(
             follower, "GET", store.key_of(leader), follow=False).headers.get("location", "").startswith(
                 leader.url + "/"))
 

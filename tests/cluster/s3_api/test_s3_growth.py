@@ -3,9 +3,9 @@ import os
 import statistics
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import SLOW, poll
 from s3 import S3Test, text, texts
 from timing import has_speed_limit, speed_limit
+from waiting import wait_for
 
 
 def cpu_seconds(server):
@@ -65,7 +65,7 @@ class GrowthTest(S3Test):
         part = "/admin/s3/p%s\1%s/00001" % (key, upload)
         self.assertTrue(c.places_with(part))
         self.ok(self.s3.complete(key, upload, [b"v"]))
-        poll("the part is removed", 20 * SLOW, lambda: not c.places_with(part))
+        wait_for("the part is removed", lambda: not c.places_with(part))
         return cpu_seconds(c.master) - before
 
     @has_speed_limit

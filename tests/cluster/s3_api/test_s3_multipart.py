@@ -4,9 +4,9 @@ import shutil
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import SLOW, poll
 from s3 import PART, S3Test, damage, etag, files_of, joined_etag, parts_document, text, texts
 from timing import racing
+from waiting import wait_for
 
 PARTS = [PART, b"the end"]
 WHOLE = b"".join(PARTS)
@@ -124,7 +124,7 @@ class FailureTest(S3Test):
         upload = self.upload(key, PARTS, FIELDS)
         self.held(key, PART[::-1], uploadId=upload, partNumber=1)
         with self.s3.begin("POST", key, body, uploadId=upload).send(body):
-            poll("the join has begun", 20 * SLOW, lambda: c.record(key), every=0.002)
+            wait_for("the join has begun", lambda: c.record(key), every=0.002)
             c.master.kill()
         with racing():  # The retry must not wait for the janitor.
             c.start_master()
@@ -151,8 +151,7 @@ class FailureTest(S3Test):
             upload = self.upload(key, PARTS)
             for path in self.part_files(c, key, upload, 2)[:damaged]:
                 damage(path)
-            poll("it is completed", 20 * SLOW,
-                 lambda u=upload: self.s3.complete(key, u, PARTS).status == 200)
+            wait_for("it is completed", lambda u=upload: self.s3.complete(key, u, PARTS).status == 200)
             self.has(key, WHOLE)
 
         # If all replicas of a part are corrupt, the completion fails and the old object remains.

@@ -1,7 +1,8 @@
 """Health probes on the S3 port, and the objects whose paths look like probes."""
 from access import file_with
-from harness import SLOW, fetch, poll
+from harness import fetch
 from s3 import S3Test, endpoint_of
+from waiting import wait_for
 
 LIVE = ["/admin/health", "/minio/health/live"]
 READY = ["/admin/ready", "/minio/health/ready", "/minio/health/cluster", "/minio/health/cluster/read"]
@@ -17,7 +18,7 @@ class ProbeTest(S3Test):
 
     def stop_volume(self, c):
         c.volumes[0].kill()
-        poll("the store is not ready", 30 * SLOW, lambda: fetch("GET", c.url + "/admin/ready").status == 503)
+        wait_for("the store is not ready", lambda: fetch("GET", c.url + "/admin/ready").status == 503)
 
     def test_store_with_credentials(self):
         c = self.store("--credentials", file_with("root pw admin"), account=("root", "pw"), volumes=1)
@@ -38,7 +39,7 @@ class ProbeTest(S3Test):
         self.refused(anyone.put(LIVE[1], b"other"), 403, "AccessDenied")
         self.refused(anyone.get(READY[2], maintenance="true"), 403, "AccessDenied")
         self.refused(anyone.get("/admin/status"), 403, "AccessDenied")
-        poll("the last refusal is logged", 30 * SLOW, lambda: "path=/admin/status" in c.master.log_text())
+        wait_for("the last refusal is logged", lambda: "path=/admin/status" in c.master.log_text())
         self.assertEqual(c.master.log_text().count("event=refused"), 3)
 
     def test_a_full_store_can_still_be_read(self):
@@ -47,7 +48,7 @@ class ProbeTest(S3Test):
         volume.stop()
         volume.argv += ["--reserve", "1000T"]
         volume.start()
-        poll("the store is full", 30 * SLOW, lambda: self.s3.get(READY[3]).status == 200)
+        wait_for("the store is full", lambda: self.s3.get(READY[3]).status == 200)
         self.check_probes(self.s3, READY[:3], 503)
 
     def test_objects_of_an_open_store_come_first(self):

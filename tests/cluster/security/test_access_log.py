@@ -13,13 +13,14 @@ from access import Secret
 from access_logs import await_line, lines
 from console import Console
 from console_user import User
-from harness import BIN, SLOW, fetch, free_port, poll
+from harness import BIN, SLOW, fetch, free_port
 from lifecycles import PAST, SHORT_DAY, LifecycleTest, abort, noncurrent, rule
 from replicas import metric
 from s3 import delete_document, endpoint_of, with_endpoint
 from s3_stores import READER, ROOT, Guarded, basic, credentials
 from shards import ShardsTest
 from timing import no_stalls
+from waiting import wait_for
 
 PAGE = pathlib.Path(__file__).parents[3] / "tools/manual/larder-access-log.7.md"
 DROPPED = "larder_access_log_changes_dropped_total"
@@ -215,7 +216,7 @@ class AccessLog(LifecycleTest, ShardsTest):
         changes.unlink()
         changes.mkdir()
         self.ok(self.s3.put(self.bucket + "/lost", b""))
-        poll("the line is counted", 20 * SLOW, lambda: metric(c.master, DROPPED) == 1)
+        wait_for("the line is counted", lambda: metric(c.master, DROPPED) == 1)
         self.wait_log(c.master, "event=dropping-lines")
         changes.rmdir()
         self.ok(self.s3.put(self.bucket + "/found", b""))

@@ -2,12 +2,13 @@
 import json
 
 from access import Secret, file_with
-from harness import SLOW, curl, free_port, poll
+from harness import curl, free_port
 from masters import MastersTest
 from mc_admin import PATH, call, decrypt, encrypt
 from s3 import S3, S3Test
 from s3_stores import ANN, ROOT, Guarded, S3Masters
 from shards import ShardsTest
+from waiting import wait_for
 
 ADMIN = "operator", "the-secret-of-operator"
 PYTHON = {"User-Agent": "MinIO (Linux; x86_64) minio-py/7.2.20"}
@@ -26,11 +27,11 @@ class ClientsTest(S3Test):
         for agent in (PYTHON, {}):
             policies = self.ok(self.s3.get(PATH + "list-canned-policies", agent))
             self.assertIn("readonly", json.loads(policies.body))
-        poll("the store is ready", 20 * SLOW, lambda: call(self.s3, "GET", "info").status == 200)
+        wait_for("the store is ready", lambda: call(self.s3, "GET", "info").status == 200)
 
         self.ok(self.s3.put("/minio"))
-        self.refused(poll("the master knows the bucket", 20 * SLOW,
-                          lambda: (response := self.s3.get(PATH + "info")).status != 503 and response),
+        self.refused(wait_for("the master knows the bucket",
+                              lambda: (response := self.s3.get(PATH + "info")).status != 503 and response),
                      404, "NoSuchKey")
         for name in ("info", "add-service-account", "list-canned-policies"):
             self.ok(self.s3.put(PATH + name, b"an object"))
@@ -113,7 +114,7 @@ class OpenStore(ClientsTest):
         c = self.store(volumes=1)
         self.ok(call(self.s3, "GET", "info"))
         c.volumes[0].kill()
-        poll("info fails", 30 * SLOW, lambda: call(self.s3, "GET", "info").status == 503)
+        wait_for("info fails", lambda: call(self.s3, "GET", "info").status == 503)
 
 
 class SeveralMasters(ClientsTest, MastersTest):

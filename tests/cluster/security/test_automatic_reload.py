@@ -8,7 +8,8 @@ from pathlib import Path
 
 from access import basic, file_with
 from certificates import Authority, openssl
-from harness import SLOW, ClusterTest, fetch, poll
+from harness import SLOW, ClusterTest, fetch
+from waiting import wait_for
 
 EXPIRY = "certificate_expiry_timestamp_seconds"
 QUIET = 2  # A server notices a change and finds the file quiet within this many seconds.
@@ -26,7 +27,8 @@ def expiry_of(path):
 
 class AutomaticReloadTest(ClusterTest):
     def wait_metric(self, servers, name, value):
-        poll("%s is %d" % (name, value), 10 * SLOW, lambda: all(metric(s, name) == value for s in servers))
+        wait_for("%s is %d" % (name, value),
+                 lambda: all(metric(s, name) == value for s in servers), within=10 * SLOW)
 
     def test_credentials(self):
         path = Path(file_with("root pw admin\n"))
@@ -41,15 +43,15 @@ class AutomaticReloadTest(ClusterTest):
             self.wait_metric([c.master], "credentials_reload_failed", 1)
             self.assertEqual(status("app", "/private"), 403)
             file.write(" /app/")
-        poll("the account may read only its prefix", 10 * SLOW,
-             lambda: (status("app", "/app/a"), status("app", "/private")) == (404, 403))
+        wait_for("the account may read only its prefix",
+                 lambda: (status("app", "/app/a"), status("app", "/private")) == (404, 403), within=10 * SLOW)
 
         self.wait_metric([c.master], "credentials_reload_failed", 0)
 
         path.unlink()
         self.wait_metric([c.master], "credentials_reload_failed", 1)
         self.assertIn(b"credentials file could not be reloaded", fetch("GET", c.url + "/admin/ready").body)
-        poll("the failure is logged", 10 * SLOW, lambda: "No such file" in c.master.log_text())
+        wait_for("the failure is logged", lambda: "No such file" in c.master.log_text(), within=10 * SLOW)
         time.sleep(QUIET)  # A repeated attempt would be logged in this time.
         self.assertEqual(c.master.log_text().count("No such file"), 1)
         self.assertEqual(status("app", "/app/a"), 404)
@@ -63,9 +65,9 @@ class AutomaticReloadTest(ClusterTest):
         def reloads():
             return c.master.log_text().rpartition("event=bad-credentials")[2].count("credentials-read")
 
-        poll("the reload is logged", 10 * SLOW, lambda: reloads() == 1)
+        wait_for("the reload is logged", lambda: reloads() == 1, within=10 * SLOW)
         os.chown(path, os.getuid(), os.getgid())  # This changes neither the contents nor the mode.
-        poll("chown causes a reload", 10 * SLOW, lambda: reloads() == 2)
+        wait_for("chown causes a reload", lambda: reloads() == 2, within=10 * SLOW)
 
     def test_certificates(self):
         ca = Authority()

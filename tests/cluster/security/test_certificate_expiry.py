@@ -6,8 +6,9 @@ from unittest import mock
 from certificates import Authority
 from clocks import DAY, Clock
 from console import Console
-from harness import SLOW, ClusterTest, poll
+from harness import ClusterTest
 from masters import MastersTest
+from waiting import wait_for
 
 CA = Authority()
 LOGGED = "event=certificate-expiring"
@@ -33,7 +34,7 @@ def warning(c, *master):
 
 
 def wait(what, condition):
-    poll(what, 30 * SLOW, condition, every=0.1)
+    wait_for(what, condition, every=0.1)
 
 
 class OneMaster(ClusterTest):

@@ -13,10 +13,10 @@ import unittest
 from unittest import mock
 
 from access import Secret, basic, file_with
-from harness import (BIN, SLOW, ClusterTest, curl, fetch, file_path, free_port, md5, poll,
-                     start_together)
+from harness import BIN, SLOW, ClusterTest, curl, fetch, file_path, free_port, md5, start_together
 from http11 import SIGNERS
 from masters import MastersTest
+from waiting import wait_for
 
 ACCOUNTS = """root pw admin
 app pw read,write /app/
@@ -65,7 +65,7 @@ def presigned(host, path):
 
 
 def wait_log(server, text):
-    poll("%s logs '%s'" % (server.name, text), 30 * SLOW, lambda: text in server.log_text())
+    wait_for("%s logs '%s'" % (server.name, text), lambda: text in server.log_text())
 
 
 class StoreTest(ClusterTest):
@@ -186,7 +186,7 @@ class StoreTest(ClusterTest):
     def test_a_reader_is_sent_back_and_the_copy_repaired(self):
         c, path = self.cluster, file_path(self.stored())
         volume = c.volumes[0]
-        poll("it knows its master", 30 * SLOW, lambda: c.master.address.encode() in fetch(
+        wait_for("it knows its master", lambda: c.master.address.encode() in fetch(
             "GET", volume.url + "/admin/health", None,
             SECRET.sign("GET", volume.address, "/admin/health", {})).body)
         os.unlink(volume.dir + path)
@@ -195,7 +195,7 @@ class StoreTest(ClusterTest):
         self.assertEqual((answer.body, len(answer.hops)), (b"value", 2))
         for _, headers in answer.hops:  # A redirect does not extend the ticket's life.
             self.assertIn("larder-ticket=" + proof.partition(".")[0], headers["location"])
-        poll("the copy is back", 30 * SLOW, lambda: os.path.exists(volume.dir + path))
+        wait_for("the copy is back", lambda: os.path.exists(volume.dir + path))
 
 
 class ToolTest(ClusterTest):
@@ -262,7 +262,7 @@ class SetUpTest(ClusterTest):
                 f.write(text)
             for count in (1, 2):  # The changed file alone would cause one reload.
                 c.master.process.send_signal(signal.SIGHUP)
-                poll(event, 30 * SLOW, lambda e=event, n=count: c.master.log_text().count(e) >= n)
+                wait_for(event, lambda e=event, n=count: c.master.log_text().count(e) >= n)
             self.expect(ask(c, good, "GET", "/a"), 200)
             self.expect(ask(c, bad, "GET", "/a"), 403)
 
@@ -286,8 +286,7 @@ class SetUpTest(ClusterTest):
             c.volumes[0].start()
             c.master.start()
             wait_log(c.master, text)
-            poll("the status has it", 30 * SLOW,
-                 lambda c=c, text=text: text in tool(c, None, "status", status=None))
+            wait_for("the status has it", lambda c=c, text=text: text in tool(c, None, "status", status=None))
             if volume:
                 wait_log(c.new_volume(options=["--master", c.url]), text)
 

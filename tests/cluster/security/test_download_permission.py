@@ -2,9 +2,10 @@
 import json
 
 from access import Secret, basic, file_with
-from harness import SLOW, poll
+from harness import SLOW
 from s3 import S3Test, endpoint_of, texts, with_endpoint
 from shards import Shards
+from waiting import wait_for
 
 ROOT, CDN, APP = ("root", "secret-1"), ("cdn", "secret-2"), ("app", "secret-3")
 ACCOUNTS = "%s %s admin\n%s %s download /media/\n%s %s read,write /app/\n" % (*ROOT, *CDN, *APP)
@@ -46,8 +47,10 @@ class DownloadPermissionTest(S3Test):
 
     def wait_until_all_shards_return(self, statuses, target):
         urls = [shard.url + target for shard in self.cluster.running_masters()]
-        poll("the masters have reloaded", 10 * SLOW, lambda: all(
-            self.cluster.client.request("GET", url, follow=False).status in statuses for url in urls))
+        wait_for("the masters have reloaded",
+                 lambda: all(
+                self.cluster.client.request("GET", url, follow=False).status in statuses for url in urls),
+                 within=10 * SLOW)
 
     def test_download_allows_no_listing(self):
         keys = self.fill("/media")

@@ -2,9 +2,10 @@
 import json
 import time
 
-from harness import SLOW, ClusterTest, fetch, poll
+from harness import ClusterTest, fetch
 from imported_users import ImportsUsers, policy, statement
 from s3_stores import ROOT, basic
+from waiting import wait_for
 
 LARGE = json.dumps(policy(statement("Allow", "GetObject", "x" * 19000)))  # This is 5% of the table.
 
@@ -37,8 +38,8 @@ class ExpiredAccounts(ImportsUsers, ClusterTest):
             self.add_job(f"job{n}", 31)
             self.assertFalse(self.warns())
         self.assertEqual(self.names() & {"user", "recent", "job0", "job24"}, {"user", "recent", "job24"})
-        poll("the removal is logged", 30 * SLOW,
-             lambda: "event=account-removed account=job0 reason=expired" in self.master.log_text())
+        wait_for("the removal is logged",
+                 lambda: "event=account-removed account=job0 reason=expired" in self.master.log_text())
 
     def test_a_table_that_stays_crowded_is_reported(self):
         for n in range(17):

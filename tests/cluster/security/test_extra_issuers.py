@@ -1,7 +1,7 @@
 """Several issuers in one store: no token, grant or name of one issuer counts for another."""
-from harness import SLOW, poll
 from issuer import assume, ec_key
 from sessions import policy, statement
+from waiting import wait_for
 from web_identity import WebIdentityTest
 
 
@@ -33,6 +33,5 @@ class ExtraIssuers(WebIdentityTest):
         self.serve("--oidc-policies", "readwrite",
                    "--oidc-extra-issuer", f"{url} audience=jobs subject=a=readonly insecure-http")
         self.assertEqual(self.abilities(self.session()), "rw")
-        poll("the status names the outage", 30 * SLOW,
-             lambda: "--oidc-extra-issuer" in self.larder("status").stdout)
+        wait_for("the status names the outage", lambda: "--oidc-extra-issuer" in self.larder("status").stdout)
         self.assertIn("can sign in as anyone", " ".join(self.larder("status").stdout.split()))

@@ -6,7 +6,7 @@ import shutil
 import subprocess
 
 from access import Secret, basic, file_with
-from harness import BIN, SLOW, build_release, fetch, free_port, from_release, poll
+from harness import BIN, SLOW, build_release, fetch, free_port, from_release
 from masters import MastersTest
 from s3 import endpoint_of, with_endpoint
 from s3_stores import ROOT, Guarded, S3Masters
@@ -14,6 +14,7 @@ from sessions import Session, policy, statement
 from shards import ShardsTest
 from supervised import ServerTest
 from tool_cases import BackupTest
+from waiting import wait_for
 
 RELEASE_1_2, RELEASE_1_3, RELEASE_1_4 = "48906a19", "bcd1197c", "7081097b"
 SECRET, PATHS = "the-secret-of-all", ("/docs/open", "/docs/hidden")
@@ -54,7 +55,7 @@ class GroupTest:
         for path in PATHS:
             self.expect(self.root.put(path, b"value"), 200)
         self.key("policy set hidden -", HIDDEN)
-        poll("all masters have announced their release", 60 * SLOW, lambda: self.post(
+        wait_for("all masters have announced their release", lambda: self.post(
             "?group", action="add", group="staff", policies=["readwrite", "hidden"]).status == 200)
         self.key("add ann --group staff --import-secret -")
         self.key("add job --parent ann --import-secret -")
@@ -140,10 +141,10 @@ class OneMaster(GroupTest, BackupTest):
         self.lose_index(c)
         self.restore(c, c.path("backup"))
         c.start_master(ready=False)
-        poll("the volume is up", 30 * SLOW, lambda: b'"state":"up"' in fetch(
+        wait_for("the volume is up", lambda: b'"state":"up"' in fetch(
             "GET", c.url + "/admin/volumes", None, basic(":".join(ROOT))).body)
         self.repair(c, *self.secret)
-        poll("the access keys are back", 30 * SLOW, lambda: users[0].get(PATHS[0]).status == 200)
+        wait_for("the access keys are back", lambda: users[0].get(PATHS[0]).status == 200)
         self.check(users, 200, 403)
 
         # They also apply after a rebuild.
@@ -281,7 +282,7 @@ class SeveralShards(GroupTest, ShardsTest):
         second.stop()
         second.argv = from_release(build_release(RELEASE_1_4), second.argv)
         second.start()
-        poll("the earlier release is noticed", 60 * SLOW, lambda: b"understands groups" in self.post(
+        wait_for("the earlier release is noticed", lambda: b"understands groups" in self.post(
             "?group", action="update", group="staff", add_members=["ann"]).body)
         self.assertIn("a release after 1.4.0", self.key("add bob --group staff", status=1))
         self.check([endpoint_of(second, account=("ann", SECRET))], 403, 403)

@@ -5,12 +5,13 @@ from concurrent.futures import ThreadPoolExecutor
 
 from access import Secret, file_with
 from access_logs import await_line
-from harness import SLOW, free_port, poll
+from harness import free_port
 from masters import MastersTest
 from mc_admin import AGENT, PATH, call, decrypt, encrypt, policy
 from s3 import S3, S3Test, endpoint_of, text
 from s3_stores import ANN, ROOT, Guarded, S3Masters
 from shards import ShardsTest
+from waiting import wait_for
 
 ADMIN, NEW_USER = ("operator", "the-secret-of-operator"), {"secretKey": ANN[1], "status": "enabled"}
 ATTACH, INVALID = "idp/builtin/policy/attach", "XMinioAdminInvalidArgument"
@@ -30,8 +31,8 @@ class AdminTest(S3Test):
 
     def reads(self, client, path, status):
         """A follower responds with 503 if the access key changes while it catches up."""
-        self.expect(poll("the master is up to date", 20 * SLOW,
-                         lambda: (response := client.get(path)).status != 503 and response), status)
+        self.expect(wait_for("the master is up to date",
+                             lambda: (response := client.get(path)).status != 503 and response), status)
 
     def provision(self, other):
         """Sends the commands to `self.s3`, and checks their effect on the master `other`."""

@@ -7,7 +7,7 @@ import subprocess
 import urllib.request
 
 from access import Secret, basic, file_with
-from harness import BIN, SLOW, build_release, fetch, from_release, poll
+from harness import BIN, SLOW, build_release, fetch, from_release
 from lossy_relay import LossyRelay
 from masters import MastersTest
 from s3 import endpoint_of
@@ -17,6 +17,7 @@ from shards import ShardsTest
 from store_secrets import write_secret
 from supervised import LARDER, ServerTest
 from timing import racing
+from waiting import wait_for
 
 ROOT_KEY = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=the-old-password"]
 OLD_ROOT, ROTATE = "root:the-old-password", "POST /admin/accounts?rotate"
@@ -305,7 +306,7 @@ class Release14(SeparateMasters, MastersTest, ShardsTest):
         def is_stored():
             response = fetch("PUT", server.url + key, b"a", basic(new), follow=False)
             return response.status == 307 and fetch("PUT", response.headers["location"], b"a").status == 201
-        poll("the other release accepts the ticket", 60 * SLOW, is_stored)
+        wait_for("the other release accepts the ticket", is_stored)
         self.assertEqual(statuses(server, [old, new]), [403, 200])
 
     def test_as_follower_and_as_leader(self):
@@ -320,8 +321,8 @@ class Release14(SeparateMasters, MastersTest, ShardsTest):
 
         # As the leader, it makes a rotation fail and leaves the secret keys as they were.
         current.stop()
-        poll("the earlier release leads", 60 * SLOW,
-             lambda: fetch("DELETE", released.url + "/k", None, basic(new), follow=False).status == 404)
+        wait_for("the earlier release leads",
+                 lambda: fetch("DELETE", released.url + "/k", None, basic(new), follow=False).status == 404)
         self.add(released, "other")
         current.start()
         self.assertIn("upgrade all masters",

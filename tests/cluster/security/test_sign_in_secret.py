@@ -4,13 +4,13 @@ import os
 from urllib.parse import urlencode
 
 from access import file_with
-from harness import SLOW, poll
 from issuer import exchange
 from mc_admin import TAG
 from s3 import S3, b64
 from s3_stores import ROOT
 from sessions import FORM, policy, statement
 from timing import racing
+from waiting import wait_for
 from web_identity import GRANTS, ConsoleClient, WebIdentityTest
 
 EDIT = "typed secret-of-typed read\n#revision=1000 1"  # A stamp with a digest marks the line as an edit.
@@ -30,8 +30,8 @@ class SignInSecret(WebIdentityTest):
         return client._gcm(b"accounts response", box[:12], box[12:-TAG])[0].decode()
 
     def secret_line(self, content):
-        return poll("the store has a sign-in secret", 60 * SLOW,
-                    lambda: [line for line in self.merge(content).splitlines() if "sign-in#" in line])[0]
+        return wait_for("the store has a sign-in secret",
+                        lambda: [line for line in self.merge(content).splitlines() if "sign-in#" in line])[0]
 
     def serve_restored(self):
         """Starts a store whose access keys come from a mirror, and returns that mirror."""
@@ -100,7 +100,7 @@ class SignInSecret(WebIdentityTest):
         session = self.session()
         self.security[1] = file_with(f"{ROOT[0]} {ROOT[1]} keys\n{self.secret_line('#')}\n")
         self.restart(*self.issuer.options(*GRANTS))
-        poll("the session works", 60 * SLOW, lambda: session.get(self.object).status == 200)
+        wait_for("the session works", lambda: session.get(self.object).status == 200)
         self.key("end-sessions")
         self.ended(session)
         self.assertEqual(self.abilities(self.session()), "rw")

@@ -6,9 +6,10 @@ import re
 
 import procedures
 from console_user import User, text_of
-from harness import SLOW, poll
+from harness import SLOW
 from http11 import TLS
 from sso_page import HOST, PAGE, TEXT, SsoPageTest, blocks, end_sessions
+from waiting import wait_for
 
 CONSOLE = f"https://{HOST}:3080"
 
@@ -55,7 +56,8 @@ class Page(SsoPageTest):
 
         search = """grep -ho 'signed-in [^"]*' /mnt/disk1/larder/access-log/* | sort -u"""
         shown = re.search("`(signed-in .*?)`", TEXT)[1] + "\n"
-        poll("the access log names the person", 10 * SLOW, lambda: self.shell(search).stdout == shown)
+        wait_for("the access log names the person",
+                 lambda: self.shell(search).stdout == shown, within=10 * SLOW)
 
         self.follow(end_sessions())
         self.assertNotIn("photos", text_of(editor.get("/keys")))

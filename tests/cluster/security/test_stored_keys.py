@@ -11,13 +11,14 @@ from urllib.parse import urlsplit
 
 from access import Secret, basic, file_with
 from clocks import YEAR, Clock
-from harness import BIN, SLOW, curl, fetch, free_port, poll
+from harness import BIN, SLOW, curl, fetch, free_port
 from masters import MastersTest
 from s3 import endpoint_of, with_endpoint
 from s3_stores import ROOT, Guarded, S3Masters
 from shards import ShardsTest
 from timing import racing
 from tool_cases import BackupTest
+from waiting import wait_for
 
 OWNER, MONITOR = ":".join(ROOT), "monitor:the-secret-of-monitor"
 
@@ -45,7 +46,7 @@ class KeysTest:
         return fetch("GET", master.url + "/admin/account", None, basic(user)).status
 
     def await_status(self, master, user, status):
-        poll(f"{master.name} returns {status}", 30 * SLOW, lambda: self.status(master, user) == status)
+        wait_for(f"{master.name} returns {status}", lambda: self.status(master, user) == status)
 
     def post(self, master, **request):
         return fetch("POST", master.url + "/admin/accounts", json.dumps(request).encode(), basic(OWNER))
@@ -138,8 +139,8 @@ class OneMaster(KeysTest, BackupTest):
         self.restore(c, c.path("backup"))
         c.start_master(ready=False)
         self.assertEqual([self.status(c.master, user) for user in (gone, newer, OWNER)], [503, 503, 200])
-        poll("the volume is up", 30 * SLOW,
-             lambda: b'"state":"up"' in curl("-u", OWNER, c.url + "/admin/volumes").body)
+        wait_for("the volume is up",
+                 lambda: b'"state":"up"' in curl("-u", OWNER, c.url + "/admin/volumes").body)
         self.repair(c, *self.secret)
         self.await_status(c.master, newer, 200)
         self.assertEqual(self.status(c.master, gone), 403)
@@ -169,7 +170,7 @@ class OneMaster(KeysTest, BackupTest):
         clock.govern(c.master)
         clock.shift(-YEAR)
         c.start_master(ready=False)
-        poll("the master accepts its clock", 30 * SLOW, lambda: "event=clock-trusted" in c.master.log_text())
+        wait_for("the master accepts its clock", lambda: "event=clock-trusted" in c.master.log_text())
         self.assertEqual(self.status(c.master, app), 200)
 
     def test_missing_and_changed_secrets(self):
@@ -194,7 +195,7 @@ class OneMaster(KeysTest, BackupTest):
         self.assertEqual(self.status(c.master, OWNER), 200)
         self.restart(c, *file, *second, "--previous-secret", self.secret[1])
         self.assertEqual(self.status(c.master, app), 200)
-        poll("the keys are encrypted again", 30 * SLOW, lambda: "accounts-resealed" in c.master.log_text())
+        wait_for("the keys are encrypted again", lambda: "accounts-resealed" in c.master.log_text())
         self.restart(c, *file, *second)
         self.assertEqual(self.status(c.master, app), 200)
 

@@ -11,12 +11,13 @@ import time
 import access_logs
 from access import Secret, basic, file_with
 from clocks import Clock
-from harness import BIN, SLOW, curl, free_port, poll
+from harness import BIN, SLOW, curl, free_port
 from masters import MastersTest
 from s3 import S3, S3Test, b64, delete_document, endpoint_of, files_of, sha256, text, texts, with_endpoint
 from s3_stores import ANN, READER, ROOT, Guarded, S3Masters
 from sessions import FORM, Session, ask, for_sts, forge, policy, put_in_signed_chunks, statement
 from shards import ShardsTest
+from waiting import wait_for
 
 ARN = "arn:aws:s3:::"
 CREDENTIALS = ("%s %s keys,metrics\n%s %s read,write /home/ann/\n%s %s read\nanonymous - read /public/\n"
@@ -326,15 +327,14 @@ class OneMaster(SessionTest):
         for name, operation in (("other", "AssumeRole"), ("changes", "PutObject")):
             access_logs.await_line(directory, name, operation=operation, access_key="root", session=short.key)
         log = pathlib.Path(c.path("master.log"))
-        poll("the refusal is logged", 20 * SLOW,
-             lambda: f"account=root session={short.key}" in log.read_text())
+        wait_for("the refusal is logged", lambda: f"account=root session={short.key}" in log.read_text())
         for path in (log, *pathlib.Path(directory).iterdir()):
             self.assertNotIn(short.token.rstrip("="), path.read_text())
             self.assertNotIn(short.secret, path.read_text())
 
         clock.shift(910)
         short.skew = long.skew = 910
-        poll("the session expires", 20 * SLOW, lambda: short.get(self.bucket).status != 200)
+        wait_for("the session expires", lambda: short.get(self.bucket).status != 200)
         self.refused(short.get(self.bucket), 400, "ExpiredToken")
         self.refused(short.get(self.bucket, expires=60), 400, "ExpiredToken")
         self.refused(post_form(short, self.bucket, "form"), 400, "ExpiredToken")
@@ -363,7 +363,7 @@ class ParentTest(SessionTest):
             def attempt():
                 answer = s3.request(method, key, b"x" if method == "PUT" else None)
                 return answer.status != 503 and answer.status
-            return poll("the master decides", 30 * SLOW, attempt)
+            return wait_for("the master decides", attempt)
 
         def statuses(session, method):
             return {status(session.but(port=endpoint_of(master).port), method, key)
@@ -386,9 +386,9 @@ class ParentTest(SessionTest):
         capped = text(self.ok(ask(app)), "*/Credentials/Expiration")
         self.assertLess(capped, time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(time.time() + 700)))
         self.key(first, "add", "app", "--update", "--expires", "2s")
-        poll("the parent expires", 30 * SLOW, lambda: statuses(session, "GET") == {400}, every=0.5)
+        wait_for("the parent expires", lambda: statuses(session, "GET") == {400}, every=0.5)
         self.key(first, "add", "app", "--update", "--expires", "never")
-        poll("the parent works again", 30 * SLOW, lambda: statuses(session, "GET") == {200})
+        wait_for("the parent works again", lambda: statuses(session, "GET") == {200})
 
         self.key(first, "remove", "app")
         self.assertEqual(statuses(session, "GET"), {403})
@@ -413,8 +413,7 @@ class SeveralMasters(ParentTest, MastersTest):
         self.ok(put_in_signed_chunks(session, self.bucket + "/chunks", b"value"))
         self.ok(session.put(self.bucket + "/url", b"value", expires=60))
         leader.stop()
-        poll("the new leader accepts it", 30 * SLOW,
-             lambda: session.put(self.bucket + "/b", b"x").status == 200)
+        wait_for("the new leader accepts it", lambda: session.put(self.bucket + "/b", b"x").status == 200)
 
 
 class SeveralShards(ParentTest, ShardsTest):

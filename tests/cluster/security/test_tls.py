@@ -11,8 +11,9 @@ import unittest
 from unittest import mock
 
 from certificates import Authority, openssl
-from harness import BIN, SLOW, ClusterTest, Raw, fetch, file_path, free_port, poll
+from harness import BIN, SLOW, ClusterTest, Raw, fetch, file_path, free_port
 from masters import Masters, MastersTest
+from waiting import wait_for
 
 CA = Authority()
 TLS = CA.options()
@@ -36,7 +37,7 @@ def program(name, *args):
 
 
 def wait_log(server, text):
-    poll("%s logs '%s'" % (server.name, text), 30 * SLOW, lambda: text in server.log_text())
+    wait_for("%s logs '%s'" % (server.name, text), lambda: text in server.log_text())
 
 
 class StoreTest(ClusterTest):
@@ -89,7 +90,7 @@ class StoreTest(ClusterTest):
         path = c.volumes[0].dir + file_path(key)
         os.unlink(path)
         tool(c, "scrub")
-        poll("the copy is back", 60 * SLOW, lambda: os.path.exists(path))
+        wait_for("the copy is back", lambda: os.path.exists(path))
         self.assertTrue(fetch("GET", c.volumes[0].url + file_path(key)).body == value)
 
     def test_commands(self):
@@ -178,7 +179,7 @@ class SetupTest(ClusterTest):
                 ([], {stranger.address: "speaks TLS only"})):
             c.master = c.new_master(options, list(causes)).start()
             for cause in causes.values():
-                poll(cause, 30 * SLOW, lambda cause=cause: cause in said(
+                wait_for(cause, lambda cause=cause: cause in said(
                     c.larder("status", "-m", c.master.url, "--tls-ca", CA.cert)))
             wait_log(plain, "speaks TLS only")
             c.master.stop()
@@ -220,7 +221,7 @@ class SetupTest(ClusterTest):
             for server in c.servers() * 2:
                 before = server.log_text().count(text)
                 server.process.send_signal(signal.SIGHUP)
-                poll(text, 30 * SLOW, lambda s=server, n=before: s.log_text().count(text) > n)
+                wait_for(text, lambda s=server, n=before: s.log_text().count(text) > n)
 
         replace(1)
         reload("does not match")
@@ -232,7 +233,7 @@ class SetupTest(ClusterTest):
         self.assertEqual(tool(c, "get", "/a"), b"value")
         c.volumes[0].stop()  # The master must connect again, with the new CA.
         c.volumes[0].start()
-        poll("a value is taken", 30 * SLOW, lambda: c.put("/b", "value").status == 201)
+        wait_for("a value is taken", lambda: c.put("/b", "value").status == 201)
 
 
 class MastersWithTls(Masters):
@@ -254,8 +255,7 @@ class SeveralMastersTest(MastersTest):
         tool(c, "put", "/b", "-", "-m", follower.url, data=b"other")
         self.assertEqual(c.get_at(follower, "/b").body, b"other")
         volume = c.new_volume(options=["--master", follower.url])
-        poll("it has registered", 30 * SLOW,
-             lambda: volume.address in str(c.admin("/admin/volumes")))
+        wait_for("it has registered", lambda: volume.address in str(c.admin("/admin/volumes")))
         tool(c, "verify", "--masters")
 
 

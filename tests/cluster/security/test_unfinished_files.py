@@ -8,8 +8,9 @@ from pathlib import Path
 
 from access import basic
 from certificates import Authority
-from harness import BIN, SLOW, ClusterTest, fetch, poll
+from harness import BIN, ClusterTest, fetch
 from supervised import ServerTest
+from waiting import wait_for
 
 HALF = "root pw admin\napp pw read"  # Without the rest, "app" could read every key.
 REST = " /app/"
@@ -40,7 +41,7 @@ class UnfinishedTest(ClusterTest):
         self.assertFalse(self.may_read("app", "/private"))
         file.write(REST)
         file.close()
-        poll("the finished file is loaded", 30 * SLOW, lambda: self.may_read("app", "/app/a"))
+        wait_for("the finished file is loaded", lambda: self.may_read("app", "/app/a"))
         self.assertFalse(self.may_read("app", "/private"))
 
     def assert_postponed(self, server, count=1):
@@ -48,8 +49,7 @@ class UnfinishedTest(ClusterTest):
         self.assertEqual(done.returncode, 1, done)
         self.assertIn("open for writing", done.stderr)
         # The request has logged the event, and the automatic reload logs it too.
-        poll("the reload is postponed", 30 * SLOW,
-             lambda: server.log_text().count("reload-postponed") >= 2 * count)
+        wait_for("the reload is postponed", lambda: server.log_text().count("reload-postponed") >= 2 * count)
 
     def test_the_start_skips_half_a_line(self):
         file = self.begin(self.path)
@@ -80,7 +80,7 @@ class UnfinishedTest(ClusterTest):
         self.assert_postponed(self.cluster.master,
                               self.cluster.master.log_text().count("reload-postponed") // 2 + 1)
         self.finish(file)
-        poll("the new file is loaded", 30 * SLOW, lambda: self.may_read("new", "/a"))
+        wait_for("the new file is loaded", lambda: self.may_read("new", "/a"))
 
     def test_half_a_chain_of_certificates(self):
         ca = Authority()
@@ -102,7 +102,7 @@ class UnfinishedTest(ClusterTest):
         self.assertEqual(served(), before)
         file.write(Path(ca.cert).read_text())
         file.close()
-        poll("the new certificate is served", 30 * SLOW, lambda: served() == {Path(new).read_text()})
+        wait_for("the new certificate is served", lambda: served() == {Path(new).read_text()})
 
 
 class CopyTest(ServerTest):

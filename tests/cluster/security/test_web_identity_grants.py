@@ -6,11 +6,12 @@ import subprocess
 import access_logs
 from access import Secret, basic, file_with
 from clocks import Clock
-from harness import BIN, SLOW, fetch, poll
+from harness import BIN, SLOW, fetch
 from issuer import CLIENT_SECRET, assume
 from mc_admin import call
 from s3 import PART, S3, b64, text
 from sessions import ask, forge, policy, put_in_signed_chunks, statement
+from waiting import wait_for
 from web_identity import ARN, GRANTS, WebIdentityTest
 
 EVERYTHING, READING = policy(statement("s3:*", "*")), policy(statement("s3:GetObject", "*"))
@@ -222,7 +223,7 @@ class Grants(WebIdentityTest):
         self.assertEqual(self.abilities(short), "rw")
         clock.shift(910)
         short.skew = session.skew = 910
-        poll("the session expires", 20 * SLOW, lambda: short.get(self.object).status != 200)
+        wait_for("the session expires", lambda: short.get(self.object).status != 200)
         self.refused(short.get(self.object), 400, "ExpiredToken")
         self.ok(session.get(self.object))
 

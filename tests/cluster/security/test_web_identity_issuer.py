@@ -4,11 +4,11 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from certificates import Authority
-from harness import SLOW, poll
 from issuer import DISCOVERY, ec_key
 from s3 import S3
 from sessions import FORM
 from timing import has_speed_limit, speed_limit
+from waiting import wait_for
 from web_identity import GRANTS, WebIdentityTest
 
 FETCH_INTERVAL = 5  # The master fetches the keys at most once in this many seconds.
@@ -22,8 +22,7 @@ class IssuerTest(WebIdentityTest):
         return self.issuer.url in self.larder("status").stdout
 
     def await_accepted(self, token):
-        poll("the master accepts the token", 60 * SLOW, lambda: self.exchange(token).status == 200,
-             every=0.25)
+        wait_for("the master accepts the token", lambda: self.exchange(token).status == 200, every=0.25)
 
 
 class Discovery(IssuerTest):
@@ -95,7 +94,7 @@ class Rotation(IssuerTest):
             def is_accepted():
                 list(pool.map(self.invalid, flood))
                 return self.exchange(new).status == 200
-            poll("the master accepts the new key", 60 * SLOW, is_accepted, every=0.25)
+            wait_for("the master accepts the new key", is_accepted, every=0.25)
             for _ in range(3):
                 self.assertTrue(is_accepted())
 
@@ -113,9 +112,9 @@ class Outages(IssuerTest):
         self.issuer.down = True
         self.serve(*GRANTS)
         self.unavailable("503")
-        poll("larder status reports the issuer", 30 * SLOW, self.is_reported, every=0.25)
+        wait_for("larder status reports the issuer", self.is_reported, every=0.25)
         self.issuer.down = False
-        poll("the warning disappears", 60 * SLOW, lambda: not self.is_reported(), every=0.5)
+        wait_for("the warning disappears", lambda: not self.is_reported(), every=0.5)
         self.ok(self.exchange(self.token()))
 
     def test_a_hanging_issuer(self):
@@ -128,29 +127,29 @@ class Outages(IssuerTest):
                 """A master that made the others wait would respond to them only after the fetch."""
                 before = self.issuer.requests.total()
                 waiting = [pool.submit(self.exchange, unknown) for _ in range(40)]
-                poll("the master fetches or responds", 60 * SLOW, lambda: (
+                wait_for("the master fetches or responds", lambda: (
                     self.issuer.requests.total() > before or all(request.done() for request in waiting)))
                 self.ok(self.exchange(cached))
                 self.assertEqual((self.abilities(session), self.abilities(self.s3)), ("rw", "rw"))
                 self.key("list")
                 return not all(request.done() for request in waiting)
-            poll("other requests overtake those that wait", 60 * SLOW, others_overtake, every=1)
+            wait_for("other requests overtake those that wait", others_overtake, every=1)
 
             # The status reports the outage, and tokens with a known key still work.
-            poll("larder status reports the issuer", 60 * SLOW, self.is_reported, every=1)
+            wait_for("larder status reports the issuer", self.is_reported, every=1)
             self.ok(self.exchange(cached))
 
             # When the issuer recovers, its new key is accepted and the warning ends.
             self.issuer.rotate(ec_key("next"))
             self.issuer.resume()
         self.await_accepted(unknown)
-        poll("the warning disappears", 60 * SLOW, lambda: not self.is_reported(), every=0.5)
+        wait_for("the warning disappears", lambda: not self.is_reported(), every=0.5)
 
     @has_speed_limit
     def test_the_master_stops_while_the_issuer_hangs(self):
         self.issuer.hang()
         self.serve(*GRANTS)
-        poll("the master waits for the issuer", 30 * SLOW, lambda: self.issuer.requests)
+        wait_for("the master waits for the issuer", lambda: self.issuer.requests)
         body = b"Action=AssumeRoleWithWebIdentity&WebIdentityToken=" + self.token().encode()
         for _ in range(3):  # These clients leave before they have a response.
             with S3(self.s3.port).begin("POST", "/", body, FORM) as connection:

@@ -2,13 +2,14 @@
 import json
 import pathlib
 
-from harness import BIN, SLOW, build_release, free_port, from_release, poll
+from harness import BIN, build_release, free_port, from_release
 from issuer import exchange
 from masters import MastersTest
 from s3 import PART, S3, endpoint_of, text, with_endpoint
 from s3_stores import ROOT, Guarded, S3Masters
 from sessions import ask, policy, put_in_signed_chunks, statement
 from shards import ShardsTest
+from waiting import wait_for
 from web_identity import GRANTS, ConsoleClient, WebIdentityTest
 
 EARLIER = "bcd1197c"  # 1.3.0
@@ -23,7 +24,7 @@ class SeveralTest(WebIdentityTest):
             def attempt():
                 response = s3.request(method, key, b"value" if method == "PUT" else None)
                 return response.status != 503 and response.status
-            return poll("the master decides", 30 * SLOW, attempt)
+            return wait_for("the master decides", attempt)
 
         def everywhere(sessions):
             return [session.but(port=endpoint_of(master).port) for session in sessions for master in masters]
@@ -70,8 +71,8 @@ class SeveralMasters(SeveralTest, MastersTest):
         self.furnish(leader)
         session = self.check_everywhere([leader, follower], [self.object])[0]
         leader.stop()
-        poll("the new leader accepts writes", 30 * SLOW,
-             lambda: endpoint_of(follower, account=ROOT).put(self.object, b"value").status == 200)
+        wait_for("the new leader accepts writes",
+                 lambda: endpoint_of(follower, account=ROOT).put(self.object, b"value").status == 200)
         self.assertEqual(self.abilities(session.but(port=endpoint_of(follower).port)), "r")
 
 

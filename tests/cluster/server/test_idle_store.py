@@ -10,9 +10,10 @@ import unittest
 import settling
 from access import basic
 from failover import FailoverTest, status
-from harness import SLOW, fetch, poll
+from harness import SLOW, fetch
 from namespaces import NetworkTest
 from timing import has_speed_limit, real_timeouts, speed_limit
+from waiting import wait_for
 
 ROUTINE = {"Larder-Routine": "1"}
 PERIOD = 6  # An idle store is watched for this many seconds.
@@ -58,7 +59,7 @@ class IdleStore(NetworkTest):
                 self.expect(machine.request("GET", "/admin/" + page), 200)
             self.expect(fetch("GET", machine.settings["s3"] + "/minio/health/live"), 200)
             return is_idle(machine)
-        poll("the store is idle", 60 * SLOW, has_begun, every=1)
+        wait_for("the store is idle", has_begun, every=1)
 
     def await_quiet_period(self, machine):
         """One such period is enough, because a busy machine causes more wakeups."""
@@ -68,7 +69,7 @@ class IdleStore(NetworkTest):
             rate = (wakeups(machine) - before) / (time.monotonic() - began)
             print(f"{rate:.0f} wakeups per second")
             return rate < WAKEUPS and rounds(machine) - first_round <= 2
-        poll("the store rests", 60 * SLOW, is_quiet)
+        wait_for("the store rests", is_quiet)
 
     def test_it_rests_until_it_has_work(self):
         machines = client, native, administrator, probed, editor, failing = [self.host() for _ in range(6)]
@@ -79,10 +80,10 @@ class IdleStore(NetworkTest):
         self.await_quiet_period(client)
 
         self.expect(client.s3().request("GET", "/"), 200)
-        poll("an S3 request ends the idleness", 10, lambda: not is_idle(client))
+        wait_for("an S3 request ends the idleness", lambda: not is_idle(client), within=10)
         # Six rounds of an idle janitor would outlast the 20 seconds after which the store is idle again.
         goal = rounds(client) + 6
-        poll("the janitor is prompt", 60 * SLOW, lambda: rounds(client) >= goal, every=0.2)
+        wait_for("the janitor is prompt", lambda: rounds(client) >= goal, every=0.2)
         self.assertFalse(is_idle(client))
 
         self.assertTrue(all(map(is_idle, machines[1:])))
@@ -93,11 +94,11 @@ class IdleStore(NetworkTest):
         probed.request("GET", "/admin/ready?serving")
         self.assertFalse(is_idle(probed))
         os.utime(editor.settings["accounts"])
-        poll("an edit of the access keys ends the idleness", 10, lambda: not is_idle(editor))
+        wait_for("an edit of the access keys ends the idleness", lambda: not is_idle(editor), within=10)
         hung = failing.parts()["b"]
         os.kill(hung, signal.SIGSTOP)
         self.addCleanup(os.kill, hung, signal.SIGCONT)
-        poll("a volume's failure ends the idleness", 60 * SLOW, lambda: not is_idle(failing), every=0.2)
+        wait_for("a volume's failure ends the idleness", lambda: not is_idle(failing), every=0.2)
 
 
 @real_timeouts
@@ -107,9 +108,9 @@ class IdleCluster(FailoverTest):
         machines = self.start_cluster()
         address = status(machines[0])["cluster"]["writer"]
         leader, follower, other = sorted(machines, key=lambda machine: not machine.url.endswith(address))
-        poll("the follower checks only the leader's volume often", 90 * SLOW,
-             lambda: overdue(follower) == sorted([follower.host, other.host]), every=0.3)
-        poll("the leader checks all volumes often", 10 * SLOW, lambda: not overdue(leader))
+        wait_for("the follower checks only the leader's volume often",
+                 lambda: overdue(follower) == sorted([follower.host, other.host]), every=0.3)
+        wait_for("the leader checks all volumes often", lambda: not overdue(leader), within=10 * SLOW)
 
         # An idle follower has just probed etcd's members, and would not do so again for 15 seconds.
         time.sleep(16 - time.time() % 15)
@@ -117,8 +118,8 @@ class IdleCluster(FailoverTest):
         os.kill(member, signal.SIGSTOP)
         self.addCleanup(os.kill, member, signal.SIGCONT)
         began = time.monotonic()
-        poll("the follower finds the frozen member", 60 * SLOW,
-             lambda: not all(each["healthy"] for each in status(follower)["cluster"]["etcd"]), every=0.1)
+        wait_for("the follower finds the frozen member",
+                 lambda: not all(each["healthy"] for each in status(follower)["cluster"]["etcd"]), every=0.1)
         speed_limit("seconds until a busy follower finds a frozen member", time.monotonic() - began, 8)
         self.assertFalse(is_idle(follower))
 

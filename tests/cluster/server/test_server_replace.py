@@ -2,10 +2,10 @@
 import shutil
 import signal
 
-from harness import poll
 from s3 import texts
 from supervised import ServerTest, objects, wipe
 from timing import racing
+from waiting import wait_for
 
 
 class ReplaceTest(ServerTest):
@@ -143,8 +143,8 @@ class ReplaceTest(ServerTest):
             wipe(store / disk)
             for name in files:
                 store.launch(*"abc", "--replace", disk)
-                poll(f"{name} exists", 60, lambda path=f"{disk}/{name}": any(store.top.glob(path)),
-                     every=0.001)
+                wait_for(f"{name} exists",
+                         lambda path=f"{disk}/{name}": any(store.top.glob(path)), every=0.001)
                 store.stop(signal.SIGKILL)
             store.start(*"abc", "--replace", disk)
             self.assert_recovered(store, "abc")

@@ -5,12 +5,13 @@ import unittest
 from unittest import mock
 
 from access import Secret
-from harness import SLOW, curl, free_port, poll
+from harness import curl, free_port
 from masters import Masters, have_etcd
 from s3 import S3Test, endpoint_of, with_endpoint
 from s3_stores import ROOT, Guarded, credentials
 from shards import ShardsTest
 from timing import racing
+from waiting import wait_for
 
 ADMIN = ("-u", ":".join(ROOT))
 
@@ -30,8 +31,8 @@ class RemovedShard(S3Test, ShardsTest):
 
     def remove(self, store, masters):
         for master in masters:
-            poll("the object is public", 30 * SLOW,
-                 lambda master=master: curl("-L", master.url + self.key).status == 200)
+            wait_for("the object is public",
+                     lambda master=master: curl("-L", master.url + self.key).status == 200)
         with mock.patch.dict(os.environ, LARDER_ACCESS_KEY=ROOT[0], LARDER_SECRET_KEY=ROOT[1]):
             with racing():  # A removed shard refuses requests.
                 done = store.larder("remove-shard", "2")
@@ -51,7 +52,7 @@ class RemovedShard(S3Test, ShardsTest):
         second = store.join([*self.options, "--s3", str(free_port())])
         self.remove(store, [second])
         self.expect_refusals(second)
-        poll("it is not ready", 30 * SLOW, lambda: curl(second.url + "/admin/ready").status == 503)
+        wait_for("it is not ready", lambda: curl(second.url + "/admin/ready").status == 503)
         self.assertEqual(self.expect(curl("-L", store.url + self.key), 200).body, b"v")
         self.expect(self.s3.delete(self.bucket, policy=""), 204)
         self.expect(endpoint_of(second).put(self.key, b"w"), 503)

@@ -13,11 +13,12 @@ from unittest import mock
 
 from access import Secret, file_with
 from console import Console
-from harness import BIN, SLOW, fetch, free_port, poll
+from harness import BIN, SLOW, fetch, free_port
 from lossy_relay import Loopback
 from masters import have_etcd
 from shards import Groups, ShardsTest, owner
 from timing import racing
+from waiting import wait_for
 
 SMALL = dict(volumes=1, subvolumes=1)
 KEYS = ["/k%02d" % n for n in range(30)]
@@ -39,7 +40,7 @@ class Operated(ShardsTest):
             process = subprocess.Popen([BIN + "/larder", "-m", master.url, *args], stdout=out, stderr=out)
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
-        return process, lambda words: poll(words, 60 * SLOW, lambda: words in log.read_text())
+        return process, lambda words: wait_for(words, lambda: words in log.read_text())
 
     def filled(self, *kind, **options):
         store = self.new_store(*kind, **options)
@@ -51,13 +52,13 @@ class Operated(ShardsTest):
         def look():
             status = store.admin("/admin/status", master)
             return wanted(status) and status
-        return poll("the status is as wanted", 30 * SLOW, look)
+        return wait_for("the status is as wanted", look)
 
     def counted(self, store, master):
         return self.status(store, master, lambda s: s["census"]["whole"] and s["census"]["keys"] == len(KEYS))
 
     def assert_ready(self, master, status, words):
-        poll(words, 30 * SLOW, lambda: words.encode() in fetch("GET", master.url + "/admin/ready").body)
+        wait_for(words, lambda: words.encode() in fetch("GET", master.url + "/admin/ready").body)
         self.expect(fetch("GET", master.url + "/admin/ready"), status)
 
     @contextlib.contextmanager
@@ -97,7 +98,7 @@ class Keys(Operated):
         for command in (("put", "-r", there, "a/"), ("sync", there, "a/"), ("cp", "-r", "a/", "b/"),
                         ("mv", "-r", "b/", "c/"), ("rm", "-r", "a/"), ("add-volume", new.url)):
             self.tool(store, second, *command)
-        poll("the second shard has claimed the new volume", 30 * SLOW, lambda: all(
+        wait_for("the second shard has claimed the new volume", lambda: all(
             volume["state"] == "up" for volume in store.admin("/admin/volumes?own", second)["volumes"]))
 
         self.tool(store, second, "rebalance")
@@ -113,7 +114,7 @@ class Keys(Operated):
         store = self.new_store(master_options=[*secret, "--credentials", accounts],
                                volume_options=secret, **SMALL)
         second = store.new_shard().start()
-        poll("it has joined", 30 * SLOW, lambda: "number=2" in second.log_text())
+        wait_for("it has joined", lambda: "number=2" in second.log_text())
         with mock.patch.dict(os.environ, LARDER_ACCESS_KEY="writer", LARDER_SECRET_KEY="pw"):
             for n in range(6):
                 self.tool(store, second, "put", "/in/%d" % n, data=b"x")
@@ -313,8 +314,8 @@ class Volumes(Operated):
             fetch("POST", store.url + "/admin/remove-volume?own", old.url.encode()), 503).body)
         third.start()
         self.status(store, store.master, lambda s: not s["partial"])
-        poll("it is removed", 30 * SLOW,
-             lambda: not store.larder("-m", third.url, "remove-volume", old.url).returncode)
+        wait_for("it is removed",
+                 lambda: not store.larder("-m", third.url, "remove-volume", old.url).returncode)
         self.assertEqual(store.admin("/admin/status", second)["volumes"], 1)
 
     def test_a_scrub_ends_when_every_shard_has_repaired(self):
@@ -334,8 +335,8 @@ class SeveralMasters(Operated):
         store = self.filled(Groups, masters=2, etcds=1, **SMALL)
         group = store.join_group()
         follower, writer = sorted(group, key=lambda master: store.report(master)["writes"])
-        poll("the follower has reported its address", 30 * SLOW,
-             lambda: follower.address in str(store.map(follower)["shards"]))
+        wait_for("the follower has reported its address",
+                 lambda: follower.address in str(store.map(follower)["shards"]))
         self.assertEqual(self.counted(store, follower)["shards"][1]["masters"],
                          [writer.address, follower.address])
         for key in store.key_of(writer), store.key_of(store.masters[0]):

@@ -9,10 +9,11 @@ import urllib.parse
 from concurrent.futures import ThreadPoolExecutor
 
 from access import Secret, basic, file_with
-from harness import SLOW, fetch, md5, poll, quote
+from harness import SLOW, fetch, md5, quote
 from masters import have_etcd
 from shards import Groups, ShardsTest
 from timing import races
+from waiting import wait_for
 
 SMALL = dict(volumes=1, subvolumes=1)
 raw = urllib.parse.unquote_to_bytes
@@ -41,7 +42,7 @@ class Asking(ShardsTest):
         """Retries after 409 and 503, because on a busy machine a batch may take longer than a request
         waits."""
         answers = []
-        poll("an answer to " + target, 30 * SLOW, lambda: answers.append(
+        wait_for("an answer to " + target, lambda: answers.append(
             fetch(method, master.url + target, body, follow=True)) or answers[-1].status not in (409, 503))
         return self.expect(answers[-1], status)
 
@@ -61,8 +62,8 @@ class Asking(ShardsTest):
             try:
                 return self.page(master, target)["keys"]
             except ConnectionError:
-                poll("a 503 has ended the list", 10 * SLOW,
-                     lambda n=before: master.log_text().count(refusal) > n)
+                wait_for("a 503 has ended the list",
+                         lambda n=before: master.log_text().count(refusal) > n, within=10 * SLOW)
 
     def paged(self, master, target, limit, *members):
         """Returns the entries of all pages, and checks that every page except the last is full."""
@@ -279,8 +280,8 @@ class Watches(Asking):
         # Every account may list what anonymous users may list, so they must lose that permission first.
         with open(accounts, "w") as f:
             f.write("app pw read /k\n")
-        poll("the master has reloaded its accounts", 10,
-             lambda: fetch("GET", store.url + "/?list").status == 401)
+        wait_for("the master has reloaded its accounts",
+                 lambda: fetch("GET", store.url + "/?list").status == 401, within=10)
         self.expect(fetch("GET", store.url + "/?list&own&rows&limit=9", None, app), 403)
 
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")

@@ -4,10 +4,11 @@ import shutil
 import socket
 import unittest
 
-from harness import SLOW, Cluster, curl, fetch, free_port, poll
+from harness import SLOW, Cluster, curl, fetch, free_port
 from masters import have_etcd
 from shards import Groups, ShardsTest, owner
 from timing import racing, real_timeouts
+from waiting import wait_for
 
 SMALL = dict(volumes=1, subvolumes=1)
 ODD = ["/ü /%41?", "/" + "ä" * 500, "/a\x01", "/a"]
@@ -74,7 +75,7 @@ class Moves(Filled):
         self.expect(store.put(key, "x", Content_Type="text/odd"), 201)
         second = store.join()
         store.volumes[2].start()
-        poll("the receiver makes the third copy", 30 * SLOW, lambda: len(store.places_with(key)) == 3)
+        wait_for("the receiver makes the third copy", lambda: len(store.places_with(key)) == 3)
         for volume in store.volumes:
             volume.kill()
         answer = store.at(second, "HEAD", key, query="relay")
@@ -85,13 +86,13 @@ class Moves(Filled):
         before, slow, behind = [k for k in map("/k{:02}".format, range(99)) if owner(k, [1, 2]) == 2][:3]
         with socket.create_connection(("127.0.0.1", store.port), 30) as upload:
             upload.sendall(b"PUT %s HTTP/1.1\r\nHost: x\r\nContent-Length: 4\r\n\r\n/k" % slow.encode())
-            poll("the key is locked", 10 * SLOW,
-                 lambda: store.admin("/admin/status")["queues"]["locked_keys"])
+            wait_for("the key is locked",
+                     lambda: store.admin("/admin/status")["queues"]["locked_keys"], within=10 * SLOW)
 
             # The move stops at the key that is being uploaded, but other keys can be written.
             with racing():  # The test acts during the move.
                 second = store.new_shard().start()
-            poll("the move has come to it", 30 * SLOW, lambda: store.map(store.master)["given"] == slow)
+            wait_for("the move has come to it", lambda: store.map(store.master)["given"] == slow)
             self.fill(store, [before, behind])
             self.assertEqual(store.own_keys(second), [before])
 
@@ -108,13 +109,13 @@ class Absences(Filled):
         first, second, third = store.shards
         gone, there = self.fill(store, [store.key_of(first), store.key_of(third)])
         first.kill()
-        poll("it is missed", 20 * SLOW, lambda: store.at(second, "GET", gone, follow=False).status == 503)
+        wait_for("it is missed", lambda: store.at(second, "GET", gone, follow=False).status == 503)
         self.assertIn(first.address.encode(), store.at(second, "GET", gone).body)
         self.assertIn("some reads and writes", store.admin("/admin/status", second)["verdict"])
         self.expect(store.at(second, "DELETE", there), 204)
         self.expect(fetch("POST", second.url + "/admin/shards?remove", b"3"), 503)
         first.start()
-        poll("it is back", 20 * SLOW, lambda: store.at(second, "GET", gone).status == 200)
+        wait_for("it is back", lambda: store.at(second, "GET", gone).status == 200)
 
     def test_a_shard_comes_back_at_another_address(self):
         store = self.new_store(shards=2, **SMALL)
@@ -123,7 +124,7 @@ class Absences(Filled):
         old.stop()
         shutil.move(old.dir, new.dir)
         new.start()
-        poll("it is found", 20 * SLOW, lambda: store.at(
+        wait_for("it is found", lambda: store.at(
             store.master, "GET", key, follow=False).headers.get("location") == new.url + key)
         store.wait_ready(new)
         self.assert_served(store, [key], [store.master])
@@ -145,7 +146,7 @@ class Absences(Filled):
             second.start()
 
         # It refuses every key, and says how to recover.
-        poll("it finds out", 20 * SLOW, lambda: store.report(second)["astray"])
+        wait_for("it finds out", lambda: store.report(second)["astray"])
         for key in keys:
             self.assertIn(b"verify --repair", self.expect(store.at(second, "GET", key), 503).body)
 
@@ -192,7 +193,7 @@ class Joining(Filled):
         keys = self.fill(store)
         store.volumes[0].stop()  # This keeps the new shard from becoming ready.
         third = store.new_shard().start()
-        poll("it is let in", 30 * SLOW, lambda: store.map(third)["self"])
+        wait_for("it is let in", lambda: store.map(third)["self"])
         third.kill()
         store.volumes[0].start()
         done = store.larder("remove-shard", third.url)
@@ -218,7 +219,7 @@ class Joining(Filled):
         store = self.new_store(**SMALL)
         with racing():  # It can never join.
             second = store.new_shard(["--advertise", "127.0.0.1:%d" % free_port()]).start()
-        poll("it is told", 20 * SLOW, lambda: "--advertise" in second.log_text())
+        wait_for("it is told", lambda: "--advertise" in second.log_text())
         self.assertEqual(store.map(store.master)["number"], 0)
 
     def test_requests_that_make_no_sense(self):

@@ -9,10 +9,11 @@ from unittest import mock
 
 from access import Secret, file_with
 from certificates import Authority
-from harness import SLOW, fetch, poll
+from harness import SLOW, fetch
 from masters import have_etcd
 from shards import Groups, ShardsTest, owner
 from timing import no_stalls, racing, real_timeouts
+from waiting import wait_for
 
 KEYS = ["/k%02d" % n for n in range(40)]
 LONG = ["/%d%s" % (n, "x" * 900) for n in range(200)]
@@ -38,8 +39,7 @@ class Recovery(ShardsTest):
 
     def soon(self, request, *statuses):
         """Also retries while the shards and the volumes are still finding each other."""
-        answer, = poll("it is served", 30 * SLOW,
-                       lambda: [a for a in [request()] if a.status not in (409, 503)])
+        answer, = wait_for("it is served", lambda: [a for a in [request()] if a.status not in (409, 503)])
         return self.expect(answer, *statuses)
 
     def any(self):
@@ -83,10 +83,11 @@ class Recovery(ShardsTest):
         upload = socket.create_connection(("127.0.0.1", sender.port), 30)
         self.addCleanup(upload.close)
         upload.sendall(b"PUT %s HTTP/1.1\r\nHost: x\r\nContent-Length: 4\r\n\r\nab" % slow.encode())
-        poll("the key is locked", 10 * SLOW,
-             lambda: self.store.admin("/admin/status?own", sender)["queues"]["locked_keys"])
+        wait_for("the key is locked",
+                 lambda: self.store.admin("/admin/status?own", sender)["queues"]["locked_keys"],
+                 within=10 * SLOW)
         begin()
-        poll("the move has come to it", 30 * SLOW, lambda: self.store.map(sender)["given"] == slow)
+        wait_for("the move has come to it", lambda: self.store.map(sender)["given"] == slow)
         return upload
 
     def hold_join(self):
@@ -185,8 +186,8 @@ class Backups(Recovery):
         store = self.begin(2)
         self.backup()
         store.join()
-        poll("the volume knows", 20 * SLOW,
-             lambda: " 3=" in store.admin("/admin/health?owners", store.volumes[0])["list"])
+        wait_for("the volume knows",
+                 lambda: " 3=" in store.admin("/admin/health?owners", store.volumes[0])["list"])
         for server in store.shards:
             store.lose_index(server)
         for name in 1, 2:
@@ -223,7 +224,7 @@ class Backups(Recovery):
         second = store.join()
         foreign = store.own_keys(second)[0]
         self.restore(store.master, 1)
-        poll("it is a shard", 20 * SLOW, lambda: store.map(store.master)["number"])
+        wait_for("it is a shard", lambda: store.map(store.master)["number"])
         second.stop()
         files = store.all_files()
 
@@ -236,7 +237,7 @@ class Backups(Recovery):
         self.expect(post("?end"), 409)
         with racing():  # The status stays partial until the index is repaired.
             second.start()
-        poll("it is placed", 20 * SLOW, lambda: store.map(store.master)["standing"] == PLACED)
+        wait_for("it is placed", lambda: store.map(store.master)["standing"] == PLACED)
         self.expect(post("", foreign), 409)
         self.expect(post("?end"), 204)
         self.assertNotIn(foreign.encode(), fetch("GET", store.url + "/admin/checkpoint?own").body)
@@ -274,7 +275,7 @@ class Rebuild(Recovery):
 
         # A replaced index notices that it is outdated.
         with racing():  # This index can never catch up.
-            poll("the old index finds out", 20 * SLOW, lambda old=old.start(): store.report(old)["astray"])
+            wait_for("the old index finds out", lambda old=old.start(): store.report(old)["astray"])
 
     @no_stalls  # A volume counts its master as inactive after one second.
     def test_what_is_refused(self):
@@ -347,7 +348,7 @@ class Rebuild(Recovery):
             for key in KEYS[:6]:
                 self.tool("put", key, data=b"x")
             second = store.new_shard().start()
-            poll("it has joined", 30 * SLOW, lambda: "number=2" in second.log_text())
+            wait_for("it has joined", lambda: "number=2" in second.log_text())
 
             # Backup, rebuild, restore and repair all work with TLS and credentials.
             self.backup()
@@ -389,7 +390,7 @@ class Rebuild(Recovery):
                 group[0].start()
             else:
                 self.restore(group[0], 2)
-            poll("it writes", 30 * SLOW, lambda seed=group[0]: store.report(seed)["writes"])
+            wait_for("it writes", lambda seed=group[0]: store.report(seed)["writes"])
 
             group[1].start()
             store.wait_settled()

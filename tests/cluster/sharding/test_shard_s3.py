@@ -7,11 +7,12 @@ import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import SLOW, fetch, free_port, poll
+from harness import fetch, free_port
 from masters import have_etcd
 from s3 import PART, endpoint_of, etag, files_of, parts_document, text, texts, with_endpoint
 from s3_stores import FIELDS, READER, ROOT, Guarded, ShardedS3Test, basic
 from shards import Groups, owner
+from waiting import wait_for
 
 
 class AtRest(ShardedS3Test):
@@ -75,9 +76,9 @@ class AtRest(ShardedS3Test):
             self.has(key, b"new")
 
         # No part was removed meanwhile.
-        poll("it has run for a while", 20 * SLOW, lambda: store.admin("/admin/status")["uptime"] >= 1)
+        wait_for("it has run for a while", lambda: store.admin("/admin/status")["uptime"] >= 1)
         store.shards[2].start()
-        poll("it is back", 20 * SLOW, lambda: self.s3.get(keys[0], uploadId=upload).status == 200)
+        wait_for("it is back", lambda: self.s3.get(keys[0], uploadId=upload).status == 200)
         self.assertEqual(len(texts(self.s3.get(keys[0], uploadId=upload), "Part")), 20)
 
     def test_an_old_copy_of_an_index_ends_no_upload(self):
@@ -87,7 +88,7 @@ class AtRest(ShardedS3Test):
         second.stop()
         shutil.copytree(second.dir, store.path("copy"))
         second.start()
-        poll("it writes", 20 * SLOW, lambda: self.s3.put(next(self.keys_at(2, [1, 2])), b"v").status == 200)
+        wait_for("it writes", lambda: self.s3.put(next(self.keys_at(2, [1, 2])), b"v").status == 200)
 
         # The second shard records an upload after its index has been copied.
         upload = next(u for u in map(self.upload, itertools.repeat(key))
@@ -100,7 +101,7 @@ class AtRest(ShardedS3Test):
             server.stop()
         second.argv[second.argv.index("--db") + 1] = store.path("copy")
         second.start()
-        poll("it answers", 20 * SLOW, lambda: self.s3.get(self.bucket, uploads="").status == 200)
+        wait_for("it answers", lambda: self.s3.get(self.bucket, uploads="").status == 200)
         # A 404 would mean it had expired.
         self.refused(self.s3.get(key, uploadId=upload), 503, "ServiceUnavailable")
 
@@ -129,7 +130,7 @@ class AtRest(ShardedS3Test):
         key = next(self.keys_at(2, [1, 2]))
         self.ok(self.s3.put(key, b"v"))
         os.remove(files_of(store, key)[0])
-        poll("the copy is back", 30 * SLOW, lambda: self.has(key, b"v") or len(files_of(store, key)) == 2)
+        wait_for("the copy is back", lambda: self.has(key, b"v") or len(files_of(store, key)) == 2)
 
     def test_plain_copies_and_relayed_reads(self):
         store = self.sharded(3, "--cors", "https://app.example")
@@ -153,7 +154,7 @@ class AtRest(ShardedS3Test):
         follower.stop()
         follower.argv += ["--s3", str(free_port())]
         follower.start()
-        poll("it serves", 30 * SLOW, lambda: endpoint_of(follower).put("/ready").status == 200)
+        wait_for("it serves", lambda: endpoint_of(follower).put("/ready").status == 200)
         self.enter(follower)
         self.use_all([1, 2])
 
@@ -197,7 +198,7 @@ class Moving(ShardedS3Test):
         with self.s3.begin("PUT", key, bytes(body), {"Expect": "100-continue"}) as connection:
             self.expect(connection.answer(), 100)
             second = store.new_shard([]).start(wait=False)
-            poll("the move has come to the key", 30 * SLOW, move_waits)
+            wait_for("the move has come to the key", move_waits)
             second.wait_ready()
             store.wait_settled(20)
             self.ok(self.s3.put(key, b"again"))

@@ -11,10 +11,11 @@ import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import SLOW, ClusterTest, fetch, free_port, poll
+from harness import SLOW, ClusterTest, fetch, free_port
 from layout import file_path
 from shards import ShardsTest
 from timing import racing
+from waiting import wait_for
 
 STORE, OTHER = "a" * 32, "b" * 32
 
@@ -86,8 +87,7 @@ class PlayedMastersTest(ClusterTest):
         # A new claim for shard 2 succeeds only when the old owner is inactive, and does not affect shard 1.
         again = Turn(v, 2)
         self.assertEqual([again.claim(), again.put()], [409, 503])
-        poll("shard 2 is silent", 20 * SLOW,
-             lambda: one.put() == 204 and again.claim(Saw=two.turn) == 200)
+        wait_for("shard 2 is silent", lambda: one.put() == 204 and again.claim(Saw=two.turn) == 200)
         self.assertEqual([two.ask("PUT", "/aa/bb/y", b"late"), one.put()], [503, 204])
 
         # The files stay protected until both owners have left.
@@ -107,8 +107,8 @@ class PlayedMastersTest(ClusterTest):
         two, _ = self.owners(v, 2, 3)
         self.assertEqual(two.tell("4 3 2= 3="), 200)
         other = Turn(v, None, OTHER)
-        poll("values are in the way", 20 * SLOW,
-             lambda: other.claim(Saw=two.turn, Empty=1) == 409 and b"holds objects" in other.body)
+        wait_for("values are in the way",
+                 lambda: other.claim(Saw=two.turn, Empty=1) == 409 and b"holds objects" in other.body)
         os.remove(v.dir + "/sv00/aa/bb/x")
         self.assertEqual(other.claim(Saw=two.turn, Empty=1), 200)
         self.assertEqual(owner_files(v), ["owner"])
@@ -121,7 +121,7 @@ class PlayedMastersTest(ClusterTest):
                           Turn(v, "two").claim()], [409, 400, 413, 400])
         self.assertEqual([two.tell("4 2 2="), two.tell("3 2 1= 2=")], [200, 409])
         self.assertEqual([one.put(), two.put()], [503, 204])
-        poll("its lines are gone", 20 * SLOW, lambda: two.health()["shards"] == [2])
+        wait_for("its lines are gone", lambda: two.health()["shards"] == [2])
         v.kill()
         v.start()
         self.assertEqual([Turn(v, shard).claim() for shard in (None, 1, 3)], [409, 409, 200])
@@ -173,8 +173,7 @@ class PlayedMastersTest(ClusterTest):
             self.assertEqual(two.put(name), 201)
             os.truncate(v.dir + "/sv00/aa/bb/" + name, 1)
             two.ask("GET", "/sv00/aa/bb/" + name, Internal=1)
-        poll("both are taken", 20 * SLOW,
-             lambda: sorted(taken) == ["/admin/add-volume", "/admin/damaged"])
+        wait_for("both are taken", lambda: sorted(taken) == ["/admin/add-volume", "/admin/damaged"])
 
 
 class SharedVolumesTest(ShardsTest):
@@ -185,13 +184,12 @@ class SharedVolumesTest(ShardsTest):
 
     def writes(self, c, server):
         key = c.key_of(server, self.key("-"))
-        poll(server.name + " writes", 30 * SLOW,
-             lambda: fetch("PUT", server.url + key, b"value").status == 201)
+        wait_for(server.name + " writes", lambda: fetch("PUT", server.url + key, b"value").status == 201)
         return key
 
     def says(self, c, server, text):
-        poll("%s says %r" % (server.name, text), 20 * SLOW, lambda: all(
-            text in v["why"] for v in c.admin("/admin/volumes", server)["volumes"]))
+        wait_for("%s says %r" % (server.name, text),
+                 lambda: all(text in v["why"] for v in c.admin("/admin/volumes", server)["volumes"]))
 
     def lists(self, volume, *names):
         def listed():
@@ -200,7 +198,7 @@ class SharedVolumesTest(ShardsTest):
                     return tuple(int(word.split("=")[0]) for word in f.read().split()[3:])
             except FileNotFoundError:
                 return ()
-        poll("the volume lists %r" % (names,), 20 * SLOW, lambda: listed() == names)
+        wait_for("the volume lists %r" % (names,), lambda: listed() == names)
 
     def test_a_shard_restarts_and_leaves(self):
         c = self.store(shards=2)
@@ -212,16 +210,16 @@ class SharedVolumesTest(ShardsTest):
         second.kill()
         with racing():  # The first shard must accept writes while the second claims the volume.
             second.start()
-        poll("it is ready again", 30 * SLOW,
-             lambda: self.expect(c.put(c.key_of(first, self.key("-")), "more"), 201)
-             and fetch("GET", second.url + "/admin/ready").status == 200)
+        wait_for("it is ready again",
+                 lambda: self.expect(c.put(c.key_of(first, self.key("-")), "more"), 201)
+                 and fetch("GET", second.url + "/admin/ready").status == 200)
         self.writes(c, second)
         self.lists(c.volumes[0], 1, 2)
 
         # A shard that leaves disappears from the volume's list and from its owner files.
         c.remove(second)
         self.lists(c.volumes[0], 1)
-        poll("its owner is gone", 20 * SLOW, lambda: owner_files(c.volumes[0]) == ["owner"])
+        wait_for("its owner is gone", lambda: owner_files(c.volumes[0]) == ["owner"])
 
     def test_older_copy_of_a_shard(self):
         c = self.store(shards=2)
@@ -261,7 +259,7 @@ class SharedVolumesTest(ShardsTest):
         os.rename(c.path("copy"), c.path("index"))
         c.master.start()
         self.says(c, c.master, "--join URL")
-        poll("it serves no key", 20 * SLOW, lambda: fetch("GET", c.url + "/x").status == 503)
+        wait_for("it serves no key", lambda: fetch("GET", c.url + "/x").status == 503)
         for path in "/x", "/?list", "/?list&sizes":
             self.assertIn(b"--join URL", self.expect(fetch("GET", c.url + path), 503).body)
         self.expect(fetch("GET", c.url + "/x?relay"), 503)
@@ -275,12 +273,11 @@ class SharedVolumesTest(ShardsTest):
     def test_removed_volume_has_no_owner(self):
         c = self.store(shards=2, volumes=2, replicas=1)
         leaves = c.volumes[0]
-        poll("both own it", 20 * SLOW, lambda: owner_files(leaves) == ["owner", "owner.2"])
+        wait_for("both own it", lambda: owner_files(leaves) == ["owner", "owner.2"])
         self.lists(leaves, 1, 2)
         self.assertEqual(c.larder("drain", leaves.address).returncode, 0)
-        poll("it can be removed", 30 * SLOW,
-             lambda: c.larder("remove-volume", leaves.address).returncode == 0)
-        poll("it has no owner", 20 * SLOW, lambda: not owner_files(leaves))
+        wait_for("it can be removed", lambda: c.larder("remove-volume", leaves.address).returncode == 0)
+        wait_for("it has no owner", lambda: not owner_files(leaves))
         self.lists(leaves)
 
     def test_volume_comes_when_the_first_shard_has_left(self):
@@ -306,7 +303,7 @@ class SharedVolumesTest(ShardsTest):
                         "--replicas", "1", "--subvolumes", "2", master=False)
         self.assertEqual(done.returncode, 0, done.stderr)
         c.start_master()
-        poll("it is the only owner", 20 * SLOW, lambda: owner_files(volume) == ["owner"])
+        wait_for("it is the only owner", lambda: owner_files(volume) == ["owner"])
         self.says(c, old.start(), "does not know this master as shard 2")
         old.stop()
 
@@ -331,9 +328,9 @@ class SharedPlainVolumesTest(SharedVolumesTest):
         self.writes(c, second)
         self.lists(c.volumes[0], 1, 2)
         c.remove(second)
-        poll("both shards have deleted it", 20 * SLOW,
-             lambda: log.read_text().count("DELETE /.larder/owner.2 ") >= 2)
-        poll("its owner is gone", 20 * SLOW, lambda: owner_files(c.volumes[0]) == ["owner"])
+        wait_for("both shards have deleted it",
+                 lambda: log.read_text().count("DELETE /.larder/owner.2 ") >= 2)
+        wait_for("its owner is gone", lambda: owner_files(c.volumes[0]) == ["owner"])
 
     def test_no_join_where_only_the_first_owner_is_allowed(self):
         c = self.store(start=False)

@@ -5,8 +5,9 @@ import json
 from access import Secret
 from availability import await_status, failover_metrics
 from console import Console
-from harness import SLOW, fetch, poll
+from harness import fetch
 from masters import MastersTest
+from waiting import wait_for
 
 ADDRESSES = ["127.0.0.%d:3000" % number for number in (11, 12, 13)]
 IDS = [digit * 32 for digit in "123"]
@@ -38,8 +39,8 @@ class OneMaster(MastersTest):
         return await_status(self.status, *phrases)
 
     def await_metrics(self, *values):
-        poll(f"the metrics are {values}", 30 * SLOW,
-             lambda: failover_metrics(fetch("GET", self.cluster.url + "/admin/metrics").body) == values)
+        wait_for(f"the metrics are {values}",
+                 lambda: failover_metrics(fetch("GET", self.cluster.url + "/admin/metrics").body) == values)
 
     def test_each_state_has_its_advice(self):
         first, second, third = ADDRESSES

@@ -11,6 +11,7 @@ from pathlib import Path
 from access import Secret, file_with
 from certificates import Authority
 from harness import BIN, ROOT, SLOW, ClusterTest, Raw, free_port, poll
+from waiting import wait_for
 
 CA = Authority()
 NOBODY = 65534
@@ -103,7 +104,7 @@ class StartTest(CauseTest):
             self.skipTest("this machine has no IPv6")
         master = self.cluster.master = self.cluster.new_master(["--listen", "[::1]"])
         master.start(wait=False)
-        poll("the master listens", 30 * SLOW, lambda: "event=listening" in master.log_text())
+        wait_for("the master listens", lambda: "event=listening" in master.log_text())
         with Raw(master.port, host="::1") as connection:
             self.expect(connection.send(b"GET /admin/health HTTP/1.0\r\n\r\n").answer(), 200)
 

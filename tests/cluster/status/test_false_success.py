@@ -6,8 +6,9 @@ import shutil
 import time
 
 from corruption import files, flip_in_file, start
-from harness import SLOW, ClusterTest, poll
+from harness import ClusterTest
 from tool_cases import run
+from waiting import wait_for
 
 
 class LostObjectTest(ClusterTest):
@@ -20,7 +21,7 @@ class LostObjectTest(ClusterTest):
             self.expect(c.put(key, b"same"), 201)
         os.unlink(*files(c, "/dir/file"))
         run(self, c, 1, "verify")
-        poll("the master knows of the loss", 30 * SLOW, lambda: " 0! " in run(self, c, 0, "ls", "-l"))
+        wait_for("the master knows of the loss", lambda: " 0! " in run(self, c, 0, "ls", "-l"))
         return c, c.path("dir")
 
     def test_the_same_content_does_not_count_as_stored(self):
@@ -64,7 +65,7 @@ class EmptyIndexTest(ClusterTest):
         c.master.stop()
         shutil.rmtree(c.path("index"))
         c.start_master(ready=False)
-        poll("the master doubts its index", 30 * SLOW, lambda: b"is --db right" in c.larder("ls").stderr)
+        wait_for("the master doubts its index", lambda: b"is --db right" in c.larder("ls").stderr)
         for command in ("backup", str(backup)), ("repair", "--wait"):
             self.assertIn("is --db right", run(self, c, 1, *command))
         self.assertEqual(backup.read_bytes(), good)
@@ -81,7 +82,7 @@ class QuarantineTest(ClusterTest):
             def counted():
                 disks = c.admin("/admin/health", volume)["subvolumes"].values()
                 return sum(disk["quarantined"] for disk in disks) == count
-            poll("the count is %d" % count, 30 * SLOW, counted)
+            wait_for("the count is %d" % count, counted)
 
         flip_in_file(os.path.join(volume.dir, c.files(volume)[0]), 100)
         c.larder("scrub", "--wait")
@@ -93,5 +94,5 @@ class QuarantineTest(ClusterTest):
         for path in quarantine.iterdir():
             if path.suffix not in (".untold", ".reason"):
                 path.unlink()
-        poll("the scrub starts", 30 * SLOW, lambda: c.larder("scrub", "--volumes-only").returncode == 0)
+        wait_for("the scrub starts", lambda: c.larder("scrub", "--volumes-only").returncode == 0)
         wait_for_count(0)

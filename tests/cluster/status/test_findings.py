@@ -7,10 +7,11 @@ import unittest
 
 import replicas
 from console import Console
-from harness import ClusterTest, fetch, md5, poll
+from harness import ClusterTest, fetch, md5
 from masters import MastersTest
 from shards import ShardsTest
 from timing import racing
+from waiting import wait_for
 
 
 def file_of(volume, data):
@@ -41,8 +42,8 @@ class Checks:
         return json.loads(c.larder("status", "--json").stdout)["status"]["census"]["below"]
 
     def wait_unreadable(self, master):
-        poll("%s counts the object as lost" % master.name, 30,
-             lambda: replicas.metric(master, "larder_keys_unreadable") == 1, every=0.1)
+        wait_for("%s counts the object as lost" % master.name,
+                 lambda: replicas.metric(master, "larder_keys_unreadable") == 1, every=0.1)
 
 
 class VerifyTest(Checks, ClusterTest):
@@ -71,7 +72,7 @@ class VerifyTest(Checks, ClusterTest):
         # The findings survive a crash of the master.
         c.master.kill()
         c.start_master()
-        poll("the master still knows them", 30, lambda: self.below(c) == 2)
+        wait_for("the master still knows them", lambda: self.below(c) == 2)
         # A replica that is known to be corrupt is read even without --deep.
         again = self.run_tool(c, 1, "verify")
         self.assertEqual(sorted(again.splitlines()[:2]), sorted(first.splitlines()[:2]))
@@ -157,8 +158,8 @@ class VerifyTest(Checks, ClusterTest):
 
         # The object is repaired if the replica becomes intact again.
         flip(last)
-        poll("the replica is good again, and is copied", 30,
-             lambda: c.larder("repair", "--wait").returncode == 0)
+        wait_for("the replica is good again, and is copied",
+                 lambda: c.larder("repair", "--wait").returncode == 0)
         replicas.confirm(c, self.objects)
 
 
@@ -182,7 +183,7 @@ class WithMastersTest(Checks, MastersTest):
         c.wait_idle()
         for volume in c.volumes:
             file_of(volume, data).unlink()
-        poll("the object is suspect", 30, lambda: c.get("/object") and c.record("/object").get("suspect"))
+        wait_for("the object is suspect", lambda: c.get("/object") and c.record("/object").get("suspect"))
         self.wait_unreadable(c.followers()[0])
         self.assertNotIn("is copying", self.run_tool(c, 1, "status", "-m", c.followers()[0].url))
 

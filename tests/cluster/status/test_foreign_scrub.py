@@ -1,7 +1,8 @@
 """`larder status` shows the scrubs of the store's own volumes only."""
 import subprocess
 
-from harness import BIN, SLOW, ClusterTest, poll
+from harness import BIN, ClusterTest
+from waiting import wait_for
 
 
 class ForeignScrubTest(ClusterTest):
@@ -11,8 +12,8 @@ class ForeignScrubTest(ClusterTest):
             self.expect(cluster.put("/k", "x"), 201)
         address = other.names()[0]
         c.larder("add-volume", address)
-        poll("the volume to be foreign", 20 * SLOW, lambda: any(
-            v["state"] == "foreign" for v in c.admin("/admin/volumes")["volumes"]))
+        wait_for("the volume to be foreign",
+                 lambda: any(v["state"] == "foreign" for v in c.admin("/admin/volumes")["volumes"]))
 
         # The indented lines below the foreign volume's row say nothing about a scrub.
         for _ in range(3):

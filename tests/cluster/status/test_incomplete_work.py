@@ -5,10 +5,11 @@ import os
 import replicas
 from access import file_with
 from corruption import files
-from harness import SLOW, ClusterTest, poll
+from harness import ClusterTest
 from s3 import S3Test, damage, files_of, text
 from timing import real_timeouts
 from tool_cases import run
+from waiting import wait_for
 
 NO_REPLICA = "no intact replica"
 
@@ -58,7 +59,7 @@ class UnavailableTest(ClusterTest):
         victim = c.volume_of(c.places_with(keys[0])[0])
         short = {key for key in keys if victim in map(c.volume_of, c.places_with(key))}
         victim.kill()
-        poll("status counts them", 30, lambda: c.admin("/admin/status")["census"]["below"] == len(short))
+        wait_for("status counts them", lambda: c.admin("/admin/status")["census"]["below"] == len(short))
 
         # Listings mark the under-replicated keys.
         rows = [line.split() for line in run(self, c, 0, "ls", "-l").splitlines()]
@@ -77,9 +78,9 @@ class UnavailableTest(ClusterTest):
         c = self.new_cluster(volumes=2, replicas=1, master_options=["--down-after", "1s", "--grace", "0s"])
         victim = c.volumes[0]
         victim.kill()
-        poll("the volume is lost", 60,
-             lambda: "lost" in [volume["state"] for volume in c.admin("/admin/volumes")["volumes"]])
-        poll("the scrub succeeds", 60, lambda: c.larder("scrub", "--no-wait").returncode == 0)
+        wait_for("the volume is lost",
+                 lambda: "lost" in [volume["state"] for volume in c.admin("/admin/volumes")["volumes"]])
+        wait_for("the scrub succeeds", lambda: c.larder("scrub", "--no-wait").returncode == 0)
         self.assertEqual(run(self, c, 0, "scrub", "--wait").count(victim.address + " is lost"), 1)
 
     def test_a_disk_is_down(self):
@@ -89,7 +90,7 @@ class UnavailableTest(ClusterTest):
         state = lambda: c.admin("/admin/volumes")["volumes"][0]["subvolumes"].get("sv01", {}).get("state")
         os.rename(disk, c.path("away"))
         self.addCleanup(os.rename, c.path("away"), disk)
-        poll("the disk is down", 30, lambda: state() == "down")
+        wait_for("the disk is down", lambda: state() == "down")
         self.assertIn("/sv01 is down", run(self, c, 2, "scrub", "--wait", "--volumes-only"))
 
     def test_volumes_refuse_the_scrub(self):
@@ -124,7 +125,7 @@ class LostReplicasTest(S3Test):
             self.assertIn(NO_REPLICA, text(self.expect(self.s3.copy(key, key + "2"), 503), "Message"))
             self.assertIn(NO_REPLICA.encode(), c.request("PUT", key + "2", b"", query="from=" + key).body)
             # A rebalance does not read the replicas, and the volumes quarantine them after responding.
-            poll("the replicas are gone", 20 * SLOW, lambda key=key: not c.places_with(key))
+            wait_for("the replicas are gone", lambda key=key: not c.places_with(key))
             self.assertIn(NO_REPLICA.encode(), self.soon(lambda: c.request("REBALANCE", key), 503).body)
         self.assertIn(NO_REPLICA, run(self, c, 1, "get", key))
 
@@ -142,8 +143,8 @@ class LostReplicasTest(S3Test):
             self.assertEqual(text(answer, "Code"), "InvalidPart")
             self.assertRegex(text(answer, "Message"), "Part 2 has no intact replica.*Upload it again")
             self.ok(self.s3.put(key, parts[1], uploadId=upload, partNumber=2))
-            poll("the janitor is done with the parts", 60 * SLOW,
-                 lambda: all(record["key"] == key for record in c.work_left()))
+            wait_for("the janitor is done with the parts",
+                     lambda: all(record["key"] == key for record in c.work_left()))
 
         self.ok(self.s3.complete(key, upload, parts))
         self.has(key, b"".join(parts))

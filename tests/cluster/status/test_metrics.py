@@ -4,9 +4,10 @@ import re
 import time
 import unittest
 
-from harness import SLOW, ClusterTest, fetch, poll
+from harness import ClusterTest, fetch
 from s3 import S3Test, endpoint_of
 from timing import no_stalls
+from waiting import wait_for
 
 
 def metrics(server):
@@ -23,7 +24,7 @@ def kinds(server, labels=""):
 class MetricsTest(S3Test):
     def wait_metrics(self, c, **wanted):
         series = {"larder_" + name: value for name, value in wanted.items()}
-        poll(str(wanted), 30 * SLOW, lambda: series.items() <= metrics(c.master).items(), every=0.1)
+        wait_for(str(wanted), lambda: series.items() <= metrics(c.master).items(), every=0.1)
 
     def test_keys_and_bytes_are_the_clients(self):
         c = self.store(volumes=2)

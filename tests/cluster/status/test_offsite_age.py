@@ -4,13 +4,14 @@ import random
 import re
 
 from access import basic
-from harness import SLOW, ClusterTest, Raw, fetch, poll
+from harness import ClusterTest, Raw, fetch
 from masters import MastersTest
 from sessions import policy, statement
 from shards import ShardsTest
 from slow_index import FOREVER_MS, SlowIndex
 from supervised import Endpoint, ServerTest, objects, snapshot
 from timing import real_timeouts
+from waiting import wait_for
 
 HOUR = 3600
 UNKNOWN = '"offsite_unknown"|\nlarder_offsite_unknown 1|offsite copies: unknown'
@@ -31,7 +32,7 @@ def known(read):
     def attempt():
         text = read()
         return not re.search(UNKNOWN, text) and text
-    return poll("the master reads its index", 30 * SLOW, attempt)
+    return wait_for("the master reads its index", attempt)
 
 
 def page_of(server, page):
@@ -145,7 +146,7 @@ class SlowDisk(ClusterTest):
         self.addCleanup(disk.delay, 0)
         listing = Raw(store.master.port, 60).send(b"GET /?list HTTP/1.1\r\nHost: localhost\r\n\r\n")
         self.addCleanup(listing.close)
-        poll("the metrics are incomplete", 30 * SLOW, lambda: "usb" not in page_of(store.master, "metrics"))
+        wait_for("the metrics are incomplete", lambda: "usb" not in page_of(store.master, "metrics"))
         self.assertRegex(page_of(store.master, "metrics"), UNKNOWN)
         self.assertRegex(store.larder("status").stdout.decode(), UNKNOWN)
 
@@ -163,7 +164,7 @@ class Failover(MastersTest):
         leader.stop()
         self.assertIs(store.writer(), follower)
         self.assertEqual(overdue(follower), {"usb": True})
-        poll("the new leader accepts a report", 30 * SLOW, lambda: report(follower, 0).status == 200)
+        wait_for("the new leader accepts a report", lambda: report(follower, 0).status == 200)
         self.assertEqual(overdue(follower), {"usb": False})
 
 

@@ -8,11 +8,12 @@ import subprocess
 import threading
 import unittest
 
-from harness import SLOW, ClusterTest, fetch, free_port, poll
+from harness import SLOW, ClusterTest, fetch, free_port
 from healing import wait_state
 from masters import MastersTest
 from timing import racing, real_timeouts
 from tool_cases import OperatorTest
+from waiting import wait_for
 
 
 class WrongAddressTest(OperatorTest):
@@ -30,7 +31,7 @@ class WrongAddressTest(OperatorTest):
         c.master = c.new_master(volumes=c.names() + [own])
         c.start_master()
         c.client.close()
-        poll("it says what that is", 20 * SLOW, lambda: (
+        wait_for("it says what that is", lambda: (
             lambda v: v["state"] == "foreign" and "the server is a master" in v["why"])(self.volume(c, own)))
         for i in range(20):
             self.expect(c.put("/k/%d" % i, "x"), 201)
@@ -185,8 +186,8 @@ class WrongIndexTest(OperatorTest):
         c = self.cluster
         c.master.argv[c.master.argv.index("--db") + 1] = c.path("index-misspelt")
         c.start_master(ready=False)
-        poll("the volumes were asked", 20 * SLOW, lambda: all(
-            v["state"] == "foreign" for v in c.admin("/admin/volumes")["volumes"]))
+        wait_for("the volumes were asked",
+                 lambda: all(v["state"] == "foreign" for v in c.admin("/admin/volumes")["volumes"]))
         text = self.tool(c, 2, "verify")
         self.assertRegex(text, r"^larder: .*belongs to store .*is --db right\?.*\n$")
 
@@ -258,9 +259,9 @@ class NoRoomTest(OperatorTest):
                 return (shutil.disk_usage(volume.dir).free < (8 << 20) * 17 // 16 and
                         c.admin("/admin/health", volume)["subvolumes"][""]["state"] == "full")
             for volume in c.volumes:
-                poll("%s is full" % volume.name, 20 * SLOW, lambda v=volume: stays_full(v))
-            poll("the master knows of both", 20 * SLOW,
-                 lambda: b"2 volumes are full" in fetch("GET", c.url + "/admin/ready").body)
+                wait_for("%s is full" % volume.name, lambda v=volume: stays_full(v))
+            wait_for("the master knows of both",
+                     lambda: b"2 volumes are full" in fetch("GET", c.url + "/admin/ready").body)
             text = self.tool(c, 1, "status")
             self.assertRegex(text, "^writes are refused: .*2 volumes are full ")
             c.close()
@@ -271,7 +272,7 @@ class NoRoomTest(OperatorTest):
         c.master.argv += ["--reserve", "4000T"]
         c.volumes[0].start()
         c.start_master(ready=False)
-        poll("it looks for room", 20 * SLOW, lambda: c.put("/k", "1").status == 507)
+        wait_for("it looks for room", lambda: c.put("/k", "1").status == 507)
         done = c.larder("put", "/k", "-", data=b"x")
         self.assertIn(b"Free up space on that disk", done.stderr)
         self.assertNotIn(b"add a volume", done.stderr)

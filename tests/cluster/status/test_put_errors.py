@@ -2,9 +2,10 @@
 import os
 import unittest
 
-from harness import SLOW, ClusterTest, Raw, fetch, poll
+from harness import SLOW, ClusterTest, Raw, fetch
 from masters import MastersTest
 from timing import real_timeouts
+from waiting import wait_for
 
 
 class ReasonsTest(ClusterTest):
@@ -25,22 +26,22 @@ class ReasonsTest(ClusterTest):
                 volume.kill()
             self.names_the_dead(c, self.expect(upload.send(b"2").answer(), 503).body)
 
-        body = poll("the master has noticed it", 10 * SLOW, lambda: next(
-            (a.body for a in [c.put("/new", "2")] if b"are down" in a.body), None))
+        body = wait_for("the master has noticed it", lambda: next(
+            (a.body for a in [c.put("/new", "2")] if b"are down" in a.body), None), within=10 * SLOW)
         self.names_the_dead(c, body)
 
         # Writes work again when the volumes return.
         for volume in c.volumes[1:]:
             volume.start()
-        poll("a value is taken", 10 * SLOW, lambda: c.put("/new", "2").status == 201)
+        wait_for("a value is taken", lambda: c.put("/new", "2").status == 201, within=10 * SLOW)
 
     def test_disk_of_the_index_is_full(self):
         c = self.new_cluster(volumes=1, start=False)
         c.master.argv += ["--reserve", "%dG" % (1 << 20)]
         c.volumes[0].start()
         c.start_master(ready=False)
-        body = poll("it looks for room", 10 * SLOW, lambda: next(
-            (a.body for a in [c.put("/k", "1")] if a.status == 507), None))
+        body = wait_for("it looks for room", lambda: next(
+            (a.body for a in [c.put("/k", "1")] if a.status == 507), None), within=10 * SLOW)
         for word in (os.path.basename(c.path("index")), "%d MiB" % (1 << 30), "--reserve"):
             self.assertIn(word.encode(), body)
 
@@ -56,11 +57,10 @@ class EtcdReasonTest(MastersTest):
             answer = c.put_at(c.masters[0], "/k", "2", timeout=30)
             self.expect(answer, 201, 503)
             return b"etcd" in answer.body and c.etcds[0].address.encode() in answer.body
-        poll("it says that etcd does not answer, and where", 30 * SLOW, told, every=0.2)
-        poll("reads are refused, too", 30 * SLOW, lambda: fetch(
+        wait_for("it says that etcd does not answer, and where", told, every=0.2)
+        wait_for("reads are refused, too", lambda: fetch(
             "GET", c.masters[0].url + "/admin/ready").body.startswith(b"writes and reads are refused"))
-        poll("the outage is logged", 30 * SLOW,
-             lambda: "event=etcd-does-not-answer" in c.masters[0].log_text())
+        wait_for("the outage is logged", lambda: "event=etcd-does-not-answer" in c.masters[0].log_text())
         c.etcds[0].start()
         c.put_soon(c.masters[0], "/k", "3", 30 * SLOW)
 

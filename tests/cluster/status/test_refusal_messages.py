@@ -2,11 +2,11 @@
 import json
 import re
 
-from harness import SLOW, poll
 from locks import HOLD, LATE, MODE, UNTIL
 from rebuilds import RebuildTest
 from s3 import endpoint_of
 from s3_stores import ANN, READER, ROOT, credentials
+from waiting import wait_for
 
 
 class RefusalMessages(RebuildTest):
@@ -61,7 +61,7 @@ class RefusalMessages(RebuildTest):
         volume.stop()
         volume.argv += ["--reserve", "1000T"]
         volume.start()
-        poll("the upload is refused", 20 * SLOW, lambda: self.s3.put(self.object_key, b"v").status == 507)
-        poll("the master knows", 20 * SLOW, lambda: '"full"' in json.dumps(c.admin("/admin/volumes")))
+        wait_for("the upload is refused", lambda: self.s3.put(self.object_key, b"v").status == 507)
+        wait_for("the master knows", lambda: '"full"' in json.dumps(c.admin("/admin/volumes")))
         self.assertIn(b"--reserve", self.s3.put(self.object_key, b"v").body)
         self.assertRegex(self.run_tool(c, 1, "status").stdout.decode(), re.escape(volume.address) + " +full ")

@@ -4,8 +4,9 @@ import re
 import shutil
 import subprocess
 
-from harness import BIN, SLOW, ClusterTest, free_port, poll
+from harness import BIN, SLOW, ClusterTest, free_port
 from timing import racing
+from waiting import wait_for
 
 
 class Advice(ClusterTest):
@@ -24,7 +25,7 @@ class Advice(ClusterTest):
         for _ in range(2):
             with racing():
                 c.master.start()
-            why = poll("the volume is refused", 30 * SLOW, lambda: "".join(
+            why = wait_for("the volume is refused", lambda: "".join(
                 volume.get("why", "") for volume in c.admin("/admin/volumes")["volumes"]))
             self.assertIn("'larder rebuild'", why)
             self.assertIn(b"'larder rebuild'", c.get("/a").body)

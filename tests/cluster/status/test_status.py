@@ -8,11 +8,12 @@ import shutil
 import subprocess
 import unittest
 
-from harness import SLOW, ClusterTest, fetch, poll
+from harness import SLOW, ClusterTest, fetch
 from healing import wait_state
 from masters import Masters, have_etcd
 from minikeyvalue import MKVDB, write_index
 from timing import real_timeouts
+from waiting import wait_for
 
 
 class VerdictTest(ClusterTest):
@@ -40,13 +41,12 @@ class VerdictTest(ClusterTest):
         def is_said():
             said = fetch("GET", c.url + "/admin/ready").body.decode()
             return all(word in said for word in words)
-        poll("/admin/ready says %r" % (words,), 30 * SLOW, is_said)
+        wait_for("/admin/ready says %r" % (words,), is_said)
 
     def wait_refused(self, c, *statuses):
         """Waits until a PUT is refused, and /admin/ready reports that."""
-        poll("a write is refused", 30 * SLOW, lambda: c.put(self.key(), "x").status in statuses)
-        poll("the master knows", 30 * SLOW,
-             lambda: fetch("GET", c.url + "/admin/ready").status == 503)
+        wait_for("a write is refused", lambda: c.put(self.key(), "x").status in statuses)
+        wait_for("the master knows", lambda: fetch("GET", c.url + "/admin/ready").status == 503)
 
     def test_volumes_that_are_down(self):
         c = self.new_cluster()
@@ -80,10 +80,9 @@ class VerdictTest(ClusterTest):
         with open(c.volumes[0].dir + "/" + c.files(c.volumes[0])[0], "r+b") as value:
             value.write(b"y")
         self.assertEqual(c.larder("scrub", "--wait").returncode, 0)
-        poll("the master knows", 20 * SLOW,
-             lambda: fetch("GET", c.url + "/admin/ready").body != b"ready\n")
+        wait_for("the master knows", lambda: fetch("GET", c.url + "/admin/ready").body != b"ready\n")
         # The corrupt replica counts as missing until it has been repaired.
-        poll("the replica is back", 20 * SLOW, lambda: c.files(c.volumes[0]))
+        wait_for("the replica is back", lambda: c.files(c.volumes[0]))
         self.assertEqual(c.larder("repair", "--wait").returncode, 0)
         first, _ = self.verdict(c, 0)
         self.assertEqual(first, "ready, but 1 corrupt replica was quarantined (%s)" % c.names()[0])
@@ -96,12 +95,12 @@ class VerdictTest(ClusterTest):
         c.master.stop()
         write_index(c.path("index"), {b"/bad": "L1 what is this"})
         c.start_master()
-        poll("it was met", 30 * SLOW, lambda: c.admin("/admin/status")["damaged_records"] == 1)
+        wait_for("it was met", lambda: c.admin("/admin/status")["damaged_records"] == 1)
         first, rest = self.verdict(c, 1)
         self.assertEqual(first, "ready, but some objects cannot be read: the index has corrupt "
                                 "records (1)")
         self.assertIn("log lists them", rest)
-        poll("the log lists the record", 30 * SLOW, lambda: "/bad" in c.master.log_text())
+        wait_for("the log lists the record", lambda: "/bad" in c.master.log_text())
 
     def test_restored_index(self):
         c = self.new_cluster()
@@ -118,8 +117,8 @@ class VerdictTest(ClusterTest):
         c.master = c.new_master(options=["--reserve", "4000T"])
         c.start_master(ready=False)
         self.wait_refused(c, 507)
-        poll("all volumes were asked", 20 * SLOW,
-             lambda: "--reserve" in fetch("GET", c.url + "/admin/ready").body.decode())
+        wait_for("all volumes were asked",
+                 lambda: "--reserve" in fetch("GET", c.url + "/admin/ready").body.decode())
         first, rest = self.verdict(c, 1)
         self.assertIn(c.path("index"), first)
         self.assertIn("Free up space", rest)
@@ -157,8 +156,7 @@ class VerdictTest(ClusterTest):
                 os.unlink(volume.dir + "/other")
             c.wait_master_ready()
             # Each subvolume measures its own free space, and the store is ready before all of them have.
-            poll("no disk is full", 30 * SLOW,
-                 lambda: b" full" not in fetch("GET", c.url + "/admin/ready").body)
+            wait_for("no disk is full", lambda: b" full" not in fetch("GET", c.url + "/admin/ready").body)
             self.expect(c.put("/again", "x"), 201)
             c.close()
 
@@ -184,7 +182,7 @@ class VerdictTest(ClusterTest):
         limits = resource.prlimit(c.master.process.pid, resource.RLIMIT_NOFILE)
         resource.prlimit(c.master.process.pid, resource.RLIMIT_NOFILE, (3, limits[1]))
         try:
-            poll("the cause is named", 30 * SLOW, lambda: "this master is out of file descriptors" in ask())
+            wait_for("the cause is named", lambda: "this master is out of file descriptors" in ask())
         finally:
             resource.prlimit(c.master.process.pid, resource.RLIMIT_NOFILE, limits)
 
@@ -195,7 +193,7 @@ class CensusTest(ClusterTest):
         def counted():
             census = c.admin("/admin/status")["census"]
             return census["whole"] and census["copies"] == list(copies) and census
-        return poll("keys by copies are %s" % (copies,), 30 * SLOW, counted)
+        return wait_for("keys by copies are %s" % (copies,), counted)
 
     def test_keys_by_copies(self):
         c = self.new_cluster()

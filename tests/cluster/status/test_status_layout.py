@@ -10,8 +10,9 @@ import subprocess
 import tty
 
 from console import Console
-from harness import BIN, SLOW, ClusterTest, fetch, poll
+from harness import BIN, SLOW, ClusterTest, fetch
 from healing import wait_state
+from waiting import wait_for
 
 MIB = 1 << 20
 HOST = socket.gethostname()
@@ -45,7 +46,7 @@ class LayoutTest(ClusterTest):
             screen = on_terminal(cluster)
             return all(text in words(screen) for text in texts)
         try:
-            poll("the terminal shows %r" % (texts,), 30 * SLOW, shown, every=0.1)
+            wait_for("the terminal shows %r" % (texts,), shown, within=30 * SLOW, every=0.1)
         except AssertionError as error:
             raise AssertionError(f"{error}:\n{screen}") from None
         return screen
@@ -140,8 +141,8 @@ class LayoutTest(ClusterTest):
         def declarations():
             volumes = json.loads(c.larder("status", "--json").stdout)["volumes"]
             return {v["name"]: v["encrypted"] for v in volumes}
-        poll("only the running volume has declared encryption to the new master", 30 * SLOW,
-             lambda: declarations() == {first.address: False, second.address: True}, every=0.1)
+        wait_for("only the running volume has declared encryption to the new master",
+                 lambda: declarations() == {first.address: False, second.address: True}, every=0.1)
 
     def test_a_volume_that_was_added_by_mistake(self):
         other, c = self.new_cluster(volumes=1), self.new_cluster(volumes=1)

@@ -9,6 +9,7 @@ import unittest
 from harness import SLOW, UNSHARE, fetch, placement, poll, start_together
 from masters import Masters, have_etcd
 from shards import Shards, ShardsTest
+from waiting import wait_for
 
 HOST = socket.gethostname()
 SHARED_DISK = "any two volumes, but not the loss of a drive: several volumes are on one file system"
@@ -35,8 +36,8 @@ class SurvivesTest(ShardsTest):
     def fill(self, store, count=20):
         for number in range(count):
             self.soon(lambda number=number: store.put("/k%d" % number, "x"), 201)
-        poll("the keys are counted", 30 * SLOW,
-             lambda: store.admin("/admin/status")["census"]["keys"] == count, every=0.1)
+        wait_for("the keys are counted",
+                 lambda: store.admin("/admin/status")["census"]["keys"] == count, every=0.1)
 
     def wait_text(self, store, text):
         """Waits for the statement, and returns the member "survives"."""
@@ -46,7 +47,7 @@ class SurvivesTest(ShardsTest):
             seen.update(store.admin("/admin/status")["survives"])
             return seen["text"] == text
         try:
-            poll("the store survives " + text, 30 * SLOW, is_stated, every=0.1)
+            wait_for("the store survives " + text, is_stated, every=0.1)
         finally:
             self.assertEqual(seen.get("text"), text)
         return seen
@@ -125,7 +126,7 @@ class SurvivesTest(ShardsTest):
         start_together(store.volumes)
         store.start_master(ready=False)
         note = "  %d objects have their replicas in too few zones; repair will move them" % in_a
-        poll(note, 30 * SLOW, lambda: note in store.larder("status").stdout.decode(), every=0.2)
+        wait_for(note, lambda: note in store.larder("status").stdout.decode(), every=0.2)
         survives = self.wait_text(store, SHARED_DISK.replace("two volumes", "one volume"))
         self.assertEqual((survives["zones"], survives["crowded"]), (0, in_a))
 

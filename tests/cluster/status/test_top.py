@@ -10,12 +10,13 @@ from access_logs import await_line, lines
 from console import Console
 from console_user import User, text_of
 from depositing import BODY, DepositTest
-from harness import BIN, SLOW, build_release, fetch, free_port, from_release, poll
+from harness import BIN, build_release, fetch, free_port, from_release
 from replicas import metric
 from s3 import S3Test, delete_document, endpoint_of, text, with_endpoint
 from s3_stores import ANN, READER, ROOT, Guarded, basic, credentials
 from sessions import Session, policy, statement
 from shards import ShardsTest
+from waiting import wait_for
 
 PAGE = pathlib.Path(__file__).parents[3] / "tools/manual/larder-access-log.7.md"
 RELEASE_1_4 = "7081097b"
@@ -35,7 +36,7 @@ def complete_top(c, *options):
         is_late = done.returncode == 1 and b"does not respond" in done.stdout
         assert done.returncode == 0 or is_late, done
         return not is_late and json.loads(done.stdout)
-    return poll("all masters report their requests", 30 * SLOW, report, every=0.2)
+    return wait_for("all masters report their requests", report, every=0.2)
 
 
 def rows(report, group):
@@ -68,7 +69,7 @@ class OneMaster(S3Test):
         key, url = self.bucket + "/k", self.cluster.master.url
         disabled = self.new_key("retired", "--status", "disabled")
         expired = self.new_key("visitor", "--expires", "2s")
-        poll("the access key expires", 30 * SLOW, lambda: self.client(expired).get(key).status == 403, 0.2)
+        wait_for("the access key expires", lambda: self.client(expired).get(key).status == 403, every=0.2)
 
         # Every kind of request is logged with the access key that it claimed, and with the reason for the
         # refusal.
@@ -243,7 +244,7 @@ class Followers(DepositTest):
         self.assertEqual(sum(metric(master, name) for master in c.masters), 7)
 
         self.follower.stop()
-        poll("the follower has left", 30 * SLOW, lambda: len(c.state(self.leader)["members"]) == 1)
+        wait_for("the follower has left", lambda: len(c.state(self.leader)["members"]) == 1)
         done = c.larder("top", "-m", self.leader.url)
         self.assertEqual(done.returncode, 1)
         self.assertIn(b"  ann\n", done.stdout)

@@ -2,7 +2,7 @@
 import json
 import pathlib
 
-from harness import SLOW, poll
+from waiting import wait_for
 
 
 def lines(directory, name=""):
@@ -17,5 +17,5 @@ def lines(directory, name=""):
 
 
 def await_line(directory, name, **fields):
-    return poll(f"{name} in {directory} has {fields}", 20 * SLOW, lambda: next(
+    return wait_for(f"{name} in {directory} has {fields}", lambda: next(
         (line for line in lines(directory, name) if fields.items() <= line.items()), None))

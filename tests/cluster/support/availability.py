@@ -1,7 +1,8 @@
 """Reads what a store says about its availability."""
 import re
 
-from harness import SLOW, poll
+from harness import SLOW
+from waiting import wait_for
 
 
 def failover_metrics(body):
@@ -18,7 +19,7 @@ def await_status(status, *phrases):
         texts.append(status())
         return all(phrase in texts[-1] for phrase in phrases)
     try:
-        poll(f"the status says {phrases}", 60 * SLOW, has_all, every=0.4)
+        wait_for(f"the status says {phrases}", has_all, within=60 * SLOW, every=0.4)
     except AssertionError as error:
         raise AssertionError(f"{error}:\n{texts[-1]}") from None
     return texts[-1]

@@ -4,8 +4,9 @@ import hashlib
 import re
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import SLOW, Answer, Raw, fetch, poll
+from harness import SLOW, Answer, Raw, fetch
 from http11 import parse_head
+from waiting import wait_for
 
 CLIENTS = 32
 
@@ -110,4 +111,4 @@ class Objects:
             self.test.assertEqual(len(self.cluster.places_with(key)), self.cluster.replicas, key)
         together(self.get, keys)
         together(self.delete, keys)
-        poll("the files are gone", 30 * SLOW, lambda: not any(map(self.cluster.places_with, keys)))
+        wait_for("the files are gone", lambda: not any(map(self.cluster.places_with, keys)))

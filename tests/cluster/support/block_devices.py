@@ -6,7 +6,7 @@ import signal
 import subprocess
 import unittest
 
-from harness import SLOW, poll
+from waiting import wait_for
 
 
 def can_mount():
@@ -33,7 +33,7 @@ class Disk:
             ["nbdfuse", self.file, "--command", "nbdkit", "-s", "-P", self.pid_file, "memory", "64M"],
             stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         self.device = None
-        poll("the block device is there", 20 * SLOW, lambda: os.path.getsize(self.file) > 0)
+        wait_for("the block device is there", lambda: os.path.getsize(self.file) > 0)
         with open(self.pid_file) as f:
             self.pid = int(f.read())
         self.device = subprocess.check_output(["losetup", "-f", "--show", self.file]).decode().strip()
@@ -43,7 +43,7 @@ class Disk:
     def hang(self):
         """Returns once all threads have stopped. Until the first of them runs, the others still serve."""
         os.kill(self.pid, signal.SIGSTOP)
-        poll("the disk hangs", 60, lambda: all(
+        wait_for("the disk hangs", lambda: all(
             path.read_text().rpartition(") ")[2].startswith("T")
             for path in pathlib.Path(f"/proc/{self.pid}/task").glob("*/stat")), every=0.001)
 

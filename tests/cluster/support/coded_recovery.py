@@ -3,8 +3,8 @@ import os
 import pathlib
 
 from coding import MANIFEST, CodedTest, content, convert, files_of, labels_of, wait_labels
-from harness import SLOW, poll
 from rebuilds import RebuildTest
+from waiting import wait_for
 
 SIZE = 5003
 CODED, REPLICAS = labels_of("2+1"), ["replica"] * 3
@@ -60,7 +60,7 @@ class Recovery(CodedTest, RebuildTest):
 
     def forget(self, key):
         self.expect(self.cluster.delete(key), 204)
-        poll("the deletion has left no trace", 30 * SLOW, lambda: not self.cluster.record(key))
+        wait_for("the deletion has left no trace", lambda: not self.cluster.record(key))
         del self.values[key]
 
     def switch(self, code):

@@ -8,6 +8,7 @@ import unittest
 from harness import SLOW, poll
 from layout import key_of_path, md5, to_bytes
 from s3 import S3Test
+from waiting import wait_for
 
 LARGE = (1 << 20) + 4095  # Objects above 1 MiB are converted. No K divides this size.
 MANIFEST = "user.larder.manifest"
@@ -67,7 +68,7 @@ def convert(c, key, code):
     def is_coded():
         c.request("REBALANCE", key)
         return labels_in_record(c, key) == labels_of(code)
-    poll("%s is converted" % key, 60 * SLOW, is_coded, every=0.2)
+    wait_for("%s is converted" % key, is_coded, every=0.2)
 
 
 class CodedTest(S3Test):

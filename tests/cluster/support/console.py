@@ -3,7 +3,8 @@ import html
 import re
 import urllib.parse
 
-from harness import BIN, COMPLAINTS, SLOW, Server, fetch, free_port, poll
+from harness import BIN, COMPLAINTS, SLOW, Server, fetch, free_port
+from waiting import wait_for
 
 
 class Console(Server):
@@ -39,6 +40,6 @@ class Console(Server):
 
     def shows(self, words):
         try:
-            poll("the overview says " + words, 30 * SLOW, lambda: words in self.text(), every=0.1)
+            wait_for("the overview says " + words, lambda: words in self.text(), within=30 * SLOW, every=0.1)
         except AssertionError as e:
             raise AssertionError("%s:\n%s" % (e, self.text())) from None

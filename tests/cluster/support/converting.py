@@ -15,6 +15,7 @@ from locks import HOLD, LATE, MODE, UNTIL, LockTest
 from lossy_relay import Loopback
 from s3 import texts, with_endpoint
 from tool_cases import BackupTest
+from waiting import wait_for
 
 # The request that each step of a 2+1 conversion sends. NAME stands for the object's file name.
 CUT = r"PUT \S+NAME\S*\.[12]of2"
@@ -43,7 +44,7 @@ class Trap:
         self.released.wait()
 
     def wait(self):
-        poll("a request matches %s" % self.pattern.pattern, 60 * SLOW, self.sprung.is_set)
+        wait_for("a request matches %s" % self.pattern.pattern, self.sprung.is_set)
 
     def release(self):
         self.released.set()

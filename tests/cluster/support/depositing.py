@@ -5,11 +5,12 @@ import random
 
 import http11
 from access import Secret
-from harness import SLOW, poll
+from harness import SLOW
 from masters import MastersTest
 from replicas import metric
 from s3 import S3Test, endpoint_of
 from s3_stores import S3Masters
+from waiting import wait_for
 
 BODY = random.Random(3).randbytes(256 * 1024)  # This is the smallest body that a follower deposits.
 SECRET = Secret()
@@ -64,7 +65,7 @@ class DepositTest(S3Test, MastersTest):
             before = count(self.cluster.volumes, "adopted")
             self.patiently(lambda: self.s3.put(self.bucket + "/probe", BODY), 200)
             return count(self.cluster.volumes, "adopted") == before + self.cluster.replicas
-        poll("the follower deposits uploads", 60 * SLOW, is_deposited, every=0.2)
+        wait_for("the follower deposits uploads", is_deposited, every=0.2)
 
     @contextlib.contextmanager
     def counting(self, adopted=0, discarded=0):
@@ -78,8 +79,8 @@ class DepositTest(S3Test, MastersTest):
                          [adopted * self.cluster.replicas, discarded * self.cluster.replicas, 0])
 
     def await_no_temporary_files(self, seconds=30):
-        poll("no temporary file is left", seconds * SLOW, lambda: not temporary_files(self.cluster.volumes),
-             0.05)
+        wait_for("no temporary file is left",
+                 lambda: not temporary_files(self.cluster.volumes), within=seconds * SLOW, every=0.05)
 
     def finish(self, connection, body=BODY):
         """Completes an upload that held() has begun, and returns the response."""
@@ -95,8 +96,8 @@ class DepositTest(S3Test, MastersTest):
         waiting, responded = count(
             self.cluster.volumes) + self.cluster.replicas, responses() + self.cluster.replicas
         connection.send(body[-1:])
-        poll("the volume servers have confirmed the deposits", 30 * SLOW,
-             lambda: count(self.cluster.volumes) >= waiting and responses() >= responded)
+        wait_for("the volume servers have confirmed the deposits",
+                 lambda: count(self.cluster.volumes) >= waiting and responses() >= responded)
         return connection
 
     def at_leader(self):

@@ -5,6 +5,7 @@ import time
 
 from harness import SLOW, fetch, poll, start_together
 from masters import base64_of
+from waiting import wait_for
 
 
 class QuotaCases:
@@ -60,7 +61,7 @@ class QuotaCases:
         def attempt():
             status, response = c.etcd("kv/range", key=base64_of(key), range_end=base64_of(end))
             return status == 200 and response
-        return poll("etcd responds", 30 * SLOW, attempt).get("kvs", [])
+        return wait_for("etcd responds", attempt).get("kvs", [])
 
     def fill_undisturbed(self, c):
         """Fills etcd, and returns False if an election got in the way.
@@ -71,14 +72,13 @@ class QuotaCases:
         c.put_soon(c.masters[0], "/before", "value", seconds=60)
         leader = self.read(c, b"/larder/writer")
         c.settle()
-        poll("all positions are published", 30 * SLOW, lambda: self.all_published(c), every=0.2)
+        wait_for("all positions are published", lambda: self.all_published(c), every=0.2)
         self.fill(c)
-        poll("etcd raises its alarm", 20 * SLOW, lambda: c.etcd("maintenance/alarm")[1].get("alarms"))
+        wait_for("etcd raises its alarm", lambda: c.etcd("maintenance/alarm")[1].get("alarms"))
         self.last_append = self.read(c, b"/larder/head")[0]["mod_revision"]
         if not leader or self.read(c, b"/larder/writer") != leader or not self.all_published(c):
             return False
-        poll("writes get 507", 20 * SLOW,
-             lambda: c.put_at(c.writer(), "/during", "value").status == 507)
+        wait_for("writes get 507", lambda: c.put_at(c.writer(), "/during", "value").status == 507)
         return True
 
     def all_published(self, c):
@@ -97,11 +97,10 @@ class QuotaCases:
 
     def wait_trimmed(self, c):
         """Waits until the log is empty, and etcd has compacted its old entries."""
-        poll("the log is trimmed", 30 * SLOW, lambda: c.log_keys() == 0, every=0.2)
-        poll("etcd is compacted", 30 * SLOW,
-             lambda: "compacted" in str(c.etcd("kv/range", key=base64_of(b"/larder/head"),
-                                               revision=self.last_append)),
-             every=0.2)
+        wait_for("the log is trimmed", lambda: c.log_keys() == 0, every=0.2)
+        wait_for("etcd is compacted",
+                 lambda: "compacted" in str(c.etcd("kv/range", key=base64_of(b"/larder/head"),
+                                                   revision=self.last_append)), every=0.2)
 
     def wait_writes(self, c):
         self.end_alarm(c)
@@ -123,15 +122,14 @@ class QuotaCases:
         self.check_reads(c)
         for master in c.masters:
             self.assertEqual(c.put_at(master, "/during", "value").status, 507)
-            poll(f"{master.name} is not ready", 20 * SLOW,
-                 lambda master=master: fetch("GET", master.url + "/admin/ready").status == 503)
+            wait_for(f"{master.name} is not ready",
+                     lambda master=master: fetch("GET", master.url + "/admin/ready").status == 503)
         self.assertGreater(c.log_keys(), 20)
 
         # A master that starts now gets no lease, but still follows the leader.
         other.stop()
         other.start()
-        poll("it knows the writer", 20 * SLOW,
-             lambda: c.put_at(other, "/during", "value").status == 507)
+        wait_for("it knows the writer", lambda: c.put_at(other, "/during", "value").status == 507)
         self.check_reads(c)
 
         # Once the filler and the absent master's position are gone, the log is trimmed and writes work again.
@@ -147,7 +145,7 @@ class QuotaCases:
         c.writer().kill()
         time.sleep(4)
         self.check_reads(c)
-        poll("writes get 503", 20 * SLOW, lambda: all(
+        wait_for("writes get 503", lambda: all(
             c.put_at(m, "/during", "value", follow=False).status == 503
             for m in c.masters if m.running()))
         self.check_reads(c)

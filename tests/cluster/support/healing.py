@@ -1,8 +1,9 @@
 """Waits for the states of volumes, and for the master's repairs."""
 import os
 
-from harness import SLOW, poll, to_bytes
+from harness import SLOW, to_bytes
 from tool_cases import ToolTest
+from waiting import wait_for
 
 SOON = 35 * SLOW  # The time allowed for the master's automatic repairs.
 
@@ -15,8 +16,8 @@ def volume_states(c):
 
 
 def wait_state(c, volume, *states):
-    poll("%s is %s" % (volume.name, " or ".join(states)), 20 * SLOW,
-         lambda: volume_states(c).get(volume.address) in states)
+    wait_for("%s is %s" % (volume.name, " or ".join(states)),
+             lambda: volume_states(c).get(volume.address) in states)
 
 
 class HealingTest(ToolTest):
@@ -64,7 +65,7 @@ class HealingTest(ToolTest):
             last[:] = [self.wrong(c, values, copies, without)]
             return last[0] is None
         try:
-            poll("all is healed", seconds, healed, every=0.2)
+            wait_for("all is healed", healed, within=seconds, every=0.2)
         except AssertionError:
             raise AssertionError("not healed within %g s: %s" % (seconds, last[0])) from None
         for key, value in values.items():

@@ -4,8 +4,8 @@ import collections
 import os
 import re
 
-from harness import SLOW, poll
 from s3 import S3Test, text, texts
+from waiting import wait_for
 
 
 def versioning(s3, bucket, status="Enabled"):
@@ -94,4 +94,4 @@ class HistoryTest(S3Test):
                            for key, history in self.histories.items())
             except FileNotFoundError:
                 return False
-        poll("every version has its replicas", 30 * SLOW, complete, every=0.1)
+        wait_for("every version has its replicas", complete, every=0.1)

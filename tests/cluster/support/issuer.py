@@ -20,9 +20,9 @@ from urllib.parse import parse_qsl, unquote_plus, urlencode, urlsplit
 
 from access import file_with
 from certificates import Authority, openssl
-from harness import SLOW, poll
 from s3 import S3, text
 from sessions import FORM, Session
+from waiting import wait_for
 
 CLIENT_ID, CLIENT_SECRET = "larder", "the-secret-of-the-client"
 DISCOVERY = "/.well-known/openid-configuration"
@@ -315,7 +315,7 @@ def exchange(port, token, **parameters):
         responses.append(S3(port).post("/", body, FORM))
         return responses[-1].status != 503
 
-    poll("the store has a sign-in secret", 30 * SLOW, available, every=0.1)
+    wait_for("the store has a sign-in secret", available, every=0.1)
     return responses[-1]
 
 

@@ -2,8 +2,9 @@
 import os
 import threading
 
-from harness import SLOW, fetch, md5, poll
+from harness import fetch, md5
 from s3 import MIB, PART, S3Test, etag, files_of, joined_etag, text
+from waiting import wait_for
 
 PARTS = [PART, PART[:3 << 20] + b"the end"]
 WHOLE = b"".join(PARTS)
@@ -16,7 +17,7 @@ class LateTest(S3Test):
         shard leaves MD5s pending for ten minutes, unless the store has an erasure code."""
         key = key or self.bucket + "/unfinished"
         upload = self.held(key, bytes(MIB))
-        poll("the upload has begun", 20 * SLOW, lambda: self.work(c, key))
+        wait_for("the upload has begun", lambda: self.work(c, key))
         return upload
 
     def keep_busy(self, server):
@@ -53,7 +54,7 @@ class LateTest(S3Test):
 
     def assert_finished(self, c, key, replicas=2):
         """Checks that the janitor finishes the work, and that every replica then has the MD5."""
-        poll("the key has no work", 30 * SLOW, lambda: not self.work(c, key))
+        wait_for("the key has no work", lambda: not self.work(c, key))
         record = c.record(key)
         self.assertEqual((record["md5"], len(record["volumes"])), (MD5, replicas))
         location = c.request("GET", key, follow=False).headers["location"]

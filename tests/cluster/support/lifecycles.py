@@ -1,8 +1,8 @@
 """Lifecycle rules, and ways to watch them work."""
 import re
 
-from harness import SLOW, poll
 from s3 import S3Test, texts
+from waiting import wait_for
 
 SHORT_DAY = ("--lifecycle-day", "100ms")
 PAST = "<Expiration><Date>2020-01-01T00:00:00Z</Date></Expiration>"
@@ -46,7 +46,7 @@ class LifecycleTest(S3Test):
         return texts(self.ok(self.s3.get(self.bucket, versions="")), path)
 
     def wait_listed(self, expected, path="Version/Key"):
-        poll("%s to be %s" % (path, expected), 20 * SLOW, lambda: self.listed(path) == expected)
+        wait_for("%s to be %s" % (path, expected), lambda: self.listed(path) == expected)
 
     def wait_log(self, master, pattern):
-        poll("a log line with " + pattern, 20 * SLOW, lambda: re.search(pattern, master.log_text()))
+        wait_for("a log line with " + pattern, lambda: re.search(pattern, master.log_text()))

@@ -8,8 +8,8 @@ import os
 import pathlib
 import subprocess
 
-from harness import poll
 from supervised import ServerTest
+from waiting import wait_for
 
 CLONE_NEWNET = 0x40000000
 LIBC = ctypes.CDLL(None)
@@ -38,7 +38,7 @@ class NetworkTest(ServerTest):
         holder = subprocess.Popen(["unshare", *self.NAMESPACES, "cat"], stdin=subprocess.PIPE)
         self.addCleanup(holder.communicate)
         program = pathlib.Path(f"/proc/{holder.pid}/comm")
-        poll("the namespaces exist", 10, lambda: program.read_text() == "cat\n")
+        wait_for("the namespaces exist", lambda: program.read_text() == "cat\n", within=10)
         machine = self.machine(prefix=["nsenter", "--target", str(holder.pid), *self.NAMESPACES])
         machine.link, machine.mounts = f"port{self.hosts}", f"/proc/{holder.pid}/root"
         machine.network_namespace = f"/proc/{holder.pid}/ns/net"

@@ -4,10 +4,11 @@ import random
 import threading
 from xml.etree import ElementTree
 
-from harness import SLOW, fetch, md5, poll
+from harness import fetch, md5
 from lifecycles import LifecycleTest
 from receivers import Receiver, document, rule, targets_file, wait_queue
 from s3 import endpoint_of
+from waiting import wait_for
 
 
 class NotificationTest(LifecycleTest):
@@ -42,7 +43,7 @@ class NotificationTest(LifecycleTest):
     def wait_problem(self, master, text, is_reported=True):
         def matches():
             return (text.encode() in fetch("GET", master.url + "/admin/status").body) == is_reported
-        poll("the status %s '%s'" % ("has" if is_reported else "lacks", text), 30 * SLOW, matches, every=0.05)
+        wait_for("the status %s '%s'" % ("has" if is_reported else "lacks", text), matches, every=0.05)
 
 
 def fails_sometimes():
@@ -98,7 +99,7 @@ class Writers:
                 pass
 
     def _wait(self, count):
-        poll("%d writes are acknowledged" % count, 60 * SLOW, lambda: len(self.acknowledged) >= count, 0.001)
+        wait_for("%d writes are acknowledged" % count, lambda: len(self.acknowledged) >= count, every=0.001)
 
     def more(self, count):
         """Allows further writes, and returns when half of them are done."""

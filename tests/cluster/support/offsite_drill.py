@@ -15,10 +15,11 @@ import unittest
 import http11
 import kinds
 from client_keys import keyed
-from harness import BIN, COMPLAINTS, SLOW, patience, poll
+from harness import BIN, COMPLAINTS, SLOW, patience
 from kinds import succeeded
 from prerequisites import version_of
 from supervised import Endpoint
+from waiting import wait_for
 
 needs_rclone = unittest.skipIf(version_of("rclone") < (1, 60), "needs rclone 1.60 or later")
 
@@ -195,7 +196,7 @@ class DrillSteps:
 
         self.copy_again(host, unit)
         listing = "rclone", "lsf", "--format=ps", target + "Native_Name"
-        poll("the new object is copied", 120, lambda: f"late;{len(key)}" in host.run(*listing), every=1)
+        wait_for("the new object is copied", lambda: f"late;{len(key)}" in host.run(*listing), every=1)
 
     def recover(self, store, restore):
         """Runs the two command lines, while clients keep asking for what they were refused before."""

@@ -6,7 +6,7 @@ import re
 import shutil
 
 from coded_recovery import Recovery
-from harness import SLOW, poll
+from waiting import wait_for
 
 RSYNC_STEPS = "tools/manual/internals/larder-by-hand.7.md", "Copy files from an old disk with rsync"
 
@@ -83,7 +83,7 @@ class OldDiskTest(Recovery):
                            for state in pathlib.Path(volume.dir).rglob(".larder"))
             except FileNotFoundError:
                 return False
-        poll("the disks have saved their owners", 60 * SLOW, are_saved)
+        wait_for("the disks have saved their owners", are_saved)
 
     def survives_a_rebuild(self, *deleted):
         self.is_intact()

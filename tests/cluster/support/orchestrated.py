@@ -1,7 +1,8 @@
 """Machines that are run as the Helm chart runs its pods: with one command, and judged only by the probe."""
 from failover import FailoverTest
-from harness import SLOW, fetch, poll
+from harness import SLOW, fetch
 from supervised import wipe
+from waiting import wait_for
 
 
 def probe(machine):
@@ -37,7 +38,8 @@ class OrchestratedTest(FailoverTest):
     def await_probe(self, *machines):
         """Waits until the machines pass at the same time."""
         try:
-            poll("the machines pass the probe", 90 * SLOW, lambda: all(map(passes, machines)), every=0.1)
+            wait_for("the machines pass the probe",
+                     lambda: all(map(passes, machines)), within=90 * SLOW, every=0.1)
         except AssertionError as error:
             responses = {machine.host: probe(machine) for machine in machines}
             raise AssertionError(f"{error}\n{responses}") from error

@@ -17,10 +17,11 @@ from client_keys import keyed
 from console import Console
 from console_user import User, text_of
 from corruption import flip_in_file
-from harness import BIN, SLOW, free_port, from_release, patience, poll, start_together
+from harness import BIN, SLOW, free_port, from_release, patience, start_together
 from histories import versioning
 from kinds import BUCKETS, UNVERSIONED, succeeded
 from s3 import endpoint_of, text, texts, with_endpoint
+from waiting import wait_for
 
 EMPTY_BUCKET = "/empty"
 CODE = "--erasure=2+1"
@@ -126,8 +127,8 @@ class PendingStore(Store):
         self.open_upload = self.s3.begin("PUT", UNVERSIONED + "/open", bytes(kinds.MIB))
         test.addCleanup(self.open_upload.close)
         self.open_upload.send(bytes(kinds.MIB - 1))
-        poll("the upload has begun", 20 * SLOW,
-             lambda: any(record["key"].endswith("/open") for record in self.cluster.work_left()))
+        wait_for("the upload has begun",
+                 lambda: any(record["key"].endswith("/open") for record in self.cluster.work_left()))
 
         for sample in samples:
             sample.store(self.s3)

@@ -9,7 +9,8 @@ from urllib.parse import unquote_plus
 from xml.sax.saxutils import escape
 
 import access
-from harness import SLOW, fetch, free_port, poll
+from harness import SLOW, fetch, free_port
+from waiting import wait_for
 
 ALL_EVENTS = ("s3:ObjectCreated:*", "s3:ObjectRemoved:*", "s3:LifecycleExpiration:*")
 HANG, ENDLESS = "no response", "a 200 whose body never ends"
@@ -106,7 +107,7 @@ class Receiver:
 
     def wait(self, count, prefix="", seconds=60):
         """Returns events(prefix) once it has at least `count` entries."""
-        poll("%d events arrive" % count, seconds * SLOW, lambda: len(self.events(prefix)) >= count)
+        wait_for("%d events arrive" % count, lambda: len(self.events(prefix)) >= count, within=seconds * SLOW)
         return self.events(prefix)
 
 
@@ -153,7 +154,7 @@ def wait_queue(master, target, headers=None, **expected):
         queue = queue_of(master, target, headers)
         return queue and all(queue.get(name) == value for name, value in expected.items())
     try:
-        poll("the queue of %s has %s" % (target, expected), 60 * SLOW, matches, every=0.05)
+        wait_for("the queue of %s has %s" % (target, expected), matches, within=60 * SLOW, every=0.05)
     except AssertionError as error:
         raise AssertionError("%s; it is %s" % (error, queue)) from None
     return queue

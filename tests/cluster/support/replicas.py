@@ -5,8 +5,9 @@ import os
 import pathlib
 import re
 
-from harness import fetch, poll
+from harness import fetch
 from layout import key_of_path
+from waiting import wait_for
 
 
 def fill(cluster, count=60):
@@ -16,9 +17,9 @@ def fill(cluster, count=60):
         answer = cluster.put(key, data)
         assert answer.status == 201, answer
     cluster.wait_idle()
-    poll("the master has seen every subvolume", 20, lambda: cluster.subvolumes == 1 or all(
+    wait_for("the master has seen every subvolume", lambda: cluster.subvolumes == 1 or all(
         volume["kind"] == "plain" or len(volume["subvolumes"]) > cluster.subvolumes
-        for volume in cluster.admin("/admin/volumes")["volumes"]))
+        for volume in cluster.admin("/admin/volumes")["volumes"]), within=20)
     return objects
 
 
@@ -36,7 +37,7 @@ def wait_recorded(cluster, masters):
         indexes = [fetch("GET", master.url + "/admin/checkpoint?own&disks").body for master in masters]
         return all(found) and all(b'"stamp":%d' % stamp in index
                                   for index in indexes for disks in found for stamp in disks)
-    poll("the index has recorded all disks", 30, recorded, every=0.1)
+    wait_for("the index has recorded all disks", recorded, every=0.1)
 
 
 def on_disks(objects, volumes):
@@ -72,7 +73,7 @@ def confirm(cluster, objects, volumes=None):
     def counted():
         census = json.loads(cluster.larder("status", "--json").stdout)["status"]["census"]
         return census["whole"] and sum(census["copies"][cluster.replicas:]) == len(objects)
-    poll("status counts every key with all its replicas", 20, counted, every=0.2)
+    wait_for("status counts every key with all its replicas", counted, within=20, every=0.2)
 
 
 def metric(server, name):

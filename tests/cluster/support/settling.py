@@ -17,7 +17,8 @@ import types
 
 import access
 import http11
-from http11 import Client, poll
+from http11 import Client
+from waiting import wait_for
 
 UNCLAIMED = ("unknown", "read-only", "down")
 
@@ -163,7 +164,8 @@ def wait(survey, seconds, healthy):
             return False
         return True
     try:
-        poll("the store has " + ("settled" if healthy else "caught up"), seconds, has_settled, every=0.1)
+        wait_for("the store has " + ("settled" if healthy else "caught up"),
+                 has_settled, within=seconds, every=0.1)
     except AssertionError as error:
         raise AssertionError(f"{error}: {reason!r}") from None
     finally:

@@ -3,10 +3,10 @@ import hashlib
 import json
 import shutil
 
-from harness import (SLOW, Cluster, ClusterTest, Server, fetch, free_port, poll, quote, to_bytes,
-                     server_command)
+from harness import SLOW, Cluster, ClusterTest, Server, fetch, free_port, quote, server_command, to_bytes
 from masters import Masters
 from timing import racing
+from waiting import wait_for
 
 
 def owner(key, names):
@@ -55,7 +55,7 @@ class Joining:
         return server
 
     def remove(self, server, wait=True):
-        poll("the shard may leave", 30 * SLOW, lambda: fetch(
+        wait_for("the shard may leave", lambda: fetch(
             "POST", server.url + "/admin/shards?remove", server.url.encode(), follow=True).status == 200)
         if wait:
             self.wait_settled()
@@ -77,18 +77,17 @@ class Joining:
             maps = [self.map(server) for server in self.running_masters()]
             return all(m["self"] and m["number"] == maps[0]["number"] and not m["joins"] + m["leaves"]
                        for m in maps)
-        poll("no keys move", seconds * SLOW, settled)
+        wait_for("no keys move", settled, within=seconds * SLOW)
 
     def wait_connected(self):
         """Waits until every running master reaches all shards. A restarted shard responds to health checks
         before its first heartbeat has reached the others, which count it as down until then."""
         for server in self.running_masters():
-            poll("%s reaches all shards" % server.name, 30 * SLOW,
-                 lambda server=server: not self.admin("/admin/status", server).get("partial"))
+            wait_for("%s reaches all shards" % server.name,
+                     lambda server=server: not self.admin("/admin/status", server).get("partial"))
 
     def wait_ready(self, server):
-        poll("%s is ready" % server.name, 30 * SLOW,
-             lambda: fetch("GET", server.url + "/admin/ready").status == 200)
+        wait_for("%s is ready" % server.name, lambda: fetch("GET", server.url + "/admin/ready").status == 200)
 
     def owner(self, key):
         """Returns a master of the shard that owns a key. No keys may be moving."""

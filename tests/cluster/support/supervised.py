@@ -17,8 +17,9 @@ import timing
 from access import basic
 from command_runner import run_larder
 from harness import (BIN, COMPLAINTS, SLOW, ClusterTest, Raw, Server, fetch, file_path, free_port,
-                     from_release, patience, poll)
+                     from_release, patience)
 from s3 import S3
+from waiting import wait_for
 
 LARDER = BIN + "/larder"
 
@@ -54,7 +55,7 @@ def wipe(directory):
     def is_removed():
         shutil.rmtree(directory, ignore_errors=True)
         return not directory.exists()
-    poll(f"{directory} is removed", 10, is_removed)
+    wait_for(f"{directory} is removed", is_removed, within=10)
     directory.mkdir()
 
 
@@ -124,7 +125,7 @@ class Machine:
             running, found = self.server.running(), self.output().count(text) >= count
             assert found or running, "larder server has exited:\n" + self.output()
             return found
-        poll(f"larder server prints '{text}'", 40 * SLOW, has_appeared)
+        wait_for(f"larder server prints '{text}'", has_appeared)
 
     def await_banner(self, count=1):
         self.await_output(" status\n", count)
@@ -173,7 +174,7 @@ class Machine:
         self.server.process.send_signal(number)
         self.await_exit(-number if number == signal.SIGKILL else 0)
         if number == signal.SIGKILL:
-            poll("the programs have died", 10, lambda: not any(map(is_alive, parts)))
+            wait_for("the programs have died", lambda: not any(map(is_alive, parts)), within=10)
         assert not any(map(is_alive, parts)), "a program is still running"
 
     def output(self):
@@ -306,7 +307,7 @@ class Machine:
             except OSError:
                 return False
         try:
-            return poll(what, 40 * SLOW, holds, every=0.1)
+            return wait_for(what, holds, within=40 * SLOW, every=0.1)
         except AssertionError as error:
             if getattr(self, "server", None):
                 raise AssertionError(f"{error}\n{self.server.log_tail()}") from error

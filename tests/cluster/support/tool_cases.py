@@ -3,7 +3,8 @@ import json
 import shutil
 import subprocess
 
-from harness import BIN, SLOW, ClusterTest, file_path, poll
+from harness import BIN, SLOW, ClusterTest, file_path
+from waiting import wait_for
 
 
 class ToolTest(ClusterTest):
@@ -57,8 +58,8 @@ class BackupTest(ToolTest):
         self.restore(c, path)
         c.start_master(ready=False)
         self.assertTrue(c.admin("/admin/status")["restored"])
-        poll("all volumes are up", 20 * SLOW, lambda: all(
-            v["state"] == "up" for v in c.admin("/admin/volumes")["volumes"]))
+        wait_for("all volumes are up",
+                 lambda: all(v["state"] == "up" for v in c.admin("/admin/volumes")["volumes"]))
 
     def repair(self, c, *args, status=0):
         done = self.run_tool(c, status, "verify", "--repair", *args)

@@ -4,7 +4,8 @@ import glob
 import os
 import random
 
-from harness import SLOW, ClusterTest, fetch, file_path, md5, poll
+from harness import ClusterTest, fetch, file_path, md5
+from waiting import wait_for
 
 MIB = 1024 * 1024
 BLOCK = 32 * 1024
@@ -85,7 +86,7 @@ class VolumeTest(ClusterTest):
         marker = file_path("/log-marker")
         before = self.volume.log_text().count(marker)
         self.expect(self.copy(self.path("none"), "-", marker), 404)
-        poll("the log is up to date", 20 * SLOW, lambda: self.volume.log_text().count(marker) > before)
+        wait_for("the log is up to date", lambda: self.volume.log_text().count(marker) > before)
         return self.volume.log_text().count("verified against the")
 
     def checksum_files(self):
@@ -96,4 +97,4 @@ class VolumeTest(ClusterTest):
             os.unlink(name)
 
     def expect_quarantine(self, path):
-        poll("the file is in the quarantine", 20 * SLOW, lambda: not os.path.exists(self.volume.dir + path))
+        wait_for("the file is in the quarantine", lambda: not os.path.exists(self.volume.dir + path))

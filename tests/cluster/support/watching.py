@@ -3,7 +3,8 @@ import json
 import socket
 import threading
 
-from harness import SLOW, poll, quote
+from harness import SLOW, quote
+from waiting import wait_for
 
 
 class Watch:
@@ -59,8 +60,8 @@ class Watch:
         self.ended = True
 
     def wait(self, count, seconds=20):
-        poll("%d events, there are %d" % (count, len(self.events)), seconds * SLOW,
-             lambda: len(self.events) >= count)
+        wait_for("%d events, there are %d" % (count, len(self.events)),
+                 lambda: len(self.events) >= count, within=seconds * SLOW)
         return self.events
 
     def close(self):

@@ -8,12 +8,13 @@ import subprocess
 from urllib.parse import parse_qsl, urlencode, urlsplit
 
 from access import Secret, file_with
-from harness import BIN, SLOW, fetch, poll
+from harness import BIN, SLOW, fetch
 from issuer import Issuer, assume, b64url, exchange
 from mc_admin import HEADER, TAG, gcm
 from s3 import S3Test, b64, endpoint_of, text, with_endpoint
 from s3_stores import ROOT
 from sessions import Session
+from waiting import wait_for
 
 ARN = "arn:aws:s3:::"
 GRANTS = "--oidc-policies", "readonly,readwrite"
@@ -121,7 +122,7 @@ class ConsoleClient:
 
     def authorize(self):
         """Visits the issuer as a browser would, and returns the request that redeems the code."""
-        url = poll("the master knows the issuer", 30 * SLOW, lambda: self.describe().get("authorization_url"))
+        url = wait_for("the master knows the issuer", lambda: self.describe().get("authorization_url"))
         verifier, nonce = os.urandom(32).hex(), os.urandom(16).hex()
         back = self.issuer.authorize(url + "&" + urlencode({
             "redirect_uri": CALLBACK, "nonce": nonce, "code_challenge_method": "S256",

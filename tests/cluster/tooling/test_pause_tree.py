@@ -6,7 +6,7 @@ import sys
 import unittest
 
 import pause_tree
-from harness import poll
+from waiting import wait_for
 
 
 class PauseTreeTest(unittest.TestCase):
@@ -24,12 +24,12 @@ class PauseTreeTest(unittest.TestCase):
                             stdout=subprocess.PIPE)
         child, stopped_child = int(parent.stdout.readline()), int(parent.stdout.readline())
         os.kill(stopped_child, signal.SIGSTOP)
-        poll("one child has stopped", 60, lambda: not pause_tree.is_running(stopped_child))
+        wait_for("one child has stopped", lambda: not pause_tree.is_running(stopped_child))
 
         # The pause reaches the parent and its other child.
         pauser = self.start(sys.executable, "-B", pause_tree.__file__, str(parent.pid), "600",
                             stderr=subprocess.DEVNULL)
-        poll("the tree has stopped", 60, lambda: not any(map(pause_tree.is_running, (parent.pid, child))))
+        wait_for("the tree has stopped", lambda: not any(map(pause_tree.is_running, (parent.pid, child))))
 
         # An interrupted pause ends as well.
         pauser.terminate()

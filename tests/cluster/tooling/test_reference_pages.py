@@ -5,7 +5,8 @@ import re
 import subprocess
 
 import minikeyvalue
-from harness import BIN, ROOT, SLOW, ClusterTest, Server, patience, poll, server_command
+from harness import BIN, ROOT, SLOW, ClusterTest, Server, patience, server_command
+from waiting import wait_for
 
 BENCH_REPORT = """\
 delete at http://127.0.0.1:3000/bench/, 16 clients, 0.20 s
@@ -89,8 +90,8 @@ class ExamplesTest(ClusterTest):
             c.volumes[number].dir = nginx.dir
             c.volumes[number].start()
             c.settle()
-        poll("the master has noticed that nginx is gone", 60 * SLOW,
-             lambda: all(volume["kind"] == "larder" for volume in c.admin("/admin/volumes")["volumes"]))
+        wait_for("the master has noticed that nginx is gone",
+                 lambda: all(volume["kind"] == "larder" for volume in c.admin("/admin/volumes")["volumes"]))
         self.check(c, scrub, SCRUB_REPORT)
         for volume in c.volumes:
             for file in pathlib.Path(volume.dir).glob("sv*/??/??/*"):

@@ -5,8 +5,8 @@ index has been lost, so nothing can remove that file."""
 import shutil
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import poll
 from s3 import S3Test, files_of, texts
+from waiting import wait_for
 
 ENABLED = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 DATA = b"written once"
@@ -46,11 +46,12 @@ class AbandonedVersionsTest(S3Test):
         frozen.pause()
         with ThreadPoolExecutor(1) as pool:
             completing = pool.submit(self.s3.complete, key, upload, [DATA])
-            poll("a volume has joined the parts", 20, lambda: away in self.holders(c, key))
+            wait_for("a volume has joined the parts", lambda: away in self.holders(c, key), within=20)
             away.kill()
             frozen.kill()
             answer = self.ok(completing.result())
-        poll("the fallback is logged", 20, lambda: "event=parts-through-master" in c.master.log_text())
+        wait_for("the fallback is logged",
+                 lambda: "event=parts-through-master" in c.master.log_text(), within=20)
         self.assertTrue(texts(answer, "ETag"), answer)
         version, = texts(self.ok(self.s3.get(self.bucket, versions="")), "Version/VersionId")
         return c, key, version
@@ -74,7 +75,7 @@ class AbandonedVersionsTest(S3Test):
             first = self.ok(self.s3.put(key, b"overtakes")).headers["x-amz-version-id"]
             frozen.pause()
             connection.send(DATA[-1:])
-            poll("a volume has stored the paused PUT", 20, lambda: away in self.holders(c, key))
+            wait_for("a volume has stored the paused PUT", lambda: away in self.holders(c, key), within=20)
             away.kill()
             frozen.resume()
             last = self.ok(connection.answer("PUT")).headers["x-amz-version-id"]

@@ -6,13 +6,14 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from access import Secret, basic, file_with
-from harness import SLOW, Cluster, poll
+from harness import Cluster
 from locks import BYPASS, EARLY, HOLD, LATE, MODE, UNTIL, LockTest, configuration, versioning
 from masters import have_etcd
 from prerequisites import seconds_of
 from s3 import endpoint_of, text, texts, with_endpoint
 from s3_stores import S3Masters
 from shards import Joining, ShardsTest
+from waiting import wait_for
 
 
 class Requests(LockTest):
@@ -156,7 +157,7 @@ class Stores(LockTest, ShardsTest):
 
         # The changed retention has survived.
         c.volumes[0].start()
-        poll("the volume is back", 20 * SLOW, lambda: self.s3.get(self.object_key).status == 200)
+        wait_for("the volume is back", lambda: self.s3.get(self.object_key).status == 200)
         self.assertEqual(self.lock_of(self.object_key), ("COMPLIANCE", LATE, None))
         self.is_locked(changed, BYPASS)
 

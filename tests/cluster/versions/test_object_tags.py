@@ -1,9 +1,9 @@
 """Object tags, and the sidecars that hold later changes to them."""
 import shutil
 
-from harness import SLOW, poll
 from s3 import S3Test, files_of, texts, with_endpoint
 from shards import Shards, ShardsTest
+from waiting import wait_for
 
 SIDECARS = "/admin/s3/h"
 LARGEST = {str(n) + "€" * 127: "€" * 256 for n in range(10)}
@@ -102,7 +102,7 @@ class Requests(TagsTest):
             remove()
             self.ok(self.s3.put(key, b"same"))
             self.has_tags(key, {})
-            poll("the sidecar is removed", 20 * SLOW, lambda: not files_of(self.cluster, SIDECARS + key))
+            wait_for("the sidecar is removed", lambda: not files_of(self.cluster, SIDECARS + key))
 
 
 class Recovery(TagsTest, ShardsTest):

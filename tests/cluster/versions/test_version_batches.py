@@ -3,12 +3,13 @@ import random
 import re
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import SLOW, fetch, md5, poll
+from harness import fetch, md5
 from histories import HistoryTest, files_by_version
 from lifecycles import SHORT_DAY, noncurrent, rule
 from notifying import NotificationTest
 from receivers import rule as webhook_rule
 from s3 import texts
+from waiting import wait_for
 
 COUNT = 140  # This is more than one round of a batch.
 
@@ -59,7 +60,7 @@ class Batches(HistoryTest, NotificationTest):
         c.settle()
         before = index_writes(c.master)
         self.set_rules(rule(noncurrent(NoncurrentDays=1, NewerNoncurrentVersions=2), "expiring"))
-        poll("the versions to expire", 30 * SLOW, lambda: set(files_by_version(c, key)) == set(versions[-3:]))
+        wait_for("the versions to expire", lambda: set(files_by_version(c, key)) == set(versions[-3:]))
         self.assertLess(index_writes(c.master) - before, 1.5 * COUNT)
 
     def test_each_expired_version_has_its_own_event(self):

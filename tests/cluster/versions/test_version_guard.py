@@ -9,6 +9,7 @@ from histories import HistoryTest, files_by_version, versioning
 from masters import have_etcd
 from s3 import text, with_endpoint
 from shards import Groups, ShardsTest
+from waiting import wait_for
 
 
 class GuardTest(HistoryTest, ShardsTest):
@@ -32,7 +33,7 @@ class GuardTest(HistoryTest, ShardsTest):
             response = self.expect(versioning(self.s3, self.bucket), 400, 409, 503)
             message = text(response, "Message")
             return response.status == status and server.address in message and cause in message
-        poll("the refusal says '%s'" % cause, 20 * SLOW, refused, every=0.1)
+        wait_for("the refusal says '%s'" % cause, refused, every=0.1)
         self.assertIsNone(text(self.ok(self.s3.get(self.bucket, versioning="")), "Status"))
 
     def enable_after_upgrade(self):
@@ -91,8 +92,8 @@ class GuardTest(HistoryTest, ShardsTest):
         store = self.open_store(Groups, masters=1, etcds=1, volumes=1)
         old = store.add_master(options=[])
         self.run_from(old, self.earlier)
-        poll("the old master has published its position", 20 * SLOW,
-             lambda: len(store.state(store.master)["members"]) == 2)
+        wait_for("the old master has published its position",
+                 lambda: len(store.state(store.master)["members"]) == 2)
         old.stop()
         self.assert_refused(old, "too old")
         self.run_from(old, BIN)

@@ -13,6 +13,7 @@ from late_md5 import MD5, PARTS, WHOLE, LateTest
 from masters import MastersTest, have_etcd
 from s3 import damage, endpoint_of, text, with_endpoint
 from shards import ShardsTest, owner
+from waiting import wait_for
 
 FAST = ["--grace", "10ms", "--orphan-after", "1ms"]
 TAGS = b"<Tagging><TagSet><Tag><Key>colour</Key><Value>red</Value></Tag></TagSet></Tagging>"
@@ -35,7 +36,7 @@ class JobTest(HistoryTest):
         def ended():
             report = c.admin("/admin/status", master)["audit"]
             return report["rounds"] > rounds and not report["running"] and report
-        return poll("the audit ends", 30 * SLOW, ended)
+        return wait_for("the audit ends", ended)
 
 
 class RepairTest(JobTest, LateTest):
@@ -45,8 +46,8 @@ class RepairTest(JobTest, LateTest):
         self.audit(c, c.master)  # This postpones the automatic pass, which would find the problems first.
         key, missing, stripped, deleted = self.fill()
         for volume in c.volumes:
-            poll("the volume knows its master", 20 * SLOW,
-                 lambda volume=volume: c.admin("/admin/health", volume).get("master"))
+            wait_for("the volume knows its master",
+                     lambda volume=volume: c.admin("/admin/health", volume).get("master"))
 
         with self.subTest("a volume reports corruption"):
             for version in list(self.histories[key])[:2]:
@@ -64,7 +65,7 @@ class RepairTest(JobTest, LateTest):
                 def repaired(version=version, data=data, path=path):
                     self.assertEqual(self.ok(self.s3.get(missing, versionId=version)).body, data)
                     return os.path.exists(path)
-                poll("the reads cause a repair", 20 * SLOW, repaired)
+                wait_for("the reads cause a repair", repaired)
 
         with self.subTest("a volume sends a reader of the current version back"):
             url = c.request("GET", key, follow=False).headers["location"]
@@ -91,7 +92,7 @@ class RepairTest(JobTest, LateTest):
             for paths in files.values():
                 os.unlink(paths[0])
             second = int(time.time())  # Listings give the files' times in whole seconds.
-            poll("all files are old enough to be orphans", 5, lambda: time.time() > second + 1.01)
+            wait_for("all files are old enough to be orphans", lambda: time.time() > second + 1.01, within=5)
             report = self.audit(c, c.master)
             self.assertEqual((report["suspects"], report["orphans"]), (len(files), 1))
             self.wait_replicas(c)

@@ -5,10 +5,11 @@ import unittest
 from urllib.parse import quote, unquote
 from xml.etree import ElementTree
 
-from harness import SLOW, free_port, poll
+from harness import free_port
 from masters import have_etcd
 from s3 import S3Test, endpoint_of, text, texts, with_endpoint
 from shards import Groups, Shards, ShardsTest
+from waiting import wait_for
 
 # The keys with \x01 have version keys that sort among those of "a".
 NAMES = ["a", "a\x01", "a\x01b", "a\x01z/x", "a b", "a/", "a/b", "a/b/c", "a0", "b/1", "b/2", "c%", "ü"]
@@ -187,7 +188,7 @@ class SeveralMasters(VersionTest):
         follower.stop()
         follower.argv += ["--s3", str(free_port())]
         follower.start()
-        poll("it serves", 30 * SLOW, lambda: endpoint_of(follower).put("/ready").status == 200)
+        wait_for("it serves", lambda: endpoint_of(follower).put("/ready").status == 200)
         self.enter(follower)
         self.versioning()
         version = self.put(self.bucket + "/k", b"v")

@@ -7,7 +7,8 @@ import batches
 from access import Secret
 from batches import Objects, batched_requests, frames, request, together
 from block_devices import Disk, need_disks
-from harness import SLOW, ClusterTest, Raw, fetch, free_port, md5, nginx_server, poll
+from harness import ClusterTest, Raw, fetch, free_port, md5, nginx_server
+from waiting import wait_for
 
 
 def statuses(responses):
@@ -149,8 +150,8 @@ class VolumeTest(ClusterTest):
         # Closing their connections returns the memory.
         for connection in unfinished:
             connection.close()
-        poll("the memory is returned", 20 * SLOW,
-             lambda: fetch("POST", volume.url + "/admin/batch", reads).status == 200)
+        wait_for("the memory is returned",
+                 lambda: fetch("POST", volume.url + "/admin/batch", reads).status == 200)
 
     def test_a_disk_that_hangs_delays_only_its_own_requests(self):
         need_disks()
@@ -193,7 +194,7 @@ class MasterTest(ClusterTest):
             before = batched_requests(store.volumes)
             together(operation, keys)
             return batched_requests(store.volumes) > before
-        poll("a batch is sent", 60 * SLOW, some_are_batched)
+        wait_for("a batch is sent", some_are_batched)
 
     def test_puts_gets_and_deletes_travel_in_batches(self):
         secret = Secret()
@@ -223,8 +224,8 @@ class MasterTest(ClusterTest):
 
         moved, before = len(store.files(source)), batched_requests([source])
         self.expect(fetch("POST", store.url + "/admin/drain", source.url.encode()), 200)
-        poll("the volume is drained", 60 * SLOW,
-             lambda: not store.admin("/admin/volume-keys?volume=" + source.address)["keys"])
+        wait_for("the volume is drained",
+                 lambda: not store.admin("/admin/volume-keys?volume=" + source.address)["keys"])
 
         # The source has received one HEAD and one GET per key. The DELETEs wait for --grace.
         self.assertGreater(batched_requests([source]) - before, moved)

@@ -3,8 +3,9 @@ other machines."""
 import shutil
 import unittest
 
-from harness import SLOW, ClusterTest, poll
+from harness import ClusterTest
 from timing import racing
+from waiting import wait_for
 
 
 def elsewhere(server):
@@ -28,8 +29,7 @@ class SecondAddressTest(ClusterTest):
         return {v["name"]: v["address"] for v in c.admin("/admin/volumes")["volumes"]}
 
     def wait_up(self, c):
-        poll("all are up", 20 * SLOW, lambda: all(
-            v["state"] == "up" for v in c.admin("/admin/volumes")["volumes"]))
+        wait_for("all are up", lambda: all(v["state"] == "up" for v in c.admin("/admin/volumes")["volumes"]))
 
     def check(self, c, values, names):
         """Checks that every reader is sent to the new addresses, and that nothing else has changed."""
@@ -52,8 +52,8 @@ class SecondAddressTest(ClusterTest):
             volume.stop()
             volume.argv += ["--base", elsewhere(volume), "--master", "127.0.0.1:%d" % c.port]
             volume.start()
-        poll("the store has the new addresses", 30 * SLOW, lambda: all(
-            address.startswith("localhost") for address in self.addresses(c).values()))
+        wait_for("the store has the new addresses",
+                 lambda: all(address.startswith("localhost") for address in self.addresses(c).values()))
         self.check(c, values, names)
         c.master.stop()
         c.start_master()
@@ -70,7 +70,7 @@ class SecondAddressTest(ClusterTest):
         c.client.close()
 
         # The status recognizes the new addresses as second names, and gives the command to run.
-        why = poll("it says what they are", 20 * SLOW, lambda: [
+        why = wait_for("it says what they are", lambda: [
             v["why"] for v in c.admin("/admin/volumes")["volumes"] if "second name" in v["why"]])
         self.assertIn("larder add-volume localhost:", why[0])
 

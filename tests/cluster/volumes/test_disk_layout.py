@@ -4,7 +4,8 @@ import subprocess
 import unittest
 
 import replicas
-from harness import ClusterTest, poll
+from harness import ClusterTest
+from waiting import wait_for
 
 SIZE = 16 << 20
 
@@ -24,7 +25,7 @@ class LayoutTest(ClusterTest):
         return c
 
     def warns(self, cluster, text):
-        poll("the log says: " + text, 10, lambda: text in cluster.master.log_text())
+        wait_for("the log says: " + text, lambda: text in cluster.master.log_text(), within=10)
         self.assertEqual(cluster.master.log_text().count(text), 1)
         self.assertIn(text, cluster.larder("status").stdout.decode())
 

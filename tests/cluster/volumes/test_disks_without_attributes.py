@@ -1,9 +1,9 @@
 """A disk without extended attributes accepts no lock, tag or ACL that a rebuild would lose."""
-from harness import SLOW, poll
 from locks import HOLD, LATE, MODE, UNTIL, LockTest
 from no_attributes import deny_attributes
 from s3 import texts, with_endpoint
 from tool_cases import BackupTest
+from waiting import wait_for
 
 
 class WithoutAttributes(LockTest, BackupTest):
@@ -30,7 +30,7 @@ class WithoutAttributes(LockTest, BackupTest):
         self.new_disk(c)
         self.run_tool(c, 0, "add-volume", c.names()[1])
         self.run_tool(c, 0, "drain", c.names()[0])
-        poll("the old replicas are gone", 30 * SLOW, lambda: not c.files(c.volumes[0]))
+        wait_for("the old replicas are gone", lambda: not c.files(c.volumes[0]))
 
         self.lose_index(c)
         self.run_tool(c, 1, "rebuild", "--db", c.path("index"), "--replicas", "1", "--subvolumes", "2",

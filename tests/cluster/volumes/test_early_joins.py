@@ -8,9 +8,10 @@ import subprocess
 import tempfile
 
 from corruption import flip_in_file
-from harness import SLOW, file_path, md5, poll
+from harness import SLOW, file_path, md5
 from timing import no_stalls
 from volume_requests import MIB, VolumeTest
+from waiting import wait_for
 
 PARTS = [random.Random(i).randbytes(size) for i, size in enumerate((2 * MIB, 2 * MIB + 7, 3 * MIB, 100))]
 FICLONE = 0x40049409
@@ -47,9 +48,9 @@ class EarlyJoinTest(VolumeTest):
     def upload(self, count=3):
         """Uploads parts in reverse order. Returns them and a descriptor of the file that has joined them."""
         parts = [self.put_part(i + 1, PARTS[i]) for i in reversed(range(count))][::-1]
-        poll("the parts are joined", 20 * SLOW,
-             lambda: [os.path.getsize(name) for name in self.temporary_files()]
-             == [sum(map(len, PARTS[:count]))])
+        wait_for("the parts are joined",
+                 lambda: [os.path.getsize(name) for name in self.temporary_files()]
+                 == [sum(map(len, PARTS[:count]))])
         early = os.open(self.temporary_files()[0], os.O_RDONLY)
         self.addCleanup(os.close, early)
         return parts, early
@@ -63,7 +64,7 @@ class EarlyJoinTest(VolumeTest):
         self.expect_dropped()
 
     def expect_dropped(self, seconds=2):
-        poll("the temporary file is gone", seconds * SLOW, lambda: not self.temporary_files())
+        wait_for("the temporary file is gone", lambda: not self.temporary_files(), within=seconds * SLOW)
 
     def test_the_join_uses_the_file_and_leaves_the_parts(self):
         parts, early = self.upload()

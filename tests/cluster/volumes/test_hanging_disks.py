@@ -9,8 +9,9 @@ import time
 import unittest
 
 from block_devices import Disk, need_disks, works
-from harness import SLOW, Raw, Server, fetch, free_port, poll, server_command
+from harness import SLOW, Raw, Server, fetch, free_port, server_command
 from http11 import temp_root
+from waiting import wait_for
 
 CLIENTS = 80  # This is more than a volume server has threads for two disks.
 
@@ -59,11 +60,12 @@ class DisksTest(unittest.TestCase):
         self.addCleanup(self.volume.kill)
 
         self.assertEqual(self.put("/sv02/aa/bb/first"), 201)
-        poll("it is found", 10 * SLOW, lambda: "sv02" in self.states())
+        wait_for("it is found", lambda: "sv02" in self.states(), within=10 * SLOW)
         answer = json.loads(fetch("GET", self.volume.url + "/admin/health").body)
         self.assertEqual({name: sub.get("attributes") for name, sub in answer["subvolumes"].items()},
                          {"": None, "sv00": False, "sv01": False, "sv02": None})
-        poll("it is logged", 10 * SLOW, lambda: "has no extended attributes" in self.volume.log_text())
+        wait_for("it is logged",
+                 lambda: "has no extended attributes" in self.volume.log_text(), within=10 * SLOW)
         self.assertEqual(self.volume.log_text().count("has no extended attributes"), 1)
 
     def test_disks_that_hang(self):
@@ -88,7 +90,7 @@ class DisksTest(unittest.TestCase):
         for n in range(20):
             self.assertEqual(self.put("/sv04/aa/bb/%d" % n), 201)
             self.assertEqual(self.states()["sv04"], "up")
-        poll("the health says which disks hang", 30 * SLOW, lambda: self.states() == {
+        wait_for("the health says which disks hang", lambda: self.states() == {
             "": "up", "sv00": "missing", "sv01": "missing", "sv02": "missing", "sv03": "missing",
             "sv04": "up"})
         self.assertEqual(self.put("/sv01/aa/bb/late"), 503)
@@ -99,7 +101,7 @@ class DisksTest(unittest.TestCase):
             thread.join()
         self.assertEqual(len(results), CLIENTS)
         self.assertLessEqual(set(results), {201, 503})
-        poll("all are up again", 30 * SLOW, lambda: set(self.states().values()) == {"up"})
+        wait_for("all are up again", lambda: set(self.states().values()) == {"up"})
         self.volume.stop()
         self.assertEqual(self.volume.problems, [])
 
@@ -117,7 +119,7 @@ class DisksTest(unittest.TestCase):
         # While the disk hangs, new uploads and joins are refused.
         disk.hang()
         self.addCleanup(disk.go_on)  # Otherwise, the volume server could not be killed.
-        poll("it counts as hanging", 60 * SLOW, lambda: self.states()["sv00"] == "missing")
+        wait_for("it counts as hanging", lambda: self.states()["sv00"] == "missing")
         upload.send(b"b")
         self.assertEqual(self.put("/sv00/aa/bb/late"), 503)
         join = fetch("POST", self.volume.url + "/sv00/aa/bb/joined", b"/sv00/aa/bb/first\n",
@@ -127,7 +129,7 @@ class DisksTest(unittest.TestCase):
         # The upload that had already begun succeeds when the disk recovers.
         disk.go_on()
         self.assertEqual(upload.answer().status, 201)
-        poll("the log tells of it", 30 * SLOW, lambda: "event=hung" in self.volume.log_text())
+        wait_for("the log tells of it", lambda: "event=hung" in self.volume.log_text())
 
     def test_start_while_a_disk_hangs(self):
         need_disks()
@@ -148,7 +150,7 @@ class DisksTest(unittest.TestCase):
 
         # It uses the disk as soon as the disk recovers.
         disk.go_on()
-        poll("it is found", 30 * SLOW, lambda: self.put("/sv00/aa/bb/second") in (201, 204))
+        wait_for("it is found", lambda: self.put("/sv00/aa/bb/second") in (201, 204))
 
 
 if __name__ == "__main__":

@@ -4,7 +4,8 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import SLOW, ClusterTest, fetch, poll
+from harness import ClusterTest, fetch
+from waiting import wait_for
 
 INODES = 1000
 MANY_INODES = 100_000
@@ -31,7 +32,7 @@ class Inodes(ClusterTest):
                 for path, directories, files in os.walk(aa) if not directories and not files]
 
     def wait_until_none_is_empty(self):
-        poll("no directory is empty", 30 * SLOW, lambda: not self.empty_directories())
+        wait_for("no directory is empty", lambda: not self.empty_directories())
 
     def limit_inodes(self, count):
         subprocess.run(["mount", "-o", f"remount,nr_inodes={count}", self.disk], check=True)
@@ -80,8 +81,8 @@ class Inodes(ClusterTest):
 
     def test_the_status_warns(self):
         self.use_inodes(90)
-        poll("the status warns", 30 * SLOW,
-             lambda: b"(90% of its inodes used)" in self.cluster.larder("status").stdout)
+        wait_for("the status warns",
+                 lambda: b"(90% of its inodes used)" in self.cluster.larder("status").stdout)
         self.assertEqual(self.cluster.larder("status").returncode, 0)
 
     def test_writers_share_a_directory_that_comes_and_goes(self):

@@ -6,7 +6,8 @@ import tempfile
 import unittest
 
 from block_devices import can_mount, works
-from harness import SLOW, ClusterTest, fetch, file_path, poll
+from harness import SLOW, ClusterTest, fetch, file_path
+from waiting import wait_for
 
 FIRST, SECOND = "/bkt/012885G", "/bkt/012885a"
 REASON = "ignores the case of letters"
@@ -41,9 +42,9 @@ class LetterCase(ClusterTest):
         volume = self.new_cluster(volumes=0, start=False).new_volume()
         os.symlink(self.exfat, volume.dir + "/sv00")
         self.expect(fetch("PUT", volume.url + "/sv00" + file_path(FIRST), b"first"), 503)
-        poll("the disk is missing", 30 * SLOW,
-             lambda: b'"missing"' in fetch("GET", volume.url + "/admin/health").body)
-        poll("the log says why", 30 * SLOW, lambda: REASON in volume.log_text())
+        wait_for("the disk is missing",
+                 lambda: b'"missing"' in fetch("GET", volume.url + "/admin/health").body)
+        wait_for("the log says why", lambda: REASON in volume.log_text())
         self.assertEqual(os.listdir(self.exfat), [".larder"])
 
     def test_an_existing_store_keeps_its_keys_apart(self):

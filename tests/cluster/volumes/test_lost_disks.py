@@ -7,10 +7,11 @@ import unittest
 
 import replicas
 from console import Console
-from harness import BIN, ClusterTest, poll
+from harness import BIN, ClusterTest
 from masters import MastersTest
 from shards import ShardsTest
 from timing import races, racing
+from waiting import wait_for
 
 
 def replace_disk(volume, disk):
@@ -24,7 +25,7 @@ def count_below(cluster, expected):
     def counted():
         census = cluster.admin("/admin/status")["census"]
         return census if census["whole"] and census["below"] == expected else None
-    return poll("status counts %d under-replicated keys" % expected, 20, counted, every=0.1)
+    return wait_for("status counts %d under-replicated keys" % expected, counted, within=20, every=0.1)
 
 
 class ReplacedTest(ClusterTest):
@@ -38,7 +39,7 @@ class ReplacedTest(ClusterTest):
         c.volumes[0].start()
         self.assertTrue(replicas.short(c, objects))
         c.start_master()
-        poll("the disk is refilled", 20, lambda: not replicas.short(c, objects), every=0.1)
+        wait_for("the disk is refilled", lambda: not replicas.short(c, objects), within=20, every=0.1)
         self.assertIn("disk=sv00 event=disk-replaced", c.master.log_text())
 
     @races  # The commands must wait for the repair themselves.
@@ -74,7 +75,8 @@ class ReplacedTest(ClusterTest):
         volume.argv += ["--reserve", "1000TiB"]
         volume.start()
         missing = len(replicas.short(c, objects))
-        poll("the master has noticed the new disk", 20, lambda: "event=disk-replaced" in c.master.log_text())
+        wait_for("the master has noticed the new disk",
+                 lambda: "event=disk-replaced" in c.master.log_text(), within=20)
         self.assertEqual(c.larder("repair", "--wait", "--patience", "1s").returncode, 1)
         count_below(c, missing)
 
@@ -114,7 +116,8 @@ class ReplacedTest(ClusterTest):
         c.volumes[0].kill()
         shutil.rmtree(c.volumes[0].dir)
         c.volumes[0].start()
-        poll("the other volumes have all replicas", 20, lambda: not replicas.short(c, objects), every=0.1)
+        wait_for("the other volumes have all replicas",
+                 lambda: not replicas.short(c, objects), within=20, every=0.1)
 
 
 class ReplacedWithShardsTest(ShardsTest):
@@ -130,8 +133,8 @@ class ReplacedWithShardsTest(ShardsTest):
 
         # The first shard repairs its own keys, but the store is not yet healthy.
         own = set(c.own_keys(c.master))
-        poll("the first shard has copied its replicas", 30,
-             lambda: not own & set(replicas.short(c, objects)), every=0.1)
+        wait_for("the first shard has copied its replicas",
+                 lambda: not own & set(replicas.short(c, objects)), every=0.1)
         self.assertTrue(replicas.short(c, objects))
         self.assertEqual(c.larder("status").returncode, 1)
 
@@ -158,8 +161,8 @@ class ReplacedWithMastersTest(MastersTest):
         volume.start()
         missing = len(replicas.short(c, objects))
         for master in (leader, follower):
-            poll("%s counts the missing replicas" % master.name, 30,
-                 lambda m=master: replicas.metric(m, "larder_keys_below") == missing, every=0.1)
+            wait_for("%s counts the missing replicas" % master.name,
+                     lambda m=master: replicas.metric(m, "larder_keys_below") == missing, every=0.1)
 
         # The disk gets space only after the leader has stopped.
         leader.stop()
@@ -169,16 +172,16 @@ class ReplacedWithMastersTest(MastersTest):
         self.assertIs(c.writer(), follower)
         leader.start()
         c.wait_master_ready()
-        poll("the new leader can write to the restarted volume", 30,
-             lambda: all(v["state"] == "up" for v in c.admin("/admin/volumes", follower)["volumes"]))
+        wait_for("the new leader can write to the restarted volume",
+                 lambda: all(v["state"] == "up" for v in c.admin("/admin/volumes", follower)["volumes"]))
 
         # The new leader refills it.
         repair = c.larder("repair", "--wait")
         self.assertEqual(repair.returncode, 0, repair.stderr)
         self.assertEqual(replicas.short(c, objects), [])
         for master in c.masters:
-            poll("%s reports a healthy store" % master.name, 30,
-                 lambda m=master: c.larder("status", "-m", m.url).returncode == 0, every=0.2)
+            wait_for("%s reports a healthy store" % master.name,
+                     lambda m=master: c.larder("status", "-m", m.url).returncode == 0, every=0.2)
 
     def test_a_follower_remembers_the_disks_across_a_restart(self):
         c = self.new_masters(masters=2, etcds=1, volumes=3, subvolumes=2)
@@ -191,7 +194,7 @@ class ReplacedWithMastersTest(MastersTest):
         c.volumes[0].start()
         self.assertTrue(replicas.short(c, objects))
         follower.start()
-        poll("the disk is refilled", 60, lambda: not replicas.short(c, objects), every=0.1)
+        wait_for("the disk is refilled", lambda: not replicas.short(c, objects), every=0.1)
         self.assertIn("disk=sv01 event=disk-replaced", follower.log_text())
 
 
@@ -211,8 +214,8 @@ class CorruptTest(ClusterTest):
 
         # The scrub, the status and the repair report the object as unreadable, and promise no copy.
         self.assertEqual(c.larder("scrub", "--wait", "--patience", "1s").returncode, 1)
-        poll("it counts as unreadable", 30,
-             lambda: replicas.metric(c.master, "larder_keys_unreadable") == 1, every=0.1)
+        wait_for("it counts as unreadable",
+                 lambda: replicas.metric(c.master, "larder_keys_unreadable") == 1, every=0.1)
         status = c.larder("status").stdout.decode()
         self.assertIn("1 of 1 objects have no available replica", status.splitlines()[0])
         self.assertNotIn("is copying", status)
@@ -230,7 +233,8 @@ class DownTest(ClusterTest):
         for old, new in (("sv00", "swap"), ("sv01", "sv00"), ("swap", "sv01")):
             os.rename(volume.dir + "/" + old, volume.dir + "/" + new)
         volume.start()
-        poll("status names the disks", 20, lambda: b"2 disks are down" in c.larder("status").stdout)
+        wait_for("status names the disks",
+                 lambda: b"2 disks are down" in c.larder("status").stdout, within=20)
         self.assertNotIn(b"Start the volume server", c.larder("status").stdout)
 
     def test_a_missing_quorum_is_reported_first(self):
@@ -239,8 +243,8 @@ class DownTest(ClusterTest):
         for server in [c.master] + c.volumes[1:]:
             server.stop()
         c.master.start()
-        poll("status begins with the cause", 20, lambda: c.larder("status").stdout.startswith(
-            b"writes are refused: fewer than half of the volumes"))
+        wait_for("status begins with the cause", lambda: c.larder("status").stdout.startswith(
+            b"writes are refused: fewer than half of the volumes"), within=20)
 
     def test_one_disk_is_down(self):
         c = self.new_cluster(volumes=3, subvolumes=2)
@@ -282,8 +286,9 @@ class RemovedTest(ClusterTest):
             volume.stop()
             before = volume.log_text().count(" base=")
             volume.start()
-            poll("the master has responded", 20, lambda: volume.log_text().count(" base=") > before)
-        poll("it has registered", 20, listed)
+            wait_for("the master has responded",
+                     lambda: volume.log_text().count(" base=") > before, within=20)
+        wait_for("it has registered", listed, within=20)
         self.assertEqual(c.larder("drain", "--wait", volume.address).returncode, 0)
         self.assertEqual(c.larder("remove-volume", volume.address).returncode, 0)
         register()

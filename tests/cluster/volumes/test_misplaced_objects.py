@@ -4,15 +4,15 @@ import pathlib
 import shutil
 import unittest
 
-from harness import SLOW, ClusterTest, fetch, poll
+from harness import ClusterTest, fetch
+from waiting import wait_for
 
 FAST = ("--orphan-after", "1ms", "--grace", "100ms")
 
 
 class KeepingTest(ClusterTest):
     def says(self, c, text):
-        poll("it says " + text, 20 * SLOW,
-             lambda: text in c.admin("/admin/volumes")["volumes"][0]["why"])
+        wait_for("it says " + text, lambda: text in c.admin("/admin/volumes")["volumes"][0]["why"])
 
     def test_values_below_a_path(self):
         """Another store cannot claim a volume with objects below a path. Unrelated files do not count."""
@@ -43,20 +43,19 @@ class KeepingTest(ClusterTest):
         self.expect(c.put("/a/b", b"value"), 201)
         lost = c.volume_of(c.places_with("/a/b")[0])
         lost.stop()
-        poll("it is removed", 20 * SLOW,
-             lambda: c.larder("remove-volume", "--lost", "--yes", lost.address).returncode == 0)
+        wait_for("it is removed",
+                 lambda: c.larder("remove-volume", "--lost", "--yes", lost.address).returncode == 0)
 
         # The volume's directory returns under another address.
         back = c.new_volume(directory=lost.dir)
         self.assertEqual(c.larder("add-volume", back.address).returncode, 0)
-        poll("it is used", 20 * SLOW, lambda: [
-            v["state"] for v in c.admin("/admin/volumes")["volumes"]].count("up") == 2)
+        wait_for("it is used",
+                 lambda: [v["state"] for v in c.admin("/admin/volumes")["volumes"]].count("up") == 2)
 
         for _ in range(2):  # The first audit may have begun without this volume.
             rounds = c.admin("/admin/status")["audit"]["rounds"]
             self.expect(fetch("POST", c.url + "/admin/scrub"), 204)
-            poll("an audit is over", 60 * SLOW,
-                 lambda r=rounds: c.admin("/admin/status")["audit"]["rounds"] > r)
+            wait_for("an audit is over", lambda r=rounds: c.admin("/admin/status")["audit"]["rounds"] > r)
         c.settle()  # The audit has taken the file back, and a repair moves it to where it belongs.
         self.assertEqual(self.expect(c.get("/a/b"), 200).body, b"value")
         self.assertEqual(len(c.record("/a/b")["volumes"]), 1)
@@ -84,7 +83,7 @@ class KeepingTest(ClusterTest):
         shutil.rmtree(c.path("index"))
         os.rename(c.path("copy"), c.path("index"))
         c.start_master(ready=False)
-        poll("it counts as restored", 20 * SLOW, lambda: c.admin("/admin/status")["restored"])
+        wait_for("it counts as restored", lambda: c.admin("/admin/status")["restored"])
         c.master.stop()
         volume.stop()
         self.assertEqual(owner.read_text(), before)
@@ -106,10 +105,10 @@ class KeepingTest(ClusterTest):
         def state():
             return c.admin("/admin/volumes")["volumes"][0]["state"]
         flag.touch()
-        poll("it is noticed", 20 * SLOW, lambda: state() != "foreign")
+        wait_for("it is noticed", lambda: state() != "foreign")
         self.assertEqual(state(), "down")
         flag.unlink()
-        poll("it is foreign again", 20 * SLOW, lambda: state() == "foreign")
+        wait_for("it is foreign again", lambda: state() == "foreign")
 
 
 if __name__ == "__main__":

@@ -4,8 +4,9 @@ import subprocess
 import unittest
 
 import replicas
-from harness import ClusterTest, poll
+from harness import ClusterTest
 from timing import racing
+from waiting import wait_for
 
 
 class OlderCopyTest(ClusterTest):
@@ -39,7 +40,7 @@ class OlderCopyTest(ClusterTest):
         self.volume.kill()
         self.put_back("/sv01")
         self.volume.start()
-        poll("the disk is refilled", 30, lambda: not replicas.short(self.cluster, self.objects), every=0.1)
+        wait_for("the disk is refilled", lambda: not replicas.short(self.cluster, self.objects), every=0.1)
         log = self.cluster.master.log_text()
         self.assertIn("disk=sv01 event=disk-replaced", log)
         self.assertEqual(log.count("event=disk-replaced"), 1)
@@ -62,7 +63,7 @@ class OlderCopyTest(ClusterTest):
         replicas.wait_recorded(self.cluster, [self.cluster.master])
         before = replicas.stamps(self.volume)
         self.assertEqual(self.cluster.put("/one-more", "data").status, 201)
-        poll("a stamp rises", 30, lambda: replicas.stamps(self.volume) != before)
+        wait_for("a stamp rises", lambda: replicas.stamps(self.volume) != before)
         self.volume.kill()
         self.restart_and_write()
         self.assertNotIn("event=disk-replaced", self.cluster.master.log_text())
@@ -92,7 +93,7 @@ class DeletedKeysTest(ClusterTest):
         shutil.move(c.path("copy"), volume.dir)
         self.assertEqual(len(c.files(volume)), len(objects))
         volume.start()
-        poll("only the later object is left", 60, lambda: len(c.files(volume)) == 1, every=0.1)
+        wait_for("only the later object is left", lambda: len(c.files(volume)) == 1, every=0.1)
 
 
 if __name__ == "__main__":

@@ -2,10 +2,10 @@
 import os
 import zlib
 
-from harness import SLOW, poll
 from healing import wait_state
 from rebuilds import RebuildTest
 from s3 import b64, files_of
+from waiting import wait_for
 
 INFO = "user.larder.info"
 
@@ -30,7 +30,7 @@ class PackedAttribute(RebuildTest):
         self.run_tool(c, 0, "add-volume", c.names()[-1])
         wait_state(c, volume, "up")
         self.run_tool(c, 0, "drain", c.names()[0])
-        poll("the old replicas are gone", 30 * SLOW, lambda: not c.files(c.volumes[0]))
+        wait_for("the old replicas are gone", lambda: not c.files(c.volumes[0]))
         self.rebuild(c)
 
         for key, (value, headers) in objects.items():

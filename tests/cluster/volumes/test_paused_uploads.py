@@ -2,8 +2,9 @@
 import time
 import unittest
 
-from harness import SLOW, Raw, fetch, poll
+from harness import Raw, fetch
 from s3 import S3Test
+from waiting import wait_for
 
 HALF = b"x" * 100000
 
@@ -22,15 +23,14 @@ class PausedUploads(S3Test):
         connection = self.s3.begin("PUT", self.key, HALF * 2, fields)
         self.addCleanup(connection.close)
         connection.send(HALF)
-        poll("the upload has paused", 30 * SLOW,
-             lambda: self.cluster.record(self.key) and not self.locked_keys())
+        wait_for("the upload has paused", lambda: self.cluster.record(self.key) and not self.locked_keys())
         return connection
 
     def test_the_client_disconnects(self):
         connection = self.pause()
         leaving = self.cluster.volumes[0].address
         self.assertEqual(self.cluster.larder("drain", leaving).returncode, 0)
-        poll("the refusal names the upload", 30 * SLOW, lambda: b"If an upload has paused" in self.expect(
+        wait_for("the refusal names the upload", lambda: b"If an upload has paused" in self.expect(
             fetch("POST", self.cluster.url + "/admin/remove-volume", leaving.encode()), 409).body)
         connection.close()
         self.cluster.wait_idle()
@@ -52,7 +52,7 @@ class PausedUploads(S3Test):
         connection = self.pause()
         with Raw(self.cluster.port, 60) as other:  # A native upload keeps its lock while it pauses.
             other.send(b"PUT %s HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\n" % self.key.encode())
-            poll("the key is locked", 30 * SLOW, self.locked_keys)
+            wait_for("the key is locked", self.locked_keys)
             connection.close()
             time.sleep(1)  # If the master needs longer to notice, this only repeats the first test.
             self.expect(other.send(b"other").answer(), 201)

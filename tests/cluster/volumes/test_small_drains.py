@@ -3,7 +3,8 @@ that replica is missing or corrupt, and then copy from the draining volume."""
 import os
 import unittest
 
-from harness import SLOW, ClusterTest, fetch, file_path, poll
+from harness import ClusterTest, fetch, file_path
+from waiting import wait_for
 
 
 class SmallDrainTest(ClusterTest):
@@ -29,8 +30,8 @@ class SmallDrainTest(ClusterTest):
             f.write(bytes(100))
 
         self.expect(fetch("POST", store.url + "/admin/drain", draining.url.encode()), 200)
-        poll("the volume is drained", 60 * SLOW,
-             lambda: not store.admin("/admin/volume-keys?volume=" + draining.address)["keys"])
+        wait_for("the volume is drained",
+                 lambda: not store.admin("/admin/volume-keys?volume=" + draining.address)["keys"])
         for key in moving:
             for volume in others:
                 if key != corrupt or volume is not source[key]:  # That one is left to the scrub.

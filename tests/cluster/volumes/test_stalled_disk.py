@@ -8,6 +8,7 @@ import unittest
 
 from harness import SLOW, ClusterTest, fetch, placement, poll
 from timing import has_speed_limit, real_timeouts, speed_limit
+from waiting import wait_for
 
 
 def is_traced(pid):
@@ -31,7 +32,7 @@ class StalledTest(ClusterTest):
             strace.kill()
             strace.wait()
         self.addCleanup(end)
-        poll("strace has attached", 20, lambda: strace.poll() is not None or is_traced(volume.pid))
+        wait_for("strace has attached", lambda: strace.poll() is not None or is_traced(volume.pid), within=20)
         if strace.poll() is not None:
             self.skipTest("needs ptrace, which is not allowed here")
         return end
@@ -64,7 +65,7 @@ class StalledTest(ClusterTest):
                 writes.append(pool.submit(put, next(keys)))
                 return is_named()
             try:
-                poll("status names the volume", 10 * SLOW, write_until_named, every=0.5)
+                wait_for("status names the volume", write_until_named, within=10 * SLOW, every=0.5)
                 self.assertEqual({write.result() for write in writes}, {201})
                 status = c.larder("status")
                 self.assertEqual(status.returncode, 1)
@@ -78,7 +79,7 @@ class StalledTest(ClusterTest):
                 self.assertNotIn("to=down", c.master.log_text(), "both servers responded throughout")
             finally:
                 resume()
-        poll("the volume is used again", 20, lambda: states()[hung.address] == "up", every=0.1)
+        wait_for("the volume is used again", lambda: states()[hung.address] == "up", within=20, every=0.1)
 
     def test_the_only_volume_hangs(self):
         c = self.new_cluster(volumes=1, replicas=1)
@@ -95,7 +96,7 @@ class StalledTest(ClusterTest):
                      condition=lambda: c.request("GET", "/admin/ready").status == 503)
                 # The owner file is due within 5 s. If a disk check waited for that sync, the disk would
                 # count as missing 10 s later.
-                poll("the stall has lasted long enough", 60, lambda: stalled_seconds() > 18, every=0.2)
+                wait_for("the stall has lasted long enough", lambda: stalled_seconds() > 18, every=0.2)
                 refusal = self.expect(c.put("/second", "x"), 503).body.decode()
                 self.assertIn("stalled because syncs do not complete", refusal)
                 self.assertEqual(self.expect(c.get("/before"), 200).body, b"x")
@@ -114,13 +115,13 @@ class StalledTest(ClusterTest):
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
             try:
                 pool.submit(fetch, "PUT", c.key_url("/first"), b"x", timeout=120 * SLOW)
-                poll("the disk is stalled", 30 * SLOW, lambda: "stalled" in status(), every=0.5)
+                wait_for("the disk is stalled", lambda: "stalled" in status(), every=0.5)
                 c.volumes[0].asked = True
                 c.volumes[0].process.kill()
             finally:
                 resume()
             c.volumes[0].kill()
-        poll("the volume is down", 30 * SLOW, lambda: "1 volume is down" in status(), every=0.2)
+        wait_for("the volume is down", lambda: "1 volume is down" in status(), every=0.2)
         self.assertNotRegex(status(), "stalled|slow|read-only")
         self.assertNotIn('"stalled"', fetch("GET", c.url + "/admin/volumes").body.decode())
 

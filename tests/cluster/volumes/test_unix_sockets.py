@@ -15,8 +15,9 @@ import http11
 import timing
 from access import Secret
 from certificates import Authority
-from harness import BIN, SLOW, ClusterTest, Raw, fetch, file_path, poll
+from harness import BIN, SLOW, ClusterTest, Raw, fetch, file_path
 from supervised import ServerTest
+from waiting import wait_for
 
 MIB = 1 << 20
 LARGE = os.urandom(3 * MIB)
@@ -114,7 +115,7 @@ class Routes(SocketTest):
         self.start()
         self.assertEqual(self.round_trip(), "unix")
         before = tcp_bytes(self.volume)
-        poll("a health check arrives over TCP", 30 * SLOW, lambda: tcp_bytes(self.volume) > before)
+        wait_for("a health check arrives over TCP", lambda: tcp_bytes(self.volume) > before)
         for _ in range(20):
             self.expect(self.store.put(self.key(), b"x"), 201)
         self.assertIn(len(accepted(self.dir)), range(1, 20), "connections are not reused")
@@ -130,7 +131,7 @@ class Routes(SocketTest):
             names.update(name for name, _, _ in accepted(self.dir))
             return len(names) == 2
         names = set()
-        poll("both sockets have been used", 120 * SLOW, uses_both)
+        wait_for("both sockets have been used", uses_both)
 
     def test_a_repair_pulls_through_the_socket(self):
         self.start(volumes=2)
@@ -178,8 +179,8 @@ class Routes(SocketTest):
             reader.send(self.signed(master, "GET", "/slow"))
             self.assertEqual(reader.head()[0], 200)
             while len(reader.buffer) < len(body) // 2:
-                held = poll("the volume server waits for the reader", 30 * SLOW,
-                            lambda: max(unsent for _, _, unsent in accepted(self.dir)))
+                held = wait_for("the volume server waits for the reader",
+                                lambda: max(unsent for _, _, unsent in accepted(self.dir)))
                 self.assertLess(held, 512 * 1024)
                 self.assertTrue(reader._fill(len(reader.buffer) + 3 * MIB))
 
@@ -218,7 +219,7 @@ class Guards(SocketTest):
         resource.prlimit(self.volume.pid, resource.RLIMIT_NOFILE, (3, limits[1]))
         with Local(self.path) as client:
             client.send(self.signed(self.volume, "GET", "/admin/metrics"))
-            poll("accepting fails", 30 * SLOW, lambda: "cannot accept connections" in self.volume.log_text())
+            wait_for("accepting fails", lambda: "cannot accept connections" in self.volume.log_text())
             resource.prlimit(self.volume.pid, resource.RLIMIT_NOFILE, limits)
             self.expect(client.answer(), 200)
 
@@ -229,7 +230,7 @@ class Guards(SocketTest):
         with Local(self.path) as client:
             client.send(request[:-1])
             self.volume.ask_to_end()
-            poll("the socket is removed", 30 * SLOW, lambda: not self.path.exists())
+            wait_for("the socket is removed", lambda: not self.path.exists())
             self.expect(client.send(request[-1:]).answer(), 201)
 
     def test_a_directory_that_others_can_write_to_is_not_used(self):
@@ -319,7 +320,7 @@ class AbandonedWrites(SocketTest):
         master = self.store.master
         with Raw(master.port, 120 * SLOW, tls=True) as client:
             client.send(self.signed(master, "PUT", "/abandoned", b"y" * 5000))
-            poll("the write is in the volume server's socket", 30 * SLOW, lambda: unread() > 5000)
+            wait_for("the write is in the volume server's socket", lambda: unread() > 5000)
             self.assertGreaterEqual(client.answer().status, 500)
         self.assertTrue(self.store.work_left())
         self.volume.resume()

@@ -5,8 +5,9 @@ import shutil
 import subprocess
 import unittest
 
-from harness import SANITIZED, SLOW, ClusterTest, fetch, poll
+from harness import SANITIZED, SLOW, ClusterTest, fetch
 from timing import real_timeouts
+from waiting import wait_for
 
 # "late-N.test" resolves to this machine, but only after a delay.
 LATE = r"""
@@ -63,8 +64,8 @@ class VolumeTest(ClusterTest):
         c.volumes[0].start(wait=False)
         c.volumes[0].wait_ready(120)
         c.start_master()
-        poll("the volume is up", 60 * SLOW,
-             lambda: [v["state"] for v in c.admin("/admin/volumes")["volumes"]] == ["up"])
+        wait_for("the volume is up",
+                 lambda: [v["state"] for v in c.admin("/admin/volumes")["volumes"]] == ["up"])
         self.expect(c.put("/k", "value"), 201)
         self.assertEqual(c.get("/k").body, b"value")
 

@@ -2,8 +2,9 @@
 import os
 
 from depositing import count, temporary_files
-from harness import SLOW, md5, poll
+from harness import md5
 from volume_requests import DATA, VolumeTest, trailer
+from waiting import wait_for
 
 BODY = DATA[:300000]
 
@@ -29,7 +30,7 @@ class Deposits(VolumeTest):
     def nothing_is_left(self):
         self.expect(self.adopt(), 404)
         self.expect(self.ask("GET", self.file), 404)
-        poll("no temporary file is left", 30 * SLOW, lambda: not temporary_files([self.volume]))
+        wait_for("no temporary file is left", lambda: not temporary_files([self.volume]))
         self.assertEqual(count([self.volume]), 0)
 
     def test_adoption(self):

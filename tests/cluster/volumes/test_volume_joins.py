@@ -4,8 +4,9 @@ import os
 from concurrent.futures import ThreadPoolExecutor
 
 from corruption import flip_in_file
-from harness import SLOW, md5, poll
+from harness import md5
 from volume_requests import DATA, MIB, PARTS, VolumeTest
+from waiting import wait_for
 
 BLOCK = 32 * 1024
 
@@ -186,6 +187,6 @@ class LateMd5Test(SharedVolumeTest):
     def test_the_scrub_completes_the_md5(self):
         path, _ = self.pending()
         self.expect(self.ask("POST", "/admin/scrub"), 200, 202)
-        poll("the object has its MD5", 20 * SLOW,
-             lambda: self.ask("HEAD", path).headers.get("content-md5") == md5(DATA))
+        wait_for("the object has its MD5",
+                 lambda: self.ask("HEAD", path).headers.get("content-md5") == md5(DATA))
         self.expect_content(path, DATA)

@@ -11,8 +11,9 @@ import tempfile
 import threading
 import unittest
 
-from harness import SLOW, fetch, free_port, poll, server_command
+from harness import SLOW, fetch, free_port, server_command
 from http11 import temp_root
+from waiting import wait_for
 
 LIMIT = 4096  # The server's file size limit in bytes. Each larger PUT fails, and is logged.
 NAME = "n" * 200  # This makes the log lines long.
@@ -39,7 +40,7 @@ class LogTest(unittest.TestCase):
             except OSError:
                 self.assertIsNone(volume.poll())
                 return False
-        poll("the volume answers", 30 * SLOW, answers)
+        wait_for("the volume answers", answers)
         return volume
 
     def fail_puts(self, count):
@@ -65,7 +66,7 @@ class LogTest(unittest.TestCase):
         thread = threading.Thread(target=read)
         thread.start()
         text = lambda: b"".join(got).decode().replace("\r\n", "\n")
-        poll("the count is said", 10 * SLOW, lambda: "lines_lost=" in text())
+        wait_for("the count is said", lambda: "lines_lost=" in text(), within=10 * SLOW)
         self.fail_puts(1)
         volume.terminate()
         self.assertEqual(volume.wait(20 * SLOW), 0)
@@ -105,23 +106,24 @@ class LogTest(unittest.TestCase):
         with open(log, "ab") as stderr:
             volume = self.start(stderr)
         self.fail_puts(1)
-        poll("it is logged", 10 * SLOW, lambda: "File too large" in open(log).read())
+        wait_for("it is logged", lambda: "File too large" in open(log).read(), within=10 * SLOW)
 
         # After the log has been renamed, SIGHUP makes the server write to a new file.
         os.rename(log, log + ".1")
         volume.send_signal(signal.SIGHUP)
-        poll("the file is there again", 10 * SLOW, lambda: os.path.exists(log))
+        wait_for("the file is there again", lambda: os.path.exists(log), within=10 * SLOW)
         self.fail_puts(1)
-        poll("it is logged there", 10 * SLOW, lambda: "File too large" in open(log).read())
+        wait_for("it is logged there", lambda: "File too large" in open(log).read(), within=10 * SLOW)
         self.assertEqual(open(log + ".1").read().count("File too large"), 1)
 
         # If the new log file cannot be opened, the server continues with the old file.
         os.rename(log, log + ".2")
         os.mkdir(log)
         volume.send_signal(signal.SIGHUP)
-        poll("it says so", 10 * SLOW, lambda: "again" in open(log + ".2").read())
+        wait_for("it says so", lambda: "again" in open(log + ".2").read(), within=10 * SLOW)
         self.fail_puts(1)
-        poll("and goes on", 10 * SLOW, lambda: open(log + ".2").read().count("File too large") == 2)
+        wait_for("and goes on",
+                 lambda: open(log + ".2").read().count("File too large") == 2, within=10 * SLOW)
 
         volume.terminate()
         self.assertEqual(volume.wait(20 * SLOW), 0)

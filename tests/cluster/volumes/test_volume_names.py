@@ -4,9 +4,10 @@ import socket
 import subprocess
 
 from console import Console
-from harness import BIN, SLOW, ClusterTest, free_port, poll
+from harness import BIN, SLOW, ClusterTest, free_port
 from terminals import on_terminal
 from timing import racing
+from waiting import wait_for
 
 
 class NamesTest(ClusterTest):
@@ -20,7 +21,7 @@ class NamesTest(ClusterTest):
 
     def start(self, **layout):
         c = self.cluster = self.new_cluster(master_options=["--grace", "0s"], **layout)
-        poll("the volumes have said where they are", 30 * SLOW, lambda: all(self.volumes("dir")))
+        wait_for("the volumes have said where they are", lambda: all(self.volumes("dir")))
         for number in range(5):
             self.expect(c.put(f"/k{number}", "x"), 201)
         return c
@@ -66,7 +67,7 @@ class NamesTest(ClusterTest):
 
         for options, answer in (([], "y"), (["--yes"], "n")):
             self.assertEqual(on_terminal(c, "drain", "--no-wait", *options, directory, answer=answer)[0], 0)
-            poll("it drains", 30 * SLOW, lambda: "draining" in self.volumes())
+            wait_for("it drains", lambda: "draining" in self.volumes())
             self.assertEqual(self.tool(0, "drain", "--stop", first.address)[0], "the drain is canceled\n")
 
         c.wait_idle()  # The canceled drains have flagged keys, which `verify` would report for a while.
@@ -111,7 +112,7 @@ class NamesTest(ClusterTest):
     def test_an_offline_volume_is_no_destination(self):
         c = self.start(volumes=3, replicas=2)
         c.volumes[2].kill()
-        poll("it is down", 30 * SLOW, lambda: "down" in self.volumes())
+        wait_for("it is down", lambda: "down" in self.volumes())
         status, screen = on_terminal(c, "drain", c.volumes[0].address)
         self.assertEqual(status, 1)
         self.assertIn("Start the volumes that are offline", screen)

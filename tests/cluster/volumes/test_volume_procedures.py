@@ -6,8 +6,9 @@ import unittest
 
 import procedures
 import replicas
-from harness import ClusterTest, free_port, poll
+from harness import ClusterTest, free_port
 from timing import racing
+from waiting import wait_for
 
 PAGE = "tools/manual/larder-services.7.md"
 STOP, START = "systemctl stop larder-volume", "systemctl start larder-volume"
@@ -74,7 +75,8 @@ class ProceduresTest(ClusterTest):
         c, volume = self.store()
         kept = [path for path in c.files(volume) if path.startswith("sv00/")]
         os.rename(volume.dir + "/sv01", c.path("failed"))
-        poll("the disk is down", 20, lambda: re.search(rb"/sv01 +down", c.larder("status").stdout), every=0.1)
+        wait_for("the disk is down",
+                 lambda: re.search(rb"/sv01 +down", c.larder("status").stdout), within=20, every=0.1)
 
         # Giving up the disk leaves the volume's other disk unchanged.
         self.assertRegex(self.follow(GIVE_UP_DISK), r"/sv01 +given-up")
@@ -88,7 +90,8 @@ class ProceduresTest(ClusterTest):
 
         # The old disk is refused if it returns.
         os.rename(c.path("failed"), volume.dir + "/sv01")
-        poll("the old disk is refused", 20, lambda: b"sv01 was given up" in c.larder("status").stdout)
+        wait_for("the old disk is refused",
+                 lambda: b"sv01 was given up" in c.larder("status").stdout, within=20)
 
         # A blank disk in its place is used.
         volume.stop()
@@ -96,7 +99,8 @@ class ProceduresTest(ClusterTest):
         os.mkdir(volume.dir + "/sv01")
         os.remove(volume.dir + "/.larder/subvolumes/sv01")
         volume.start()
-        poll("the disk is used again", 20, lambda: b"/sv01" not in c.larder("status").stdout, every=0.1)
+        wait_for("the disk is used again",
+                 lambda: b"/sv01" not in c.larder("status").stdout, within=20, every=0.1)
 
     def test_move_a_subvolume_to_another_disk(self):
         c, volume = self.store()
@@ -133,7 +137,7 @@ class ProceduresTest(ClusterTest):
         volume.kill()
         shutil.rmtree(volume.dir)
         volume.start()
-        poll("it is foreign", 20, lambda: b"foreign" in c.larder("status").stdout, every=0.1)
+        wait_for("it is foreign", lambda: b"foreign" in c.larder("status").stdout, within=20, every=0.1)
         self.follow(REFILL)
 
 

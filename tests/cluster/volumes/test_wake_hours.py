@@ -8,8 +8,9 @@ import time
 
 from clocks import DAY, Clock
 from console import Console
-from harness import BIN, SLOW, ClusterTest, poll
+from harness import BIN, ClusterTest
 from supervised import ServerTest
+from waiting import wait_for
 
 MIB = 1 << 20
 INSIDE, OUTSIDE = 1200, 0  # Shifts of the clock, which are too small for the master to distrust it.
@@ -43,7 +44,7 @@ class Hours(ClusterTest):
 
         c = self.store()
         with Console(c) as console:
-            poll("the disk rests", 90 * SLOW, lambda: read_age() > 3, every=0.5)
+            wait_for("the disk rests", lambda: read_age() > 3, every=0.5)
             began = time.monotonic()
             self.expect(console.post("/drain", volume=c.volumes[0].address), 303)
             self.assertLess(read_age(), time.monotonic() - began + 1)
@@ -64,12 +65,12 @@ class Hours(ClusterTest):
         self.assertEqual(self.scrub()["bytes"], 0)
         start = bytes_read()
         self.clock.shift(INSIDE)
-        poll("a part has been read", 30 * SLOW, lambda: bytes_read() > start + 4 * MIB)
+        wait_for("a part has been read", lambda: bytes_read() > start + 4 * MIB)
         self.clock.shift(OUTSIDE)
-        poll("the scrub pauses", 30 * SLOW, has_paused)
+        wait_for("the scrub pauses", has_paused)
         self.assertEqual((self.scrub()["running"], self.scrub()["values"], problems(c)), (True, 0, []))
         self.clock.shift(INSIDE)
-        poll("the scrub finishes", 60 * SLOW, lambda: self.scrub()["finished"])
+        wait_for("the scrub finishes", lambda: self.scrub()["finished"])
         self.assertEqual(self.scrub()["bytes"], size)
         self.assertLess(bytes_read() - start, size + 3 * MIB)
 
@@ -82,14 +83,14 @@ class Hours(ClusterTest):
             return c.admin("/admin/status")["audit"]
 
         self.clock.shift(INSIDE)
-        poll("the audit begins", 90 * SLOW, lambda: audit()["keys"], every=0.2)
+        wait_for("the audit begins", lambda: audit()["keys"], every=0.2)
         self.clock.shift(OUTSIDE)
-        poll("the audit pauses", 30 * SLOW, lambda: "audit event=interrupted" in c.master.log_text())
+        wait_for("the audit pauses", lambda: "audit event=interrupted" in c.master.log_text())
         self.assertEqual((audit()["running"], audit()["skipped"], problems(c)), (True, 0, []))
         self.assertRegex(c.larder("status").stdout.decode(), "audit +paused until the wake hours")
         self.clock.shift(INSIDE)
-        poll("the audit continues", 120 * SLOW, lambda: "audit event=resumed" in c.master.log_text(), every=1)
-        poll("each key has been checked once", 60 * SLOW, lambda: audit()["keys"] == 100, every=0.2)
+        wait_for("the audit continues", lambda: "audit event=resumed" in c.master.log_text(), every=1)
+        wait_for("each key has been checked once", lambda: audit()["keys"] == 100, every=0.2)
 
     def test_a_request_runs_at_once_and_a_late_scrub_is_reported(self):
         c = self.store()
@@ -99,7 +100,7 @@ class Hours(ClusterTest):
         self.clock.shift(31 * DAY)
         self.assertNotIn("behind", self.scrub())
         self.clock.shift(61 * DAY)  # As if the machine had been off during its hours.
-        poll("the status says what to do", 30 * SLOW, lambda: any(
+        wait_for("the status says what to do", lambda: any(
             "too few for the scrub" in text and "--scrub-days" in text for text in problems(c)))
 
     def test_a_scrub_that_never_reads_is_reported_after_restarts(self):
@@ -110,7 +111,7 @@ class Hours(ClusterTest):
             c.volumes[0].stop()
             self.clock.shift(days * DAY)
             c.volumes[0].start()
-            poll("the round waits", 30 * SLOW, lambda: self.scrub()["running"])
+            wait_for("the round waits", lambda: self.scrub()["running"])
             self.assertEqual("behind" in self.scrub(), behind)
 
     def test_the_hours_of_a_volume_that_is_down_do_not_count(self):
@@ -121,7 +122,7 @@ class Hours(ClusterTest):
         c.start_master()
         self.assertEqual(c.admin("/admin/status")["audit"]["wake_minutes"], 240)
         c.volumes[0].stop()
-        poll("the hours end", 30 * SLOW, lambda: "wake_minutes" not in c.admin("/admin/status")["audit"])
+        wait_for("the hours end", lambda: "wake_minutes" not in c.admin("/admin/status")["audit"])
 
     def test_different_hours_are_reported(self):
         c = self.store(hours(7200, 9000))

@@ -4,12 +4,13 @@ import shutil
 import subprocess
 import unittest
 
-from harness import BIN, SLOW, ClusterTest, fetch, poll, start_together
+from harness import BIN, SLOW, ClusterTest, fetch, start_together
 from healing import wait_state
 from masters import MastersTest
 from s3 import PART, S3Test, with_endpoint
 from shards import Shards
 from timing import racing
+from waiting import wait_for
 
 
 class Zones(ClusterTest):
@@ -67,8 +68,7 @@ class Zones(ClusterTest):
         self.assertFalse(any(c.record(key).get("few") for key in narrow))
 
         start_together([first, second])
-        poll("the replicas move by themselves", 30 * SLOW, lambda: self.layouts(c, narrow) == {"abc"},
-             every=0.2)
+        wait_for("the replicas move by themselves", lambda: self.layouts(c, narrow) == {"abc"}, every=0.2)
 
         wait_state(c, first, "up")
         wait_state(c, second, "up")
@@ -82,15 +82,14 @@ class Zones(ClusterTest):
         alone = c.volumes[3]
         self.fill(c)  # These PUTs create the disks' directories.
         os.rename(alone.dir + "/sv01", c.path("unmounted"))
-        poll("the disk is down", 20 * SLOW, lambda: any(
+        wait_for("the disk is down", lambda: any(
             v["name"] == alone.address and v["subvolumes"].get("sv01", {}).get("state") == "down"
             for v in c.admin("/admin/volumes")["volumes"]))
         keys = self.fill(c)
         self.assertEqual(self.layouts(c, keys), {"aab", "abc"})
 
         os.rename(c.path("unmounted"), alone.dir + "/sv01")
-        poll("the replicas move by themselves", 30 * SLOW, lambda: self.layouts(c, keys) == {"abc"},
-             every=0.2)
+        wait_for("the replicas move by themselves", lambda: self.layouts(c, keys) == {"abc"}, every=0.2)
 
     def test_a_spare_comes_from_the_zone_of_the_volume_that_failed(self):
         c = self.store("--zone a --weight 9", "--zone a --weight 9", "--zone b --weight 9",
@@ -118,7 +117,7 @@ class Zones(ClusterTest):
         heavy.stop()
         heavy.argv += ["--weight", "1000T"]
         heavy.start()
-        poll("the new weight applies", 20 * SLOW, lambda: self.zoning(c)[heavy.address] == ("a", 1000))
+        wait_for("the new weight applies", lambda: self.zoning(c)[heavy.address] == ("a", 1000))
         wait_state(c, heavy, "up")
         before = sum(heavy.address in c.record(key)["volumes"] for key in keys)
         self.tool(c, "rebalance")
@@ -158,7 +157,7 @@ class Zones(ClusterTest):
         self.tool(c, "add-volume", "--zone", "c", "--weight", "3", c.new_volume(nginx=True).address)
         keys = self.fill(c)
         expected = self.zoning(c)
-        poll("the member list is stored", 20 * SLOW, lambda: b'"zone":"c"' in fetch(
+        wait_for("the member list is stored", lambda: b'"zone":"c"' in fetch(
             "GET", c.volumes[0].url + "/admin/members", headers={"Larder-Internal": "1"}).body)
 
         for command in (["restore", c.path("backup")],
@@ -184,7 +183,7 @@ class Zones(ClusterTest):
         restarted.argv += ["--zone", "b"]
         restarted.start()
         for master in c.running_masters():
-            poll("the shard has both changes", 20 * SLOW, lambda master=master: self.zoning(c, master) == {
+            wait_for("the shard has both changes", lambda master=master: self.zoning(c, master) == {
                 changed.address: ("a", 3), restarted.address: ("b", 1)})
 
 
@@ -214,11 +213,11 @@ class FollowerZones(MastersTest):
         done = c.larder("add-volume", "-m", follower.url, "--weight", "3", names[0])
         self.assertEqual(done.returncode, 0, done)
         expected = {name: ("a", 3 if name == names[0] else 1) for name in names}
-        poll("the follower has the zones and weights", 20 * SLOW, lambda: expected == {
+        wait_for("the follower has the zones and weights", lambda: expected == {
             v["name"]: (v["zone"], v["weight"]) for v in c.admin("/admin/volumes", follower)["volumes"]})
 
         for master in c.masters:  # A store is ready before it has claimed more volumes than a write needs.
-            poll("all volumes are up", 20 * SLOW, lambda master=master: all(
+            wait_for("all volumes are up", lambda master=master: all(
                 v["state"] == "up" for v in c.admin("/admin/volumes", master)["volumes"]))
 
         # The follower agrees with the leader on where each key belongs.

@@ -8,8 +8,9 @@ import unittest
 from access import Secret, basic, file_with
 from certificates import Authority
 from console import Console
-from harness import BIN, SANITIZED, SLOW, UNSHARE, ClusterTest, Raw, fetch, free_port, poll, raw
+from harness import BIN, SANITIZED, UNSHARE, ClusterTest, Raw, fetch, free_port, raw
 from masters import MastersTest, have_etcd
+from waiting import wait_for
 
 MIB = 1 << 20
 
@@ -95,9 +96,9 @@ class PagesTest(ClusterTest):
             self.assertIn(b"event: put\n", lines)
         for stream in streams[:10]:
             stream.close()
-        poll("streams without a reader end", 30 * SLOW,
-             lambda: self.cluster.put("/new" + self.key(), "x") and
-             fetch("HEAD", self.console.url + "/events").status == 200)
+        wait_for("streams without a reader end",
+                 lambda: self.cluster.put("/new" + self.key(), "x") and
+                 fetch("HEAD", self.console.url + "/events").status == 200)
         self.console.stop()
 
     def test_a_port_that_is_taken(self):
@@ -125,7 +126,7 @@ class PagesTest(ClusterTest):
                 process.terminate()
 
         # Only the last case has opened a browser.
-        self.assertEqual(poll("it is opened", 20 * SLOW, opened.read_text), url)
+        self.assertEqual(wait_for("it is opened", opened.read_text), url)
 
 
 class CodedSpaceTest(ClusterTest):
@@ -167,7 +168,7 @@ class StoreTest(ClusterTest):
 
         # A scrub that has read the objects does count.
         self.expect(console.post("/scrub"), 303)
-        poll("a volume has read all", 30 * SLOW, lambda: c.admin("/admin/scrub", c.volumes[1])["values"] == 5)
+        wait_for("a volume has read all", lambda: c.admin("/admin/scrub", c.volumes[1])["values"] == 5)
         console.shows("Objects last checked")
 
         # A drain shows its progress and the next command, and can be stopped.

@@ -8,9 +8,10 @@ from urllib.parse import urlencode
 from access import Secret, basic, file_with
 from console import Console
 from console_user import User, text_of
-from harness import BIN, SLOW, ClusterTest, fetch, poll
+from harness import BIN, ClusterTest, fetch
 from http11 import quote
 from s3 import endpoint_of, text, texts, with_endpoint
+from waiting import wait_for
 
 ACCOUNTS = """root root-secret keys
 monitor monitor-secret admin
@@ -240,9 +241,10 @@ class DailyWorkTest(ClusterTest):
     def test_an_upload_beyond_the_quota_names_it(self):
         self.expect(self.root.post("/create-bucket", name="small"), 303)
         self.expect(self.root.post("/bucket", prefix="/small/", quota="1k"), 303)
-        poll("the upload is refused", 30 * SLOW,
-             lambda: "The bucket is full" in text_of(self.root.upload("/small/a", bytes(2000), "&replace")),
-             every=0.1)
+        wait_for("the upload is refused",
+                 lambda: "The bucket is full"
+                         in text_of(self.root.upload("/small/a", bytes(2000), "&replace")),
+                 every=0.1)
 
     def test_an_open_store_says_how_to_get_an_access_key(self):
         with Console(self.new_cluster(volumes=1, subvolumes=1)) as console:

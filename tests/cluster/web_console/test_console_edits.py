@@ -4,10 +4,11 @@ import unittest
 
 from console import Console
 from console_user import User, text_of
-from harness import SANITIZED, SLOW, ClusterTest, fetch, poll
+from harness import SANITIZED, ClusterTest, fetch
 from masters import MastersTest, have_etcd
 from s3 import endpoint_of, texts, with_endpoint
 from shards import ShardsTest
+from waiting import wait_for
 
 MIB = 1 << 20
 
@@ -54,7 +55,7 @@ class EditTest(ClusterTest):
         begun = self.upload_half("/cut")
         self.expect(self.user.post("/cancel-upload", id=begun.body), 200)
         self.expect(self.user.send_piece(begun, MIB, bytes(MIB)), 404)
-        poll("the key is free again", 30 * SLOW, lambda: self.user.upload("/cut", b"x").status == 201)
+        wait_for("the key is free again", lambda: self.user.upload("/cut", b"x").status == 201)
         self.upload_half("/stalled")
         self.expect(self.user.get("/keys"), 200)
         self.console.stop()

@@ -8,7 +8,8 @@ from access import Secret, basic, file_with
 from certificates import Authority
 from console import Console
 from console_user import User, text_of
-from harness import SLOW, Cluster, ClusterTest, Raw, fetch, poll, raw
+from harness import Cluster, ClusterTest, Raw, fetch, raw
+from waiting import wait_for
 
 ACCOUNTS = """root root-secret admin
 team team-secret read,write /team/ /shared/team-
@@ -114,7 +115,7 @@ class LoginTest(ClusterTest):
             user = User(self.console, "leaver", old)
             self.expect(user.get("/keys"), 200)
             self.accounts.write_text(ACCOUNTS + line)
-            poll("the login ends", 30 * SLOW, lambda user=user: user.get("/keys").status == 401, every=0.1)
+            wait_for("the login ends", lambda user=user: user.get("/keys").status == 401, every=0.1)
 
     def test_strangers_cannot_occupy_the_console(self):
         user = self.user("root")
@@ -148,7 +149,7 @@ class LoginTest(ClusterTest):
             def is_served():
                 with Raw(console.port, tls=True) as connection:
                     return connection.sock.getpeercert(True) == renewed
-            poll("the new certificate is served", 30 * SLOW, is_served, every=0.1)
+            wait_for("the new certificate is served", is_served, every=0.1)
             self.assertTrue(user.get("/download?key=/over-tls").body == body)
 
     def test_unsafe_options_are_refused(self):

@@ -9,7 +9,8 @@ import time
 from access import file_with
 from certificates import Authority
 from console import Console
-from harness import BIN, SANITIZED, SLOW, UNSHARE, ClusterTest, Raw, poll, raw
+from harness import BIN, SANITIZED, SLOW, UNSHARE, ClusterTest, Raw, raw
+from waiting import wait_for
 
 MIB = 1 << 20
 GET = b"GET /console.css HTTP/1.1\r\nHost: localhost\r\n"
@@ -38,7 +39,8 @@ class NetworkTest(ClusterTest):
         piece = b"PUT /upload HTTP/1.1\r\nContent-Length: %d\r\n\r\n" % MIB + bytes(MIB - 1)
         for unfinished in (piece, GET + b"a:\r\n" * 20_000):
             senders = [self.enterContext(Raw(console.port)).send(unfinished) for _ in range(100)]
-            poll("most are closed", 8 * SLOW, lambda senders=senders: sum(map(is_closed, senders)) >= 68)
+            wait_for("most are closed",
+                     lambda senders=senders: sum(map(is_closed, senders)) >= 68, within=8 * SLOW)
             self.expect(console.get(), 200)
         if not SANITIZED:
             self.assertLess(console.peak_memory(), 100 * MIB)

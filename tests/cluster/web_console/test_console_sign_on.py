@@ -20,6 +20,7 @@ from s3 import endpoint_of, with_endpoint
 from s3_stores import ROOT, Guarded, S3Masters, basic
 from sessions import Session, policy, statement
 from shards import ShardsTest
+from waiting import wait_for
 
 SECRET = Secret().options
 ACCOUNTS = file_with("%s %s keys\n" % ROOT)
@@ -278,8 +279,8 @@ class SignOnTest(ClusterTest):
         admin, volume = self.person("adam", "staff"), self.cluster.volumes[0].address
         self.expect(admin.post("/drain", volume=volume), 303)
         self.addCleanup(admin.post, "/stop-drain", volume=volume)
-        poll("the overview has the count", 30 * SLOW, lambda: "left on " + volume in text_of(admin.get("/")),
-             every=0.1)
+        wait_for("the overview has the count",
+                 lambda: "left on " + volume in text_of(admin.get("/")), every=0.1)
 
     def test_logins_and_links_end_with_the_session(self):
         ann = self.person("ann", "readwrite")

@@ -13,9 +13,10 @@ import means  # The import makes the harness available, so it comes first.
 import fragments
 import table
 from damage import damage
-from harness import SLOW, patience, poll
+from harness import SLOW, patience
 from placed_parts import ON_ANY_EXT4
 from s3 import MIB, S3Test, files_of
+from waiting import wait_for
 
 AWS = (os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")) + "/larder-tests/clients/bin/aws"
 OBJECTS = 9
@@ -65,7 +66,7 @@ class FlippedBitsTest(S3Test):
                     if os.path.join(volume.dir, path) in paths)
             except FileNotFoundError:  # it has just been moved to the quarantine
                 return False
-        poll("every object has three intact replicas; seed %d" % self.seed, 60 * SLOW, intact, every=0.5)
+        wait_for("every object has three intact replicas; seed %d" % self.seed, intact, every=0.5)
 
     def record(self, what):
         table.add_row("a flipped bit under " + what, OBJECTS, OBJECTS, seed=self.seed)

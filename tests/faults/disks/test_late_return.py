@@ -1,9 +1,9 @@
 """A volume returns after its objects were repaired elsewhere, and after those replicas were lost too."""
 import means  # noqa: F401  The import makes the harness available, so it comes first.
 from coding import needs_replicas
-from harness import SLOW, poll
 from healing import wait_state
 from store import FaultTest
+from waiting import wait_for
 
 
 @needs_replicas("reads from one volume alone")
@@ -21,13 +21,13 @@ class LateReturn(FaultTest):
         held, files = listed(), store.files(late)
         self.assertTrue(held)
         late.kill()
-        poll("the objects are repaired elsewhere", 60 * SLOW, lambda: not listed(), every=0.2)
+        wait_for("the objects are repaired elsewhere", lambda: not listed(), every=0.2)
         for volume in others:
             volume.kill()
             wait_state(store, volume, "down", "lost")
         late.start()
-        poll("the master has decided about the files", 60 * SLOW,
-             lambda: listed() == held or store.files(late) != files, every=0.2)
+        wait_for("the master has decided about the files",
+                 lambda: listed() == held or store.files(late) != files, every=0.2)
         self.assertEqual(store.files(late), files)
         for key in held:
             client.get(key, must=True)

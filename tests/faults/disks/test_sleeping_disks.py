@@ -15,11 +15,12 @@ import unittest
 import means  # The import makes the harness available, so it comes first.
 from coding import content
 from failover import FailoverTest, status
-from harness import SLOW, poll
+from harness import SLOW
 from supervised import objects
 from timing import real_timeouts
 
 import slow_disk
+from waiting import wait_for
 
 IDLE_SECONDS = int(os.environ.get("IDLE_SECONDS") or 65)
 SPIN_UP = 15
@@ -101,7 +102,7 @@ class SleepingDisks(FailoverTest):
             before = accesses(disks)
             time.sleep(QUIET)
             return accesses(disks) == before
-        poll("the disks rest", 180 * SLOW, is_quiet)
+        wait_for("the disks rest", is_quiet, within=180 * SLOW)
 
     def check_idle(self, machine, disks):
         """The administrator watches the store meanwhile."""

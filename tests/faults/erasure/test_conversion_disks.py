@@ -5,8 +5,9 @@ import shutil
 import means
 from coded_space import CodedSpaceTest
 from coding import content, labels_in_record, labels_of, wait_labels
-from harness import SLOW, poll, start_together
+from harness import start_together
 from power import disks_for
+from waiting import wait_for
 
 
 def reported(c, member):
@@ -40,12 +41,12 @@ class ConversionDisksTest(CodedSpaceTest):
         for volume in c.volumes:
             with open(volume.dir + "/../filler", "wb") as file:
                 file.write(bytes(max(0, shutil.disk_usage(volume.dir).free - (3 << 20))))
-        poll("all disks are full", 30 * SLOW, lambda: reported(c, "state") == {"full"})
+        wait_for("all disks are full", lambda: reported(c, "state") == {"full"})
         self.expect(c.put("/one-more", b"x"), 507)
         self.restart_with(c, "--erasure", "2+1", "--erasure-pause", "100ms", ready=False)
         for key in keys:
             wait_labels(c, key, labels_of("2+1"))
-        poll("no disk is full", 30 * SLOW, lambda: reported(c, "state") == {"up"})
+        wait_for("no disk is full", lambda: reported(c, "state") == {"up"})
 
         self.leave_free(c, 5 << 20, *c.volumes)  # A tenth of each disk is more than 5 MiB.
         self.restart_with(c, "--erasure", "off")

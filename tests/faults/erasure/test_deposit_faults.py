@@ -11,6 +11,7 @@ from histories import files_by_version
 from power import disks_for
 from s3 import MIB, PART
 from sdk_clients import HOLD_SECONDS
+from waiting import wait_for
 
 OLD = b"the acknowledged object"
 
@@ -33,8 +34,8 @@ class Kills(DepositTest):
         connection = self.deposit_only(self.object_key)
         self.cluster.volumes[-1].pause()
         self.leader.resume()
-        poll("two volumes have the new file", 30 * SLOW,
-             lambda: len(files_by_version(self.cluster, self.object_key)["null"]) == 3 + 2)
+        wait_for("two volumes have the new file",
+                 lambda: len(files_by_version(self.cluster, self.object_key)["null"]) == 3 + 2)
         return connection
 
     def kill_master(self, master):
@@ -149,7 +150,7 @@ class Delays(DepositTest):
             self.assertFalse(connection.closed(8))
             connection.close()
             self.cluster.volumes[0].resume()
-            poll("the deposit is discarded", 30 * SLOW, lambda: count(self.cluster.volumes, "discarded"))
+            wait_for("the deposit is discarded", lambda: count(self.cluster.volumes, "discarded"))
         self.has(self.object_key, OLD)
 
 

@@ -6,6 +6,7 @@ from coded_space import MIB, CodedSpaceTest, free_space
 from coding import content, labels_in_record, labels_of, wait_labels
 from converting import PROVE
 from harness import SLOW, poll
+from waiting import wait_for
 
 RESERVE = 8 * MIB
 SIZE = RESERVE * 6 // 10
@@ -59,8 +60,8 @@ class FullConversionTest(CodedSpaceTest):
 
         def upload():
             return self.s3.put(self.bucket + "/more", content(2, 2 * SIZE))
-        poll("the upload gets 503", 30 * SLOW, lambda: upload().status == 503, every=0.2)
+        wait_for("the upload gets 503", lambda: upload().status == 503, every=0.2)
         self.refused(upload(), 503, "SlowDown")
         trap.release()
         wait_labels(c, "/backlog", labels_of("2+1"))
-        poll("the store is full for good", 60 * SLOW, lambda: upload().status == 507, every=0.5)
+        wait_for("the store is full for good", lambda: upload().status == 507, every=0.5)

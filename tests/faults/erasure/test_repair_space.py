@@ -3,9 +3,9 @@ import shutil
 
 from coded_space import MIB, CodedSpaceTest, free_space
 from coding import content, convert, labels_in_record, labels_of, wait_labels
-from harness import SLOW, poll
 from healing import wait_state
 from timing import racing
+from waiting import wait_for
 
 RESTORE = r"(?s)PUT \S+NAME\S* .*Larder-Manifest"
 
@@ -53,8 +53,8 @@ class RepairSpaceTest(CodedSpaceTest):
             self.soon(lambda: c.put("/new", content("/new")), 201)
             c.request("REBALANCE", "/new")
             self.assertEqual(set(labels_in_record(c, "/new")), {"replica"})
-            poll("the status says why", 30 * SLOW, lambda: c.request("REBALANCE", "/new") and
-                 "repairs come first for its space" in c.admin("/admin/status")["erasure"]["waiting"])
+            wait_for("the status says why", lambda: c.request("REBALANCE", "/new") and
+                     "repairs come first for its space" in c.admin("/admin/status")["erasure"]["waiting"])
 
         # It is converted once the repair has finished.
         trap.release()

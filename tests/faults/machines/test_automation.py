@@ -11,11 +11,11 @@ import unittest
 
 import means  # The import makes the harness available, so it comes first.
 from access import basic
-from harness import SLOW, poll
 from orchestrated import OrchestratedTest
 from timing import real_timeouts
 
 import table
+from waiting import wait_for
 from write_once import Client
 
 FAULTS = means.rounds(("late_disk",), ("restarted", "killed", "wiped", "late_disk", "without_mounts"))
@@ -41,7 +41,7 @@ class Automation(OrchestratedTest):
         def total():
             return sum(client.acknowledged for client in self.clients)
         goal = total() + count
-        poll("the clients make progress", 90 * SLOW, lambda: total() >= goal, every=0.1)
+        wait_for("the clients make progress", lambda: total() >= goal, every=0.1)
 
     # --- Faults ---
 

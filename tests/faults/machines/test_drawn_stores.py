@@ -28,6 +28,7 @@ import resting
 import table
 from drawn_store import MIB, DrawnStoreTest, Layout
 from survival import BLOCK, Inspector, describe, determine, needed
+from waiting import wait_for
 from write_once import Client
 
 FAULTS = means.rounds(
@@ -146,7 +147,7 @@ class DrawnStores(DrawnStoreTest):
         try:
             for _ in range(3 * len(self.pods)):
                 due, fewest = time.monotonic() + 2 * SLOW * min(4, patience()) + warning, math.inf
-                if poll(what, 90 * SLOW, has_ended, every=0.2) == "ended":
+                if wait_for(what, has_ended, within=90 * SLOW, every=0.2) == "ended":
                     return
                 print(advice())
                 warning = WARNING_OUTLASTS if "recent uploads" in advice() else 0
@@ -198,7 +199,7 @@ class DrawnStores(DrawnStoreTest):
     def await_readable(self, keys):
         """The clients note a wrong response."""
         def read(client, key):
-            poll(f"{key} is readable or deleted", 30 * SLOW, lambda: client.check(key), every=0.5)
+            wait_for(f"{key} is readable or deleted", lambda: client.check(key), every=0.5)
         with concurrent.futures.ThreadPoolExecutor(8) as pool:
             for run in [pool.submit(read, client, key)
                         for client in self.clients for key in keys if key in client.expected]:
@@ -282,7 +283,7 @@ class DrawnStores(DrawnStoreTest):
         def is_quarantined():
             self.command("scrub", "--wait", "--patience", "10s")
             return not self.files(key, body)
-        poll("the corrupt files are in quarantine", 90 * SLOW, is_quarantined, every=0.5)
+        wait_for("the corrupt files are in quarantine", is_quarantined, every=0.5)
         self.rebuild_on(machine)
         poll("the corrupt object is listed as lost", 90 * SLOW, every=1,
              condition=lambda: key in self.command("lost")[1])
@@ -344,7 +345,7 @@ class DrawnStores(DrawnStoreTest):
         self.clients = [SteadyClient(self, number, self.layout.size_of_objects() // 2) for number in range(2)]
         self.reader = Client(self, len(self.clients))
         for client in self.clients:
-            poll("the store accepts an object", 60 * SLOW, lambda c=client: c.put() or c.expected)
+            wait_for("the store accepts an object", lambda c=client: c.put() or c.expected)
         for client in self.clients:
             client.load()
         if self.layout.code:

@@ -5,10 +5,10 @@ import subprocess
 import unittest
 
 import means  # noqa: F401  The import makes the harness available, so it comes first.
-from harness import poll
 from http11 import Raw
 
 from faulty_machines import FaultyMachinesTest, volumes_of
+from waiting import wait_for
 
 UPLOADS, SIZE = 40, 80 * 1024
 # The queue holds more than a second of traffic, which is the timeout for health checks and for connecting.
@@ -42,7 +42,7 @@ class FullLinks(FaultyMachinesTest):
 
         # The congestion does not hide a real failure.
         self.disconnect(busy)
-        poll("the volume is down", 60, lambda: any(
+        wait_for("the volume is down", lambda: any(
             volume["state"] == "down" and busy.host in volume["address"] for volume in volumes_of(leader)))
         self.reconnect(busy)
         for path, body in bodies.items():

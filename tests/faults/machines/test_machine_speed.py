@@ -9,13 +9,14 @@ import time
 import unittest
 
 import means  # The import makes the harness available, so it comes first.
-from harness import fetch, poll
+from harness import fetch
 from timing import has_speed_limit, real_timeouts, speed_limit
 
 import sdk_clients
 import secure
 from faulty_machines import FaultyMachinesTest, master_of
 from versioned_workload import s3_request
+from waiting import wait_for
 
 INTERVAL = 0.2
 IDLE_SECONDS = 20
@@ -89,7 +90,7 @@ class MachineSpeed(FaultyMachinesTest):
             for probe in probes:
                 self.addCleanup(probe.stopping.set)
                 probe.start()
-            poll("every probe succeeds", 30, lambda: all(probe.successes for probe in probes))
+            wait_for("every probe succeeds", lambda: all(probe.successes for probe in probes))
             began = time.monotonic()
             with getattr(self, fault)(victim):
                 clients.release_uploads()

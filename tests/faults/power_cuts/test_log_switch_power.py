@@ -6,9 +6,9 @@ import random
 import unittest
 
 import means  # The import makes the harness available, so it comes first.
-from harness import poll
 from power import disks_for
 from several import SeveralTest
+from waiting import wait_for
 
 
 class LogSwitchTest(SeveralTest):
@@ -44,7 +44,7 @@ class LogSwitchTest(SeveralTest):
         self.put()
 
     def wait_trimmed(self):
-        poll("etcd's log is empty", 60, lambda: self.store.log_keys() == 0)
+        wait_for("etcd's log is empty", lambda: self.store.log_keys() == 0)
 
     def survive(self, logs):
         self.assertEqual(len(self.files("*.log")), logs)

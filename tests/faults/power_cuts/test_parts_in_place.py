@@ -6,11 +6,12 @@ import shutil
 
 import means  # The import makes the harness available, so it comes first.
 from corruption import flip_in_file, strip
-from harness import SLOW, Raw, file_path, md5, poll, start_together
+from harness import Raw, file_path, md5, start_together
 from placed_parts import MIB, SIZE, abandoned, claims_of, content, uploads_on
 from power import disks_for
 from s3 import S3Test, parts_document, with_endpoint
 from volume_requests import VolumeTest, trailer
+from waiting import wait_for
 
 PARTS = [content(1), content(2), content(3, MIB + 1)]
 
@@ -37,8 +38,8 @@ class InPlace(VolumeTest):
         self.addCleanup(connection.close)
         head = f"PUT {part_path(number)} HTTP/1.1\r\nHost: test\r\nContent-Length: {size}\r\n\r\n"
         connection.send(head.encode() + content(9, 3 * MIB))
-        poll("the part is being written", 20 * SLOW,
-             lambda: abandoned(self.volume) and claims_of(uploads_on(self.volume)[0]) and self.space())
+        wait_for("the part is being written",
+                 lambda: abandoned(self.volume) and claims_of(uploads_on(self.volume)[0]) and self.space())
         return connection
 
     def shared_file(self):
@@ -106,7 +107,7 @@ class InPlace(VolumeTest):
         hanging = self.begin_part(2)
         parts.append(self.put_part(2, PARTS[1], generation=1))
         hanging.close()
-        poll("the place is free", 20 * SLOW, lambda: not abandoned(self.volume))
+        wait_for("the place is free", lambda: not abandoned(self.volume))
         _, later = self.put_part(2, content(9), generation=2)
 
         self.complete(parts, PARTS[:2], is_taken=False)
@@ -152,7 +153,7 @@ class InPlace(VolumeTest):
         self.begin_part(3)
         self.volume.kill()
         self.volume.start()
-        poll("the places are free", 20 * SLOW, lambda: not abandoned(self.volume) and self.space() < 6 * MIB)
+        wait_for("the places are free", lambda: not abandoned(self.volume) and self.space() < 6 * MIB)
 
         parts += [self.put_part(2, PARTS[1]), self.put_part(3, PARTS[2])]
         self.assertGreater(self.space(), 11 * MIB)
@@ -166,8 +167,7 @@ class InPlace(VolumeTest):
         fcntl.flock(lock, fcntl.LOCK_EX)
 
         self.expect(self.ask("POST", "/admin/scrub"), 200, 202)
-        poll("the round ends", 60 * SLOW,
-             lambda: not json.loads(self.ask("GET", "/admin/scrub").body)["running"])
+        wait_for("the round ends", lambda: not json.loads(self.ask("GET", "/admin/scrub").body)["running"])
 
     def test_the_sweep_removes_a_shared_file_without_claims(self):
         self.put_part(1, PARTS[0])
@@ -176,7 +176,7 @@ class InPlace(VolumeTest):
             os.unlink(path)
 
         self.volume.start()
-        poll("the shared file is gone", 20 * SLOW, lambda: not uploads_on(self.volume))
+        wait_for("the shared file is gone", lambda: not uploads_on(self.volume))
 
     def test_a_deposit_is_placed_until_it_is_discarded(self):
         def deposit(name, number, data):
@@ -186,7 +186,7 @@ class InPlace(VolumeTest):
         parts = [self.put_part(1, PARTS[0])]
         deposit("a", 2, content(9))
         self.expect(self.ask("POST", part_path(2), {"Larder-Discard": "a" * 32}), 202)
-        poll("the place is free", 20 * SLOW, lambda: not abandoned(self.volume) and self.space() < 6 * MIB)
+        wait_for("the place is free", lambda: not abandoned(self.volume) and self.space() < 6 * MIB)
 
         deposit("b", 2, PARTS[1])
         parts.append((md5(PARTS[1]), part_path(2, generation=7)))
@@ -198,7 +198,7 @@ class InPlace(VolumeTest):
         connection = self.begin_part(1, 100 * MIB)
         self.assertLess(self.space(), 9 * MIB)
         connection.close()
-        poll("the shared file is gone", 20 * SLOW, lambda: not uploads_on(self.volume))
+        wait_for("the shared file is gone", lambda: not uploads_on(self.volume))
 
     def test_a_copy_without_links_or_attributes_works(self):
         parts = self.upload()
@@ -251,7 +251,7 @@ class InPlace(VolumeTest):
         self.begin_part(4)
         self.volume.kill()
         self.volume.start()
-        poll("the sweep has run", 20 * SLOW, lambda: not abandoned(self.volume))
+        wait_for("the sweep has run", lambda: not abandoned(self.volume))
 
         response = self.ask("GET", f"{path}?salvage={SIZE}&md5={checksum}", {"Range": "bytes=-9"})
         self.assertEqual(self.expect(response, 206).body, PARTS[1][-9:])
@@ -399,7 +399,7 @@ class NearlyFull(S3Test):
         cluster = self.start_store("ext4")
         upload = self.upload(self.key, self.parts[:1])
         hanging = self.held(self.key, content(9), uploadId=upload, partNumber=2)
-        poll("the attempt has its place", 20 * SLOW, lambda: abandoned(cluster.volumes[0]))
+        wait_for("the attempt has its place", lambda: abandoned(cluster.volumes[0]))
         for number in range(2, 7):
             self.send_part(upload, number)
 

@@ -11,10 +11,11 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import means  # The import makes the harness available, so it comes first.
-from harness import SLOW, file_path, md5, poll
+from harness import file_path, md5
 from placed_parts import MIB, SIZE, content, uploads_on
 from power import disks_for
 from volume_requests import VolumeTest
+from waiting import wait_for
 
 STEPS = "first part", "other parts", "join", "removal"
 
@@ -88,14 +89,14 @@ class PartsPower(VolumeTest):
             for request in requests:
                 self.expect(self.send(*request), 201, 204)
 
-        poll("the shared file is gone", 20 * SLOW, lambda: not uploads_on(self.volume))
+        wait_for("the shared file is gone", lambda: not uploads_on(self.volume))
         self.expect_content(self.joined, b"".join(self.parts.values()))
         self.expect(self.send("DELETE", self.joined), 204)
 
     def send_when_space_is_free(self, method, path):
         """The volume server notices freed space only at its next check of the disk."""
-        poll("the disk has space", 20 * SLOW,
-             lambda: self.expect(self.send(method, path), 201, 204, 507).status != 507)
+        wait_for("the disk has space",
+                 lambda: self.expect(self.send(method, path), 201, 204, 507).status != 507)
 
     def store_as_ordinary_file(self, path):
         """A part that replaces a file gets no place."""
@@ -113,7 +114,7 @@ class PartsPower(VolumeTest):
 
         for number in range(int(os.environ.get("FAULTS_ROUNDS") or means.rounds(len(STEPS), 200))):
             self.run_upload(number, rng)
-        poll("the space is free again", 30 * SLOW, lambda: shutil.disk_usage(directory).used < used + MIB)
+        wait_for("the space is free again", lambda: shutil.disk_usage(directory).used < used + MIB)
 
     def test_a_join_that_moves_its_parts(self):
         """A part must survive while a stub replaces its file. Only a nearly full disk moves parts."""
@@ -141,4 +142,4 @@ class PartsPower(VolumeTest):
 
             for path in self.allowed:
                 self.expect(self.send("DELETE", path), 204)
-            poll("the shared file is gone", 20 * SLOW, lambda: not uploads_on(self.volume))
+            wait_for("the shared file is gone", lambda: not uploads_on(self.volume))

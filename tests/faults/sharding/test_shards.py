@@ -12,11 +12,11 @@ import random
 import unittest
 
 import means  # The import makes the harness available, so it comes first.
-from harness import poll
 from moves import MOMENTS, TAKEN, MovesTest
 from power import disks_for
 from sharded import BALLAST, KEYS, Sharded, between
 from shards import owner
+from waiting import wait_for
 
 
 class ShardsTest(MovesTest):
@@ -55,7 +55,7 @@ class ShardsTest(MovesTest):
             store.fill()
             for _ in range(2):
                 store.new_shard(store.master)
-                poll("a shard has joined", 60, lambda: store.rests(store.shards))
+                wait_for("a shard has joined", lambda: store.rests(store.shards), within=60)
             with store.workload(self.seed) as self.load:
                 self.load.more(len(KEYS))
                 for number in range(rounds):

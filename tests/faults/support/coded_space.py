@@ -4,8 +4,8 @@ import shutil
 
 import means  # noqa: F401 (it says where the harness is)
 from converting import ConversionTest
-from harness import SLOW, poll
 from power import disks_for
+from waiting import wait_for
 
 MIB = 1 << 20
 
@@ -41,4 +41,4 @@ class CodedSpaceTest(ConversionTest):
             reported = {entry["name"]: entry["free"] for entry in c.admin("/admin/volumes")["volumes"]}
             return all(reported[volume.address] <= free for volume in volumes)
         os.sync()
-        poll("the free space has been measured", 30 * SLOW, fill_and_check, every=0.1)
+        wait_for("the free space has been measured", fill_and_check, every=0.1)

@@ -11,13 +11,13 @@ from unittest import mock
 
 import means  # The import makes the harness available, so it comes first.
 from failover import FailoverTest, status
-from harness import poll
 from http11 import Raw
 from namespaces import ip
 from supervised import is_alive
 
 import secure
 from power import disks_for, stands_still
+from waiting import wait_for
 
 NOWHERE = "02:00:00:00:00:01"  # No interface has this hardware address.
 
@@ -109,13 +109,13 @@ class FaultyMachinesTest(FailoverTest):
         machine.server.pause()
         pids = machine.children()
         signal_all(pids, signal.SIGSTOP)
-        poll("the programs stand still", 20, lambda: all(map(stands_still, pids)), 0.001)
+        wait_for("the programs stand still", lambda: all(map(stands_still, pids)), within=20, every=0.001)
         return [*pids, machine.server.pid]
 
     def kill_processes(self, machine, pids):
         signal_all(pids, signal.SIGKILL)
         machine.await_exit(-signal.SIGKILL)
-        poll("the programs have died", 20, lambda: not any(map(is_alive, pids)))
+        wait_for("the programs have died", lambda: not any(map(is_alive, pids)), within=20)
 
     @contextlib.contextmanager
     def killed(self, machine):

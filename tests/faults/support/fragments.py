@@ -6,7 +6,8 @@ from pathlib import Path
 
 import means  # noqa: F401  The import makes the harness available, so it comes first.
 from coding import labels_of, parse_path
-from harness import SLOW, poll
+from harness import SLOW
+from waiting import wait_for
 
 
 def without_label(path):
@@ -48,7 +49,8 @@ def unconverted(store):
 def await_conversion(store):
     if os.environ.get("TEST_CODED") and len(store.volumes) >= 3 and store.replicas > 1:
         try:
-            poll("all objects are converted", 120 * SLOW, lambda: not any(unconverted(store)), every=0.5)
+            wait_for("all objects are converted",
+                     lambda: not any(unconverted(store)), within=120 * SLOW, every=0.5)
         except AssertionError as error:
             raise AssertionError("%s; left: %s" % (error, sorted(set(unconverted(store)))[:5])) from None
         store.settle()

@@ -6,11 +6,11 @@ import time
 
 import means  # noqa: F401  The import makes the harness available, so it comes first.
 import harness
-from harness import poll
 from inject import Injection
 from sharded import between
 from shards import owner
 from store import FaultTest
+from waiting import wait_for
 
 BLOWS = 4  # The number of faults during each move, unless the move ends first.
 MOMENTS = SENT, TAKEN, ENDING, ELSE = ("with a batch sent", "with a batch stored but not acknowledged",
@@ -82,7 +82,7 @@ class MovesTest(FaultTest):
             # A new master cannot take over before it has reached its --join address, which may be a
             # victim too. It listens only after that.
             if any(listens(master) for master in shard.masters if master is not writer):
-                poll("another master writes", 60, lambda s=shard, w=writer: s.map(but=w))
+                wait_for("another master writes", lambda s=shard, w=writer: s.map(but=w))
         time.sleep(self.rng.random() * 0.5)
 
     def thaw(self, but=()):
@@ -97,7 +97,7 @@ class MovesTest(FaultTest):
         if self.store.rests(self.after):
             return False
         if self.removal and self.removal.is_done():
-            self.assertTrue(poll("all shards answer", 60, lambda: all(s.map() for s in self.after))
+            self.assertTrue(wait_for("all shards answer", lambda: all(s.map() for s in self.after))
                             and self.store.rests(self.after), "remove-shard has ended too early")
         return True
 
@@ -118,14 +118,15 @@ class MovesTest(FaultTest):
     def aim(self, moment, senders, receiver):
         """Waits for a moment. Returns the moment that was reached and the sender, or None after the move."""
         if moment == ENDING:
-            poll("all keys are sent", 120, lambda: all(s.has_given() for s in senders) or not self.goes_on())
+            wait_for("all keys are sent", lambda: all(s.has_given() for s in senders) or not self.goes_on())
             time.sleep(self.rng.random() * 0.08)
             return ENDING, self.rng.choice(senders)
         if moment == ELSE:
             time.sleep(self.rng.random() ** 2 * 0.6)
             return ELSE, self.rng.choice(senders)
 
-        held = poll("keys move", 60, lambda: self.hold_batch(senders, receiver) or not self.goes_on(), 0.003)
+        held = wait_for("keys move",
+                        lambda: self.hold_batch(senders, receiver) or not self.goes_on(), every=0.003)
         if held is True:
             return None
         sender, begin, end = held
@@ -168,7 +169,7 @@ class MovesTest(FaultTest):
             self.thaw()
             time.sleep(self.rng.random() * 0.3)
             store.start_again()
-        poll("the move ends", 120, lambda: not self.goes_on(), 0.05)
+        wait_for("the move ends", lambda: not self.goes_on(), every=0.05)
         for master in store.masters:
             master.wait_ready()
 
@@ -184,6 +185,6 @@ class MovesTest(FaultTest):
         self.removal = Removal(store, rng, leaver)
         self.addCleanup(self.removal.kill)
         self.move([leaver], others, others, blow)
-        poll("remove-shard ends well", 60, self.removal.is_done)
+        wait_for("remove-shard ends well", self.removal.is_done)
         self.assertEqual(store.retire(leaver), [])
         self.assertTrue(self.load.more(20), store.history.failures[:5])

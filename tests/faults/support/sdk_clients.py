@@ -14,8 +14,9 @@ import threading
 import time
 
 import means  # The import makes the harness available, so it comes first.
-from harness import SLOW, patience, poll
+from harness import SLOW, patience
 from timing import ENFORCES_SPEED
+from waiting import wait_for
 
 CLIENTS = (os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")) + "/larder-tests/clients/bin"
 BUCKET = "sdk"
@@ -74,7 +75,7 @@ class Clients:
                                        if call.start > since and not call.error)
             return all(done[url, "reads"] and done[url, "writes"] >= 3 for url in self.endpoints)
         try:
-            poll("boto3 reads and writes", 60 * SLOW, has_progressed, 0.1)
+            wait_for("boto3 reads and writes", has_progressed, within=60 * SLOW, every=0.1)
         except AssertionError as error:
             raise AssertionError(f"{error}; its last calls: {self.calls[-12:]}") from None
 

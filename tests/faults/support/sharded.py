@@ -13,13 +13,14 @@ import time
 
 import means  # The import makes the harness available, so it comes first.
 import harness
-from harness import Server, fetch, free_port, poll, start_together
+from harness import Server, fetch, free_port, start_together
 from masters import Etcd
 from minikeyvalue import MKVDB, write_index
 from shards import owner
 
 from several import SeveralClient
 from store import Store
+from waiting import wait_for
 from workload import BROKEN, NotSent, Worker, Workload
 
 KEYS = sorted("/f/%d" % n for n in range(300))
@@ -227,7 +228,7 @@ class Sharded(Store):
 
     def settle(self, seconds=120):
         for shard in self.shards:
-            poll("shard %d has a writer" % shard.name, 60, shard.map)
+            wait_for("shard %d has a writer" % shard.name, shard.map)
             self.url = shard.writer.url
         super().settle(seconds)
 
@@ -238,7 +239,7 @@ class Sharded(Store):
     def misplaced(self, shard, wanted):
         """Stops the shard's masters, and checks the records and metadata in its index without larder."""
         # Only a leader is sure to have applied the whole log. A restarted master applies it again.
-        poll("shard %d has a writer" % shard.name, 60, shard.map)
+        wait_for("shard %d has a writer" % shard.name, shard.map)
         for master in sorted(shard.masters, key=lambda m: m is shard.writer):
             master.stop()
         dump = subprocess.run([MKVDB, "dump", shard.writer.dir], stdout=subprocess.PIPE, check=True)

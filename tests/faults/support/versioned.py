@@ -23,6 +23,7 @@ from store import Store
 from values import judge, make_value
 from versioned_workload import (BUCKET, EXPIRING, KEYS, NULL_KEYS, SUSPENDING, VERSIONING, VersionWorkload,
                                 lock_of, s3_request)
+from waiting import wait_for
 
 OPTIONS = ["--lifecycle-day", "200ms"]
 AHEAD = 3600  # A test sets the clock at least twice as many seconds ahead, or not at all.
@@ -149,7 +150,7 @@ class Versioned:
 
     def contents(self):
         """Waits until the store is idle, and returns its versions and everything else that S3 shows."""
-        poll("the lifecycle rule has deleted what it may", 60, self.has_expired_all, every=0.1)
+        wait_for("the lifecycle rule has deleted what it may", self.has_expired_all, every=0.1)
         self.settle()
         fragments.await_conversion(self)
         return ([self.inspect(*row) for bucket in (BUCKET, SUSPENDING) for row in self.listed(bucket + "/")],
@@ -166,7 +167,7 @@ class Versioned:
         try:
             poll("the deposits have expired", 240, every=0.5,
                  condition=lambda: not copies.left_over(self) or not any(map(has_deposits, self.volumes)))
-            poll("the early joins have ended", 20, lambda: not copies.left_over(self), every=0.1)
+            wait_for("the early joins have ended", lambda: not copies.left_over(self), within=20, every=0.1)
         except AssertionError:
             return copies.left_over(self)
         return []

@@ -7,7 +7,6 @@ import unittest
 
 import means  # The import makes the harness available, so it comes first.
 from clocks import DAY, YEAR, Clock
-from harness import poll
 from lossy_relay import LossyRelay
 
 import secure
@@ -16,6 +15,7 @@ from power import disks_for
 from versioned import VersionedStore
 from versioned_test import VersionedTest
 from versioned_workload import BUCKET, VersionWorker
+from waiting import wait_for
 
 
 class BadDaysTest(VersionedTest):
@@ -34,7 +34,7 @@ class BadDaysTest(VersionedTest):
                          and (version.acknowledged["retention"] or [None])[0] == COMPLIANCE), None)
         with store.workload(self.seed) as load:
             self.work(load)
-            locked = poll("a version is in compliance mode", 60, locked_for_good)
+            locked = wait_for("a version is in compliance mode", locked_for_good)
             store.back_up()
             for _ in range(rounds):
                 for shift in self.rng.sample((150 * YEAR, 2 * YEAR, -400 * DAY, -600), 4):
@@ -63,8 +63,9 @@ class BadDaysTest(VersionedTest):
                 for volume in others:
                     volume.pause()
                 try:
-                    poll("a write has reached only one volume", 0.2,
-                         lambda before=before, witness=witness: set(store.files(witness)) - before)
+                    wait_for("a write has reached only one volume",
+                             lambda before=before, witness=witness: set(store.files(witness)) - before,
+                             within=0.2)
                 except AssertionError:
                     pass  # Every client is waiting for a paused volume.
 
@@ -93,14 +94,14 @@ class BadDaysTest(VersionedTest):
 
         def store_key():
             """A native PUT gets 409 while another client writes the key."""
-            stored.append(poll("the key is stored", 60, lambda: client.put(key) == DONE))
+            stored.append(wait_for("the key is stored", lambda: client.put(key) == DONE))
         with load:
             for number in range(1, rounds + 1):
                 self.work(load, 15)
                 store_key()
                 relay.lose("DELETE %s " % key, store_key)
                 client.create(Version(key, None), *client.cli("rm", key, url=relay.address))
-                poll("the relay has stored the key", 60, lambda number=number: len(stored) == 2 * number)
+                wait_for("the relay has stored the key", lambda number=number: len(stored) == 2 * number)
         self.end(store, "responses to deletes are lost", rounds)
 
     def test_lost_attributes(self):
@@ -136,7 +137,7 @@ class BadDaysTest(VersionedTest):
         with store.workload(self.seed) as load:
             for _ in range(rounds):
                 self.work(load, 150)
-                poll("the store is full", 30, fill, every=0.1)
+                wait_for("the store is full", fill, every=0.1)
                 self.work(load)
                 os.remove(ballast)
                 store.wait_master_ready()

@@ -6,7 +6,6 @@ import time
 import unittest
 
 import means  # noqa: F401  The import makes the harness available, so it comes first.
-from harness import poll
 
 import ledger
 from moves import MovesTest
@@ -14,6 +13,7 @@ from power import disks_for
 from several import need_etcd
 from versioned import VersionedCluster, VersionedShards, VersionedStore, name_of
 from versioned_test import VersionedTest
+from waiting import wait_for
 
 
 class VersionsTest(VersionedTest, MovesTest):
@@ -60,8 +60,8 @@ class VersionsTest(VersionedTest, MovesTest):
             frozen = self.rng.random() < 0.5
             leader.pause() if frozen else self.kill([leader])
             others = [master for master in store.masters if master is not leader]
-            poll("another master leads", 60,
-                 lambda: any((store.state(master) or {}).get("role") == "writer" for master in others))
+            wait_for("another master leads",
+                     lambda: any((store.state(master) or {}).get("role") == "writer" for master in others))
             if frozen:
                 time.sleep(self.rng.random() * 0.5)
                 leader.resume()
@@ -71,7 +71,7 @@ class VersionsTest(VersionedTest, MovesTest):
         store, self.blows = VersionedShards(), collections.Counter()
         rounds = self.begin(store, 1, 15)
         store.new_shard(store.master)
-        poll("a shard has joined", 60, lambda: store.rests(store.shards))
+        wait_for("a shard has joined", lambda: store.rests(store.shards))
         with store.workload(self.seed) as self.load:
             self.work(self.load)
             for number in range(rounds):
@@ -87,7 +87,7 @@ class VersionsTest(VersionedTest, MovesTest):
             return [v for v in store.ledger if v.id and v.id.endswith("v") and v.locks() == {locked}
                     and not v.deleted and not v.open_deletes]
         with store.workload(self.seed):
-            poll("there are versions to lose", 60, lambda: min(map(len, map(candidates, (True, False)))) > 8)
+            wait_for("there are versions to lose", lambda: min(map(len, map(candidates, (True, False)))) > 8)
         plain, (locked, bypassed, *_) = candidates(False)[0], candidates(True)
         self.assertEqual(ledger.check(store.ledger, store.nulls, store.contents()[0]), [])
 
