@@ -1,7 +1,6 @@
 """Reads what a store says about its availability."""
 import re
 
-from harness import SLOW
 from waiting import wait_for
 
 
@@ -18,8 +17,6 @@ def await_status(status, *phrases):
     def has_all():
         texts.append(status())
         return all(phrase in texts[-1] for phrase in phrases)
-    try:
-        wait_for(f"the status says {phrases}", has_all, within=60 * SLOW, every=0.4)
-    except AssertionError as error:
-        raise AssertionError(f"{error}:\n{texts[-1]}") from None
+
+    wait_for(f"the status says {phrases}", has_all, every=0.4, explain=lambda: texts[-1])
     return texts[-1]

@@ -6,19 +6,21 @@ import signal
 import subprocess
 import unittest
 
+from command_runner import ANY, run_command
 from waiting import wait_for
 
 
 def can_mount():
     if os.getuid() != 0 or not shutil.which("mkfs.ext4") or not shutil.which("losetup"):
         return False
-    return subprocess.run(["losetup", "-f"], stdout=subprocess.DEVNULL,
-                          stderr=subprocess.DEVNULL, check=False).returncode == 0
+    return works("losetup", "-f")
 
 
 def works(*command):
-    return subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
-                          stderr=subprocess.DEVNULL, check=False).returncode == 0
+    """Runs a command, and returns whether it has succeeded."""
+    # A command that leaves a daemon behind would keep a pipe open.
+    finished = run_command(*command, exit_status=ANY, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    return finished.exit_status == 0
 
 
 class Disk:
@@ -36,9 +38,9 @@ class Disk:
         wait_for("the block device is there", lambda: os.path.getsize(self.file) > 0)
         with open(self.pid_file) as f:
             self.pid = int(f.read())
-        self.device = subprocess.check_output(["losetup", "-f", "--show", self.file]).decode().strip()
-        subprocess.check_call(["mkfs.ext4", "-q", "-F", self.device])
-        subprocess.check_call(["mount", self.device, self.path])
+        self.device = run_command("losetup", "-f", "--show", self.file).stdout.strip()
+        run_command("mkfs.ext4", "-q", "-F", self.device)
+        run_command("mount", self.device, self.path)
 
     def hang(self):
         """Returns once all threads have stopped. Until the first of them runs, the others still serve."""
@@ -52,8 +54,8 @@ class Disk:
 
     def mount_again(self):
         """Unmounts and mounts the disk, so that nothing of it remains in memory."""
-        subprocess.check_call(["umount", self.path])
-        subprocess.check_call(["mount", self.device, self.path])
+        run_command("umount", self.path)
+        run_command("mount", self.device, self.path)
 
     def close(self):
         self.go_on()

@@ -2,16 +2,16 @@
 import atexit
 import os
 import shutil
-import subprocess
 import tempfile
 
 import http11
+from command_runner import run_command
 
 NEW_KEY = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
 
 
 def openssl(*args, data=None):
-    return subprocess.run(["openssl", *args], input=data, check=True, capture_output=True).stdout
+    return run_command("openssl", *args, data=data).stdout_bytes
 
 
 class Authority:

@@ -2,13 +2,12 @@
 import os
 import pathlib
 import re
-import subprocess
 import tempfile
 
 from client_keys import KEY, keyed
-from harness import BIN, SLOW, patience
+from command_runner import ANY, run_larder
 from s3 import S3Test, text
-from tool_cases import BackupTest
+from tool_cases import BackupTest, as_completed_process, rebuild_arguments
 
 FIELDS = "user.larder.fields"
 
@@ -17,11 +16,13 @@ def label_of(path):
     return re.search("Larder-Encrypted: (.*)", os.getxattr(path, FIELDS).decode())[1]
 
 
-def larder_decrypt(*args, key=KEY, **options):
+def larder_decrypt(*args, key=KEY, input=None, **options):
+    """Runs `larder decrypt` with a key, and accepts any exit status. Returns a CompletedProcess."""
     with tempfile.TemporaryDirectory() as folder:
-        pathlib.Path(folder, "key").write_bytes(key)
-        return subprocess.run([BIN + "/larder", "decrypt", folder + "/key", *args], stderr=subprocess.PIPE,
-                              timeout=120 * SLOW * patience(), **{"stdout": subprocess.PIPE, **options})
+        key_file = pathlib.Path(folder, "key")
+        key_file.write_bytes(key)
+        finished = run_larder("decrypt", key_file, *args, data=input, exit_status=ANY, **options)
+    return as_completed_process(finished)
 
 
 class CiphertextTest(S3Test, BackupTest):
@@ -54,7 +55,6 @@ class CiphertextTest(S3Test, BackupTest):
 
     def rebuild(self, c, status=0):
         self.lose_index(c)
-        done = self.run_tool(c, status, "rebuild", "--db", c.path("index"), "--replicas", str(c.replicas),
-                             "--subvolumes", str(c.subvolumes), "--volumes", ",".join(c.names()))
+        finished = c.run_larder(*rebuild_arguments(c), exit_status=status)
         c.start_master()
-        return done.stdout
+        return finished.stdout_bytes

@@ -1,9 +1,9 @@
 """Wrong system clocks, for the processes of a test only."""
 import os
 import struct
-import subprocess
 import time
 
+from command_runner import run_command
 from harness import SUPPORT
 
 DAY = 24 * 3600
@@ -15,8 +15,8 @@ class Clock:
 
     def __init__(self, path):
         self.path = path
-        subprocess.run(["cc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", path + ".so",
-                        SUPPORT + "/shifted_clock.c"], check=True)
+        run_command("cc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", path + ".so",
+                    SUPPORT + "/shifted_clock.c")
         open(path, "wb").close()
         self.shift(0)
 

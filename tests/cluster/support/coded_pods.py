@@ -2,6 +2,7 @@
 from coding import content, parse_path
 from failover import status
 from orchestrated import OrchestratedTest, probe
+from waiting import wait_for
 
 
 def files_on(machine):
@@ -20,9 +21,10 @@ class CodedPodsTest(OrchestratedTest):
         self.install(machines)
         self.stored = self.fill(machines[0], {f"/large/{n}": content(n) for n in range(count)})
         for machine in machines:
-            machine.until("only fragments are left", lambda m=machine: self.has_share(m, self.stored))
-        machines[0].until("a machine may fail",
-                          lambda: status(machines[0]).get("availability", {}).get("ready"))
+            wait_for("only fragments are left", lambda machine=machine: self.has_share(machine, self.stored),
+                     ignoring=OSError, every=0.1)
+        wait_for("a machine may fail", lambda: status(machines[0]).get("availability", {}).get("ready"),
+                 ignoring=OSError, every=0.1)
         return machines
 
     def has_share(self, machine, keys):
@@ -34,4 +36,5 @@ class CodedPodsTest(OrchestratedTest):
             code, text = probe(machine)
             self.assertNotEqual(code, 200)
             return "would be lost with one more machine" in text
-        machine.until(f"{machine.host} says why it is not ready", is_held_up)
+
+        wait_for(f"{machine.host} says why it is not ready", is_held_up, every=0.1)

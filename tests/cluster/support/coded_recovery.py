@@ -86,11 +86,11 @@ class Recovery(CodedTest, RebuildTest):
         if backup:
             self.restore(c, backup)
         else:
-            done = self.run_tool(c, status, *self.rebuild_options(), *options)
+            finished = c.run_larder(*self.rebuild_options(), *options, exit_status=status)
         c.start_master(ready=not backup and not without)
         if backup:
-            done = self.run_tool(c, status, "verify", "--repair", *options)
-        return (done.stdout + done.stderr).decode()
+            finished = c.run_larder("verify", "--repair", *options, exit_status=status)
+        return finished.output
 
     def is_intact(self):
         self.assertTrue(self.verify(self.cluster)["ok"])
@@ -98,4 +98,4 @@ class Recovery(CodedTest, RebuildTest):
             self.reads(self.cluster, key, value)
 
     def check(self, status, *options):
-        return self.run_tool(self.cluster, status, "verify", "--settle", "1ms", *options).stdout.decode()
+        return self.cluster.run_larder("verify", "--settle", "1ms", *options, exit_status=status).stdout

@@ -5,7 +5,6 @@ import random
 import re
 import unittest
 
-from harness import SLOW, poll
 from layout import key_of_path, md5, to_bytes
 from s3 import S3Test
 from waiting import wait_for
@@ -59,8 +58,8 @@ def labels_in_record(c, key):
 
 def wait_labels(c, key, labels):
     """Waits until both the record and the disks have exactly these files."""
-    poll("%s has the files %s" % (key, labels), 60 * SLOW, every=0.1,
-         condition=lambda: labels_in_record(c, key) == labels == labels_on_disks(c, key))
+    wait_for(f"{key} has the files {labels}",
+             lambda: labels_in_record(c, key) == labels == labels_on_disks(c, key), every=0.1)
 
 
 def convert(c, key, code):

@@ -3,7 +3,7 @@ import html
 import re
 import urllib.parse
 
-from harness import BIN, COMPLAINTS, SLOW, Server, fetch, free_port
+from harness import BIN, COMPLAINTS, Server, fetch, free_port
 from waiting import wait_for
 
 
@@ -39,7 +39,4 @@ class Console(Server):
         return html.unescape(re.sub(r"<[^>]*>", "", self.get(path).body.decode()))
 
     def shows(self, words):
-        try:
-            wait_for("the overview says " + words, lambda: words in self.text(), within=30 * SLOW, every=0.1)
-        except AssertionError as e:
-            raise AssertionError("%s:\n%s" % (e, self.text())) from None
+        wait_for("the overview says " + words, lambda: words in self.text(), every=0.1, explain=self.text)

@@ -10,7 +10,7 @@ import socketserver
 import threading
 
 from coding import PAUSED, CodedTest, content, files_of, labels_in_record, labels_of, labels_on_disks
-from harness import SLOW, Cluster, fetch, md5, poll
+from harness import SLOW, Cluster, fetch, md5
 from locks import HOLD, LATE, MODE, UNTIL, LockTest
 from lossy_relay import Loopback
 from s3 import texts, with_endpoint
@@ -175,16 +175,17 @@ class ConversionTest(CodedTest, LockTest, BackupTest):
 
     def assert_nothing_lost(self, c):
         """Audits the store, finishes the conversions, and then does without a disk."""
-        self.run_tool(c, 0, "scrub", "--wait", "--master-only")
+        c.run_larder("scrub", "--wait", "--master-only")
         c.wait_idle()
         self.assertEqual(self.observe(), self.before)
         for key, version in self.versions:  # Each has a complete form.
             files = [file for file in files_of(c, key) if version in file.path]
             replicas = {file.volume for file in files if file.label == "replica"}
             self.assertTrue(len(replicas) == 3 or {f.label for f in files} >= set(labels_of("2+1")), files)
-        self.run_tool(c, 0, "rebalance")
-        poll("only fragments are left", 60 * SLOW, every=0.1, condition=lambda: all(
-            labels_on_disks(c, key) == sorted(labels_of("2+1") * 2) for key in self.keys))
+        c.run_larder("rebalance")
+        fragments = sorted(labels_of("2+1") * 2)  # Each key has two versions.
+        wait_for("only fragments are left",
+                 lambda: all(labels_on_disks(c, key) == fragments for key in self.keys), every=0.1)
         self.verify(c)
         lost = files_of(c, self.keys[0])[0].volume
         lost.kill()

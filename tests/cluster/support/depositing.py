@@ -79,6 +79,7 @@ class DepositTest(S3Test, MastersTest):
                          [adopted * self.cluster.replicas, discarded * self.cluster.replicas, 0])
 
     def await_no_temporary_files(self, seconds=30):
+        """The default limit ends before a deposit would expire anyway."""
         wait_for("no temporary file is left",
                  lambda: not temporary_files(self.cluster.volumes), within=seconds * SLOW, every=0.05)
 
@@ -105,5 +106,4 @@ class DepositTest(S3Test, MastersTest):
 
     def verify(self):
         self.cluster.settle()
-        done = self.cluster.larder("verify", "--deep")
-        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        self.cluster.run_larder("verify", "--deep")

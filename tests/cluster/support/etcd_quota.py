@@ -3,7 +3,7 @@ import base64
 import os
 import time
 
-from harness import SLOW, fetch, poll, start_together
+from harness import fetch, start_together
 from masters import base64_of
 from waiting import wait_for
 
@@ -117,8 +117,9 @@ class QuotaCases:
 
         # At the quota, the leader keeps its lease. Reads work, and writes get 507.
         lease = c.etcd("kv/range", key=base64_of(b"/larder/writer"))[1]["kvs"][0]["lease"]
-        poll("the leader renews its lease", 20 * SLOW, every=0.1,
-             condition=lambda: int(c.etcd("lease/timetolive", ID=lease)[1].get("TTL", 0)) >= self.TTL - 2)
+        wait_for("the leader renews its lease",
+                 lambda: int(c.etcd("lease/timetolive", ID=lease)[1].get("TTL", 0)) >= self.TTL - 2,
+                 every=0.1)
         self.check_reads(c)
         for master in c.masters:
             self.assertEqual(c.put_at(master, "/during", "value").status, 507)

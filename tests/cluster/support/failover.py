@@ -6,12 +6,14 @@ import pathlib
 import resource
 import shutil
 import threading
+from functools import partial
 
 from harness import SLOW, patience
 from masters import have_etcd
 from namespaces import NetworkTest, ip
 from supervised import objects
 from timing import racing
+from waiting import wait_for
 
 ETCD = shutil.which("etcd")
 
@@ -123,29 +125,48 @@ class FailoverTest(NetworkTest):
             for machine in others:
                 self.join(machine, first)
         self.await_cluster(*machines)
-        first.until("the objects have three replicas", lambda: all(
-            sum(key in machine.holds("a", [key]) for machine in machines) >= 3 for key in self.stored))
+        self._await_three_replicas(machines)
+        return machines
+
+    def _await_three_replicas(self, machines):
+        def are_on_disks():
+            return all(sum(key in machine.holds("a", [key]) for machine in machines) >= 3
+                       for key in self.stored)
+
+        def are_recorded(machine):
+            return all(len(recorded_volumes(machine, key)) >= 3 for key in self.stored)
+
+        wait_for("the objects have three replicas", are_on_disks, every=0.1)
+
         # A replica is recorded only after its file exists, and a follower learns of that later still.
         for machine in machines:
-            machine.until(f"the index on {machine.host} lists three replicas", lambda machine=machine: all(
-                len(recorded_volumes(machine, key)) >= 3 for key in self.stored))
-        return machines
+            wait_for(f"the index on {machine.host} lists three replicas", partial(are_recorded, machine),
+                     ignoring=OSError, every=0.1)
 
     def await_cluster(self, *machines):
         """Waits until exactly these machines serve clients, and any one of them may fail."""
+        def is_member(machine):
+            return self.has_own_master(machine) and is_redundant(machine, len(machines))
+
         for machine in machines:
-            machine.until(f"{machine.host} is part of a healthy cluster",
-                          lambda machine=machine: self.has_own_master(machine)
-                          and is_redundant(machine, len(machines)))
+            wait_for(f"{machine.host} is part of a healthy cluster", partial(is_member, machine),
+                     ignoring=OSError, every=0.1)
         machines[0].catch_up()
 
     def await_sole(self, machine, *others):
-        machine.until(f"{machine.host} has the only master", lambda: self.has_own_master(machine)
-                      and status(machine).get("ready") and "cluster" not in status(machine))
-        for each in (machine, *others):
-            unwanted = {"etcd"} if each is machine else {"etcd", "master", "console"}
-            each.until(f"{each.host} has left the cluster", lambda each=each, unwanted=unwanted:
-                       not unwanted & set(each.parts()) and not (each.home / "etcd").exists())
+        """Waits until `machine` has the only master, and neither it nor the others run etcd."""
+        def has_only_master():
+            return (self.has_own_master(machine) and status(machine).get("ready")
+                    and "cluster" not in status(machine))
+
+        def has_left(member):
+            unwanted = {"etcd"} if member is machine else {"etcd", "master", "console"}
+            return unwanted.isdisjoint(member.parts()) and not (member.home / "etcd").exists()
+
+        wait_for(f"{machine.host} has the only master", has_only_master, ignoring=OSError, every=0.1)
+        for member in (machine, *others):
+            wait_for(f"{member.host} has left the cluster", partial(has_left, member),
+                     ignoring=OSError, every=0.1)
         machine.catch_up()
 
     def has_own_master(self, machine):
@@ -154,13 +175,19 @@ class FailoverTest(NetworkTest):
 
     def assert_serves(self, machine):
         """Checks that the machine accepts a write, and has all that were acknowledged."""
-        key = f"/photos/through-{machine.host}-{len(self.stored)}"
-        machine.until(f"{machine.host} accepts a write",
-                      lambda: machine.request("PUT", key, key.encode()).status in (201, 204))
-        self.stored[key] = key.encode()
+        def get_if_available(key):
+            response = machine.request("GET", key)
+            return response if response.status < 500 else None
+
+        new_key = f"/photos/through-{machine.host}-{len(self.stored)}"
+        wait_for(f"{machine.host} accepts a write",
+                 lambda: machine.request("PUT", new_key, new_key.encode()).status in (201, 204),
+                 ignoring=OSError, every=0.1)
+        self.stored[new_key] = new_key.encode()
+
         for key, body in self.stored.items():
-            response = machine.until(f"{machine.host} serves {key}", lambda key=key: next(
-                (r for r in [machine.request("GET", key)] if r.status < 500), None))
+            response = wait_for(f"{machine.host} serves {key}", partial(get_if_available, key),
+                                ignoring=OSError, every=0.1)
             self.assertEqual(self.expect(response, 200).body, body)
 
     def give_etcd(self, machine, script):

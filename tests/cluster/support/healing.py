@@ -59,14 +59,9 @@ class HealingTest(ToolTest):
         return None
 
     def wait_healed(self, c, values, copies, seconds=SOON, without=()):
-        last = []
+        def problem():
+            return self.wrong(c, values, copies, without)
 
-        def healed():
-            last[:] = [self.wrong(c, values, copies, without)]
-            return last[0] is None
-        try:
-            wait_for("all is healed", healed, within=seconds, every=0.2)
-        except AssertionError:
-            raise AssertionError("not healed within %g s: %s" % (seconds, last[0])) from None
+        wait_for("all is healed", lambda: problem() is None, within=seconds, every=0.2, explain=problem)
         for key, value in values.items():
             self.assertEqual(self.expect(c.get(key), 200).body, to_bytes(value))

@@ -2,6 +2,7 @@
 import base64
 import collections
 import os
+import pathlib
 import re
 
 from s3 import S3Test, text, texts
@@ -82,16 +83,15 @@ class HistoryTest(S3Test):
 
     def wait_replicas(self, cluster, volumes=None):
         """Waits until these volumes have --replicas intact files of each version, and no others."""
-        def read(path):
-            with open(path, "rb") as file:
-                return file.read()
+        def contents_by_version(key):
+            return {version: [pathlib.Path(path).read_bytes() for path in paths]
+                    for version, paths in files_by_version(cluster, key, volumes).items()}
 
-        def complete():
-            try:
-                return all({v: [read(path) for path in paths]
-                            for v, paths in files_by_version(cluster, key, volumes).items()} ==
-                           {v: [data or b""] * cluster.replicas for v, data in history.items()}
-                           for key, history in self.histories.items())
-            except FileNotFoundError:
-                return False
-        wait_for("every version has its replicas", complete, every=0.1)
+        def replicas_of(history):
+            return {version: [data or b""] * cluster.replicas for version, data in history.items()}
+
+        def are_complete():
+            return all(contents_by_version(key) == replicas_of(history)
+                       for key, history in self.histories.items())
+
+        wait_for("every version has its replicas", are_complete, ignoring=FileNotFoundError, every=0.1)

@@ -1,12 +1,12 @@
 """Shared by the tests of `larder import --users`."""
 import io
 import json
-import os
 import subprocess
 import zipfile
 
 from access import Secret, file_with
-from harness import BIN, SLOW, fetch, patience
+from command_runner import run_larder
+from harness import BIN, fetch
 from s3_stores import ROOT, basic
 
 SECRET = "a-secret-key"
@@ -54,15 +54,14 @@ class ImportsUsers:
                 "master_options": ["--credentials", credentials, *secret, *master_options]}
 
     def run_import(self, path, *options, status=0, programs=None):
+        """Returns both streams in the order of writing. A `status` of None accepts 0 and 1."""
         names = ("LARDER_ACCESS_KEY", "LARDER_SECRET_KEY", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
-        done = subprocess.run(
-            [(programs or BIN) + "/larder", "import", "http://" + self.source.host, "--users", path,
-             "-m", self.master.url, *options],
-            env={**os.environ, **dict(zip(names, ROOT + self.source.account))}, stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT, text=True, timeout=120 * SLOW * patience())
-        self.assertIn(done.returncode, (0, 1) if status is None else (status,), done.stdout)
-        self.assertNotIn(SECRET, done.stdout)
-        return done.stdout
+        output = run_larder("import", "http://" + self.source.host, "--users", path, "-m", self.master.url,
+                            *options, variables=dict(zip(names, ROOT + self.source.account)),
+                            programs=programs or BIN, stderr=subprocess.STDOUT,
+                            exit_status=(0, 1) if status is None else status).stdout
+        self.assertNotIn(SECRET, output)
+        return output
 
     def accounts(self, **request):
         body = json.dumps(request).encode() if request else None

@@ -8,7 +8,8 @@ import ssl
 import subprocess
 import threading
 
-from harness import BIN, SLOW, md5, patience
+from command_runner import LIMIT
+from harness import BIN, md5
 from notifying import NotificationTest
 from s3 import b64, texts
 from s3_stores import ROOT
@@ -124,7 +125,7 @@ class ImportTest(NotificationTest):
         return process
 
     def finish(self, process):
-        return process.communicate(timeout=120 * SLOW * patience())[0]
+        return process.communicate(timeout=LIMIT)[0]
 
     def run_import(self, *args, status=0, url=None, programs=BIN, **counts):
         """Returns the output. `counts` are rows of the summary."""

@@ -8,6 +8,7 @@ import os
 import pathlib
 import subprocess
 
+from command_runner import run_command
 from supervised import ServerTest
 from waiting import wait_for
 
@@ -16,7 +17,7 @@ LIBC = ctypes.CDLL(None)
 
 
 def ip(commands, prefix=()):
-    subprocess.run([*prefix, "ip", "-batch", "-"], input="\n".join(commands), text=True, check=True)
+    run_command(*prefix, "ip", "-batch", "-", data="\n".join(commands))
 
 
 class NetworkTest(ServerTest):
@@ -38,7 +39,7 @@ class NetworkTest(ServerTest):
         holder = subprocess.Popen(["unshare", *self.NAMESPACES, "cat"], stdin=subprocess.PIPE)
         self.addCleanup(holder.communicate)
         program = pathlib.Path(f"/proc/{holder.pid}/comm")
-        wait_for("the namespaces exist", lambda: program.read_text() == "cat\n", within=10)
+        wait_for("the namespaces exist", lambda: program.read_text() == "cat\n")
         machine = self.machine(prefix=["nsenter", "--target", str(holder.pid), *self.NAMESPACES])
         machine.link, machine.mounts = f"port{self.hosts}", f"/proc/{holder.pid}/root"
         machine.network_namespace = f"/proc/{holder.pid}/ns/net"
@@ -52,9 +53,7 @@ class NetworkTest(ServerTest):
 
     def inside(self, machine, *argv):
         """Runs a command on the machine, and returns its output."""
-        done = subprocess.run([*machine.prefix, *argv], capture_output=True, text=True, timeout=120)
-        self.assertEqual(done.returncode, 0, done)
-        return done.stdout
+        return run_command(*machine.prefix, *argv).stdout
 
     def copy_token(self, source, *targets):
         for target in targets:

@@ -7,7 +7,6 @@ import os
 import pathlib
 import re
 import shutil
-import subprocess
 import tempfile
 import threading
 import unittest
@@ -15,7 +14,8 @@ import unittest
 import http11
 import kinds
 from client_keys import keyed
-from harness import BIN, COMPLAINTS, SLOW, patience
+from command_runner import run_command
+from harness import BIN, COMPLAINTS
 from kinds import succeeded
 from prerequisites import version_of
 from supervised import Endpoint
@@ -116,12 +116,8 @@ class Host:
 
     def run(self, program, *args, data=None, exit_status=0):
         """Returns the output. The command has no terminal, so it cannot ask a question."""
-        source = {"stdin": subprocess.DEVNULL} if data is None else {"input": data}
-        done = subprocess.run([*self.command(program, data is not None), *map(str, args)], **source,
-                              env=self.env, text=True, capture_output=True, start_new_session=True,
-                              timeout=300 * SLOW * patience())
-        output = done.stdout + done.stderr
-        self.test.assertEqual(done.returncode, exit_status, f"{program} {args}\n{output}")
+        output = run_command(*self.command(program, data is not None), *map(str, args), data=data,
+                             env=self.env, start_new_session=True, exit_status=exit_status).output
         self.test.assertNotRegex(output, COMPLAINTS)
         return output
 

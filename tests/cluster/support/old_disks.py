@@ -32,10 +32,10 @@ class OldDiskTest(Recovery):
         """Replaces volumes with others of new names, and returns a directory with the old disks."""
         c = self.cluster
         for volume in volumes:
-            self.run_tool(c, 0, "add-volume", c.new_volume().address)
+            c.run_larder("add-volume", c.new_volume().address)
             volume.stop()
         for volume in volumes:
-            self.run_tool(c, 0, "remove-volume", "--lost", "--yes", volume.address)
+            c.run_larder("remove-volume", "--lost", "--yes", volume.address)
             c.volumes.remove(volume)
             os.renames(volume.dir, c.path("mount/larder/" + volume.name))
         return c.path("mount")
@@ -49,8 +49,8 @@ class OldDiskTest(Recovery):
             os.unlink(os.path.join(volume.dir, path))
 
     def recovers(self, status, *arguments):
-        done = self.run_tool(self.cluster, status, "recover", *arguments)
-        said = (done.stderr + done.stdout).decode()
+        finished = self.cluster.run_larder("recover", *arguments, exit_status=status)
+        said = finished.stderr + finished.stdout
         self.assertEqual("You may erase" in said, status == 0 and "--dry-run" not in arguments, said)
         return said
 
@@ -78,12 +78,10 @@ class OldDiskTest(Recovery):
             # An owner is saved only if the index has changed.
             self.cluster.put("/tick", "x")
             self.cluster.delete("/tick")
-            try:
-                return all(is_saved(state.parent) for volume in self.cluster.volumes
-                           for state in pathlib.Path(volume.dir).rglob(".larder"))
-            except FileNotFoundError:
-                return False
-        wait_for("the disks have saved their owners", are_saved)
+            return all(is_saved(state.parent) for volume in self.cluster.volumes
+                       for state in pathlib.Path(volume.dir).rglob(".larder"))
+
+        wait_for("the disks have saved their owners", are_saved, ignoring=FileNotFoundError)
 
     def survives_a_rebuild(self, *deleted):
         self.is_intact()

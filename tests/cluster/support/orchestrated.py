@@ -37,12 +37,8 @@ class OrchestratedTest(FailoverTest):
 
     def await_probe(self, *machines):
         """Waits until the machines pass at the same time."""
-        try:
-            wait_for("the machines pass the probe",
-                     lambda: all(map(passes, machines)), within=90 * SLOW, every=0.1)
-        except AssertionError as error:
-            responses = {machine.host: probe(machine) for machine in machines}
-            raise AssertionError(f"{error}\n{responses}") from error
+        wait_for("the machines pass the probe", lambda: all(map(passes, machines)), every=0.1,
+                 explain=lambda: {machine.host: probe(machine) for machine in machines})
 
     def install(self, machines):
         self.pods = machines

@@ -5,7 +5,6 @@ A path is a function that takes the store. It leaves three working volumes for t
 import io
 import os
 import shutil
-import subprocess
 import tempfile
 import zipfile
 from unittest import mock
@@ -14,10 +13,11 @@ import coding
 import kinds
 from access import file_with
 from client_keys import keyed
+from command_runner import run_command
 from console import Console
 from console_user import User, text_of
 from corruption import flip_in_file
-from harness import BIN, SLOW, free_port, from_release, patience, start_together
+from harness import BIN, free_port, from_release, start_together
 from histories import versioning
 from kinds import BUCKETS, UNVERSIONED, succeeded
 from s3 import endpoint_of, text, texts, with_endpoint
@@ -75,9 +75,8 @@ class Store:
         cluster.start_master()
 
     def larder(self, *args, exit_status=0):
-        done = self.cluster.larder(*args)
-        output = (done.stdout + done.stderr).decode()
-        self.test.assertEqual(done.returncode, exit_status, f"larder {' '.join(args)}\n{output}")
+        """Runs a command, adds both of its streams to `output`, and returns them."""
+        output = self.cluster.run_larder(*args, exit_status=exit_status).output
         self.output += output
         return output
 
@@ -249,7 +248,7 @@ def move_and_rebuild(store):
 def copy_without_attributes(volume):
     volume.stop()
     os.rename(volume.dir, volume.dir + ".old")
-    subprocess.run(["cp", "-r", volume.dir + ".old", volume.dir], check=True)
+    run_command("cp", "-r", volume.dir + ".old", volume.dir)
     shutil.rmtree(volume.dir + ".old")
     volume.start()
 
@@ -328,9 +327,7 @@ def run_with_rclone(store, *argv):
               "ACCESS_KEY_ID": "backup", "SECRET_ACCESS_KEY": "pw"}
     environment = {"HOME": store.cluster.dir, "PATH": os.environ["PATH"], "LARDER_CONFIG_DIR": "",
                    **{"RCLONE_CONFIG_STORE_" + name: value for name, value in remote.items()}}
-    done = subprocess.run(argv, env=environment, capture_output=True, text=True,
-                          timeout=120 * SLOW * patience())
-    store.test.assertEqual(done.returncode, 0, done.stderr)
+    run_command(*argv, env=environment)
     store.restart_master(CODE)
 
 

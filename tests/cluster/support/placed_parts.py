@@ -3,12 +3,14 @@ import glob
 import os
 import random
 import re
-import subprocess
+
+from command_runner import run_command
 
 MIB = 1024 * 1024
 SIZE = 5 * MIB
 # With this option, a volume server places parts even if the tests' directory is on ext4 without a journal.
 ON_ANY_EXT4 = ["--sync=none"]
+EXT4_MAGIC = "ef53"
 NOISE = random.Random(5).randbytes(7 * MIB)
 
 
@@ -18,7 +20,7 @@ def content(variant, size=SIZE):
 
 
 def is_on_ext4(volume):
-    return subprocess.check_output(["stat", "--file-system", "--format=%t", volume.dir]).strip() == b"ef53"
+    return run_command("stat", "--file-system", "--format=%t", volume.dir).stdout.strip() == EXT4_MAGIC
 
 
 def uploads_on(volume):

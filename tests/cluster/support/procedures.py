@@ -25,7 +25,8 @@ import re
 import shlex
 import subprocess
 
-from harness import BIN, ROOT, SLOW, patience
+from command_runner import run_command
+from harness import BIN, ROOT
 
 
 def _sections(page):
@@ -91,12 +92,10 @@ def headings(page, blocks=False):
 
 
 def _shell(cluster, line, url, statuses):
-    environment = dict(os.environ, LARDER_MASTER=url, PATH=BIN + os.pathsep + os.environ["PATH"])
-    done = subprocess.run(["bash", "-o", "pipefail", "-c", line], env=environment, cwd=cluster.dir,
-                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                          text=True, errors="replace", timeout=120 * SLOW * patience())
-    assert done.returncode in statuses, "'%s' exited with %d:\n%s" % (line, done.returncode, done.stdout)
-    return done.stdout
+    """Returns both streams in the order of writing, as the reader's terminal shows them."""
+    variables = {"LARDER_MASTER": url, "PATH": BIN + os.pathsep + os.environ["PATH"]}
+    return run_command("bash", "-o", "pipefail", "-c", line, variables=variables, cwd=cluster.dir,
+                       stderr=subprocess.STDOUT, exit_status=statuses).stdout
 
 
 def _quote(value):

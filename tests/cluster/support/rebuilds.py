@@ -2,7 +2,7 @@
 from healing import wait_state
 from locks import LockTest
 from s3 import texts
-from tool_cases import BackupTest
+from tool_cases import BackupTest, rebuild_arguments
 
 
 def tagging(value):
@@ -32,7 +32,6 @@ class RebuildTest(LockTest, BackupTest):
         for volume in c.volumes:
             if not volume.running():
                 volume.start()
-        done = self.run_tool(c, status, "rebuild", "--db", c.path("index"), "--replicas", str(c.replicas),
-                             "--subvolumes", str(c.subvolumes), "--volumes", ",".join(c.names()))
+        finished = c.run_larder(*rebuild_arguments(c), exit_status=status)
         c.start_master()
-        return done.stdout.decode()
+        return finished.stdout

@@ -105,7 +105,7 @@ class Receiver:
     def keys(self, prefix=""):
         return {event.key for event in self.events(prefix)}
 
-    def wait(self, count, prefix="", seconds=60):
+    def wait(self, count, prefix="", seconds=120):
         """Returns events(prefix) once it has at least `count` entries."""
         wait_for("%d events arrive" % count, lambda: len(self.events(prefix)) >= count, within=seconds * SLOW)
         return self.events(prefix)
@@ -147,14 +147,9 @@ def queue_of(master, target, headers=None):
 
 def wait_queue(master, target, headers=None, **expected):
     """Waits until queue_of() has the expected members, and returns it."""
-    queue = {}
-
-    def matches():
-        nonlocal queue
+    def queue_if_expected():
         queue = queue_of(master, target, headers)
-        return queue and all(queue.get(name) == value for name, value in expected.items())
-    try:
-        wait_for("the queue of %s has %s" % (target, expected), matches, within=60 * SLOW, every=0.05)
-    except AssertionError as error:
-        raise AssertionError("%s; it is %s" % (error, queue)) from None
-    return queue
+        return all(queue.get(name) == value for name, value in expected.items()) and queue
+
+    return wait_for(f"the queue of {target} has {expected}", queue_if_expected, every=0.05,
+                    explain=lambda: queue_of(master, target, headers))

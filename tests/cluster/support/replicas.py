@@ -1,10 +1,10 @@
 """Compares what larder claims about replicas with the files on the disks, read without larder."""
 import collections
-import json
 import os
 import pathlib
 import re
 
+from command_runner import ANY
 from harness import fetch
 from layout import key_of_path
 from waiting import wait_for
@@ -17,9 +17,13 @@ def fill(cluster, count=60):
         answer = cluster.put(key, data)
         assert answer.status == 201, answer
     cluster.wait_idle()
-    wait_for("the master has seen every subvolume", lambda: cluster.subvolumes == 1 or all(
-        volume["kind"] == "plain" or len(volume["subvolumes"]) > cluster.subvolumes
-        for volume in cluster.admin("/admin/volumes")["volumes"]), within=20)
+
+    def has_seen_subvolumes():
+        return all(volume["kind"] == "plain" or len(volume["subvolumes"]) > cluster.subvolumes
+                   for volume in cluster.admin("/admin/volumes")["volumes"])
+
+    if cluster.subvolumes != 1:
+        wait_for("the master has seen every subvolume", has_seen_subvolumes)
     return objects
 
 
@@ -65,15 +69,14 @@ def short(cluster, objects, volumes=None):
 
 def confirm(cluster, objects, volumes=None):
     """Checks that `larder status` reports a healthy store, and that the disks agree."""
-    done = cluster.larder("status")
-    assert done.returncode == 0, done.stdout.decode()
+    cluster.run_larder("status")
     missing = short(cluster, objects, volumes)
     assert not missing, "status exits with 0, but %d keys lack replicas" % len(missing)
 
     def counted():
-        census = json.loads(cluster.larder("status", "--json").stdout)["status"]["census"]
+        census = cluster.run_larder("status", "--json", exit_status=ANY).json()["status"]["census"]
         return census["whole"] and sum(census["copies"][cluster.replicas:]) == len(objects)
-    wait_for("status counts every key with all its replicas", counted, within=20, every=0.2)
+    wait_for("status counts every key with all its replicas", counted, every=0.2)
 
 
 def metric(server, name):

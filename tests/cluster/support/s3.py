@@ -10,7 +10,8 @@ from urllib.parse import quote
 from xml.etree import ElementTree
 from xml.sax.saxutils import escape
 
-from harness import SLOW, Cluster, ClusterTest, Raw, convert_now, free_port, key_of_path, md5, poll
+from harness import Cluster, ClusterTest, Raw, convert_now, free_port, key_of_path, md5
+from waiting import wait_for
 
 MIB = 1024 * 1024
 PART = random.Random(1).randbytes(5 * MIB)  # This is the smallest size of a part.
@@ -212,5 +213,6 @@ class S3Test(ClusterTest):
         return connection.send(value[:-1])
 
     def wait_no_uploads(self, c):
-        poll("the files of uploads are gone", 20 * SLOW, every=0.1, condition=lambda: not (
-            files_of(c, "/admin/s3/p" + self.bucket) or files_of(c, "/admin/s3/u" + self.bucket)))
+        prefixes = ["/admin/s3/p" + self.bucket, "/admin/s3/u" + self.bucket]  # The parts, and the uploads.
+        wait_for("the files of uploads are gone",
+                 lambda: not any(files_of(c, prefix) for prefix in prefixes), every=0.1)

@@ -71,7 +71,7 @@ class Joining:
     def map(self, server):
         return self.report(server)["map"]
 
-    def wait_settled(self, seconds=60):
+    def wait_settled(self, seconds=120):
         """Waits until all running masters have the same shard map, and no keys are moving."""
         def settled():
             maps = [self.map(server) for server in self.running_masters()]

@@ -1,8 +1,8 @@
 """A slow disk under a master's index."""
 import os
 import struct
-import subprocess
 
+from command_runner import run_command
 from harness import SUPPORT
 
 FOREVER_MS = 600_000
@@ -13,8 +13,7 @@ class SlowIndex:
 
     def __init__(self, path):
         self.path, self.releases = path, 0
-        subprocess.run(["cc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", path + ".so",
-                        SUPPORT + "/slow_tables.c"], check=True)
+        run_command("cc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", path + ".so", SUPPORT + "/slow_tables.c")
         with open(path, "wb") as file:
             file.write(bytes(24))
 

@@ -1,11 +1,13 @@
 """Snapshots of the machines of `larder server`, and what a store must still have after one returns."""
 import shutil
-import subprocess
+from functools import partial
 
 from access import basic
+from command_runner import run_command
 from failover import FailoverTest
 from harness import fetch, file_path
 from supervised import objects
+from waiting import wait_for
 
 GAVE_WAY = "the store has continued without this machine"
 
@@ -16,16 +18,16 @@ class SnapshotTest(FailoverTest):
         if machine.running():
             machine.catch_up()
             machine.stop()
-        subprocess.run(["cp", "-a", machine / "a", machine.root / name], check=True)
+        run_command("cp", "-a", machine / "a", machine.root / name)
 
     def restore(self, machine, name):
         if machine.running():
             machine.stop()
         shutil.rmtree(machine / "a")
-        subprocess.run(["cp", "-a", machine.root / name, machine / "a"], check=True)
+        run_command("cp", "-a", machine.root / name, machine / "a")
 
     def add_key(self, machine):
-        machine.larder("key", "add", "leaked")
+        machine.run_larder("key", "add", "leaked")
         lines = machine.seen(machine.settings["accounts"]).read_text().splitlines()
         self.leaked = next(":".join(line.split()[:2]) for line in lines if line.startswith("leaked "))
 
@@ -44,21 +46,26 @@ class SnapshotTest(FailoverTest):
             self.soon(lambda key=key: machine.request("GET", key), 404)
 
     def assert_revoked(self, machine):
-        machine.until("the removed access key is refused", lambda: fetch(
-            "GET", machine.url + "/photos/2", None, basic(self.leaked)).status in (401, 403))
+        def is_refused():
+            return fetch("GET", machine.url + "/photos/2", None, basic(self.leaked)).status in (401, 403)
+
+        wait_for("the removed access key is refused", is_refused, ignoring=OSError, every=0.1)
 
     def write_apart(self, machine):
         """Contradicts change_store() on a machine that is cut off."""
-        machine.until("the other side accepts a write",
-                      lambda: machine.request("PUT", "/apart", b"apart").status in (201, 204))
+        wait_for("the other side accepts a write",
+                 lambda: machine.request("PUT", "/apart", b"apart").status in (201, 204),
+                 ignoring=OSError, every=0.1)
         self.soon(lambda: machine.request("PUT", "/photos/1", b"apart"), 201)
         self.soon(lambda: machine.request("DELETE", "/photos/2"), 204)
 
     def await_returned(self, *machines):
+        def is_judged(machine):
+            return GAVE_WAY in machine.output() and not (machine / "a/rejoining").exists()
+
         for machine in machines:
-            machine.until(f"the store has judged the volume of {machine.host}",
-                          lambda machine=machine: GAVE_WAY in machine.output()
-                          and not (machine / "a/rejoining").exists())
+            wait_for(f"the store has judged the volume of {machine.host}", partial(is_judged, machine),
+                     every=0.1)
 
     def assert_set_aside(self, machine):
         machine.await_output("was used apart from the store")

@@ -4,7 +4,8 @@ import pathlib
 import re
 import subprocess
 
-from harness import BIN, ROOT, SLOW, patience
+from command_runner import ANY, run_command
+from harness import BIN, ROOT
 from issuer import CLIENT_SECRET, Issuer
 from namespaces import NetworkTest
 
@@ -40,7 +41,7 @@ class SsoPageTest(NetworkTest):
         self.config = self.store / "server.conf"
         self.config.write_text(f"dir = data\nlisten = 0.0.0.0\nadvertise = {HOST}\n")
         self.store.start("--config", self.config)
-        self.store.larder("bucket", "photos", "--create")
+        self.store.run_larder("bucket", "photos", "--create")
         self.env = {"PATH": f"{BIN}:{os.environ['PATH']}", "HOME": str(self.store.top),
                     "LARDER_STORE": str(self.store.home), "LARDER_CONFIG_DIR": ""}
 
@@ -60,10 +61,15 @@ class SsoPageTest(NetworkTest):
             text = text.replace(shown, str(own))
         return text
 
+    def _run_script(self, script, **options):
+        """The result's stdout has both streams in the order of writing, as the page shows them."""
+        return run_command("bash", "-eo", "pipefail", "-c", self.localize(script), env=self.env,
+                           cwd=self.store.top, stderr=subprocess.STDOUT, **options)
+
     def shell(self, script):
-        return subprocess.run(["bash", "-eo", "pipefail", "-c", self.localize(script)], env=self.env,
-                              cwd=self.store.top, input="", stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, text=True, timeout=120 * SLOW * patience())
+        """Accepts any exit status, and returns a CompletedProcess with text."""
+        finished = self._run_script(script, exit_status=ANY)
+        return subprocess.CompletedProcess(finished.argv, finished.exit_status, finished.stdout)
 
     def follow(self, found):
         """Runs the `sh` blocks, and compares each `text` block with the last output."""
@@ -74,8 +80,6 @@ class SsoPageTest(NetworkTest):
                 continue
             script = block.removesuffix(RESTART)
             self.assertNotIn("systemctl", script)
-            done = self.shell(script)
-            self.assertEqual(done.returncode, 0, done)
-            said = done.stdout
+            said = self._run_script(script).stdout
             if script != block:
                 self.store.restart("--config", self.config, "--oidc-ca", self.issuer.ca)

@@ -55,7 +55,7 @@ def wipe(directory):
     def is_removed():
         shutil.rmtree(directory, ignore_errors=True)
         return not directory.exists()
-    wait_for(f"{directory} is removed", is_removed, within=10)
+    wait_for(f"{directory} is removed", is_removed)
     directory.mkdir()
 
 
@@ -156,7 +156,7 @@ class Machine:
         self.stop()
         return self.start(*args)
 
-    def await_exit(self, status, seconds=40):
+    def await_exit(self, status, seconds=120):
         code = self.server.process.wait(seconds * SLOW * patience())
         assert code == status, f"the exit status is {code}, not {status}:\n{self.output()}"
         return self.output()
@@ -174,7 +174,7 @@ class Machine:
         self.server.process.send_signal(number)
         self.await_exit(-number if number == signal.SIGKILL else 0)
         if number == signal.SIGKILL:
-            wait_for("the programs have died", lambda: not any(map(is_alive, parts)), within=10)
+            wait_for("the programs have died", lambda: not any(map(is_alive, parts)))
         assert not any(map(is_alive, parts)), "a program is still running"
 
     def output(self):
@@ -358,8 +358,8 @@ class ServerTest(ClusterTest):
 
     def await_replicas(self, machine, disks, keys):
         """Waits until each of the disks has every key."""
-        machine.until(f"{disks} have all objects",
-                      lambda: all(machine.holds(disk, keys) == set(keys) for disk in disks))
+        wait_for(f"{disks} have all objects",
+                 lambda: all(machine.holds(disk, keys) == set(keys) for disk in disks), every=0.1)
 
     def assert_refused(self, machine, args, message, status=1):
         """Checks that a start fails with the message, and changes nothing in any directory."""

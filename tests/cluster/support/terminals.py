@@ -1,8 +1,7 @@
 """Runs the `larder` command on a terminal."""
 import pty
-import subprocess
 
-from harness import BIN, SLOW, patience
+from command_runner import ANY, run_larder
 
 
 def on_terminal(cluster, *args, answer=""):
@@ -10,10 +9,10 @@ def on_terminal(cluster, *args, answer=""):
     ours, its = pty.openpty()
     with open(ours, "r+b", 0) as screen, open(its, "r+b", 0) as terminal:
         screen.write(answer.encode() + b"\n")
-        done = subprocess.run([BIN + "/larder", "-m", cluster.url, *args], stdin=terminal, stdout=terminal,
-                              stderr=terminal, timeout=120 * SLOW * patience())
+        finished = run_larder("-m", cluster.url, *args, stdin=terminal, stdout=terminal, stderr=terminal,
+                              exit_status=ANY)
         terminal.write(b"<end>")
         shown = b""
         while not shown.endswith(b"<end>"):
             shown += screen.read(4096)
-    return done.returncode, shown.decode().removesuffix("<end>")
+    return finished.exit_status, shown.decode().removesuffix("<end>")

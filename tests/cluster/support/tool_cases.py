@@ -1,10 +1,22 @@
 """Base classes for tests that run the larder command."""
-import json
 import shutil
 import subprocess
 
-from harness import BIN, SLOW, ClusterTest, file_path
+from command_runner import run_larder
+from harness import ClusterTest, file_path
 from waiting import wait_for
+
+
+def as_completed_process(finished):
+    """Converts the result of run_command() for the callers that expect `returncode`, and streams of bytes."""
+    return subprocess.CompletedProcess(finished.argv, finished.exit_status, finished.stdout_bytes,
+                                       finished.stderr_bytes)
+
+
+def rebuild_arguments(cluster):
+    """Returns the arguments with which `larder` rebuilds a cluster's index in its usual place."""
+    return ["rebuild", "--db", cluster.path("index"), "--replicas", str(cluster.replicas),
+            "--subvolumes", str(cluster.subvolumes), "--volumes", ",".join(cluster.names())]
 
 
 class ToolTest(ClusterTest):
@@ -18,7 +30,7 @@ class ToolTest(ClusterTest):
 
     def verify(self, c, status=0):
         c.wait_idle()
-        return json.loads(self.run_tool(c, status, "verify", "--deep", "--json").stdout)
+        return c.run_larder("verify", "--deep", "--json", exit_status=status).json()
 
     def records(self, c):
         """{key: (state, generation, naming, md5, volumes)} of all keys, and the tombstones."""
@@ -40,14 +52,15 @@ class ToolTest(ClusterTest):
 class BackupTest(ToolTest):
     def backup(self, c, name="backup", status=0, **options):
         path = c.path(name)
-        return path, self.run_tool(c, status, "backup", path, **options)
+        return path, as_completed_process(c.run_larder("backup", path, exit_status=status, **options))
 
     def read(self, path):
         with open(path, "rb") as f:
             return f.read()
 
     def restore(self, c, path, directory="index", status=0, **options):
-        return self.run_tool(c, status, "restore", path, "--db", c.path(directory), **options)
+        finished = c.run_larder("restore", path, "--db", c.path(directory), exit_status=status, **options)
+        return as_completed_process(finished)
 
     def lose_index(self, c):
         c.client.close()
@@ -62,20 +75,14 @@ class BackupTest(ToolTest):
                  lambda: all(v["state"] == "up" for v in c.admin("/admin/volumes")["volumes"]))
 
     def repair(self, c, *args, status=0):
-        done = self.run_tool(c, status, "verify", "--repair", *args)
-        return done.stdout.decode()
+        return c.run_larder("verify", "--repair", *args, exit_status=status).stdout
 
 
 class BenchTest(ClusterTest):
     def bench(self, *args, url=None, status=0):
         """Runs `larder bench`. Returns its JSON, or its errors if it printed no JSON."""
-        argv = [BIN + "/larder", "bench", url or self.cluster.url, "--json", *map(str, args)]
-        done = subprocess.run(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                              stderr=subprocess.PIPE, timeout=120 * SLOW)
-        if done.returncode != status:
-            raise AssertionError("%s: exit status %d, not %d\n%s%s" % (
-                argv, done.returncode, status, done.stdout.decode(), done.stderr.decode()))
-        return json.loads(done.stdout) if done.stdout else done.stderr.decode()
+        finished = run_larder("bench", url or self.cluster.url, "--json", *args, exit_status=status)
+        return finished.json() if finished.stdout else finished.stderr
 
 
 class OperatorTest(ClusterTest):

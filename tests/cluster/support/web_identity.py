@@ -8,6 +8,7 @@ import subprocess
 from urllib.parse import parse_qsl, urlencode, urlsplit
 
 from access import Secret, file_with
+from command_runner import run_larder
 from harness import BIN, SLOW, fetch
 from issuer import Issuer, assume, b64url, exchange
 from mc_admin import HEADER, TAG, gcm
@@ -67,10 +68,10 @@ class WebIdentityTest(S3Test):
                               input=data, text=True, timeout=120 * SLOW,
                               env={**os.environ, "LARDER_ACCESS_KEY": ROOT[0], "LARDER_SECRET_KEY": ROOT[1]})
 
-    def key(self, *args, **how):
-        done = self.larder("key", *args, **how)
-        self.assertEqual(done.returncode, 0, done)
-        return done.stdout
+    def key(self, *args, **options):
+        """Runs `larder key` as the root user, and returns its standard output."""
+        variables = {"LARDER_ACCESS_KEY": ROOT[0], "LARDER_SECRET_KEY": ROOT[1]}
+        return run_larder("key", *args, "-m", self.master.url, variables=variables, **options).stdout
 
     def token(self, *key, **claims):
         return self.issuer.token(*key, **{"groups": ["readwrite"], **claims})
