@@ -1,5 +1,6 @@
 """One of three machines takes over, with the steps that `larder take-over` runs. It gives nothing up, so the
 other two rejoin. No file that a client has written on either side may be destroyed."""
+import shutil
 import unittest
 
 import means  # noqa: F401  The import makes the harness available, so it comes first.
@@ -8,11 +9,17 @@ from harness import file_path
 from supervised import objects
 from timing import real_timeouts
 
+from command_runner import ANY
 from faulty_machines import FaultyMachinesTest
+from waiting import wait_for
 
 
 def problems(machine):
     return " ".join(f"{found['problem']} {found['advice']}" for found in status(machine).get("problems", []))
+
+
+def tombstones(machine):
+    return list((machine / "a/volume").glob(".larder/tombstones/*/*/*"))
 
 
 @real_timeouts
@@ -33,7 +40,7 @@ class Takeover(FaultyMachinesTest):
         survivor.start("a")
 
         skipped = ",".join(f"{machine.host}:3001" for machine in self.lost)
-        survivor.larder("verify", "--repair", "--without", skipped)
+        survivor.run_larder("verify", "--repair", "--without", skipped)
         self.assert_serves(survivor)
 
     def change_objects(self):
@@ -50,15 +57,29 @@ class Takeover(FaultyMachinesTest):
 
     def assert_reunited(self):
         self.await_recovery()
-        self.survivor.larder("repair", "--wait")
+        self.survivor.run_larder("repair", "--wait")
         for machine in self.machines:
             self.assert_serves(machine)
             self.soon(lambda machine=machine: machine.request("GET", "/photos/0"), 404)
             self.assertEqual(status(machine)["min_replicas"], 2)
 
-        self.survivor.larder("repair", "--wait")
+        self.survivor.run_larder("repair", "--wait")
         for key in self.stored:
             self.assertEqual(len(recorded_volumes(self.survivor, key)), 3, key)
+
+    def rebuild_every_index(self):
+        for machine in self.machines:
+            machine.stop()
+            shutil.rmtree(machine / "a/index")
+
+        for machine in self.lost:
+            machine.launch("a")
+            machine.until("the master runs", lambda machine=machine: "master" in machine.parts())
+        self.assertIn("Rebuilding the index", self.survivor.start("a", "--sole-master"))
+
+        for machine in self.lost:
+            machine.await_banner()
+        self.await_cluster(*self.machines)
 
     def test_the_survivor_restarts_and_the_others_return(self):
         for machine in self.lost:
@@ -74,7 +95,7 @@ class Takeover(FaultyMachinesTest):
         # The request outlasts the restarts in which the masters have formed their cluster.
         if not any(list((machine / "a").glob("volume.old-*")) for machine in self.lost):
             self.assertIn("Run 'larder verify --repair'", problems(self.survivor))
-        self.survivor.larder("verify", "--repair")
+        self.survivor.run_larder("verify", "--repair")
         self.assertNotIn("verify --repair", problems(self.survivor))
 
     def test_the_advice_works_while_one_machine_is_still_down(self):
@@ -87,7 +108,7 @@ class Takeover(FaultyMachinesTest):
         returning.start("a")
         advice = f"verify --repair --without {absent.host}:3001"
         returning.until("the status asks for a check", lambda: advice in problems(self.survivor))
-        returning.larder(*advice.split(), status=None)  # The later objects lack their third replica.
+        returning.run_larder(*advice.split(), exit_status=ANY)  # The later objects lack their third replica.
         self.assertIn("also run it without that option", problems(self.survivor))
         self.assert_serves(self.survivor)
 
@@ -96,8 +117,32 @@ class Takeover(FaultyMachinesTest):
 
         follower = self.choose(False)
         self.assertIn("Run 'larder verify --repair'", problems(follower))
-        follower.larder("verify", "--repair")
+        follower.run_larder("verify", "--repair")
         follower.until("the request ends", lambda: "verify --repair" not in problems(follower))
+
+    def test_a_rebuild_ignores_the_deletions_that_the_survivor_missed(self):
+        # The survivor is a follower, so that no new leader's claim changes the other disks.
+        self.survivor = self.choose(leading=False)
+        self.lost = self.others(self.survivor)
+
+        # The other two machines record a deletion on their disks, while the survivor is down.
+        other = self.lost[0]
+        self.survivor.stop()
+        other.until("the object is deleted", lambda: other.request("DELETE", "/photos/1").status == 204)
+        wait_for("the deletion is on a disk", lambda: any(map(tombstones, self.lost)), every=0.1)
+        for machine in self.lost:
+            machine.stop()
+
+        # The survivor still serves the object, so the store must not use those disks as they are.
+        self.take_over_while_stopped()
+        for machine in self.lost:
+            machine.start("a")
+        self.await_recovery()
+        self.survivor.run_larder("repair", "--wait")
+
+        # Nobody has run 'larder verify --repair' since the return.
+        self.rebuild_every_index()
+        self.assert_serves(self.survivor)
 
     def test_the_later_of_two_takeovers_keeps_the_files_of_the_earlier(self):
         earlier, later, absent = self.machines
@@ -133,8 +178,8 @@ class Takeover(FaultyMachinesTest):
         for machine in self.lost:
             machine.await_output("was used apart from the store")
         self.assert_reunited()
-        self.survivor.larder("verify", "--repair")
-        self.survivor.larder("scrub", "--wait")
+        self.survivor.run_larder("verify", "--repair")
+        self.survivor.run_larder("scrub", "--wait")
 
         for machine in self.lost:
             kept = (machine / "a").glob("volume.old-*" + file_path("/apart") + "*")
@@ -142,7 +187,8 @@ class Takeover(FaultyMachinesTest):
             self.survivor.until(f"the status names the files on {machine.host}", lambda machine=machine:
                                 f"{machine.host} has set old files aside" in problems(self.survivor))
 
-        other.larder("recover", "--unknown", "/apart", *(other / "a").glob("volume.old-*"), status=None)
+        old_volumes = (other / "a").glob("volume.old-*")
+        other.run_larder("recover", "--unknown", "/apart", *old_volumes, exit_status=ANY)
         self.stored["/apart"] = b"apart"
         self.assert_serves(self.survivor)
 
