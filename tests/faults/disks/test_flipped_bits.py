@@ -6,14 +6,13 @@ import os
 import pathlib
 import random
 import shutil
-import subprocess
 import unittest
 
 import means  # The import makes the harness available, so it comes first.
 import fragments
 import table
+from command_runner import run_command
 from damage import damage
-from harness import SLOW, patience
 from placed_parts import ON_ANY_EXT4
 from s3 import MIB, S3Test, files_of
 from waiting import wait_for
@@ -35,9 +34,7 @@ class FlippedBitsTest(S3Test):
         env = {"PATH": os.environ["PATH"], "HOME": self.cluster.dir, "AWS_EC2_METADATA_DISABLED": "true",
                "AWS_ACCESS_KEY_ID": "any", "AWS_SECRET_ACCESS_KEY": "any", "AWS_DEFAULT_REGION": "us-east-1",
                "AWS_MAX_ATTEMPTS": "1"}
-        done = subprocess.run([AWS, "--endpoint-url", "http://" + self.s3.host, "s3", *args], env=env,
-                              capture_output=True, check=False, timeout=180 * SLOW * patience())
-        self.assertEqual(done.returncode, 0, done.stderr)
+        run_command(AWS, "--endpoint-url", "http://" + self.s3.host, "s3", *args, env=env)
 
     def store_with_flipped_bits(self):
         """In each object, two of the three replicas are corrupt, or one of the fragments."""
@@ -78,7 +75,7 @@ class FlippedBitsTest(S3Test):
             self.assertTrue(pathlib.Path(self.cluster.path("down", name)).read_bytes() == data, self.seed)
 
         # The scrub finds the corrupt replicas that nobody has read.
-        self.assertEqual(self.cluster.larder("scrub", "--wait").returncode, 0)
+        self.cluster.run_larder("scrub", "--wait")
         self.expect_intact_replicas("old")
         self.record("aws s3 cp")
 
@@ -121,7 +118,7 @@ class FlippedBitsTest(S3Test):
         self.ok(self.s3.complete(key, upload, parts))
         self.has(key, data)
         self.wait_no_uploads(self.cluster)
-        self.assertEqual(self.cluster.larder("scrub", "--wait").returncode, 0)
+        self.cluster.run_larder("scrub", "--wait")
         self.expect_intact_replicas("joined")
 
 

@@ -12,7 +12,7 @@ import tempfile
 import time
 import unittest
 
-import means  # The import makes the harness available, so it comes first.
+import means  # noqa: F401  The import makes the harness available, so it comes first.
 from coding import content
 from failover import FailoverTest, status
 from harness import SLOW
@@ -20,6 +20,7 @@ from supervised import objects
 from timing import real_timeouts
 
 import slow_disk
+from command_runner import ANY, run_command
 from waiting import wait_for
 
 IDLE_SECONDS = int(os.environ.get("IDLE_SECONDS") or 65)
@@ -85,7 +86,7 @@ class SleepingDisks(FailoverTest):
             self.join(machine, first, disk.path + "/larder", distant_hours())
         self.await_cluster(*machines)
         for machine in others:  # Otherwise, reads could avoid the slow disks.
-            first.larder("drain", "--wait", machine.host + ":3001")
+            first.run_larder("drain", "--wait", machine.host + ":3001")
         self.assertEqual(status(first)["cluster"]["writer"], first.host + ":3000")
         return machines, disks
 
@@ -109,13 +110,13 @@ class SleepingDisks(FailoverTest):
         files = [file for disk in disks for file in files_below(disk.path)]
         self.await_rest(disks)
         for disk in disks:  # Otherwise, the kernel writes earlier changes back, perhaps minutes later.
-            means.run("sync", "--file-system", disk.path)
+            run_command("sync", "--file-system", disk.path)
         evict(files)  # A machine that is short of memory would do this too.
         for disk in disks:
-            means.run("blockdev", "--flushbufs", disk.device)
+            run_command("blockdev", "--flushbufs", disk.device)
         before = accesses(disks)
         for second in range(0, IDLE_SECONDS, 13):
-            self.assertEqual(machine.larder("status", status=None).splitlines()[0], "ready")
+            self.assertEqual(machine.run_larder("status", exit_status=ANY).stdout.splitlines()[0], "ready")
             self.expect(machine.request("GET", "/admin/metrics"), 200)
             time.sleep(13)
             self.assertEqual(accesses(disks), before, f"after {second} seconds")

@@ -7,12 +7,13 @@ import tempfile
 import time
 import unittest
 
-import means  # The import makes the harness available, so it comes first.
+import means  # noqa: F401  The import makes the harness available, so it comes first.
 from failover import FailoverTest, status
 from supervised import objects
 from timing import has_speed_limit, speed_limit
 
 import slow_disk
+from command_runner import run_command
 
 FIBMAP, BLOCK = 1, 4096
 
@@ -59,18 +60,19 @@ class UnreadableDisks(FailoverTest):
         self.first.until("the disk rests", is_resting)
 
     def assert_third_must_stay(self):
-        self.assertRegex(self.first.larder("ok-to-stop", "store3", status=1),
+        self.assertRegex(self.first.run_larder("ok-to-stop", "store3", exit_status=1).output,
                          r"Do not stop or replace store3: \d+ objects? cannot be read without it")
 
     def test_a_bad_sector_and_then_a_dead_disk(self):
         self.start_store()
-        means.run("sync", "--file-system", self.disk.path)
+        run_command("sync", "--file-system", self.disk.path)
         with open(self.disk.path + "/larder/volume/.larder/id") as identity:
             block, = struct.unpack("i", fcntl.ioctl(identity, FIBMAP, struct.pack("i", 0)))
             self.disk.fail_reads(block * BLOCK, block * BLOCK + 512)
             os.posix_fadvise(identity.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
         self.first.until("the error is counted", lambda: self.volume()["subvolumes"][""]["errors"])
-        self.assertIn("store3 may be stopped or replaced", self.first.larder("ok-to-stop", "store3"))
+        self.assertIn("store3 may be stopped or replaced",
+                      self.first.run_larder("ok-to-stop", "store3").output)
         self.assertEqual(self.states(), {"up"})
 
         self.disk.fail_reads()
@@ -86,17 +88,18 @@ class UnreadableDisks(FailoverTest):
         speed_limit("seconds until a dead disk is down", time.monotonic() - began, 30)
         self.assert_third_must_stay()
 
-        self.assertIn("store2 may be stopped or replaced", self.first.larder("ok-to-stop", "store2"))
+        self.assertIn("store2 may be stopped or replaced",
+                      self.first.run_larder("ok-to-stop", "store2").output)
         self.assert_readable(self.first, self.stored)
         self.disk.fail_reads(0, 0)
         self.first.until("the disk is back", lambda: self.states() == {"read-only"})
 
     def test_a_sleeping_disk_is_read_before_a_machine_is_given_up(self):
         self.start_sleeping_store()
-        self.assertIn("assumes that the sleeping disks still work", self.first.larder("status"))
+        self.assertIn("assumes that the sleeping disks still work", self.first.run_larder("status").output)
         self.disk.fail_reads()
         self.third.stop()
-        self.assertRegex(self.first.larder("remove-volume", "--lost", "store3", status=1),
+        self.assertRegex(self.first.run_larder("remove-volume", "--lost", "store3", exit_status=1).output,
                          r"\d+ objects? will be lost")
 
     def test_a_sleeping_disk_hangs(self):

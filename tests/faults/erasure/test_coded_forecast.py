@@ -8,21 +8,21 @@ SIZE = MIB + MIB // 4
 
 class CodedForecastTest(CodedSpaceTest):
     def test_objects_that_a_small_disk_leaves_replicated_count_too(self):
-        c = self.small_store(RESERVE, "--erasure", "3+1", "--min-replicas", "3", volumes=4)
-        self.leave_free(c, RESERVE + 3 * MIB, c.volumes[0])
-        self.leave_free(c, RESERVE + 24 * MIB, *c.volumes[1:])
-        promised = c.admin("/admin/status")["room"]["fits_coded"]
+        cluster = self.small_store(RESERVE, "--erasure", "3+1", "--min-replicas", "3", volumes=4)
+        self.leave_free(cluster, RESERVE + 3 * MIB, cluster.volumes[0])
+        self.leave_free(cluster, RESERVE + 24 * MIB, *cluster.volumes[1:])
+        promised = cluster.admin("/admin/status")["room"]["fits_coded"]
 
         # The store is filled until it keeps refusing uploads.
         stored = refusals = 0
         while refusals < 40:  # A disk that is nearly full refuses only the keys that belong on it.
             key = "/%d-%d" % (stored, refusals)
-            if self.expect(c.put(key, content(key, SIZE)), 201, 503, 507).status != 201:
+            if self.expect(cluster.put(key, content(key, SIZE)), 201, 503, 507).status != 201:
                 refusals += 1
                 continue
             stored += SIZE
-            c.request("REBALANCE", key)
-            c.wait_idle()
+            cluster.request("REBALANCE", key)
+            cluster.wait_idle()
 
         # It has accepted between 90% and 150% of the prediction.
         self.assertGreater(stored, 0.9 * promised)

@@ -10,47 +10,49 @@ from power import disks_for
 from waiting import wait_for
 
 
-def reported(c, member):
+def reported(cluster, member):
     """Returns the values that the master has for the disks."""
-    return {disk[member] for volume in c.admin("/admin/volumes")["volumes"]
+    return {disk[member] for volume in cluster.admin("/admin/volumes")["volumes"]
             for disk in volume["subvolumes"].values()}
 
 
 class ConversionDisksTest(CodedSpaceTest):
     def test_the_power_fails_after_each_step(self):
         disks = disks_for(self, "ext4")
-        c = self.relayed_store("--orphan-after", "1ms", place=disks.place, volume_options=["--reserve", "1M"])
-        c.settle()
-        self.stop_after_each_step(c)
-        for server in c.servers():
+        cluster = self.relayed_store("--orphan-after", "1ms", place=disks.place,
+                                     volume_options=["--reserve", "1M"])
+        cluster.settle()
+        self.stop_after_each_step(cluster)
+        for server in cluster.servers():
             server.asked = True
-        disks.power_off(c.servers(), random.Random(means.seed()))
+        disks.power_off(cluster.servers(), random.Random(means.seed()))
         self.release_all()
-        start_together(c.volumes)
-        c.start_master()
-        c.settle()
-        self.assert_nothing_lost(c)
+        start_together(cluster.volumes)
+        cluster.start_master()
+        cluster.settle()
+        self.assert_nothing_lost(cluster)
 
     def test_a_full_store_shrinks_and_decoding_does_not_fill_it(self):
         disks = disks_for(self, "ext4")
-        c = self.relayed_store("--min-replicas", "3", place=disks.place, volume_options=["--reserve", "3M"])
+        cluster = self.relayed_store("--min-replicas", "3", place=disks.place,
+                                     volume_options=["--reserve", "3M"])
         keys = []
-        while min(shutil.disk_usage(volume.dir).free for volume in c.volumes) > 6 << 20:
+        while min(shutil.disk_usage(volume.dir).free for volume in cluster.volumes) > 6 << 20:
             keys.append("/large/%d" % len(keys))
-            self.expect(c.put(keys[-1], content(keys[-1])), 201)
-        for volume in c.volumes:
+            self.expect(cluster.put(keys[-1], content(keys[-1])), 201)
+        for volume in cluster.volumes:
             with open(volume.dir + "/../filler", "wb") as file:
                 file.write(bytes(max(0, shutil.disk_usage(volume.dir).free - (3 << 20))))
-        wait_for("all disks are full", lambda: reported(c, "state") == {"full"})
-        self.expect(c.put("/one-more", b"x"), 507)
-        self.restart_with(c, "--erasure", "2+1", "--erasure-pause", "100ms", ready=False)
+        wait_for("all disks are full", lambda: reported(cluster, "state") == {"full"})
+        self.expect(cluster.put("/one-more", b"x"), 507)
+        self.restart_with(cluster, "--erasure", "2+1", "--erasure-pause", "100ms", ready=False)
         for key in keys:
-            wait_labels(c, key, labels_of("2+1"))
-        wait_for("no disk is full", lambda: reported(c, "state") == {"up"})
+            wait_labels(cluster, key, labels_of("2+1"))
+        wait_for("no disk is full", lambda: reported(cluster, "state") == {"up"})
 
-        self.leave_free(c, 5 << 20, *c.volumes)  # A tenth of each disk is more than 5 MiB.
-        self.restart_with(c, "--erasure", "off")
-        self.assertIn("less than a tenth", self.run_tool(c, 1, "rebalance").stderr.decode())
+        self.leave_free(cluster, 5 << 20, *cluster.volumes)  # A tenth of each disk is more than 5 MiB.
+        self.restart_with(cluster, "--erasure", "off")
+        self.assertIn("less than a tenth", self.run_tool(cluster, 1, "rebalance").stderr.decode())
         for key in keys:
-            self.assertEqual(labels_in_record(c, key), labels_of("2+1"))
-            self.reads(c, key, content(key))
+            self.assertEqual(labels_in_record(cluster, key), labels_of("2+1"))
+            self.reads(cluster, key, content(key))

@@ -6,7 +6,7 @@ import time
 
 import means  # The import makes the harness available, so it comes first.
 from depositing import BODY, DepositTest, count
-from harness import SLOW, poll, start_together
+from harness import start_together
 from histories import files_by_version
 from power import disks_for
 from s3 import MIB, PART
@@ -44,8 +44,8 @@ class Kills(DepositTest):
             return self.cluster.admin("/admin/health?owners", volume)["subvolumes"][""]["heard"]
         master.kill()
         if master is self.leader:
-            poll("the disks are free", 30 * SLOW, every=0.1, condition=lambda: not any(
-                has_active_owner(volume) for volume in self.cluster.volumes if not volume.paused))
+            running = [volume for volume in self.cluster.volumes if not volume.paused]
+            wait_for("the disks are free", lambda: not any(map(has_active_owner, running)), every=0.1)
         self.cluster.end_lease(master)
 
     def recovers(self, victim, *allowed):
@@ -157,12 +157,12 @@ class Delays(DepositTest):
 class Disks(DepositTest):
     def begin(self, kind, **options):
         self.disks = disks_for(self, kind)
-        c = self.new_masters(volumes=2, start=False, **options)
-        for server in c.volumes + c.masters:
+        cluster = self.new_masters(volumes=2, start=False, **options)
+        for server in cluster.volumes + cluster.masters:
             server.argv[server.argv.index(server.dir)] = server.dir = self.disks.place(server.name)
-        start_together(c.volumes)
-        c.start_master()
-        self.use(c)
+        start_together(cluster.volumes)
+        cluster.start_master()
+        self.use(cluster)
         self.await_deposits()
 
     def lose_power(self, kind):
@@ -200,8 +200,8 @@ class Disks(DepositTest):
 
         # The deposit that fills the disk is still adopted.
         connection = self.held(self.object_key, PART)
-        poll("the leader sees a full disk", 30 * SLOW, every=0.1,
-             condition=lambda: '"full"' in json.dumps(self.cluster.admin("/admin/volumes")))
+        wait_for("the leader sees a full disk",
+                 lambda: '"full"' in json.dumps(self.cluster.admin("/admin/volumes")), every=0.1)
         with self.counting(adopted=1):
             self.ok(self.finish(connection, PART))
         self.has(self.object_key, PART)

@@ -11,52 +11,53 @@ RESTORE = r"(?s)PUT \S+NAME\S* .*Larder-Manifest"
 
 
 class RepairSpaceTest(CodedSpaceTest):
-    def replace(self, c, volume):
+    def replace(self, cluster, volume):
         volume.kill()
         shutil.rmtree(volume.dir)
-        wait_state(c, volume, "down")
-        volume.argv += ["--master", c.url, "--base", "http://" + volume.address]
+        wait_state(cluster, volume, "down")
+        volume.argv += ["--master", cluster.url, "--base", "http://" + volume.address]
         volume.start()
-        wait_state(c, volume, "foreign")
-        self.run_tool(c, 0, "add-volume", "--replace", volume.address)
+        wait_state(cluster, volume, "foreign")
+        self.run_tool(cluster, 0, "add-volume", "--replace", volume.address)
 
     def test_a_disk_of_the_same_size_gets_all_fragments_back(self):
-        c = self.small_store(16 * MIB)
-        small = c.volumes[0]
-        values = {key: self.put_coded(c, key) for key in ("/coded/%d" % n for n in range(12))}
-        self.leave_free(c, 12 * MIB, small)  # Conversion can get this far into the reserve.
-        self.replace(c, small)
+        cluster = self.small_store(16 * MIB)
+        small = cluster.volumes[0]
+        values = {key: self.put_coded(cluster, key) for key in ("/coded/%d" % n for n in range(12))}
+        self.leave_free(cluster, 12 * MIB, small)  # Conversion can get this far into the reserve.
+        self.replace(cluster, small)
         for key, value in values.items():
-            wait_labels(c, key, labels_of("2+1"))
-            self.reads(c, key, value)
+            wait_labels(cluster, key, labels_of("2+1"))
+            self.reads(cluster, key, value)
 
     def test_a_drain_does_not_use_the_reserve(self):
-        c = self.small_store(16 * MIB)
-        self.put_coded(c, "/coded")
-        spare = c.new_volume()
-        self.run_tool(c, 0, "add-volume", spare.address)
-        self.leave_free(c, 15 * MIB, spare)
-        self.run_tool(c, 0, "drain", c.volumes[0].address)
-        c.request("REBALANCE", "/coded")
-        self.assertEqual(c.files(spare), [])
+        cluster = self.small_store(16 * MIB)
+        self.put_coded(cluster, "/coded")
+        spare = cluster.new_volume()
+        self.run_tool(cluster, 0, "add-volume", spare.address)
+        self.leave_free(cluster, 15 * MIB, spare)
+        self.run_tool(cluster, 0, "drain", cluster.volumes[0].address)
+        cluster.request("REBALANCE", "/coded")
+        self.assertEqual(cluster.files(spare), [])
         self.assertGreater(free_space(spare), 14.5 * MIB)
 
     def test_conversion_leaves_a_new_disk_to_the_repair(self):
-        c = self.small_store(16 * MIB)
-        self.put_coded(c, "/coded")
+        cluster = self.small_store(16 * MIB)
+        self.put_coded(cluster, "/coded")
 
         # While the new disk's repair is held up, a new object stays replicated.
         trap = self.trap(RESTORE, "/coded")
         with racing():
-            self.replace(c, c.volumes[0])
+            self.replace(cluster, cluster.volumes[0])
             trap.wait()
-            self.soon(lambda: c.put("/new", content("/new")), 201)
-            c.request("REBALANCE", "/new")
-            self.assertEqual(set(labels_in_record(c, "/new")), {"replica"})
-            wait_for("the status says why", lambda: c.request("REBALANCE", "/new") and
-                     "repairs come first for its space" in c.admin("/admin/status")["erasure"]["waiting"])
+            self.soon(lambda: cluster.put("/new", content("/new")), 201)
+            cluster.request("REBALANCE", "/new")
+            self.assertEqual(set(labels_in_record(cluster, "/new")), {"replica"})
+            wait_for("the status says why", lambda: cluster.request("REBALANCE", "/new") and
+                     "repairs come first for its space"
+                     in cluster.admin("/admin/status")["erasure"]["waiting"])
 
         # It is converted once the repair has finished.
         trap.release()
-        wait_labels(c, "/coded", labels_of("2+1"))
-        convert(c, "/new", "2+1")
+        wait_labels(cluster, "/coded", labels_of("2+1"))
+        convert(cluster, "/new", "2+1")

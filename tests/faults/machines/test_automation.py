@@ -118,7 +118,8 @@ class Automation(OrchestratedTest):
         for client, run in zip(self.clients, runs):
             run.result()
             for key in client.expected:
-                machines[0].until(f"{key} is readable or deleted", lambda c=client, k=key: c.check(k))
+                machines[0].until(f"{key} is readable or deleted",
+                                  lambda client=client, key=key: client.check(key))
 
         complaints = sorted({text for client in self.clients for text in client.complaints})
         lost = sum("is lost" in text for text in complaints)

@@ -12,7 +12,6 @@ import math
 import random
 import re
 import signal
-import subprocess
 import threading
 import time
 import unittest
@@ -20,12 +19,13 @@ import unittest
 import means  # The import makes the harness available, so it comes first.
 from access import basic
 from corruption import flip_in_file
-from harness import SLOW, patience, poll
+from harness import SLOW, patience
 from orchestrated import probe
 from timing import real_timeouts
 
 import resting
 import table
+from command_runner import ANY
 from drawn_store import MIB, DrawnStoreTest, Layout
 from survival import BLOCK, Inspector, describe, determine, needed
 from waiting import wait_for
@@ -147,7 +147,7 @@ class DrawnStores(DrawnStoreTest):
         try:
             for _ in range(3 * len(self.pods)):
                 due, fewest = time.monotonic() + 2 * SLOW * min(4, patience()) + warning, math.inf
-                if wait_for(what, has_ended, within=90 * SLOW, every=0.2) == "ended":
+                if wait_for(what, has_ended, every=0.2) == "ended":
                     return
                 print(advice())
                 warning = WARNING_OUTLASTS if "recent uploads" in advice() else 0
@@ -155,7 +155,7 @@ class DrawnStores(DrawnStoreTest):
             self.fail(f"more space does not end the wait until {what}")
         except AssertionError as error:
             free = {disk.name: disk.free() // MIB for disk in self.all_disks()}
-            raise AssertionError(f"{error}\n{advice()}\nfree MiB: {free}\n{self.status()[1]}") from error
+            raise AssertionError(f"{error}\n{advice()}\nfree MiB: {free}\n{self.status()}") from error
 
     def has_full_disk(self):
         """A disk counts as full if the largest object does not fit."""
@@ -173,27 +173,23 @@ class DrawnStores(DrawnStoreTest):
             self.note("disk added", machine.host)
             with self.stopped(machine):
                 self.add_disk(machine)
-        self.command("repair")
+        self.try_larder("repair")
 
-    def command(self, *args):
-        """Returns the exit status and the output of a command on a machine that is running."""
-        machine = self.pods[0]
-        done = subprocess.run([*machine.prefix, machine.program, "--store", machine.home, *args], text=True,
-                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                              timeout=180 * SLOW * patience())
-        return done.returncode, done.stdout
+    def try_larder(self, *args):
+        """Runs a command on a machine that is running. It may fail, because the store may be full."""
+        return self.pods[0].run_larder(*args, exit_status=ANY)
 
     def status(self):
-        return self.command("status")
+        return self.try_larder("status")
 
     def problems(self):
         """Returns the problems and the advice with which the status begins."""
-        return self.status()[1].partition("\nsurvives:")[0]
+        return self.status().output.partition("\nsurvives:")[0]
 
     def await_steps(self, count):
         """Waits for the clients' attempts, because a full store may acknowledge nothing."""
         goals = [client.steps + count for client in self.clients]
-        poll("the clients continue", 120 * SLOW, every=0.1, condition=lambda: all(
+        wait_for("the clients continue", every=0.1, condition=lambda: all(
             run.done() or client.steps >= goal for client, run, goal in zip(self.clients, self.runs, goals)))
 
     def await_readable(self, keys):
@@ -208,7 +204,7 @@ class DrawnStores(DrawnStoreTest):
     def scrub(self):
         """Follows larder-by-hand(7), 'Scrub before a planned replacement'."""
         def is_clean():
-            code, _ = self.command("scrub", "--wait", "--patience", "10s")
+            code = self.try_larder("scrub", "--wait", "--patience", "10s").exit_status
             self.await_readable(self.rotten)
             return code == 0
         if self.rotten:
@@ -250,8 +246,8 @@ class DrawnStores(DrawnStoreTest):
             host, _, port = volume["address"].rpartition(":")
             if host == machine.host and int(port) > 3000 + len(machine.disks):
                 self.note("volume given up", volume["address"])
-                poll("the old volume is given up", 90 * SLOW, every=1, condition=lambda old=volume: (
-                    self.command("remove-volume", "--lost", old["address"])[0] == 0))
+                wait_for("the old volume is given up", every=1, condition=lambda old=volume: (
+                    self.try_larder("remove-volume", "--lost", old["address"]).exit_status == 0))
 
     def dead_disk(self, machine):
         """The disk fails without warning, unless the flipped bits have left an object no margin for that."""
@@ -281,15 +277,15 @@ class DrawnStores(DrawnStoreTest):
             flip_in_file(file.path, 0)
 
         def is_quarantined():
-            self.command("scrub", "--wait", "--patience", "10s")
+            self.try_larder("scrub", "--wait", "--patience", "10s")
             return not self.files(key, body)
         wait_for("the corrupt files are in quarantine", is_quarantined, every=0.5)
         self.rebuild_on(machine)
-        poll("the corrupt object is listed as lost", 90 * SLOW, every=1,
-             condition=lambda: key in self.command("lost")[1])
+        wait_for("the corrupt object is listed as lost",
+                 lambda: key in self.try_larder("lost").output, every=1)
         self.assertNotIn(self.reader.ask("GET", key)[0], (200, 404))
-        poll("the loss is acknowledged", 90 * SLOW, every=1,
-             condition=lambda: self.command("lost", "--acknowledge", key)[0] == 0)
+        wait_for("the loss is acknowledged",
+                 lambda: self.try_larder("lost", "--acknowledge", key).exit_status == 0, every=1)
 
     def put_victim(self):
         """Returns an object that no client changes or checks."""
@@ -345,11 +341,11 @@ class DrawnStores(DrawnStoreTest):
         self.clients = [SteadyClient(self, number, self.layout.size_of_objects() // 2) for number in range(2)]
         self.reader = Client(self, len(self.clients))
         for client in self.clients:
-            wait_for("the store accepts an object", lambda c=client: c.put() or c.expected)
+            wait_for("the store accepts an object", lambda client=client: client.put() or client.expected)
         for client in self.clients:
             client.load()
         if self.layout.code:
-            poll("an object is converted", 90 * SLOW, every=0.5, condition=lambda: any(
+            wait_for("an object is converted", every=0.5, condition=lambda: any(
                 file.form != "replica" for item in self.objects().items() for file in self.files(*item)))
 
     def play(self):
@@ -373,7 +369,8 @@ class DrawnStores(DrawnStoreTest):
         self.await_readable({key for client in self.clients for key in client.expected})
         self.assertEqual(sorted({text for client in self.clients for text in client.complaints})[:20], [])
         self.scrub()
-        self.await_with_advice("the status reports no problem", lambda: self.status()[0] == 0, self.problems)
+        self.await_with_advice("the status reports no problem", lambda: self.status().exit_status == 0,
+                               self.problems)
         self.await_safety()
         self.assertEqual([f"{key}: {describe(files)}" for key, body in self.objects().items()
                           for files in [self.files(key, body)] if any(file.bad for file in files)], [])

@@ -1,12 +1,12 @@
 """A machine whose link is full is not mistaken for one that has failed."""
 import os
 import re
-import subprocess
 import unittest
 
 import means  # noqa: F401  The import makes the harness available, so it comes first.
 from http11 import Raw
 
+from command_runner import run_command
 from faulty_machines import FaultyMachinesTest, volumes_of
 from waiting import wait_for
 
@@ -29,7 +29,7 @@ class FullLinks(FaultyMachinesTest):
         leader = self.choose(True)
         busy, s3 = self.others(leader)[0], leader.s3()
         leader.until("the bucket exists", lambda: s3.put("/full").status == 200)
-        subprocess.run(["tc", "qdisc", "add", "dev", busy.link, "root", *QUEUE.split()], check=True)
+        run_command("tc", "qdisc", "add", "dev", busy.link, "root", *QUEUE.split())
 
         start = len(leader.output())
         bodies = {f"/full/{i}": os.urandom(SIZE) for i in range(UPLOADS)}

@@ -10,6 +10,7 @@ from access import basic
 from harness import fetch
 from timing import real_timeouts
 
+from command_runner import ANY, run_command
 from machine_store import MASTER_OPTIONS, MachineStore
 from sick import CAUSES, SickMachinesTest
 
@@ -30,7 +31,7 @@ class SickHistory(SickMachinesTest):
         """Each attempt has a new name, because a failed one may have taken effect."""
         def attempt():
             name = f"user{next(self.numbers)}"
-            lines = machine.larder("key", "add", name, "--json", status=None).splitlines()
+            lines = machine.run_larder("key", "add", name, "--json", exit_status=ANY).stdout.splitlines()
             added = [json.loads(line) for line in lines if line.startswith("{")]
             return added and f"{name}:{added[0]['secret_key']}"
         user = machine.until("an access key is added", attempt)
@@ -40,7 +41,7 @@ class SickHistory(SickMachinesTest):
     def revoke(self, machine, user):
         """An attempt whose response was lost may have removed the access key."""
         def is_revoked():
-            text = machine.larder("key", "remove", user.partition(":")[0], status=None)
+            text = machine.run_larder("key", "remove", user.partition(":")[0], exit_status=ANY).output
             return "from the store" in text or status_for(machine, user) == 403
         machine.until("an access key is revoked", is_revoked)
         self.valid[user] = False
@@ -75,7 +76,7 @@ class SickHistory(SickMachinesTest):
         victim.until("its mirror has the access key",
                      lambda: doomed.partition(":")[2] in (victim.home / "security/credentials").read_text())
         with self.frozen(victim):
-            means.run("cp", "-a", victim / "a", victim / "snapshot")
+            run_command("cp", "-a", victim / "a", victim / "snapshot")
         self.await_health()
         self.change_keys(witness, doomed)
         self.work(load)
@@ -108,8 +109,8 @@ class SickHistory(SickMachinesTest):
 
         # The manual advises a repair for a disk from a snapshot, and the audit removes its old files.
         store.settle()
-        store.larder("verify", "--repair")
-        self.machines[0].larder("scrub", "--wait")
+        store.run_larder("verify", "--repair", exit_status=ANY)
+        self.machines[0].run_larder("scrub", "--wait")
 
         complaints = store.judge()
         store.row("one of three machines is sick, or returns from a snapshot", len(faults), complaints,

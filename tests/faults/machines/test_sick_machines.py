@@ -10,6 +10,7 @@ from failover import status
 from supervised import LARDER
 from timing import ENFORCES_SPEED, has_speed_limit, real_timeouts, speed_limit
 
+from command_runner import run_command
 from sick import CAUSES, PROMISE, SickMachinesTest, timed_out_or_status
 
 BUSY_SECONDS = 600
@@ -117,7 +118,7 @@ class SickMachines(SickMachinesTest):
         until = time.monotonic() + BUSY_SECONDS
         while time.monotonic() < until:
             for operation in ("put", "get-follow", "cycle"):
-                means.run(LARDER, "--store", first.home, "bench", "--op", operation, "--size", "1K-256K")
+                run_command(LARDER, "--store", first.home, "bench", "--op", operation, "--size", "1K-256K")
         stopping.set()
         for watcher in watchers:
             watcher.join()

@@ -12,31 +12,31 @@ from s3 import with_endpoint
 class MasterPowerTest(EventTest):
     def test_the_index_disk_loses_power(self):
         disks, rng = disks_for(self, "ext4"), random.Random(means.seed())
-        c = self.new_cluster(**with_endpoint(volumes=2, start=False))
-        c.master.argv[c.master.argv.index("--db") + 1] = disks.place("index")
-        start_together(c.volumes)
-        c.start_master()
-        self.enter(c.master)
-        self.postpone_md5s(c)
-        busy = self.keep_busy(c.master)  # With TEST_CODED=1, the upload postpones nothing.
+        cluster = self.new_cluster(**with_endpoint(volumes=2, start=False))
+        cluster.master.argv[cluster.master.argv.index("--db") + 1] = disks.place("index")
+        start_together(cluster.volumes)
+        cluster.start_master()
+        self.enter(cluster.master)
+        self.postpone_md5s(cluster)
+        busy = self.keep_busy(cluster.master)  # With TEST_CODED=1, the upload postpones nothing.
         key = self.bucket + "/k"
 
         # The power fails right after the response, before a later commit can sync the index.
         self.put_in_parts(key, PARTS)
-        disks.power_off([c.master], rng)
+        disks.power_off([cluster.master], rng)
         busy.set()
-        self.assertEqual(self.stored_md5s(c, key), [None, None])
+        self.assertEqual(self.stored_md5s(cluster, key), [None, None])
 
         # The master completes the MD5 after its restart.
-        c.start_master()
-        self.assert_intact(c, key)
+        cluster.start_master()
+        self.assert_intact(cluster, key)
 
         # The MD5 that clients have seen survives a power loss as well.
-        disks.power_off([c.master], rng)
-        c.start_master()
-        self.assertNotIn("md5_pending", self.work(c, key))
-        self.assertEqual(c.record(key)["md5"], MD5)
-        self.tool(c, "verify", "--deep")
+        disks.power_off([cluster.master], rng)
+        cluster.start_master()
+        self.assertNotIn("md5_pending", self.work(cluster, key))
+        self.assertEqual(cluster.record(key)["md5"], MD5)
+        self.tool(cluster, "verify", "--deep")
 
 
 if __name__ == "__main__":

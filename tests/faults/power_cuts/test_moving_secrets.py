@@ -7,6 +7,7 @@ import shutil
 import signal
 
 import means  # The import makes the harness available, so it comes first.
+from command_runner import run_command
 from harness import SLOW
 from power import disks_for
 from store_secrets import VARIABLES, in_force, private_files, write_secret
@@ -17,7 +18,7 @@ def cut_power(disk):
     """Continues with a copy of the image, because another test's mount namespace may hold the original."""
     disk.cut()
     disk.unmount()
-    means.run("cp", disk.image, disk.image + ".copy")
+    run_command("cp", disk.image, disk.image + ".copy")
     os.replace(disk.image + ".copy", disk.image)
     disk.mount()
 
@@ -50,13 +51,13 @@ class MovingSecrets(ServerTest):
         """Yields the secrets after each interrupted start and its repetition, and then runs the store."""
         copies = {directory: self.store / directory.parent.name for directory in self.dirs}
         for directory, copy in copies.items():
-            means.run("cp", "-a", directory, copy)
+            run_command("cp", "-a", directory, copy)
         for cuts_power in False, True:
             for sync in itertools.count(1):
                 for directory, copy in copies.items():
                     shutil.rmtree(directory)
-                    means.run("cp", "-a", copy, directory)
-                means.run("sync", "-f", *self.dirs)
+                    run_command("cp", "-a", copy, directory)
+                run_command("sync", "-f", *self.dirs)
                 is_killed = self.is_killed(options, sync)
                 for disk in self.disks.disks.values() if cuts_power else ():
                     cut_power(disk)
@@ -66,7 +67,7 @@ class MovingSecrets(ServerTest):
                     break
             self.assertGreater(sync, 10)
         self.store.start()
-        self.assertIn("Added 'app' to the store", self.store.larder("key", "add", "app"))
+        self.assertIn("Added 'app' to the store", self.store.run_larder("key", "add", "app").output)
         self.assert_readable(self.store, self.stored)
 
     def test_off_the_disks(self):

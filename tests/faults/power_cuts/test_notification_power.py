@@ -15,20 +15,20 @@ class NotificationPowerTest(NotificationTest):
         seed = means.seed()
         disks, rng = disks_for(self, "ext4"), random.Random(seed)
         self.receiver = Receiver(self, fails_sometimes())
-        c = self.new_cluster(**with_endpoint("--webhooks", targets_file(app=self.receiver), volumes=1,
+        cluster = self.new_cluster(**with_endpoint("--webhooks", targets_file(app=self.receiver), volumes=1,
                                              start=False))
-        c.master.argv[c.master.argv.index("--db") + 1] = disks.place("index")
-        start_together(c.volumes)
-        c.start_master()
-        self.enter(c.master)
+        cluster.master.argv[cluster.master.argv.index("--db") + 1] = disks.place("index")
+        start_together(cluster.volumes)
+        cluster.start_master()
+        self.enter(cluster.master)
         self.notify(rule("app"))
 
-        writers = Writers(self, [c.master], seed)
+        writers = Writers(self, [cluster.master], seed)
         for _ in range(means.rounds(4, 8)):
             writers.more(rng.randrange(40, 100))
-            disks.power_off([c.master], rng)
-            c.start_master()
-        writers.check(c.master)
+            disks.power_off([cluster.master], rng)
+            cluster.start_master()
+        writers.check(cluster.master)
 
 
 if __name__ == "__main__":

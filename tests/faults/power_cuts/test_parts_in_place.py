@@ -4,7 +4,8 @@ import json
 import os
 import shutil
 
-import means  # The import makes the harness available, so it comes first.
+import means  # noqa: F401  The import makes the harness available, so it comes first.
+from command_runner import run_command
 from corruption import flip_in_file, strip
 from harness import Raw, file_path, md5, start_together
 from placed_parts import MIB, SIZE, abandoned, claims_of, content, uploads_on
@@ -204,7 +205,7 @@ class InPlace(VolumeTest):
         parts = self.upload()
         self.volume.stop()
         os.rename(self.volume.dir, self.volume.dir + ".old")
-        means.run("cp", "-r", "--sparse=never", self.volume.dir + ".old", self.volume.dir)
+        run_command("cp", "-r", "--sparse=never", self.volume.dir + ".old", self.volume.dir)
         self.volume.start()
 
         self.expect_content(part_path(2), PARTS[1])
@@ -293,10 +294,10 @@ class CloseToTheReserve(VolumeTest):
         """Restarts the volume server, so that it measures its disk."""
         disk = os.path.dirname(self.volume.dir)
         self.volume.stop()
-        means.run("truncate", "-s", "0", disk + "/filler")
-        means.run("sync", "-f", disk)
+        run_command("truncate", "-s", "0", disk + "/filler")
+        run_command("sync", "-f", disk)
         excess = shutil.disk_usage(disk).free - self.RESERVE - size
-        means.run("fallocate", "-l", str(excess), disk + "/filler")
+        run_command("fallocate", "-l", str(excess), disk + "/filler")
         self.volume.start()
 
     def complete(self, parts):
@@ -342,7 +343,7 @@ class NearlyFull(S3Test):
         volume.argv[volume.argv.index("--dir") + 1] = volume.dir = directory
 
         disk = os.path.dirname(directory)
-        means.run("fallocate", "-l", str(shutil.disk_usage(disk).free - 42 * MIB), disk + "/filler")
+        run_command("fallocate", "-l", str(shutil.disk_usage(disk).free - 42 * MIB), disk + "/filler")
         start_together(cluster.volumes)
         cluster.start_master()
         self.enter(cluster.master)
@@ -355,7 +356,7 @@ class NearlyFull(S3Test):
     def wait_for_free_space(self, cluster):
         """Waits until replaced parts are gone, and the volume server has measured its disk again."""
         cluster.settle()
-        cluster.larder("scrub", "--wait").check_returncode()
+        cluster.run_larder("scrub", "--wait")
 
     def complete(self, upload):
         self.ok(self.s3.complete(self.key, upload, self.parts))
@@ -418,4 +419,4 @@ class NearlyFull(S3Test):
         self.complete(upload)
         self.check_object(cluster)
         self.assertEqual(uploads_on(cluster.volumes[0]), [])
-        cluster.larder("verify", "--deep").check_returncode()
+        cluster.run_larder("verify", "--deep")

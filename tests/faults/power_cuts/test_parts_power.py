@@ -7,10 +7,10 @@ import http.client
 import os
 import random
 import shutil
-import time
 from concurrent.futures import ThreadPoolExecutor
 
 import means  # The import makes the harness available, so it comes first.
+from command_runner import run_command
 from harness import file_path, md5
 from placed_parts import MIB, SIZE, content, uploads_on
 from power import disks_for
@@ -46,13 +46,13 @@ class PartsPower(VolumeTest):
         with ThreadPoolExecutor() as pool:
             sent = [pool.submit(self.send, *request) for request in self.requests_of(step)]
 
-            def wait_until(condition):
-                while not condition() and not all(request.done() for request in sent):
-                    time.sleep(0.001)
+            def is_over():
+                return all(request.done() for request in sent)
 
-            wait_until(lambda: disk.counts()["flushes"] >= last_flush)
+            wait_for("the chosen flush is next", lambda: disk.counts()["flushes"] >= last_flush or is_over(),
+                     every=0.001)
             disk.hold_next_flush()
-            wait_until(disk.is_holding)
+            wait_for("the disk holds the flush", lambda: disk.is_holding() or is_over(), every=0.001)
             self.volume.pause(wait=False)
             disk.cut(rng.choice((0, 50, 90)))
             self.volume.kill()
@@ -124,8 +124,8 @@ class PartsPower(VolumeTest):
         self.disks = disks_for(self, "ext4", slow=True)
         directory = self.disks.place("volume", megabytes=128, flush_ms=4)
         disk = os.path.dirname(directory)
-        means.run("fallocate", "-l", str(shutil.disk_usage(disk).free - 34 * MIB), disk + "/filler")
-        means.run("sync", "-f", disk)
+        run_command("fallocate", "-l", str(shutil.disk_usage(disk).free - 34 * MIB), disk + "/filler")
+        run_command("sync", "-f", disk)
         self.volume = self.start_volume(self.new_cluster(volumes=1), directory)
 
         for number in range(int(os.environ.get("FAULTS_ROUNDS") or means.rounds(2, 100))):

@@ -6,6 +6,7 @@ import unittest
 from pathlib import Path
 
 import means
+from command_runner import run_command
 from power import disks_for
 from store import FaultTest
 
@@ -20,7 +21,7 @@ class PowerInodesTest(FaultTest):
         found = os.statvfs(disk)
         for number in range(found.f_favail - found.f_files // 3):
             Path(disk, str(number)).touch()
-        means.run("sync", "--file-system", disk)
+        run_command("sync", "--file-system", disk)
 
         store = self.new_store(place=disks.place, volumes=1, replicas=1)
         with store.workload(self.seed, sizes=(200, 20000), weights=(10, 1)) as load:

@@ -55,7 +55,7 @@ class ShardsTest(MovesTest):
             store.fill()
             for _ in range(2):
                 store.new_shard(store.master)
-                wait_for("a shard has joined", lambda: store.rests(store.shards), within=60)
+                wait_for("a shard has joined", lambda: store.rests(store.shards))
             with store.workload(self.seed) as self.load:
                 self.load.more(len(KEYS))
                 for number in range(rounds):

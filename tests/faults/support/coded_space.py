@@ -32,13 +32,13 @@ class CodedSpaceTest(ConversionTest):
         return self.relayed_store("--grace", "0", *master_options, place=place,
                                   volume_options=["--reserve", str(reserve)], **options)
 
-    def leave_free(self, c, free, *volumes):
+    def leave_free(self, cluster, free, *volumes):
         """Fills the volumes' disks with another file, and waits until the master knows."""
         def fill_and_check():
             """A volume server frees a block whenever it has replaced one of its own files."""
             for volume in volumes:
                 fill_to(volume, free)
-            reported = {entry["name"]: entry["free"] for entry in c.admin("/admin/volumes")["volumes"]}
+            reported = {entry["name"]: entry["free"] for entry in cluster.admin("/admin/volumes")["volumes"]}
             return all(reported[volume.address] <= free for volume in volumes)
         os.sync()
         wait_for("the free space has been measured", fill_and_check, every=0.1)

@@ -12,6 +12,7 @@ from orchestrated import OrchestratedTest
 from supervised import wipe
 
 import secure
+from command_runner import run_command
 from power import disks_for
 
 MIB = 1 << 20
@@ -63,7 +64,7 @@ class StoreDisk:
         """ext3 keeps etcd from preallocating 64 MiB at each start."""
         self.images.place(self.image_name, f"{30 * self.capacity}M", "ext3" if self.is_first else "ext4")
         self.path.mkdir()
-        device = means.run("findmnt", "-n", "-o", "SOURCE", str(self.path.parent)).split()[0]
+        device = run_command("findmnt", "-n", "-o", "SOURCE", self.path.parent).stdout.split()[0]
         self.control = pathlib.Path("/sys/fs/ext4", os.path.basename(device), "reserved_clusters")
         if not os.access(self.control, os.W_OK):
             means.skip("needs to write to /sys/fs/ext4")

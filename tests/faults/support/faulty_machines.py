@@ -109,13 +109,13 @@ class FaultyMachinesTest(FailoverTest):
         machine.server.pause()
         pids = machine.children()
         signal_all(pids, signal.SIGSTOP)
-        wait_for("the programs stand still", lambda: all(map(stands_still, pids)), within=20, every=0.001)
+        wait_for("the programs stand still", lambda: all(map(stands_still, pids)), every=0.001)
         return [*pids, machine.server.pid]
 
     def kill_processes(self, machine, pids):
         signal_all(pids, signal.SIGKILL)
         machine.await_exit(-signal.SIGKILL)
-        wait_for("the programs have died", lambda: not any(map(is_alive, pids)), within=20)
+        wait_for("the programs have died", lambda: not any(map(is_alive, pids)))
 
     @contextlib.contextmanager
     def killed(self, machine):

@@ -6,7 +6,6 @@ from pathlib import Path
 
 import means  # noqa: F401  The import makes the harness available, so it comes first.
 from coding import labels_of, parse_path
-from harness import SLOW
 from waiting import wait_for
 
 
@@ -48,9 +47,6 @@ def unconverted(store):
 
 def await_conversion(store):
     if os.environ.get("TEST_CODED") and len(store.volumes) >= 3 and store.replicas > 1:
-        try:
-            wait_for("all objects are converted",
-                     lambda: not any(unconverted(store)), within=120 * SLOW, every=0.5)
-        except AssertionError as error:
-            raise AssertionError("%s; left: %s" % (error, sorted(set(unconverted(store)))[:5])) from None
+        wait_for("all objects are converted", lambda: not any(unconverted(store)), every=0.5,
+                 explain=lambda: f"left: {sorted(set(unconverted(store)))[:5]}")
         store.settle()

@@ -1,19 +1,17 @@
 """The workloads and the final check of the fault suite, for a store that three machines run."""
 import contextlib
-import os
-import subprocess
 import time
 import types
 
 import means  # The import makes the harness available, so it comes first.
-from harness import SLOW, Cluster, patience
-from supervised import LARDER
+from harness import Cluster
 
 import checker
 import copies
 import ledger
 import secure
 import table
+from command_runner import run_larder
 from faulty_machines import master_of
 from history import History
 from several import SeveralClient
@@ -64,7 +62,7 @@ class S3Workload(VersionWorkload):
 
 class MachineStore(Versioned):
     overwrite, replicas = True, 3
-    read_back, verify = Store.read_back, Store.verify
+    larder, read_back, verify = Store.larder, Store.read_back, Store.verify
 
     def __init__(self, test):
         self.history, self.began, self.test = History(), time.monotonic(), test
@@ -86,12 +84,13 @@ class MachineStore(Versioned):
               NativeWorkload(self, seed + 1, 3, keys=8, puts=0, deletes=0, timeout=3)):
             yield load
 
-    def larder(self, *args, master=True):
-        env = dict(os.environ, LARDER_TLS_CA=self.test.ca, LARDER_ACCESS_KEY=secure.ADMIN[0],
-                   LARDER_SECRET_KEY=secure.ADMIN[1])
-        argv = [LARDER, *(["--store", self.test.machines[0].home] if master else []), *args]
-        return subprocess.run(argv, env=None if master else env, stdin=subprocess.DEVNULL,
-                              capture_output=True, timeout=120 * SLOW * patience())
+    def run_larder(self, *args, master=True, **options):
+        if master:
+            return run_larder("--store", self.test.machines[0].home, *args, **options)
+
+        variables = {"LARDER_TLS_CA": self.test.ca, "LARDER_ACCESS_KEY": secure.ADMIN[0],
+                     "LARDER_SECRET_KEY": secure.ADMIN[1]}
+        return run_larder(*args, variables=variables, **options)
 
     def settle(self):
         self.test.await_recovery()

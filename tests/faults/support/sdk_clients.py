@@ -74,10 +74,8 @@ class Clients:
             done = collections.Counter((call.endpoint, call.kind) for call in list(self.calls)
                                        if call.start > since and not call.error)
             return all(done[url, "reads"] and done[url, "writes"] >= 3 for url in self.endpoints)
-        try:
-            wait_for("boto3 reads and writes", has_progressed, within=60 * SLOW, every=0.1)
-        except AssertionError as error:
-            raise AssertionError(f"{error}; its last calls: {self.calls[-12:]}") from None
+        wait_for("boto3 reads and writes", has_progressed, every=0.1,
+                 explain=lambda: f"its last calls: {self.calls[-12:]}")
 
     def prepare_uploads(self):
         """Starts `aws` for each machine. It sends its request only when release_uploads() ends its input."""

@@ -8,7 +8,6 @@ import bisect
 import concurrent.futures
 import json
 import os
-import subprocess
 import time
 
 import means  # The import makes the harness available, so it comes first.
@@ -18,6 +17,7 @@ from masters import Etcd
 from minikeyvalue import MKVDB, write_index
 from shards import owner
 
+from command_runner import run_command
 from several import SeveralClient
 from store import Store
 from waiting import wait_for
@@ -242,8 +242,8 @@ class Sharded(Store):
         wait_for("shard %d has a writer" % shard.name, shard.map)
         for master in sorted(shard.masters, key=lambda m: m is shard.writer):
             master.stop()
-        dump = subprocess.run([MKVDB, "dump", shard.writer.dir], stdout=subprocess.PIPE, check=True)
-        found = {line.partition(b"\t")[0].decode() for line in dump.stdout.split(b"\n")
+        dump = run_command(MKVDB, "dump", shard.writer.dir)
+        found = {line.partition(b"\t")[0].decode() for line in dump.stdout_bytes.split(b"\n")
                  if line.startswith((b"/", b"!i/", b"!w/"))}
         return ["the index of shard %d %s %d entries: %s" % (shard.name, how, len(keys), sorted(keys)[:5])
                 for how, keys in (("lacks", wanted - found), ("should not have", found - wanted)) if keys]

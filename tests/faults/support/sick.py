@@ -12,6 +12,7 @@ from harness import fetch
 from timing import speed_limit
 
 import secure
+from command_runner import ANY
 from faulty_machines import FaultyMachinesTest
 from inject import Injection
 from means import run
@@ -108,7 +109,7 @@ class SickMachinesTest(FaultyMachinesTest):
     # --- What the others do ---
 
     def says(self, machine, *phrases):
-        return await_status(lambda: machine.larder("status", status=None), *phrases)
+        return await_status(lambda: machine.run_larder("status", exit_status=ANY).output, *phrases)
 
     def is_ready(self, machine):
         return timed_out_or_status(machine, "GET", "/admin/ready") == 200

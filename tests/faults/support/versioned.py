@@ -6,7 +6,7 @@ import time
 from xml.etree import ElementTree
 
 import means  # noqa: F401  The import makes the harness available, so it comes first.
-from harness import SLOW, fetch, free_port, poll, start_together
+from harness import SLOW, fetch, free_port, start_together
 from layout import key_of_path
 from minikeyvalue import write_index
 from prerequisites import seconds_of
@@ -165,9 +165,10 @@ class Versioned:
             url = self.url.partition("//")[0] + "//" + volume.address + "/admin/metrics"
             return b"\nlarder_volume_deposits 0\n" not in fetch("GET", url).body
         try:
-            poll("the deposits have expired", 240, every=0.5,
-                 condition=lambda: not copies.left_over(self) or not any(map(has_deposits, self.volumes)))
-            wait_for("the early joins have ended", lambda: not copies.left_over(self), within=20, every=0.1)
+            wait_for("the deposits have expired",
+                     lambda: not copies.left_over(self) or not any(map(has_deposits, self.volumes)),
+                     within=240, every=0.5)
+            wait_for("the early joins have ended", lambda: not copies.left_over(self), every=0.1)
         except AssertionError:
             return copies.left_over(self)
         return []
@@ -232,12 +233,7 @@ class VersionedStore(Versioned, Store):
     def back_up(self):
         """The final check then also restores this backup."""
         self.backup = self.path("backup")
-        self.must("backup", self.backup)
-
-    def must(self, *arguments, **options):
-        done = self.larder(*arguments, **options)
-        if done.returncode:
-            raise AssertionError("%s: %s" % (arguments[0], (done.stdout + done.stderr).decode()[-2000:]))
+        self.run_larder("backup", self.backup)
 
     def recoveries(self):
         return {**({"restore": self.restore_index} if self.backup else {}), **super().recoveries()}
@@ -249,9 +245,9 @@ class VersionedStore(Versioned, Store):
 
     def restore_index(self):
         self.lose_index()
-        self.must("restore", self.backup, "--db", self.master.dir, master=False)
+        self.run_larder("restore", self.backup, "--db", self.master.dir, master=False)
         self.master.start()
-        self.must("verify", "--repair")
+        self.run_larder("verify", "--repair")
         self.wait_master_ready()
 
     def replace_index(self):
@@ -298,8 +294,6 @@ class VersionedShards(Versioned, Sharded):
             other = next(other for other in self.masters if other is not master)
             master.kill()
             shutil.rmtree(master.dir)
-            done = self.larder("rebuild", "--db", master.dir, "--join", other.url, master=False)
-            if done.returncode:
-                raise AssertionError("rebuild: %s" % (done.stdout + done.stderr).decode())
+            self.run_larder("rebuild", "--db", master.dir, "--join", other.url, master=False)
             master.start()
             self.settle()

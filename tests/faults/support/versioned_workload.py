@@ -8,6 +8,7 @@ from harness import Raw, fetch
 from s3 import endpoint_of, text
 
 import secure
+from command_runner import ANY
 from ledger import COMPLIANCE, DENIED, DONE, GOVERNANCE, MISSING, NOT_DONE, UNKNOWN, Version
 from null_versions import ABSENT, Request
 from values import judge, make_value
@@ -99,16 +100,17 @@ class VersionWorker(Worker):
         return self.send(fetch, method, self.master().url + path, body, secure.headers(path), timeout=10)
 
     def cli(self, *arguments, url=None):
-        done = self.store.larder(*arguments, "--master", url or self.master().url, master=False)
-        if b" responded with 404" in done.stderr:
+        done = self.store.run_larder(*arguments, "--master", url or self.master().url, master=False,
+                                     exit_status=ANY)
+        if " responded with 404" in done.stderr:
             return MISSING, None
-        if b" responded with 409" in done.stderr:
+        if " responded with 409" in done.stderr:
             return NOT_DONE, None
-        if b" responded with 507" in done.stderr:
+        if " responded with 507" in done.stderr:
             self.history.complain("failures", "a full store refused larder %s" % (arguments,))
-        if b"the version cannot be deleted" in done.stderr:
+        if "the version cannot be deleted" in done.stderr:
             return DENIED, None
-        return (UNKNOWN if done.returncode else DONE), None
+        return (UNKNOWN if done.exit_status else DONE), None
 
     # These create versions.
 
