@@ -1,11 +1,10 @@
 """Runs shell commands that use podman."""
-import os
 import pathlib
-import subprocess
 import tempfile
 import unittest
 
-from harness import ROOT, patience
+from command_runner import ANY, run_command
+from harness import ROOT
 
 # The manual's `docker` is podman. Unlike Docker, it would keep /tmp and /run writable in a read-only root.
 PRELUDE = """
@@ -24,21 +23,17 @@ class ContainerTest(unittest.TestCase):
     def setUp(self):
         self.dir = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
 
-    def attempt(self, script):
-        return subprocess.run(["bash", "-eo", "pipefail", "-c", PRELUDE + script], cwd=self.dir,
-                              env=dict(os.environ, ROOT=ROOT), stdin=subprocess.DEVNULL, capture_output=True,
-                              text=True, timeout=900 * patience())
+    def run_script(self, script, **options):
+        return run_command("bash", "-eo", "pipefail", "-c", PRELUDE + script, cwd=self.dir,
+                           variables={"ROOT": ROOT}, **options)
 
     def shell(self, script):
         """Returns the script's output. Each of its commands must succeed."""
-        done = self.attempt(script)
-        self.assertEqual(done.returncode, 0, f"{script}\n{done.stdout[-4000:]}{done.stderr[-4000:]}")
-        return done.stdout
+        return self.run_script(script).stdout
 
     def succeeds(self, script):
-        return self.attempt(script).returncode == 0
+        return self.run_script(script, exit_status=ANY).exit_status == 0
 
     def show(self, script):
         """Prints a log. The runner shows it if the test fails."""
-        done = self.attempt(script)
-        print(done.stdout + done.stderr, flush=True)
+        print(self.run_script(script, exit_status=ANY).output, flush=True)

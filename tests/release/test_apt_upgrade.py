@@ -5,7 +5,6 @@ import shlex
 import procedures
 from booted import DEBIAN, BootedTest, Container
 from containers import ContainerTest
-from harness import poll
 from waiting import wait_for
 
 NAME = f"larder-apt-upgrade-{os.getpid()}"
@@ -50,8 +49,8 @@ class AptUpgradeTest(ContainerTest):
         self.addCleanup(self.show, f"podman exec {NAME} journalctl -n 60 -u larder-server")
         self.shell(f"""podman run "${{podman_flags[@]}}" -d --name {NAME} --hostname store1 --network none \\
                            --systemd always {flags} localhost/larder-apt-upgrade""")
-        poll("systemd has booted", 60, every=0.2,
-             condition=lambda: self.succeeds(f"podman exec {NAME} systemctl is-active multi-user.target"))
+        wait_for("systemd has booted", every=0.2,
+                 condition=lambda: self.succeeds(f"podman exec {NAME} systemctl is-active multi-user.target"))
         self.shell(f'podman exec -i {NAME} tee /opt/jobs.sh <"$ROOT/tests/clients/support/jobs.sh"')
 
     def job(self, script):
@@ -170,8 +169,8 @@ class AptUpgradeTest(ContainerTest):
     def interrupt(self, how, command):
         """Checks that the service runs after the interruption, without any further command."""
         self.job(f"{how} {command}")
-        poll(f"the service runs after: {how} {command}", 120, every=0.5,
-             condition=lambda: self.succeeds(f"podman exec {NAME} systemctl is-active larder-server"))
+        wait_for(f"the service runs after: {how} {command}", every=0.5,
+                 condition=lambda: self.succeeds(f"podman exec {NAME} systemctl is-active larder-server"))
         self.job("intact")
 
     def interrupt_and_finish(self, how, command):
@@ -246,7 +245,7 @@ class CopyJobUpgradeTest(BootedTest):
 
     def test_a_nightly_copy_continues_and_can_be_restored(self):
         store = self.check_upgrade("larder-offsite-nightly.timer", "--nightly")
-        poll("the night has ended", 120, every=1, condition=lambda: "=dead" in store.run(
+        wait_for("the night has ended", every=1, condition=lambda: "=dead" in store.run(
             "systemctl", "show", "--property=SubState", "larder-offsite-nightly"))
 
         store.larder("rm", "photos/early")

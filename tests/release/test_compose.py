@@ -5,6 +5,7 @@ import re
 import shlex
 
 import test_image
+from command_runner import FAILURE
 from compose_services import KEY, SERVER, SERVICES
 from harness import ROOT
 from waiting import wait_for
@@ -42,8 +43,8 @@ class ComposeTest(test_image.StoreTest):
         init = "docker run --rm --network container:larder --entrypoint sh larder:minio -ec "
         for command in filter(None, (service.inside and self.inside(service.inside),
                                      service.init and init + shlex.quote(service.init))):
-            done = self.attempt(command)
-            self.assertEqual((done.returncode != 0, "already own" in done.stderr), (must_fail,) * 2, done)
+            done = self.run_script(command, exit_status=FAILURE if must_fail else 0)
+            self.assertEqual("already own" in done.stderr, must_fail, done)
 
     def await_start(self, service, count):
         """Waits for the line that test suites wait for, and for any script that starts the server."""
@@ -113,9 +114,9 @@ class ComposeTest(test_image.StoreTest):
                 ("-v ./old:/data", "/data", "'larder import'"),
                 ("-v ./linked:/data -v ./target:/target", "/data/data", "chown.*900"),
                 ("-v ./target:/data --cap-drop ALL", "/data", "never runs as root")):
-            done = self.attempt(f"docker run --rm --network none {KEY} {options} "
-                                f"larder:minio server {directory}")
-            self.assertTrue(done.returncode and re.search(message, done.stderr), done)
+            done = self.run_script(f"docker run --rm --network none {KEY} {options} "
+                                   f"larder:minio server {directory}", exit_status=FAILURE)
+            self.assertRegex(done.stderr, message)
         self.assertEqual(self.shell("find old linked target ! -user 0"), "")
 
 

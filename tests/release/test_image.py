@@ -6,17 +6,17 @@ import pathlib
 import re
 import shlex
 import shutil
-import subprocess
 import tempfile
 import unittest
 
 import procedures
+from command_runner import ANY, FAILURE, run_command
 from containers import ContainerTest
 from harness import ROOT
 from waiting import wait_for
 
 IMAGE = os.path.abspath(os.environ.get("LARDER_IMAGE") or os.path.join(ROOT, "build/release-tier/image.tar"))
-VERSION = subprocess.check_output([os.path.join(ROOT, "tools/package/version.sh")], text=True).strip()
+VERSION = run_command(os.path.join(ROOT, "tools/package/version.sh")).stdout.strip()
 PAGE = "tools/manual/larder-containers.7.md"
 SIGNED = "--aws-sigv4 aws:amz:us-east-1:s3 -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD'"
 CLONE_NEWNS, CLONE_NEWNET = 0x20000, 0x40000000
@@ -27,13 +27,13 @@ def load(archive, name):
     assert ctypes.CDLL(None).unshare(CLONE_NEWNS | CLONE_NEWNET) == 0, "this test needs root"
     storage = tempfile.mkdtemp()
     unittest.addModuleCleanup(shutil.rmtree, storage)
-    subprocess.run(["sh", "-ec", """
+    run_command("sh", "-ec", """
         mount --make-rprivate /; ip link set lo up
         mkdir -p /var/lib/containers /var/lib/cni; mount --bind "$0" /var/lib/containers
         for directory in /run /dev/shm /var/lib/cni; do mount -t tmpfs none $directory; done
         podman load --quiet --input "$1" >/dev/null; podman tag "$(podman images --quiet)" "$2"
-        """, storage, archive, name], check=True)
-    unittest.addModuleCleanup(subprocess.run, ["umount", "--lazy", "/var/lib/containers"])
+        """, storage, archive, name)
+    unittest.addModuleCleanup(run_command, "umount", "--lazy", "/var/lib/containers", exit_status=ANY)
 
 
 def setUpModule():
@@ -193,7 +193,7 @@ class ImageTest(StoreTest):
                                  (key + " -v ./old:/data:ro", "'larder import'"),
                                  (key + " -v ./empty:/data", "chown.*900")):
             # As in MinIO's image, the relative path starts at the root.
-            done = self.attempt(f"docker run --rm --network none {options} larder server data")
+            done = self.run_script(f"docker run --rm --network none {options} larder server data",
+                                   exit_status=FAILURE)
             self.assertRegex(done.stderr, message)
-            self.assertNotEqual(done.returncode, 0)
         self.assertEqual(self.shell("find old empty").split(), ["old", "old/.minio.sys", "empty"])
