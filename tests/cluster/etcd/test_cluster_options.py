@@ -1,12 +1,13 @@
-"""What a master cluster needs from `larder server`: certificates, a safe join, and honest status."""
+"""The master's options for a cluster that `larder server` manages: certificates for etcd, --cluster-join and
+--cluster-maintain. The status reports differing options, and the health of each member of etcd."""
 import os
-import time
 import unittest
+from pathlib import Path
 
 from certificates import Authority
-from harness import SLOW, fetch, poll, start_together
+from harness import SLOW, fetch, start_together
 from masters import Masters, MastersTest, base64_of
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
 
 class WithCertificates(Masters):
@@ -16,9 +17,9 @@ class WithCertificates(Masters):
         super().new_etcds()
         self.authority = Authority()
         cert, key = self.authority.issue()
-        self.both = self.path("client.pem")
-        with open(self.both, "wb") as both, open(cert, "rb") as first, open(key, "rb") as second:
-            both.write(first.read() + second.read())
+        self.cert_and_key = self.path("client.pem")
+        Path(self.cert_and_key).write_bytes(Path(cert).read_bytes() + Path(key).read_bytes())
+
         (etcd,) = self.etcds
         secure = etcd.url.replace("http:", "https:")
         etcd.argv = [secure if word == etcd.url else word for word in etcd.argv]
@@ -34,110 +35,128 @@ class CertificateTest(MastersTest):
     cluster_class = WithCertificates
 
     def test_client_certificate(self):
-        c = self.new_masters(masters=1, start=False)
-        (master,) = c.masters
-        plain = master.argv
+        cluster = self.new_masters(masters=1, start=False)
+        (master,) = cluster.masters
+        usual_argv = master.argv
+
+        # Unusable files are refused at the start.
         for option in ("--cluster-cert", "--cluster-ca"):
-            master.argv = plain + [option, c.path("absent")]
-            self.refuse(master, "%s %s: cannot use the file" % (option, c.path("absent")))
-        master.argv = plain + ["--cluster-cert", c.authority.cert]
+            master.argv = usual_argv + [option, cluster.path("absent")]
+            self.refuse(master, f"{option} {cluster.path('absent')}: cannot use the file")
+        master.argv = usual_argv + ["--cluster-cert", cluster.authority.cert]
         self.refuse(master, "found no private key")
-        master.argv = plain + ["--cluster-cert", c.both, "--cluster-ca", c.authority.cert]
-        start_together(c.volumes)
+
+        # With a certificate and its key, the master reaches etcd.
+        master.argv = usual_argv + ["--cluster-cert", cluster.cert_and_key,
+                                    "--cluster-ca", cluster.authority.cert]
+        start_together(cluster.volumes)
         master.start()
-        c.put_soon(master, "/key", "value", seconds=60)
-        wait_for("etcd is healthy", lambda: c.state(master)["etcd"][0]["healthy"])
+        cluster.put_soon(master, "/key", "value", seconds=60)
+        wait_for("etcd is healthy", lambda: cluster.state(master)["etcd"][0]["healthy"])
 
 
 class ClusterOptionsTest(MastersTest):
     def test_a_joining_master_creates_no_log_and_differences_are_reported(self):
-        c = self.new_masters(masters=2, start=False)
-        founder, joiner = c.masters
+        cluster = self.new_masters(masters=2, start=False)
+        founder, joiner = cluster.masters
         joiner.argv += ["--cluster-join", "--s3-domain", "example.com", "--protect"]
-        start_together(c.volumes)
+        start_together(cluster.volumes)
 
         # On its own, the joining master waits and refuses requests.
         joiner.start()
-        wait_for("it waits", lambda: "waiting-for-log" in joiner.log_text())
+        wait_for_log(joiner, "waiting-for-log")
         for query in ("", "stale"):
-            self.assertIn(b"--cluster-join", self.expect(c.get_at(joiner, "/key", query), 503).body)
+            self.assertIn(b"--cluster-join", self.expect(cluster.get_at(joiner, "/key", query), 503).body)
         self.assertNotIn("store-published", joiner.log_text())
 
         # It joins as soon as the founder has started.
         founder.start()
-        c.put_soon(founder, "/key", "value", seconds=60)
-        wait_for("it has joined", lambda: c.get_at(joiner, "/key").body == b"value")
+        cluster.put_soon(founder, "/key", "value", seconds=60)
+        wait_for("the new master serves the object", lambda: cluster.get_at(joiner, "/key").body == b"value")
 
         # The founder reports only the options that differ, and only while the other master runs.
-        said = wait_for("the difference is reported",
-                        lambda: c.state(founder).get("options_differ"), every=0.5)
+        report = wait_for("the difference is reported", lambda: cluster.state(founder).get("options_differ"),
+                          every=0.5)
         for option in ("--protect", "--s3-domain=example.com"):
-            self.assertIn("%s runs with %s, but %s without it" % (joiner.address, option, founder.address),
-                          said)
-        self.assertNotIn("--replicas", said)
+            self.assertIn(f"{joiner.address} runs with {option}, but {founder.address} without it", report)
+        self.assertNotIn("--replicas", report)
         joiner.stop()
-        wait_for("it is over", lambda: "options_differ" not in c.state(founder))
+        wait_for("the difference is no longer reported",
+                 lambda: "options_differ" not in cluster.state(founder))
 
     def test_waiting_for_a_master_with_the_index_is_not_an_error(self):
-        c = self.new_masters(masters=1)
-        c.put_soon(c.master, "/key", "value", seconds=60)
-        c.master.stop()
+        cluster = self.new_masters(masters=1)
+        cluster.put_soon(cluster.master, "/key", "value", seconds=60)
+        cluster.master.stop()
+
+        # Without the log in etcd, a new master needs a checkpoint from the stopped one.
         for name in (b"/larder/log", b"/larder/members"):
-            c.etcd("kv/deleterange", key=base64_of(name + b"/"), range_end=base64_of(name + b"0"))
-        joiner = c.add_master()
+            cluster.etcd("kv/deleterange", key=base64_of(name + b"/"), range_end=base64_of(name + b"0"))
+        joiner = cluster.add_master()
         joiner.start()
-        wait_for("it waits", lambda: "waiting-for-checkpoint" in joiner.log_text())
+        wait_for_log(joiner, "waiting-for-checkpoint")
         self.assertNotIn("not enough volumes", joiner.log_text())
-        c.master.start()
-        wait_for("it has joined", lambda: c.get_at(joiner, "/key").body == b"value")
+        cluster.master.start()
+        wait_for("the new master serves the object", lambda: cluster.get_at(joiner, "/key").body == b"value")
 
     def test_advice_with_a_managed_etcd(self):
-        c = self.new_masters(masters=1, master_options=["--cluster-maintain"])
-        c.put_soon(c.master, "/key", "value", seconds=60)
+        cluster = self.new_masters(masters=1, master_options=["--cluster-maintain"])
+        cluster.put_soon(cluster.master, "/key", "value", seconds=60)
         head = base64_of(b"/larder/head")
 
-        def advice(event):
-            lines = wait_for(event,
-                             lambda: [line for line in c.master.log_text().splitlines() if event in line])
-            self.assertNotIn("--cluster-prefix", lines[0])
-            return lines[0]
-        c.etcd("kv/deleterange", key=head)
-        self.assertIn("larder-failover(7)", advice("event=log-gone"))
-        c.etcd("kv/put", key=head, value=base64_of(b"0"))
-        self.assertIn("larder-failover(7)", advice("ahead of the log"))
-        c.master.stop()
-        c.etcd("kv/put", key=base64_of(b"/larder/store"), value=base64_of(b'{"id":"other"}'))
-        self.refuse(c.master, "another store")
-        self.assertIn("move the directory away", advice("another store"))
+        def await_advice(event):
+            """Returns the first line about the event, which must not suggest --cluster-prefix."""
+            log = wait_for_log(cluster.master, event)
+            advice = next(line for line in log.splitlines() if event in line)
+            self.assertNotIn("--cluster-prefix", advice)
+            return advice
+
+        # The log disappears from etcd, and then returns at an earlier position.
+        cluster.etcd("kv/deleterange", key=head)
+        self.assertIn("larder-failover(7)", await_advice("event=log-gone"))
+        cluster.etcd("kv/put", key=head, value=base64_of(b"0"))
+        self.assertIn("larder-failover(7)", await_advice("ahead of the log"))
+
+        # etcd belongs to another store.
+        cluster.master.stop()
+        cluster.etcd("kv/put", key=base64_of(b"/larder/store"), value=base64_of(b'{"id":"other"}'))
+        self.refuse(cluster.master, "another store")
+        self.assertIn("move the directory away", await_advice("another store"))
 
     def test_health_of_each_member(self):
-        c = self.new_masters(masters=1, etcds=3)
+        cluster = self.new_masters(masters=1, etcds=3)
 
-        def wait_for_health(*healthy):
-            poll("the members are %s" % (healthy,), 60 * SLOW, every=0.2,
-                 condition=lambda: tuple(m["healthy"] for m in c.state(c.master)["etcd"]) == healthy)
+        def members():
+            return cluster.state(cluster.master)["etcd"]
+
+        def wait_for_health(*expected):
+            wait_for(f"the members' health is {expected}",
+                     lambda: tuple(member["healthy"] for member in members()) == expected, every=0.2)
+
         wait_for_health(True, True, True)
-        for member, etcd in zip(c.state(c.master)["etcd"], c.etcds):
+        for member, etcd in zip(members(), cluster.etcds):
             self.assertEqual(member["url"], etcd.url)
             self.assertRegex(member["version"], r"^3\.\d+\.\d+")
-        c.etcds[0].pause()
+
+        cluster.etcds[0].pause()
         wait_for_health(False, True, True)
-        c.put_soon(c.master, "/key", "value", seconds=60)
-        c.etcds[1].kill()
+        cluster.put_soon(cluster.master, "/key", "value", seconds=60)
+
+        cluster.etcds[1].kill()
         wait_for_health(False, False, False)  # The last one responds, but has no quorum.
-        c.etcds[0].resume()
+        cluster.etcds[0].resume()
         wait_for_health(True, False, True)
 
     def test_a_high_term_of_an_earlier_log_pauses_no_writes(self):
-        c = self.new_masters(masters=1)
-        until = time.monotonic() + 30 * SLOW
-        while time.monotonic() < until:
-            for volume in c.volumes:  # A volume server would forget the term after a minute.
+        cluster = self.new_masters(masters=1)
+
+        def write_succeeds():
+            for volume in cluster.volumes:  # A volume server would forget the term after a minute.
                 self.expect(fetch("GET", volume.url + "/admin/health", headers={"Larder-Term": "99999"}), 200)
-            if c.put_at(c.master, "/" + os.urandom(4).hex(), "value").status == 201:
-                return
-            time.sleep(0.2)
-        self.fail("the volume servers refuse the new leader")
+            return cluster.put_at(cluster.master, "/" + os.urandom(4).hex(), "value").status == 201
+
+        # The limit is well below the minute after which writes would work anyway.
+        wait_for("the volume servers accept the new leader", write_succeeds, within=30 * SLOW, every=0.2)
 
 
 if __name__ == "__main__":

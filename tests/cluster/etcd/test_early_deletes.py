@@ -19,7 +19,8 @@ class EarlyDeletes(MastersTest):
         self.expect(self.send("PUT", "/k", b"x"), 201)
         self.expect(self.send("DELETE", "/k"), 204)
 
-    def appends(self):
+    def count_appends(self):
+        """Returns how often the masters have appended to their log in etcd."""
         head = self.cluster.etcd("kv/range", key=base64_of(b"/larder/head"))[1]["kvs"][0]
         return int(head["version"])
 
@@ -29,10 +30,12 @@ class EarlyDeletes(MastersTest):
         keys = [f"/k{number}" for number in range(40)]
         for key in keys:
             self.expect(self.send("PUT", key, b"x"), 201)
-        before = self.appends()
+
+        before = self.count_appends()
         for key in keys:
             self.expect(self.send("DELETE", key), 204)
-        speed_limit("appends per DELETE", (self.appends() - before) / len(keys), 1.5)
+        speed_limit("appends per DELETE", (self.count_appends() - before) / len(keys), 1.5)
+
         for key in keys:
             self.expect(self.send("GET", key + "?record"), 404)
 

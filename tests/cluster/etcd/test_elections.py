@@ -2,15 +2,16 @@
 import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
-from harness import SLOW, Raw, fetch, free_port, start_together
+from harness import SLOW, Raw, Server, fetch, free_port, start_together
 from masters import MastersTest, base64_of
 from s3 import endpoint_of
 from timing import has_speed_limit, no_stalls, speed_limit
 from waiting import wait_for
 
 
-def timed(began, request):
+def status_and_seconds(began, request):
     """Returns the status, or 0 for a failed connection, and the seconds from `began` to the response."""
     try:
         status = request().status
@@ -19,51 +20,61 @@ def timed(began, request):
     return status, time.monotonic() - began
 
 
+def lease_of_leader(cluster):
+    _, response = cluster.etcd("kv/range", key=base64_of(b"/larder/writer"))
+    return response["kvs"][0]["lease"]
+
+
 class ElectionTest(MastersTest):
     @no_stalls
     @has_speed_limit
     def test_writes_wait_for_the_next_leader(self):
-        c = self.new_masters(start=False, master_options=["--overwrite", "--session-ttl", "3s"])
-        for master in c.masters:
+        cluster = self.new_masters(start=False, master_options=["--overwrite", "--session-ttl", "3s"])
+        for master in cluster.masters:
             master.argv += ["--s3", str(free_port())]
-        start_together(c.volumes)
-        c.start_master()
-        wait_for("there is a bucket", lambda: endpoint_of(c.master).put("/bucket").status in (200, 409))
+        start_together(cluster.volumes)
+        cluster.start_master()
+        wait_for("there is a bucket", lambda: endpoint_of(cluster.master).put("/bucket").status in (200, 409))
 
         # Writes through both APIs arrive just after the leader has died or stalled.
-        for fault in ("kill", "pause"):
-            leader = c.writer()
-            others = [m for m in c.masters if m is not leader]
+        for fault, cause_fault, end_fault in (("kill", Server.kill, Server.start),
+                                              ("pause", Server.pause, Server.resume)):
+            leader = cluster.writer()
+            requests = []
+            for master in cluster.masters:
+                if master is not leader:
+                    requests.append(partial(cluster.put_at, master, f"/{fault}/{master.name}", "value"))
+                    requests.append(partial(endpoint_of(master).put, "/bucket/" + master.name, b"value"))
+
             began = time.monotonic()
-            getattr(leader, fault)()
-            requests = [lambda m=m, f=fault: c.put_at(m, "/%s/%s" % (f, m.name), "value") for m in others]
-            requests += [lambda m=m: endpoint_of(m).put("/bucket/" + m.name, b"value") for m in others]
+            cause_fault(leader)
             with ThreadPoolExecutor(len(requests)) as pool:
-                results = list(pool.map(timed, [began] * len(requests), requests))
+                results = list(pool.map(partial(status_and_seconds, began), requests))
+
             for status, seconds in results:
                 # A slow machine may exceed the limit of the wait, but nothing may fail at once.
                 self.assertTrue(status in (200, 201) or seconds > 1.5, (fault, results))
                 speed_limit("seconds for a write during an election",
                             seconds if status in (200, 201) else 60, 10)
 
-            (leader.start if fault == "kill" else leader.resume)()
-            c.wait_master_ready()
+            end_fault(leader)
+            cluster.wait_master_ready()
 
     def test_a_leader_whose_lease_is_revoked_early_serves_no_old_data(self):
-        c = self.new_masters(masters=2, master_options=["--overwrite", "--session-ttl", "10m"])
-        leader, (other,) = c.writer(), c.followers()
-        c.put_soon(leader, "/before", "value")
-        lease = c.etcd("kv/range", key=base64_of(b"/larder/writer"))[1]["kvs"][0]["lease"]
+        cluster = self.new_masters(masters=2, master_options=["--overwrite", "--session-ttl", "10m"])
+        leader, (other,) = cluster.writer(), cluster.followers()
+        cluster.put_soon(leader, "/before", "value")
+        lease = lease_of_leader(cluster)
         with Raw(leader.port) as reader, Raw(leader.port) as deleter, Raw(leader.port) as shard:
             for connection in (reader, deleter, shard):
                 connection.send(b"HEAD /admin/health HTTP/1.1\r\nHost: a\r\n\r\n")
                 self.assertEqual(connection.answer("HEAD").status, 200)
 
             # The leader is paused and replaced, although its own clock says that its lease is valid.
-            self.expect(c.get_at(leader, "/new"), 404)
+            self.expect(cluster.get_at(leader, "/new"), 404)
             leader.pause()
-            self.assertEqual(c.etcd("lease/revoke", ID=lease)[0], 200)
-            c.put_soon(other, "/new", "value", seconds=60, timeout=15)
+            self.assertEqual(cluster.etcd("lease/revoke", ID=lease)[0], 200)
+            cluster.put_soon(other, "/new", "value", seconds=60, timeout=15)
 
             # Requests about the new key await it when it resumes, and none of them gets a 404.
             shard.send(b"DELETE /admin/stored/new HTTP/1.1\r\nHost: a\r\n\r\n")
@@ -75,15 +86,15 @@ class ElectionTest(MastersTest):
             self.assertIn(shard.answer().status, (307, 503))
 
     def test_a_leader_whose_lease_is_revoked_early_loses_no_s3_delete(self):
-        c = self.new_masters(masters=2, start=False, master_options=["--session-ttl", "10m"])
-        for master in c.masters:
+        cluster = self.new_masters(masters=2, start=False, master_options=["--session-ttl", "10m"])
+        for master in cluster.masters:
             master.argv += ["--s3", str(free_port())]
-        start_together(c.volumes)
-        c.start_master()
-        leader, (other,) = c.writer(), c.followers()
+        start_together(cluster.volumes)
+        cluster.start_master()
+        leader, (other,) = cluster.writer(), cluster.followers()
         endpoint = endpoint_of(leader)
         wait_for("there is a bucket", lambda: endpoint.put("/bucket").status in (200, 409))
-        lease = c.etcd("kv/range", key=base64_of(b"/larder/writer"))[1]["kvs"][0]["lease"]
+        lease = lease_of_leader(cluster)
 
         with Raw(endpoint.port) as connection:
             connection.send(endpoint.request_head("HEAD", "/bucket"))
@@ -91,9 +102,9 @@ class ElectionTest(MastersTest):
 
             # The leader is paused and replaced, and its successor stores an object.
             leader.pause()
-            self.assertEqual(c.etcd("lease/revoke", ID=lease)[0], 200)
-            wait_for("there is a new leader", lambda: c.state(other)["role"] == "writer")
-            wait_for("it has stored an object",
+            self.assertEqual(cluster.etcd("lease/revoke", ID=lease)[0], 200)
+            wait_for("there is a new leader", lambda: cluster.state(other)["role"] == "writer")
+            wait_for("the new leader stores an object",
                      lambda: endpoint_of(other).put("/bucket/new", b"value").status == 200)
 
             # The former leader may refuse the delete, but may report success only if the object is gone.
@@ -103,12 +114,12 @@ class ElectionTest(MastersTest):
                 self.expect(endpoint_of(other).get("/bucket/new"), 404)
 
     def test_a_leader_that_cannot_reach_etcd_does_not_report_a_missing_key(self):
-        c = self.new_masters(masters=1, etcds=1, master_options=["--session-ttl", "10m"])
-        c.put_soon(c.master, "/before", "value")
-        c.etcds[0].pause()
-        self.addCleanup(c.etcds[0].resume)
+        cluster = self.new_masters(masters=1, etcds=1, master_options=["--session-ttl", "10m"])
+        cluster.put_soon(cluster.master, "/before", "value")
+        cluster.etcds[0].pause()
+        self.addCleanup(cluster.etcds[0].resume)
         time.sleep(0.5)  # longer than a read lease
-        self.expect(fetch("DELETE", c.master.url + "/missing", timeout=60 * SLOW), 503)
+        self.expect(fetch("DELETE", cluster.master.url + "/missing", timeout=60 * SLOW), 503)
 
 
 if __name__ == "__main__":

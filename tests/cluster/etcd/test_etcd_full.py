@@ -4,57 +4,61 @@ import unittest
 
 from etcd_quota import QuotaCases
 from masters import MastersTest
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
 
 class FullEtcdTest(MastersTest):
     fill, delete, end_alarm = QuotaCases.fill, QuotaCases.delete, QuotaCases.end_alarm
 
-    def new_full(self, *options, **how):
-        c = self.new_masters(etcd_options=["--quota-backend-bytes", str(8 << 20)],
-                             master_options=["--overwrite", *options], **how)
-        c.put_soon(c.master, "/before", "value")
-        self.fill(c)
-        return c
+    def delete_filler(self, cluster):
+        """Deletes the keys with which fill() has filled etcd, and returns etcd's revision."""
+        return self.delete(cluster, b"/filler/", b"/filler0")
+
+    def cluster_with_full_etcd(self, *master_options, **layout):
+        cluster = self.new_masters(etcd_options=["--quota-backend-bytes", str(8 << 20)],
+                                   master_options=["--overwrite", *master_options], **layout)
+        cluster.put_soon(cluster.master, "/before", "value")
+        self.fill(cluster)
+        return cluster
 
     def test_a_stalled_append_does_not_cost_the_leader_its_place(self):
-        c = self.new_full("--session-ttl", "10m", masters=1)
-        wait_for("writes get 507", lambda: c.put_at(c.master, "/during", "value").status == 507)
+        cluster = self.cluster_with_full_etcd("--session-ttl", "10m", masters=1)
+        wait_for("writes get 507", lambda: cluster.put_at(cluster.master, "/during", "value").status == 507)
 
         # etcd stalls during an append.
-        c.etcds[0].pause()
-        stalled = threading.Thread(target=c.put_at, args=(c.master, "/stalled", "value"))
+        cluster.etcds[0].pause()
+        stalled = threading.Thread(target=cluster.put_at, args=(cluster.master, "/stalled", "value"))
         stalled.start()
-        wait_for("the append stalls", lambda: "append-unanswered" in c.master.log_text())
-        c.etcds[0].resume()
+        wait_for_log(cluster.master, "append-unanswered")
+        cluster.etcds[0].resume()
         stalled.join()
 
         # The master remains the leader, and serves reads.
-        wait_for("the term is suspended", lambda: "term-suspended" in c.master.log_text())
-        self.assertEqual(c.state(c.master)["role"], "writer")
-        self.expect(c.put_at(c.master, "/during", "value"), 507)
-        wait_for("reads work", lambda: c.get_at(c.master, "/before").status == 200)
+        wait_for_log(cluster.master, "term-suspended")
+        self.assertEqual(cluster.state(cluster.master)["role"], "writer")
+        self.expect(cluster.put_at(cluster.master, "/during", "value"), 507)
+        wait_for("reads work", lambda: cluster.get_at(cluster.master, "/before").status == 200)
 
         # Writes work again once etcd has space.
-        revision = self.delete(c, b"/filler/", b"/filler0")
-        c.etcd("kv/compaction", revision=revision, physical=True)
-        self.end_alarm(c)
-        c.put_soon(c.master, "/after", "value", seconds=60)
+        revision = self.delete_filler(cluster)
+        cluster.etcd("kv/compaction", revision=revision, physical=True)
+        self.end_alarm(cluster)
+        cluster.put_soon(cluster.master, "/after", "value", seconds=60)
 
     def test_maintenance_with_a_leader(self):
-        c = self.new_full("--cluster-maintain", masters=1, etcds=3)
-        self.delete(c, b"/filler/", b"/filler0")
-        wait_for("etcd is defragmented", lambda: "event=defragmented" in c.master.log_text())
-        c.put_soon(c.master, "/after", "value", seconds=90)
+        cluster = self.cluster_with_full_etcd("--cluster-maintain", masters=1, etcds=3)
+        self.delete_filler(cluster)
+        wait_for_log(cluster.master, "event=defragmented")
+        cluster.put_soon(cluster.master, "/after", "value", seconds=90)
 
     def test_maintenance_without_a_leader(self):
-        c = self.new_full("--cluster-maintain", masters=2)
-        for master in c.masters:
+        cluster = self.cluster_with_full_etcd("--cluster-maintain", masters=2)
+        for master in cluster.masters:
             master.stop()
-        self.delete(c, b"/filler/", b"/filler0")
-        c.masters[1].start()
-        c.put_soon(c.masters[1], "/after", "value", seconds=90)
-        self.expect(c.get_at(c.masters[1], "/before"), 200)
+        self.delete_filler(cluster)
+        cluster.masters[1].start()
+        cluster.put_soon(cluster.masters[1], "/after", "value", seconds=90)
+        self.expect(cluster.get_at(cluster.masters[1], "/before"), 200)
 
 
 if __name__ == "__main__":

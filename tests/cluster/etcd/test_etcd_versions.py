@@ -1,5 +1,5 @@
-"""Master clusters with other versions of etcd than the installed one, and with an etcd that is set up as
-people often do. tools/internal/etcds.sh builds those versions."""
+"""Master clusters with other versions of etcd than the installed one, and with an etcd that reads a config
+file. tools/internal/etcds.sh builds those versions."""
 import glob
 import os
 import unittest
@@ -8,7 +8,7 @@ import masters
 from etcd_quota import QuotaCases
 from harness import fetch
 from timing import racing
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
 CACHE = os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"),
                      "larder-tests")
@@ -30,47 +30,47 @@ for _path in sorted(glob.glob(os.path.join(CACHE, "etcd-*[0-9]"))):
     globals()[_name] = _class
 
 
-class ByFile(masters.Masters):
+class EtcdWithConfigFile(masters.Masters):
     """etcd reads a config file, in which case 3.4 turns its JSON gateway off by default. The masters get
     etcd's address with a trailing slash."""
 
     def command(self, name, argv):
         if not name.startswith("etcd"):
-            return [a + "/" if a == self.etcds[0].url else a for a in argv]
-        self.write(argv, "enable-grpc-gateway: true\n")
-        self.etcd_argv = argv
+            return [word + "/" if word == self.etcds[0].url else word for word in argv]
+        self.etcd_settings = dict(zip(argv[1::2], argv[2::2]))
+        self.write_etcd_config(gateway="true")
         return [argv[0], "--config-file", self.path("etcd.conf")]
 
-    def write(self, argv, more):
-        with open(self.path("etcd.conf"), "w", encoding="utf-8") as f:
-            f.writelines("%s: %s\n" % (name[2:], value)
-                         for name, value in zip(argv[1::2], argv[2::2]))
-            f.write(more)
+    def write_etcd_config(self, gateway):
+        with open(self.path("etcd.conf"), "w", encoding="utf-8") as config:
+            for option, value in self.etcd_settings.items():
+                config.write(f"{option.removeprefix('--')}: {value}\n")
+            config.write(f"enable-grpc-gateway: {gateway}\n")
 
 
 class ConfigFileTest(masters.MastersTest):
-    cluster_class = ByFile
+    cluster_class = EtcdWithConfigFile
 
     def test_gateway(self):
-        c = self.new_masters(masters=1)
-        (master,), (etcd,) = c.masters, c.etcds
-        self.expect(c.put_at(master, "/before", "value"), 201)
+        cluster = self.new_masters(masters=1)
+        (master,), (etcd,) = cluster.masters, cluster.etcds
+        self.expect(cluster.put_at(master, "/before", "value"), 201)
 
         # Without etcd's gateway, both the responses and the log name the setting.
         advice = "enable-grpc-gateway: true"
         etcd.kill()
-        c.write(c.etcd_argv, "enable-grpc-gateway: false\n")
+        cluster.write_etcd_config(gateway="false")
         with racing():  # The master cannot use this etcd.
             etcd.start()
         wait_for("a refusal says what to do",
                  lambda: advice in fetch("GET", master.url + "/before").body.decode())
-        wait_for("so does the log", lambda: advice in master.log_text())
+        wait_for_log(master, advice)
 
         # The master recovers without a restart once the gateway is enabled.
         etcd.kill()
-        c.write(c.etcd_argv, "enable-grpc-gateway: true\n")
+        cluster.write_etcd_config(gateway="true")
         etcd.start()
-        c.put_soon(master, "/after", "value", seconds=30)
+        cluster.put_soon(master, "/after", "value", seconds=30)
 
 
 if __name__ == "__main__":

@@ -1,7 +1,6 @@
 """What idle masters ask of etcd and of each other. The renewals of their leases serve as the clock."""
 import collections
 import os
-import pathlib
 import re
 import unittest
 
@@ -9,21 +8,18 @@ from certificates import Authority
 from harness import fetch
 from masters import MastersTest
 from timing import no_stalls, real_timeouts
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
 RENEWALS = 18  # Two masters need almost seven seconds for these.
 
 
-def log_of(master):
-    return pathlib.Path(master.log).read_text()
-
-
-def count_work(c):
+def count_work(cluster):
     """Returns the number of etcd's requests of each kind, and of the masters' TLS handshakes."""
-    metrics = fetch("GET", c.etcds[0].url + "/metrics").body.decode()
-    counts = collections.Counter({method: int(count) for method, count in re.findall(
-        r'(?m)^grpc_server_started_total{grpc_method="(\w+)".* (\d+)$', metrics)})
-    counts["handshakes"] = sum(log_of(master).count(" kernel=") for master in c.masters)
+    metrics = fetch("GET", cluster.etcds[0].url + "/metrics").body.decode()
+    requests = re.findall(r'(?m)^grpc_server_started_total{grpc_method="(\w+)".* (\d+)$', metrics)
+    counts = collections.Counter({method: int(count) for method, count in requests})
+    # At the debug level, each handshake logs a line with this field.
+    counts["handshakes"] = sum(master.log_text().count(" kernel=") for master in cluster.masters)
     return counts
 
 
@@ -37,8 +33,9 @@ class IdleMastersTest(MastersTest):
         self.cluster = self.new_masters(masters=2, volumes=1, volume_options=self.authority.options(),
                                         master_options=[*self.tls, "--log-level", "debug"])
 
-    def await_period(self, what, is_quiet):
-        """One quiet period is enough, because starts and timeouts cause more work."""
+    def await_quiet_period(self, what, is_quiet):
+        """Waits for a period of RENEWALS renewals whose work satisfies is_quiet(). One such period is
+        enough, because starts and timeouts cause more work."""
         samples = []
 
         def has_passed():
@@ -48,16 +45,17 @@ class IdleMastersTest(MastersTest):
         wait_for(what, has_passed, every=0.5)
 
     def test_most_requests_to_etcd_renew_a_lease(self):
-        self.await_period("etcd gets no more other requests than renewals",
-                          lambda work: work.total() - work["handshakes"] <= 2 * work["LeaseKeepAlive"])
+        self.await_quiet_period("etcd gets no more other requests than renewals",
+                                lambda work: work.total() - work["handshakes"] <= 2 * work["LeaseKeepAlive"])
 
     def test_only_a_new_certificate_needs_a_handshake(self):
-        self.await_period("the masters make no handshakes", lambda work: not work["handshakes"])
+        self.await_quiet_period("the masters make no handshakes", lambda work: not work["handshakes"])
+
+        # The masters' certificate is replaced with one for another name.
         for path, option in zip(self.authority.issue("DNS:other.invalid"), ("--tls-cert", "--tls-key")):
             os.replace(path, self.tls[self.tls.index(option) + 1])
         for master in self.cluster.masters:
-            wait_for(f"{master.name} rejects the certificate",
-                     lambda m=master: re.search("master-unreachable.*not for this address", log_of(m)))
+            wait_for_log(master, re.compile("master-unreachable.*not for this address"))
 
 
 if __name__ == "__main__":

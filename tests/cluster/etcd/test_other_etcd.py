@@ -20,12 +20,15 @@ class FailingEtcd(http.server.BaseHTTPRequestHandler):
 
 class OtherEtcd(MastersTest):
     def two_stores(self, *options):
-        """The second endpoint of the first store's master is the etcd of the second, which is ahead."""
-        ours, other = (self.new_masters(masters=1, volumes=1, replicas=1, master_options=more)
-                       for more in (["--cluster-maintain", *options], []))
+        """Returns our store, with its master stopped, and another store whose log is longer. Our master
+        has the other store's etcd as its second endpoint."""
+        layout = {"masters": 1, "volumes": 1, "replicas": 1}
+        ours = self.new_masters(master_options=["--cluster-maintain", *options], **layout)
+        other = self.new_masters(**layout)
         self.expect(ours.put("/ours", "x"), 201)
         for number in range(30):
             self.expect(other.put(f"/other/{number}", "x"), 201)
+
         ours.master.stop()
         ours.master.argv[ours.master.argv.index("--cluster") + 1] += "," + other.etcds[0].url
         return ours, other
@@ -35,13 +38,17 @@ class OtherEtcd(MastersTest):
         ours.start_master()
         ours.etcds[0].kill()
 
-        def keys():
+        def count_keys():
             return json.loads(fetch("GET", ours.url + "/admin/digest").body)["keys"]
-        before, logged = keys(), len(ours.master.log_text())
+
+        before = count_keys()
+        log_length = len(ours.master.log_text())
         wait_for("the master has tried both endpoints",
-                 lambda: "etcd-does-not-answer" in ours.master.log_text()[logged:] or keys() != before)
+                 lambda: "etcd-does-not-answer" in ours.master.log_text()[log_length:]
+                 or count_keys() != before)
         self.expect(ours.get_at(ours.master, "/other/29", follow=False), 503)
-        self.assertEqual(keys(), before)
+        self.assertEqual(count_keys(), before)
+
         ours.start_etcds()
         wait_for("the store is back", lambda: ours.get_at(ours.master, "/ours").status == 200)
 
@@ -60,6 +67,7 @@ class OtherEtcd(MastersTest):
         self.addCleanup(failing.shutdown)
         endpoints = f"http://127.0.0.1:{failing.server_port}", other.etcds[0].url, failing.target
         ours.master.argv[ours.master.argv.index("--cluster") + 1] = ",".join(endpoints)
+
         ours.start_master()
         self.expect(ours.get_at(ours.master, "/ours"), 200)
         self.expect(ours.get_at(ours.master, "/other/29", follow=False), 404)

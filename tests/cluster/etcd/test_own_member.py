@@ -7,7 +7,7 @@ from timing import no_stalls, real_timeouts
 from waiting import wait_for
 
 
-def transactions(etcd):
+def count_transactions(etcd):
     metrics = fetch("GET", etcd.url + "/metrics").body.decode()
     return int(re.search(r'^grpc_server_started_total\{grpc_method="Txn".* (\d+)$', metrics, re.M)[1])
 
@@ -16,15 +16,17 @@ class OwnMember(MastersTest):
     @no_stalls
     @real_timeouts
     def test_commits_return_to_the_first_member_after_it_has_failed(self):
-        c = self.new_masters(masters=1, etcds=3, volumes=1, replicas=1,
-                             master_options=["--cluster-maintain", "--overwrite", "--grace", "100ms"])
-        own = c.etcds[0]
-        own.kill()
-        c.put_soon(c.master, "/k", "x", seconds=30)
-        own.start()
+        cluster = self.new_masters(masters=1, etcds=3, volumes=1, replicas=1,
+                                   master_options=["--cluster-maintain", "--overwrite", "--grace", "100ms"])
+        own_member = cluster.etcds[0]
+        own_member.kill()
+        cluster.put_soon(cluster.master, "/k", "x", seconds=30)
+        own_member.start()
 
-        def commits_go_there():
-            before = transactions(own)
-            stored = all(c.put_at(c.master, "/k", "x").status == 201 for _ in range(5))
-            return stored and transactions(own) >= before + 10
-        wait_for("the commits go to the first member", commits_go_there, every=1)
+        def commits_go_to_own_member():
+            before = count_transactions(own_member)
+            stored = all(cluster.put_at(cluster.master, "/k", "x").status == 201 for _ in range(5))
+            # Each PUT makes at least two commits.
+            return stored and count_transactions(own_member) >= before + 10
+
+        wait_for("the commits go to the first member", commits_go_to_own_member, every=1)

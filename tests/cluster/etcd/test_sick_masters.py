@@ -27,57 +27,57 @@ def await_refusal(master, cause):
 
 class SoleMasterTest(ClusterTest):
     def test_an_event_loop_hangs(self):
-        c = self.new_cluster(volumes=1, replicas=1, volume_options=["--sync", "none"], master_options=[
+        cluster = self.new_cluster(volumes=1, replicas=1, volume_options=["--sync", "none"], master_options=[
             "--threads", "2", "--cache", "1M", "--sync", "none", "--session-ttl", "3s"])
         # The keys are long and random, so that they do not fit in the cache.
-        keys = [f"/{n:03}" + random.Random(n).randbytes(490).hex() for n in range(600)]
+        keys = [f"/{number:03}" + random.Random(number).randbytes(490).hex() for number in range(600)]
         with ThreadPoolExecutor(8) as pool:
-            # Threads cannot share c.put(), whose one connection would mix up their responses.
-            statuses = pool.map(lambda key: fetch("PUT", c.key_url(key), b"value").status, keys)
+            # Threads cannot share cluster.put(), whose one connection would mix up their responses.
+            statuses = pool.map(lambda key: fetch("PUT", cluster.key_url(key), b"value").status, keys)
             self.assertEqual(set(statuses), {201})
 
-            c.master.stop()
-            disk = SlowIndex(c.path("slow"))
-            disk.govern(c.master)
-            c.start_master()
-            c.settle()
+            cluster.master.stop()
+            disk = SlowIndex(cluster.path("slow"))
+            disk.govern(cluster.master)
+            cluster.start_master()
+            cluster.settle()
 
             # A read from the index hangs, so the master reports that it is sick.
             disk.delay(FOREVER_MS)
             try:
-                read = pool.submit(fetch, "GET", c.key_url(keys[300]), timeout=300 * SLOW)
-                await_refusal(c.master, b"this master is sick: it has stopped handling some of its")
+                read = pool.submit(fetch, "GET", cluster.key_url(keys[300]), timeout=300 * SLOW)
+                await_refusal(cluster.master, b"this master is sick: it has stopped handling some of its")
             finally:
                 disk.delay(0)
 
             # The read and the master recover when the disk does.
             self.expect(read.result(), 200)
-        c.wait_master_ready()
+        cluster.wait_master_ready()
 
 
 @real_timeouts
 class FullLeaderTest(MastersTest):
     @races  # A leader with a full index disk cannot save the results of its health checks.
     def test_a_full_leader_gives_way_only_to_a_better_master(self):
-        c = self.new_masters(masters=3, start=False)
-        first, second, third = c.masters
+        cluster = self.new_masters(masters=3, start=False)
+        first, second, third = cluster.masters
         for master in first, second:
             master.argv += ["--reserve", "1000T"]
-        for server in *c.volumes, first:
+        for server in *cluster.volumes, first:
             server.start()
-        self.assertIs(c.writer(), first)
+        self.assertIs(cluster.writer(), first)
 
         # A second master with a full disk does not take over.
         second.start()
         await_refusal(second, b"is sick: its index disk is full")
-        self.expect(c.put_at(second, "/key", "value"), 507)
+        self.expect(cluster.put_at(second, "/key", "value"), 507)
         self.assertNotIn('reason="its index disk is full"', first.log_text() + second.log_text())
 
         # A master with free space does, and writes then work through every master.
         third.start()
-        for master in c.masters:
-            c.put_soon(master, "/" + master.name, "value", seconds=60)
-        self.assertIs(c.writer(), third)
+        for master in cluster.masters:
+            cluster.put_soon(master, "/" + master.name, "value", seconds=60)
+        self.assertIs(cluster.writer(), third)
 
 
 if __name__ == "__main__":

@@ -9,26 +9,33 @@ from waiting import wait_for
 @unittest.skipUnless(have_etcd(), "needs etcd")
 class WildcardTest(NetworkTest):
     def test_the_published_address(self):
-        c = Masters(masters=1, etcds=1, volumes=1)
-        self.addCleanup(c.close)
-        hosts = c.path("hosts")
+        cluster = Masters(masters=1, etcds=1, volumes=1)
+        self.addCleanup(cluster.close)
+        hosts = cluster.path("hosts")
         with open(hosts, "w") as file:
             file.write("127.0.0.1 localhost\n127.0.1.1 known\n10.9.0.77 elsewhere\n")
-        master = c.masters[0]
+        master = cluster.masters[0]
         argv = master.argv
 
         # The master publishes its host name if that name leads to this machine, and otherwise an address.
-        for listen, name, expected in (("*", "known", "known"), ("0.0.0.0", "elsewhere", "127.0.0.1"),
-                                       ("::0", "known", "known")):
-            former = ("[%s]:%d" if ":" in listen else "%s:%d") % (listen, master.port)
-            key = base64_of(b"/larder/positions/" + former.encode())
+        cases = [
+            # --listen, the host name, the published host
+            ("*", "known", "known"),
+            ("0.0.0.0", "elsewhere", "127.0.0.1"),
+            ("::0", "known", "known"),
+        ]
+        for listen, hostname, expected in cases:
+            # An earlier release has left its position in etcd under the wildcard address.
+            former_address = ("[%s]:%d" if ":" in listen else "%s:%d") % (listen, master.port)
+            position_key = base64_of(b"/larder/positions/" + former_address.encode())
             master.stop()
-            c.etcd("kv/put", key=key, value=base64_of(b"0"))  # An earlier release has left this.
+            cluster.etcd("kv/put", key=position_key, value=base64_of(b"0"))
+
             master.argv = ["unshare", "--uts", "--mount", "sh", "-ec",
-                           f'hostname {name}; mount --bind {hosts} /etc/hosts; exec "$@"', "sh",
+                           f'hostname {hostname}; mount --bind {hosts} /etc/hosts; exec "$@"', "sh",
                            *argv, "--listen", listen]
             master.start()
 
-            self.assertEqual(c.state(master)["address"], f"{expected}:{master.port}")
+            self.assertEqual(cluster.state(master)["address"], f"{expected}:{master.port}")
             wait_for("the former position is gone",
-                     lambda key=key: "kvs" not in c.etcd("kv/range", key=key)[1])
+                     lambda key=position_key: "kvs" not in cluster.etcd("kv/range", key=key)[1])
