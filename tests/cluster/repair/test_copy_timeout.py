@@ -10,30 +10,47 @@ from volume_requests import DATA, VolumeTest
 
 class CopyTimeoutTest(VolumeTest):
     def test_a_source_that_pauses_is_waited_for(self):
-        c = self.new_cluster(**with_endpoint(volumes=2, replicas=1))
-        s3 = endpoint_of(c.master)
+        store = self.new_cluster(**with_endpoint(volumes=2, replicas=1))
+        s3 = endpoint_of(store.master)
         self.expect(s3.put("/bucket"), 200)
         self.expect(s3.put("/bucket/source", DATA), 200)
-        holders = self.place(c, "/bucket/source")
-        source, self.volume = sorted(c.volumes, key=lambda volume: volume.address not in holders)
-        copy = next(key for key in map("/bucket/copy{}".format, range(100))
-                    if self.expect(s3.put(key, b"small"), 200) and self.volume.address in self.place(c, key))
+
+        # One volume has the source, and the other is to store the copy.
+        holders = self.holders_of(store, "/bucket/source")
+        source, self.volume = sorted(store.volumes, key=lambda volume: volume.address not in holders)
+        copy = self.key_on(store, self.volume)
+
+        # The source pauses for four seconds. The volume waits, so the master need not relay the bytes.
         source.pause()
         resuming = threading.Timer(4, source.resume)
         resuming.start()
         self.addCleanup(resuming.join)
         self.expect(s3.copy("/bucket/source", copy), 200)
         self.assertTrue(s3.get(copy).body == DATA)
-        self.assertNotIn("event=copy-through-master", c.master.log_text())
-        self.assertNotIn("cannot read the replica", c.master.log_text())
+        self.assertNotIn("event=copy-through-master", store.master.log_text())
+        self.assertNotIn("cannot read the replica", store.master.log_text())
 
+        # The volume refuses a timeout that is not a number.
         self.expect(self.copy(source.url + self.path("a"), md5(DATA), self.path("a"), Timeout="soon"), 400)
+
         self.expect_delete_to_end_the_wait()
 
-    def place(self, c, key):
-        return [place.split("/")[0] for place in c.record(key)["volumes"]]
+    def holders_of(self, store, key):
+        """Returns the addresses of the volumes that have the key."""
+        return [place.split("/")[0] for place in store.record(key)["volumes"]]
+
+    def key_on(self, store, volume):
+        """Stores small objects until one lands on this volume, and returns its key."""
+        s3 = endpoint_of(store.master)
+        for number in range(100):
+            key = f"/bucket/copy{number}"
+            self.expect(s3.put(key, b"small"), 200)
+            if volume.address in self.holders_of(store, key):
+                return key
+        self.fail("no key belongs on " + volume.name)
 
     def expect_delete_to_end_the_wait(self):
+        """Starts a copy with an endless timeout from a source that never responds, and deletes its target."""
         with ThreadPoolExecutor(1) as pool, socket.create_server(("127.0.0.1", 0)) as silent:
             path = self.path("cancelled")
             url = "http://127.0.0.1:%d%s" % (silent.getsockname()[1], path)

@@ -7,167 +7,191 @@ import time
 import unittest
 
 from coding import CodedTest, content, files_of
+from command_runner import ANY
 from corruption import flip_in_file, start, url_of
 from harness import fetch
 from healing import wait_state
 from s3 import MIB
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
 KEYS = [f"/key{number}" for number in range(40)]
 
 
-def total(c, metric):
+def metric_total(store, metric):
     """Returns the sum of a metric's series over the running volume servers."""
-    pages = (fetch("GET", volume.url + "/admin/metrics").body for volume in c.volumes if volume.running())
+    pages = (fetch("GET", volume.url + "/admin/metrics").body for volume in store.volumes if volume.running())
     return sum(map(int, re.findall(rb"^larder_volume_%s\S* (\d+)$" % metric, b"".join(pages), re.M)))
 
 
 class FutileTest(CodedTest):
-    def begin(self, *options, **more):
-        c = start(self.new_cluster(master_options=["--grace", "0", "--overwrite", *options], subvolumes=1,
-                                   start=False, **more))
-        self.expect(c.put("/bell", "value"), 201)
-        return c
+    def start_store(self, *options, **more):
+        """Starts a store with the intact object /bell, which serves to wake the janitor."""
+        master_options = ["--grace", "0", "--overwrite", *options]
+        store = start(self.new_cluster(master_options=master_options, subvolumes=1, start=False, **more))
+        self.expect(store.put("/bell", "value"), 201)
+        return store
 
-    def run_rounds(self, c):
+    def run_janitor_rounds(self, store):
         """A refused acknowledgement wakes the janitor, which then offers every key again."""
         for _ in range(3):
-            before = c.admin("/admin/status")["repair"]["rounds"]
-            self.expect(fetch("POST", c.url + "/admin/acknowledge-loss?key=/bell"), 409)
+            before = store.admin("/admin/status")["repair"]["rounds"]
+            self.expect(fetch("POST", store.url + "/admin/acknowledge-loss?key=/bell"), 409)
             wait_for("a round has ended",
-                     lambda before=before: c.admin("/admin/status")["repair"]["rounds"] > before)
+                     lambda before=before: store.admin("/admin/status")["repair"]["rounds"] > before)
 
-    def assert_comes_to_rest(self, c, metric=b"operations_total", limit=25):
+    def assert_comes_to_rest(self, store, metric=b"operations_total", limit=25):
+        """Waits until the volumes' metric grows by less than `limit` in three rounds of the janitor."""
         def is_at_rest():
-            before = total(c, metric)
-            self.run_rounds(c)
-            return total(c, metric) - before < limit
+            before = metric_total(store, metric)
+            self.run_janitor_rounds(store)
+            return metric_total(store, metric) - before < limit
         wait_for("the janitor is at rest", is_at_rest)
 
-    def await_queue(self, c, length):
+    def await_queue(self, store, length):
         wait_for(f"the queue has {length} keys",
-                 lambda: c.admin("/admin/status")["repair"]["queue"] == length)
+                 lambda: store.admin("/admin/status")["repair"]["queue"] == length)
 
 
 class OfflineVolume(FutileTest):
-    def filled(self, *options):
-        c = self.begin(*options)
+    def filled_store(self, *options):
+        store = self.start_store(*options)
         for key in KEYS:
-            self.expect(c.put(key, "value"), 201)
-        return c
+            self.expect(store.put(key, "value"), 201)
+        return store
 
     def test_a_lost_volume(self):
-        c = self.filled("--down-after", "1s")
-        c.volumes[2].kill()
-        self.await_queue(c, len(KEYS) + 1)
-        self.assert_comes_to_rest(c)
+        store = self.filled_store("--down-after", "1s")
+
+        # With one of three volumes lost, no key can be repaired.
+        store.volumes[2].kill()
+        self.await_queue(store, len(KEYS) + 1)
+        self.assert_comes_to_rest(store)
+
+        # Deletes and overwrites do not keep the janitor busy either.
         for key in KEYS[:20]:
-            self.expect(c.delete(key), 204)
+            self.expect(store.delete(key), 204)
         for key in KEYS[20:30]:
-            self.expect(c.put(key, "other"), 201, 204)
-        self.assert_comes_to_rest(c)
-        self.assertEqual(c.larder("add-volume", c.new_volume().address).returncode, 0)
-        self.await_queue(c, 0)
+            self.expect(store.put(key, "other"), 201, 204)
+        self.assert_comes_to_rest(store)
+
+        # A new volume lets the repairs finish.
+        store.run_larder("add-volume", store.new_volume().address)
+        self.await_queue(store, 0)
 
     def test_suspect_keys(self):
         """The keys stay suspect, because one of their replicas cannot be checked."""
-        c = self.filled()
-        c.volumes[2].kill()
-        wait_state(c, c.volumes[2], "down")
-        paths = [next(file.path for file in files_of(c, key) if file.volume is c.volumes[0]) for key in KEYS]
+        store = self.filled_store()
+        store.volumes[2].kill()
+        wait_state(store, store.volumes[2], "down")
+
+        # The replicas on the first volume vanish. The janitor restores them, and then rests.
+        paths = [next(file.path for file in files_of(store, key) if file.volume is store.volumes[0])
+                 for key in KEYS]
         for path in paths:
             os.unlink(path)
-        c.larder("scrub", "--master-only")
+        store.run_larder("scrub", "--master-only", exit_status=ANY)
         wait_for("the replicas are back", lambda: all(map(os.path.exists, paths)))
-        self.assert_comes_to_rest(c)
+        self.assert_comes_to_rest(store)
 
+        # A report of corruption still starts a repair.
         flip_in_file(paths[-1], 0)
-        fetch("GET", url_of(c, paths[-1]), None, {"Larder-Internal": "1"})
+        fetch("GET", url_of(store, paths[-1]), None, {"Larder-Internal": "1"})
 
         def is_repaired():
             with contextlib.suppress(FileNotFoundError):
                 return pathlib.Path(paths[-1]).read_bytes() == b"value"
         wait_for("the report leads to a repair", is_repaired)
-        c.volumes[2].start()
-        self.await_queue(c, 0)
+
+        store.volumes[2].start()
+        self.await_queue(store, 0)
 
 
 class CorruptObjects(FutileTest):
-    def corrupt(self, c, key, offsets, size=2 * MIB):
+    def put_corrupt_object(self, store, key, offsets, size=2 * MIB):
         """A read finds the first corrupt replica. The others are left for the repair to find."""
         value = content(key, size)
-        self.expect(c.put(key, value), 201)
-        files = files_of(c, key)
+        self.expect(store.put(key, value), 201)
+        files = files_of(store, key)
         for file, offset in zip(files, offsets):
             flip_in_file(file.path, offset)
-        fetch("GET", url_of(c, files[0].path), None,
+        fetch("GET", url_of(store, files[0].path), None,
               {"Larder-Internal": "1", "Range": f"bytes={offsets[0]}-{offsets[0]}"})
 
         # The repair of an earlier key causes reports too, and the master's log does not name the key.
-        report = f'{os.path.basename(files[0].path)}" master={c.master.address} status=204'
-        wait_for("the volume server has reported the file", lambda: report in files[0].volume.log_text())
+        report = f'{os.path.basename(files[0].path)}" master={store.master.address} status=204'
+        wait_for_log(files[0].volume, report)
         return value, files
 
     def test_the_first_repair_combines_the_replicas(self):
         for replicas in 2, 3:
-            c = self.begin(volumes=replicas)
-            values = {key: self.corrupt(c, key, [size - 1, size // 2, 7], size)[0]
-                      for key, size in zip(KEYS, [2 * MIB, 8 * MIB] * 3)}
-            done = c.larder("repair", "--wait")
-            self.assertEqual(done.returncode, 0, done)
+            store = self.start_store(volumes=replicas)
+            values = {}
+            for key, size in zip(KEYS, [2 * MIB, 8 * MIB] * 3):
+                values[key], _ = self.put_corrupt_object(store, key, offsets=[size - 1, size // 2, 7],
+                                                         size=size)
+
+            store.run_larder("repair", "--wait")
             for key, value in values.items():
-                self.reads(c, key, value)
+                self.reads(store, key, value)
 
     def test_replicas_that_verify_has_found_corrupt(self):
         """These files are not in quarantine, so no location is free for the result."""
-        c, value = self.begin(volumes=2), content("/key", 2 * MIB)
-        self.expect(c.put("/key", value), 201)
-        for file, offset in zip(files_of(c, "/key"), (7, MIB), strict=True):
+        store = self.start_store(volumes=2)
+        value = content("/key", 2 * MIB)
+        self.expect(store.put("/key", value), 201)
+        for file, offset in zip(files_of(store, "/key"), (7, MIB), strict=True):
             flip_in_file(file.path, offset)
-        self.assertIn(b"no intact replica", c.larder("verify", "--deep", "--settle", "1ms").stdout)
-        done = c.larder("repair", "--wait")
-        self.assertEqual(done.returncode, 0, done)
-        for file in files_of(c, "/key"):
+
+        finished = store.run_larder("verify", "--deep", "--settle", "1ms", exit_status=1)
+        self.assertIn("no intact replica", finished.stdout)
+        store.run_larder("repair", "--wait")
+        for file in files_of(store, "/key"):
             self.assertTrue(pathlib.Path(file.path).read_bytes() == value)
 
     def test_fragments_that_verify_has_found_corrupt(self):
-        c = self.coded_store("2+1", volumes=3)
-        value = self.put_coded(c, "/key", 4 * MIB)
-        for file, offset in zip(files_of(c, "/key"), (7, MIB // 2, MIB), strict=True):
+        store = self.coded_store("2+1", volumes=3)
+        value = self.put_coded(store, "/key", 4 * MIB)
+        for file, offset in zip(files_of(store, "/key"), (7, MIB // 2, MIB), strict=True):
             flip_in_file(file.path, offset)
-        self.assertEqual(c.larder("verify", "--deep", "--settle", "1ms").returncode, 1)
-        done = c.larder("repair", "--wait")
-        self.assertEqual(done.returncode, 0, done)
-        self.reads(c, "/key", value)
+
+        store.run_larder("verify", "--deep", "--settle", "1ms", exit_status=1)
+        store.run_larder("repair", "--wait")
+        self.reads(store, "/key", value)
 
     def test_a_lost_object_is_left_alone_until_a_file_returns(self):
-        c = self.begin("--erasure", "2+1", "--erasure-pause", "1d", volumes=3)
-        value, files = self.corrupt(c, "/lost", [MIB] * 3)
-        self.assertEqual(c.larder("repair", "--wait").returncode, 1)
-        c.request("REBALANCE", "/lost")
-        self.assertEqual(c.larder("lost", "--acknowledge", "/lost").returncode, 0)
-        self.assert_comes_to_rest(c, b"sent_bytes_total", MIB // 2)
-        wait_for("no conversion waits", lambda: not c.admin("/admin/status")["erasure"].get("waiting"))
+        store = self.start_store("--erasure", "2+1", "--erasure-pause", "1d", volumes=3)
 
+        # The same block is corrupt in all three replicas, so neither a repair nor a conversion can succeed.
+        value, files = self.put_corrupt_object(store, "/lost", [MIB] * 3)
+        store.run_larder("repair", "--wait", exit_status=1)
+        store.request("REBALANCE", "/lost")
+        store.run_larder("lost", "--acknowledge", "/lost")
+        self.assert_comes_to_rest(store, b"sent_bytes_total", MIB // 2)
+        wait_for("no conversion waits", lambda: not store.admin("/admin/status")["erasure"].get("waiting"))
+
+        # One intact file returns.
         pathlib.Path(files[1].path).write_bytes(value)
-        done = c.larder("repair", "--wait")
-        self.assertEqual(done.returncode, 0, done)
-        wait_for("the object is repaired", lambda: len(files_of(c, "/lost")) >= 3)
-        self.reads(c, "/lost", value)
+        store.run_larder("repair", "--wait")
+        wait_for("the object is repaired", lambda: len(files_of(store, "/lost")) >= 3)
+        self.reads(store, "/lost", value)
 
     def test_skipping_lost_blocks_does_not_flood_the_log(self):
-        def failures():
-            return sum(len(re.findall(" warn (?:read|gather) ", server.log_text())) for server in c.servers())
-        c = self.begin(volumes=2)
-        self.expect(c.put("/lost", content("lost", 2 * MIB)), 201)
-        for file in files_of(c, "/lost"):
+        def logged_failures():
+            return sum(len(re.findall(" warn (?:read|gather) ", server.log_text()))
+                       for server in store.servers())
+
+        store = self.start_store(volumes=2)
+        self.expect(store.put("/lost", content("lost", 2 * MIB)), 201)
+        for file in files_of(store, "/lost"):
             for offset in range(0, MIB, 32 * 1024):
                 flip_in_file(file.path, offset)
+
+        # The first MiB is corrupt in both replicas, and the command skips it block by block.
         began = time.monotonic()
-        done = c.larder("get", "--salvage", "/lost", c.path("rest"))
-        self.assertEqual(done.stdout.decode(), f"unreadable: bytes 0-{MIB - 1}\n")
+        done = store.run_larder("get", "--salvage", "/lost", store.path("rest"), exit_status=1)
+        self.assertEqual(done.stdout, f"unreadable: bytes 0-{MIB - 1}\n")
         # Each thread may repeat a line after ten seconds.
-        self.assertLess(failures(), 40 * (1 + (time.monotonic() - began) // 10))
+        self.assertLess(logged_failures(), 40 * (1 + (time.monotonic() - began) // 10))
 
 
 if __name__ == "__main__":

@@ -7,53 +7,62 @@ from clocks import YEAR, Clock
 from rebuilds import RebuildTest
 from s3 import damage, files_of, with_endpoint
 from timing import no_stalls
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
 
 class LeftoverFiles(RebuildTest):
     def test_a_location_has_an_old_version_under_both_namings(self):
-        c = self.store(volumes=1)
+        store = self.store(volumes=1)
         key = self.plain_bucket("/plain") + "/k?k?k?"
+
+        # The key's base64 has a slash, so the old and the new naming give it different file names.
         name = base64.b64encode(key.encode()).decode()
         self.assertIn("/", name)
 
         self.ok(self.s3.put(key, b"old"))
-        path = self.path_at(c, c.record(key)["volumes"][0], key)
+        path = self.path_at(store, store.record(key)["volumes"][0], key)
         other_path = os.path.join(os.path.dirname(path), name)
-        shutil.copy(other_path, c.path("old"))
+        shutil.copy(other_path, store.path("old"))
         self.ok(self.s3.put(key, b"new"))
-        c.settle()
+        store.settle()
 
         # The old version returns under both names, and a rebuild still chooses the new version.
         for old in (path, other_path):
             os.makedirs(os.path.dirname(old), exist_ok=True)
-            shutil.copy(c.path("old"), old)
-        self.rebuild(c)
-        self.verify(c)
+            shutil.copy(store.path("old"), old)
+        self.rebuild(store)
+        self.verify(store)
         self.has(key, b"new")
 
     def test_garbage_dated_by_a_clock_that_was_years_ahead(self):
-        c = self.new_cluster(**with_endpoint("--grace", "1h", "--overwrite", volumes=1), start=False)
-        clock = Clock(c.path("clock"))
-        clock.govern(c.master)
-        c.volumes[0].start()
-        c.start_master()
-        self.expect(c.put("/k", b"old"), 201)
+        store = self.new_cluster(**with_endpoint("--grace", "1h", "--overwrite", volumes=1), start=False)
+        clock = Clock(store.path("clock"))
+        clock.govern(store.master)
+        store.volumes[0].start()
+        store.start_master()
+
+        # The old file becomes garbage while the clock is five years ahead.
+        self.expect(store.put("/k", b"old"), 201)
         clock.shift(5 * YEAR)
-        self.expect(c.put("/k", b"new"), 201)
+        self.expect(store.put("/k", b"new"), 201)
         clock.shift(0)
-        wait_for("the old file is gone", lambda: len(files_of(c, "/k")) == 1)
+        wait_for("the old file is gone", lambda: len(files_of(store, "/k")) == 1)
 
     @no_stalls
     def test_a_report_of_corruption_is_repeated_after_a_timeout(self):
-        c = self.new_cluster(volumes=2, replicas=2)
-        self.expect(c.put("/k", b"value"), 201)
-        volume, path = c.volumes[0], files_of(c, "/k")[0]
-        wait_for("the volume knows where to report", lambda: c.admin("/admin/health", volume).get("master"))
-        c.master.pause()
+        store = self.new_cluster(volumes=2, replicas=2)
+        self.expect(store.put("/k", b"value"), 201)
+        volume = store.volumes[0]
+        path = files_of(store, "/k")[0]
+        wait_for("the volume knows where to report",
+                 lambda: store.admin("/admin/health", volume).get("master"))
+
+        # The volume finds the corruption while the master cannot respond.
+        store.master.pause()
         damage(path)
-        c.client.request("GET", volume.url + path[len(volume.dir):], follow=False)
-        wait_for("the report has timed out", lambda: "trying again" in volume.log_text())
-        c.master.kill()  # It would otherwise still find the first report in its socket.
-        c.start_master()
+        store.client.request("GET", volume.url + path[len(volume.dir):], follow=False)
+        wait_for_log(volume, "trying again")
+
+        store.master.kill()  # It would otherwise still find the first report in its socket.
+        store.start_master()
         wait_for("the replica is repaired", lambda: os.path.exists(path) and self.read(path) == b"value")

@@ -8,17 +8,17 @@ from s3 import files_of
 
 class RetryTest(LateTest):
     def test_many_failing_keys(self):
-        c = self.store(volumes=1)
-        unfinished = self.postpone_md5s(c)
+        store = self.store(volumes=1)
+        unfinished = self.postpone_md5s(store)
         # There are more of these keys than the master has jobs, and the janitor reaches them first.
         for number in range(70):
             key = "%s/lost-%02d" % (self.bucket, number)
             self.put_in_parts(key, PARTS)
-            os.unlink(files_of(c, key)[0])
-        key = self.pending(c, "the-last")
+            os.unlink(files_of(store, key)[0])
+        key = self.pending(store, "the-last")
         unfinished.close()
-        self.assert_finished(c, key, replicas=1)
-        self.assert_pending(c, self.bucket + "/lost-69")
+        self.assert_finished(store, key, replicas=1)
+        self.assert_pending(store, self.bucket + "/lost-69")
 
 
 if __name__ == "__main__":

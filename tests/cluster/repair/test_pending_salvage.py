@@ -3,6 +3,7 @@ import glob
 import pathlib
 import shutil
 
+from command_runner import ANY
 from corruption import flip_in_file, start, url_of
 from harness import BIN, build_release, fetch, from_release, md5
 from late_md5 import MD5, PARTS, WHOLE, LateTest
@@ -25,13 +26,14 @@ class PendingSalvage(LateTest):
         self.enter(self.cluster.master)
         self.unfinished = self.postpone_md5s(self.cluster)
 
-    def begin(self, replicas, release=None):
+    def store_pending_object(self, replicas, release=None):
         """Stores the object, and returns its files."""
         self.start_store(replicas, release)
         self.key = self.pending(self.cluster)
         return files_of(self.cluster, self.key)
 
     def quarantine(self, path, offset):
+        """Corrupts a file at this offset, and has its volume server find that."""
         flip_in_file(path, offset)
         fetch("GET", url_of(self.cluster, path), None, {"Larder-Internal": "1", "Range": f"bytes={offset}-"})
         wait_for("the file is in the quarantine", lambda: not pathlib.Path(path).exists())
@@ -44,22 +46,23 @@ class PendingSalvage(LateTest):
     def assert_repaired(self):
         self.unfinished.close()
         self.assert_finished(self.cluster, self.key)
-        self.tool(self.cluster, "verify", "--deep")
+        self.cluster.run_larder("verify", "--deep")
 
     def test_only_the_bad_block_of_the_only_replica_is_lost(self):
-        [path] = self.begin(replicas=1)
+        [path] = self.store_pending_object(replicas=1)
         flip_in_file(path, 6 * MIB)
 
         saved = pathlib.Path(self.cluster.path("saved"))
-        done = self.cluster.larder("get", "--salvage", self.key, str(saved))
-        self.assertEqual(done.stdout.decode(), f"unreadable: bytes {6 * MIB}-{6 * MIB + BLOCK - 1}\n")
+        done = self.cluster.run_larder("get", "--salvage", self.key, str(saved), exit_status=1)
+        self.assertEqual(done.stdout, f"unreadable: bytes {6 * MIB}-{6 * MIB + BLOCK - 1}\n")
         expected = WHOLE[:6 * MIB] + bytes(BLOCK) + WHOLE[6 * MIB + BLOCK:]
         self.assertEqual(md5(saved.read_bytes()), md5(expected))
 
     def test_a_read_continues_on_another_replica(self):
-        for number, path in enumerate(self.begin(replicas=2)):
-            for offset in 3, 6:
-                flip_in_file(path, (offset + number) * MIB)
+        paths = self.store_pending_object(replicas=2)
+        for number, path in enumerate(paths):
+            for mebibytes in 3, 6:
+                flip_in_file(path, (mebibytes + number) * MIB)
 
         self.assertEqual(md5(self.ok(self.s3.get(self.key)).body), MD5)
         self.assert_repaired()
@@ -71,6 +74,8 @@ class PendingSalvage(LateTest):
         self.key = self.bucket + "/k"
         upload = self.upload(self.key, PARTS[:1])
         self.ok(self.s3.put(self.key, PARTS[1], uploadId=upload, partNumber=2))
+
+        # A different part is corrupted on each volume.
         for volume, offset in zip(self.cluster.volumes, (MIB, 6 * MIB)):
             [shared] = uploads_on(volume)
             flip_in_file(shared + "/data", offset)
@@ -81,7 +86,7 @@ class PendingSalvage(LateTest):
         self.assert_repaired()
 
     def test_a_vote_repairs_a_block_that_is_bad_everywhere(self):
-        paths = self.begin(replicas=2)
+        paths = self.store_pending_object(replicas=2)
         self.stop_master()
         self.quarantine(paths[0], MIB)
         self.quarantine(paths[1], MIB + BLOCK - 1)
@@ -90,9 +95,10 @@ class PendingSalvage(LateTest):
         self.assert_repaired()
 
     def test_only_one_replica_has_the_md5(self):
-        paths = self.begin(replicas=2)
+        paths = self.store_pending_object(replicas=2)
         self.stop_master()
         self.ok(fetch("POST", url_of(self.cluster, paths[0]), b"", {"Larder-MD5": "compute"}))
+
         for number, path in enumerate(paths):
             for offset in range(1, 8):  # These are too many for a vote.
                 flip_in_file(path, offset * MIB + number * MIB // 2)
@@ -102,10 +108,12 @@ class PendingSalvage(LateTest):
         self.assert_repaired()
 
     def test_an_upgrade_repairs_what_1_6_0_has_given_up(self):
-        for number, path in enumerate(self.begin(replicas=2, release=build_release("dd3da6e7"))):
+        paths = self.store_pending_object(replicas=2, release=build_release("dd3da6e7"))
+        for number, path in enumerate(paths):
             self.quarantine(path, (1 + 5 * number) * MIB)
         self.unfinished.close()
-        wait_for("the object is lost", lambda: self.key.encode() in self.cluster.larder("lost").stdout)
+        wait_for("the object is lost",
+                 lambda: self.key in self.cluster.run_larder("lost", exit_status=ANY).stdout)
 
         # The master and the volume servers have different releases for a while.
         for server in self.cluster.volumes[0], self.cluster.master, self.cluster.volumes[1]:
@@ -113,29 +121,31 @@ class PendingSalvage(LateTest):
             server.stop()
             server.argv = from_release(BIN, server.argv)
             server.start()
-        self.tool(self.cluster, "repair")
+        self.cluster.run_larder("repair")
 
         self.enter(self.cluster.master)
         self.assert_repaired()
 
     def test_the_index_is_lost_too(self):
-        paths, c = self.begin(replicas=2), self.cluster
+        paths = self.store_pending_object(replicas=2)
+        store = self.cluster
         self.stop_master()
         self.quarantine(paths[0], MIB)
         self.quarantine(paths[1], 6 * MIB)
 
-        shutil.rmtree(c.path("index"))
-        c.larder("rebuild", "--db", c.path("index"), "--replicas=2", "--subvolumes=2",
-                 "--volumes", ",".join(c.names()))
-        c.start_master()
+        shutil.rmtree(store.path("index"))
+        store.run_larder("rebuild", "--db", store.path("index"), "--replicas=2", "--subvolumes=2",
+                         "--volumes", ",".join(store.names()), exit_status=1)
+        store.start_master()
         self.assert_repaired()
 
     def test_an_earlier_object_in_the_quarantine_does_not_return(self):
-        [path] = self.begin(replicas=1)
+        [path] = self.store_pending_object(replicas=1)
         self.quarantine(path, 6 * MIB)
         self.expect(self.s3.delete(self.key), 204)
         wait_for("the key is forgotten", lambda: not self.work(self.cluster, self.key))
 
+        # A new object of the same name and size loses its file. The quarantined file is no substitute.
         self.pending(self.cluster, parts=[bytes(len(part)) for part in PARTS])
         pathlib.Path(path).unlink()
         self.assertTrue(glob.glob(self.cluster.volumes[0].dir + "/*/.larder/quarantine/*%*"))

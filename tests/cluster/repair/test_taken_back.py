@@ -1,8 +1,8 @@
 """The audit takes back a file that is an object's last one, and a reader follows an object that moves."""
 import os
 import shutil
-import subprocess
 
+from command_runner import ANY, run_command
 from harness import SLOW, Raw
 from healing import HealingTest
 from waiting import wait_for
@@ -10,41 +10,50 @@ from waiting import wait_for
 
 class TakenBack(HealingTest):
     def test_files_that_were_copied_from_a_given_up_disk(self):
-        c = self.new_cluster(volumes=1, subvolumes=1)
-        values, [old] = self.fill(c), c.volumes
+        store = self.new_cluster(volumes=1, subvolumes=1)
+        values = self.fill(store)
+        [old] = store.volumes
         for key in "/deleted", "/replaced":
-            self.expect(c.put(key, "old"), 201)
-        subprocess.run(["cp", "-a", "--parents", *c.files(old), c.dir], cwd=old.dir, check=True)
-        saved = c.files(old)
+            self.expect(store.put(key, "old"), 201)
+
+        # The disk's files are saved. One key is then deleted, and another is replaced.
+        run_command("cp", "-a", "--parents", *store.files(old), store.dir, cwd=old.dir)
+        saved = store.files(old)
         for key in "/deleted", "/replaced":
-            self.soon(lambda key=key: c.delete(key), 204)
-        self.soon(lambda: c.put("/replaced", "new"), 201)
-        new = c.new_volume()
-        self.run_tool(c, 0, "add-volume", new.address)
+            self.soon(lambda key=key: store.delete(key), 204)
+        self.soon(lambda: store.put("/replaced", "new"), 201)
+
+        # The disk is given up, and the saved files are copied to a new volume.
+        new = store.new_volume()
+        store.run_larder("add-volume", new.address)
         old.kill()
         shutil.rmtree(old.dir)
-        self.wait_state(c, old, "down")
-        self.run_tool(c, 0, "remove-volume", "--lost", "--yes", old.address)
-        self.expect(c.put("/later", "creates the disk's directory"), 201)
-        subprocess.run(["cp", "-a", "--parents", *saved, new.dir], cwd=c.dir, check=True)
-        c.catch_up()
+        self.wait_state(store, old, "down")
+        store.run_larder("remove-volume", "--lost", "--yes", old.address)
+        self.expect(store.put("/later", "creates the disk's directory"), 201)
+        run_command("cp", "-a", "--parents", *saved, new.dir, cwd=store.dir)
+        store.catch_up()
 
-        c.larder("scrub", "--wait")
+        # The scrub takes back only the files that still belong to their keys.
+        store.run_larder("scrub", "--wait", exit_status=ANY)
         for key, value in values.items():
-            self.assertEqual(self.expect(c.get(key), 200).body, value)
-        self.expect(c.get("/deleted"), 404)
-        self.expect(c.get("/replaced"), 503)
+            self.assertEqual(self.expect(store.get(key), 200).body, value)
+        self.expect(store.get("/deleted"), 404)
+        self.expect(store.get("/replaced"), 503)
 
     def test_a_relayed_download_outlasts_its_volume(self):
-        c = self.new_cluster(volumes=1, subvolumes=1)
-        value, [old] = os.urandom(32 << 20), c.volumes
-        self.expect(c.put("/large", value), 201)
-        with Raw(c.port, 60 * SLOW, rcvbuf=65536) as download:
+        store = self.new_cluster(volumes=1, subvolumes=1)
+        value = os.urandom(32 << 20)
+        [old] = store.volumes
+        self.expect(store.put("/large", value), 201)
+        with Raw(store.port, 60 * SLOW, rcvbuf=65536) as download:
             download.send(b"GET /large?relay HTTP/1.1\r\nHost: larder\r\n\r\n")
             download.buffer = download.sock.recv(1)
-            self.run_tool(c, 0, "add-volume", c.new_volume().address)
-            self.run_tool(c, 0, "drain", "--no-wait", old.address)
+
+            # While the download stalls, the object moves to another volume, and the first volume dies.
+            store.run_larder("add-volume", store.new_volume().address)
+            store.run_larder("drain", "--no-wait", old.address)
             wait_for("the object has moved",
-                     lambda: old not in map(c.volume_of, c.record("/large")["volumes"]))
+                     lambda: old not in map(store.volume_of, store.record("/large")["volumes"]))
             old.kill()
             self.assertTrue(self.expect(download.answer(), 200).body == value)
