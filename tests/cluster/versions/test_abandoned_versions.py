@@ -6,7 +6,7 @@ import shutil
 from concurrent.futures import ThreadPoolExecutor
 
 from s3 import S3Test, files_of, texts
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
 ENABLED = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 DATA = b"written once"
@@ -14,69 +14,73 @@ DATA = b"written once"
 
 class AbandonedVersionsTest(S3Test):
     def versioned_store(self, volumes, *options):
-        c = self.store(*options, volumes=volumes, replicas=3)
+        store = self.store(*options, volumes=volumes, replicas=3)
         self.ok(self.s3.put(self.bucket, ENABLED, versioning=""))
-        return c, self.bucket + "/k"
+        return store, self.bucket + "/k"
 
-    def holders(self, c, prefix):
+    def holders(self, store, prefix):
         """Returns the volumes on which a key with this prefix has a file that holds DATA."""
         def has_data(path):
             with open(path, "rb") as file:
                 return file.read() == DATA
-        paths = list(filter(has_data, files_of(c, prefix)))
-        return [volume for volume in c.volumes if any(path.startswith(volume.dir + "/") for path in paths)]
+        paths = list(filter(has_data, files_of(store, prefix)))
+        return [volume for volume in store.volumes
+                if any(path.startswith(volume.dir + "/") for path in paths)]
 
-    def versions_after_rebuild(self, c):
-        c.master.kill()
-        shutil.rmtree(c.path("index"))
-        for volume in c.volumes:
+    def versions_after_rebuild(self, store):
+        store.master.kill()
+        shutil.rmtree(store.path("index"))
+        for volume in store.volumes:
             if not volume.running():
                 volume.start()
-        done = c.larder("rebuild", "--db", c.path("index"), "--replicas", "3", "--subvolumes", "2",
-                        "--volumes", ",".join(c.names()), master=False)
-        self.assertEqual(done.returncode, 0, done.stderr)
-        c.start_master()
+        store.run_larder("rebuild", "--db", store.path("index"), "--replicas", "3", "--subvolumes", "2",
+                         "--volumes", ",".join(store.names()), master=False)
+        store.start_master()
         return texts(self.patiently(lambda: self.s3.get(self.bucket, versions=""), 200), "Version/VersionId")
 
     def complete_after_failed_join(self):
         """Returns the store, the key and the version ID."""
-        c, key = self.versioned_store(5, "--min-replicas", "3")
+        store, key = self.versioned_store(5, "--min-replicas", "3")
         upload = self.upload(key, [DATA])
-        frozen, away, _ = self.holders(c, "")
+        frozen, away, _ = self.holders(store, "")
+
+        # Of the three volumes with the part, one joins it and dies, and one never responds.
         frozen.pause()
         with ThreadPoolExecutor(1) as pool:
             completing = pool.submit(self.s3.complete, key, upload, [DATA])
-            wait_for("a volume has joined the parts", lambda: away in self.holders(c, key), within=20)
+            wait_for("a volume has joined the parts", lambda: away in self.holders(store, key))
             away.kill()
             frozen.kill()
             answer = self.ok(completing.result())
-        wait_for("the fallback is logged",
-                 lambda: "event=parts-through-master" in c.master.log_text(), within=20)
+        wait_for_log(store.master, "event=parts-through-master")
         self.assertTrue(texts(answer, "ETag"), answer)
         version, = texts(self.ok(self.s3.get(self.bucket, versions="")), "Version/VersionId")
-        return c, key, version
+        return store, key, version
 
     def test_failed_join(self):
-        c, _, version = self.complete_after_failed_join()
-        self.assertEqual(self.versions_after_rebuild(c), [version])
-        c.wait_idle()
-        self.assertEqual(len(files_of(c, self.bucket + "/k")), 3)
+        store, _, version = self.complete_after_failed_join()
+        self.assertEqual(self.versions_after_rebuild(store), [version])
+        store.wait_idle()
+        self.assertEqual(len(files_of(store, self.bucket + "/k")), 3)
 
     def test_deleted_key_stays_deleted(self):
-        c, key, version = self.complete_after_failed_join()
+        store, key, version = self.complete_after_failed_join()
         self.expect(self.s3.delete(key, versionId=version), 204)
-        self.versions_after_rebuild(c)
+        self.versions_after_rebuild(store)
         self.refused(self.s3.get(key), 404, "NoSuchKey")
 
     def test_overtaken_put(self):
-        c, key = self.versioned_store(3)
-        away, frozen, _ = c.volumes
+        store, key = self.versioned_store(3)
+        away, frozen, _ = store.volumes
+
+        # A second PUT overtakes the first, which must therefore start over under a later ID.
         with self.held(key, DATA) as connection:
             first = self.ok(self.s3.put(key, b"overtakes")).headers["x-amz-version-id"]
             frozen.pause()
             connection.send(DATA[-1:])
-            wait_for("a volume has stored the paused PUT", lambda: away in self.holders(c, key), within=20)
+            wait_for("a volume has stored the paused PUT", lambda: away in self.holders(store, key))
             away.kill()
             frozen.resume()
             last = self.ok(connection.answer("PUT")).headers["x-amz-version-id"]
-        self.assertEqual(self.versions_after_rebuild(c), [last, first])
+
+        self.assertEqual(self.versions_after_rebuild(store), [last, first])

@@ -6,6 +6,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from access import Secret, basic, file_with
+from clocks import DAY
 from harness import Cluster
 from locks import BYPASS, EARLY, HOLD, LATE, MODE, UNTIL, LockTest, configuration, versioning
 from masters import have_etcd
@@ -34,9 +35,13 @@ class Requests(LockTest):
         self.object_key = self.bucket + "/k"
         self.ok(self.s3.put(self.bucket))
         self.ok(self.s3.put(self.object_key, b"value", {HOLD: "OFF"}))
+
+        # Without object lock, the bucket has no configuration and refuses a hold.
         self.refused(self.s3.get(self.bucket, object_lock=""), 404, "ObjectLockConfigurationNotFoundError")
         self.refused(self.s3.post(self.object_key, None, {HOLD: "ON"}, uploads=""), 400, "InvalidRequest")
         self.refused(self.s3.put(self.bucket, configuration(), object_lock=""), 409, "InvalidBucketState")
+
+        # With versioning, the lock can be enabled, and it also protects the null version.
         self.ok(self.s3.put(self.bucket, versioning("Enabled"), versioning=""))
         self.ok(self.s3.put(self.bucket, configuration(), object_lock=""))
         self.ok(self.hold("ON"))
@@ -78,10 +83,14 @@ class Requests(LockTest):
     def test_governance(self):
         version = self.put({MODE: "GOVERNANCE", UNTIL: EARLY})
         self.is_locked(version)
+
+        # A retention can be extended, but only a bypass shortens it.
         self.ok(self.retain("GOVERNANCE", LATE))
         self.denied(self.retain("GOVERNANCE", EARLY))
         self.ok(self.retain("GOVERNANCE", EARLY, BYPASS))
         self.assertEqual(self.lock_of(self.object_key), ("GOVERNANCE", EARLY, None))
+
+        # Only a bypass deletes the version.
         self.expect(self.cluster.request("DELETE", self.object_key, query="versionId=" + version), 403)
         self.assertEqual(self.batch_errors(version), ["AccessDenied"])
         self.assertEqual(self.batch_errors(self.put({MODE: "GOVERNANCE", UNTIL: EARLY}), BYPASS), [])
@@ -94,8 +103,7 @@ class Requests(LockTest):
         self.expect(self.s3.delete(self.object_key, tagging=""), 204)
         self.is_locked(version, BYPASS)
         self.expect(self.cluster.request("DELETE", self.object_key, query="versionId=" + version), 403)
-        # This adds a delete marker.
-        self.assertEqual(self.cluster.larder("rm", self.object_key).returncode, 0)
+        self.cluster.run_larder("rm", self.object_key)  # This adds a delete marker.
         self.assertEqual(self.batch_errors(version, BYPASS), ["AccessDenied"])
         self.refused(self.s3.delete(self.bucket), 409, "BucketNotEmpty")
         self.is_locked(version, BYPASS)
@@ -119,8 +127,7 @@ class Requests(LockTest):
         for name in ("-s3", "-copy", "-parts", "-native", "-from"):
             mode, until, hold = self.lock_of(self.object_key + name)
             self.assertEqual((mode, hold), ("COMPLIANCE", None), name)
-            self.assertAlmostEqual(seconds_of(until),
-                                   time.time() + 2 * 86400, delta=600)
+            self.assertAlmostEqual(seconds_of(until), time.time() + 2 * DAY, delta=600)
 
         # A multipart upload can have its own lock, and a delete marker has none.
         self.put_in_parts(self.object_key, [b"part"], {MODE: "GOVERNANCE", UNTIL: LATE, HOLD: "ON"})
@@ -135,28 +142,27 @@ class S3Groups(Joining, S3Masters):
 
 class Stores(LockTest, ShardsTest):
     def test_rebuild(self):
-        c = self.store(volumes=1)
+        store = self.store(volumes=1)
         stamped, changed, unlocked = (self.put({MODE: "GOVERNANCE", UNTIL: EARLY}) for _ in range(3))
         self.ok(self.retain("COMPLIANCE", LATE, BYPASS, versionId=changed))
         self.ok(self.retain(None, None, BYPASS, versionId=unlocked))
 
-        c.master.kill()
-        shutil.rmtree(c.path("index"))
-        done = c.larder("rebuild", "--db", c.path("index"), "--replicas", "1", "--subvolumes", "2",
-                        "--volumes", c.names()[0], master=False)
-        self.assertEqual(done.returncode, 0, done)
-        c.start_master()
+        store.master.kill()
+        shutil.rmtree(store.path("index"))
+        store.run_larder("rebuild", "--db", store.path("index"), "--replicas", "1", "--subvolumes", "2",
+                         "--volumes", store.names()[0], master=False)
+        store.start_master()
 
         # The rebuilt index knows which versions are locked and which were released.
         self.is_locked(stamped)
         self.expect(self.s3.delete(self.object_key, versionId=unlocked), 204)
 
         # A lock holds while its volume is offline.
-        c.volumes[0].stop()
+        store.volumes[0].stop()
         self.denied(self.s3.delete(self.object_key, BYPASS, versionId=changed))
 
         # The changed retention has survived.
-        c.volumes[0].start()
+        store.volumes[0].start()
         wait_for("the volume is back", lambda: self.s3.get(self.object_key).status == 200)
         self.assertEqual(self.lock_of(self.object_key), ("COMPLIANCE", LATE, None))
         self.is_locked(changed, BYPASS)
@@ -165,22 +171,26 @@ class Stores(LockTest, ShardsTest):
         root, app = ("root", "secret-1"), ("app", "secret-2")
         secret = Secret()
         accounts = file_with("%s %s admin\n%s %s read,write\n" % (*root, *app))
-        c = Cluster(**with_endpoint("--credentials", accounts, *secret.options, volumes=1,
-                                    volume_options=secret.options))
-        self.addCleanup(self._close, c)
-        self.enter(c.master, account=root)
-        admin, self.s3 = self.s3, endpoint_of(c.master, account=app)
+        store = Cluster(**with_endpoint("--credentials", accounts, *secret.options, volumes=1,
+                                        volume_options=secret.options))
+        self.addCleanup(self._close, store)
+        self.enter(store.master, account=root)
+        admin = self.s3
+        self.s3 = endpoint_of(store.master, account=app)
+
+        # An account that may only read and write can neither bypass a lock nor configure one.
         version = self.put({MODE: "GOVERNANCE", UNTIL: LATE})
         self.is_locked(version, BYPASS)
         self.assertEqual(self.batch_errors(version, BYPASS), ["AccessDenied"])
         self.denied(self.retain("GOVERNANCE", EARLY, BYPASS))
         self.denied(self.s3.put(self.bucket, configuration(), object_lock=""))
-        redirected = self.ok(c.request("GET", self.object_key, None, basic(":".join(app))))
+        redirected = self.ok(store.request("GET", self.object_key, None, basic(":".join(app))))
         self.assertNotIn("larder-retention", redirected.headers)
         self.expect(admin.delete(self.object_key, BYPASS, versionId=version), 204)
 
         # DeleteObjects is sent to the bucket, but needs each permission for each of its keys.
-        self.s3, version = admin, self.put({MODE: "GOVERNANCE", UNTIL: LATE})
+        self.s3 = admin
+        version = self.put({MODE: "GOVERNANCE", UNTIL: LATE})
         for action in "s3:BypassGovernanceRetention", "s3:DeleteObjectVersion":
             deny = dict(Effect="Deny", Principal="*", Action=action,
                         Resource="arn:aws:s3:::" + self.object_key[1:])

@@ -27,13 +27,12 @@ class TagsTest(S3Test):
         count = self.ok(self.s3.head(key, **query)).headers.get("x-amz-tagging-count")
         self.assertEqual(count, str(len(tags)) if tags else None)
 
-    def rebuild(self, c):
-        c.master.kill()
-        shutil.rmtree(c.path("index"))
-        done = c.larder("rebuild", "--db", c.path("index"), "--replicas", str(len(c.volumes)),
-                        "--subvolumes", "2", "--volumes", ",".join(c.names()), master=False)
-        self.assertEqual(done.returncode, 0, done)
-        c.start_master()
+    def rebuild(self, store):
+        store.master.kill()
+        shutil.rmtree(store.path("index"))
+        store.run_larder("rebuild", "--db", store.path("index"), "--replicas", str(len(store.volumes)),
+                         "--subvolumes", "2", "--volumes", ",".join(store.names()), master=False)
+        store.start_master()
 
 
 class Requests(TagsTest):
@@ -56,13 +55,20 @@ class Requests(TagsTest):
         self.put_in_parts(key, [b"part"], {"x-amz-tagging": "a=1"})
         self.has_tags(key, {"a": "1"})
         self.tag(key, {"b": "2"})
-        for fields, tags in (({}, {"b": "2"}),
-                             ({"x-amz-metadata-directive": "REPLACE", "x-amz-tagging": "c=3"}, {"b": "2"}),
-                             ({"x-amz-tagging-directive": "REPLACE", "x-amz-tagging": "c=3"}, {"c": "3"}),
-                             ({"x-amz-tagging-directive": "REPLACE"}, {})):
+
+        cases = [
+            # The headers of the copy request, and the tags that the copy gets.
+            ({}, {"b": "2"}),
+            ({"x-amz-metadata-directive": "REPLACE", "x-amz-tagging": "c=3"}, {"b": "2"}),
+            ({"x-amz-tagging-directive": "REPLACE", "x-amz-tagging": "c=3"}, {"c": "3"}),
+            ({"x-amz-tagging-directive": "REPLACE"}, {}),
+        ]
+        for fields, tags in cases:
             self.ok(self.s3.copy(key, copy, fields))
             self.has_tags(copy, tags)
         self.refused(self.s3.copy(key, copy, {"x-amz-tagging-directive": "MERGE"}), 400, "InvalidArgument")
+
+        # A copy through the native API keeps the tags.
         self.expect(self.cluster.request("PUT", copy + "2", query="from=" + key), 201)
         self.has_tags(copy + "2", {"b": "2"})
 
@@ -72,9 +78,19 @@ class Requests(TagsTest):
         self.refused(self.s3.get("/no-bucket/k", tagging=""), 404, "NoSuchBucket")
         self.refused(self.s3.put(key, b"", {"x-amz-tagging": "a=1&a=2"}), 400, "InvalidTag")
         self.expect(self.s3.head(key), 404)
+
+        # Invalid tags and malformed documents leave the object's tags as they are.
         self.ok(self.s3.put(key, b"", {"x-amz-tagging": "a=1"}))
-        for pairs in ([(n, n) for n in range(11)], [("k" * 129, "")], [("k", "v" * 257)], [("", "v")],
-                      [("a", 1), ("a", 2)], [("aws:a", 1)], [("a", "line&#10;break")]):
+        invalid_tags = [
+            [(number, number) for number in range(11)],
+            [("k" * 129, "")],
+            [("k", "v" * 257)],
+            [("", "v")],
+            [("a", 1), ("a", 2)],
+            [("aws:a", 1)],
+            [("a", "line&#10;break")],
+        ]
+        for pairs in invalid_tags:
             self.refused(self.s3.put(key, tagging(pairs), tagging=""), 400, "InvalidTag")
         for body in (b"", b"<Tagging/>", b"<Other><TagSet/></Other>", b"<Tagging><TagSet>",
                      b"<Tagging><TagSet><Tag><Key>a</Key></Tag></TagSet></Tagging>"):
@@ -93,44 +109,53 @@ class Requests(TagsTest):
     def test_the_sidecar_goes_with_its_object(self):
         key = self.bucket + "/k"
 
-        def unlink():
-            self.expect(self.cluster.request("UNLINK", key), 204)
         self.ok(self.s3.put(key, b"same"))
-        for remove in (lambda: self.expect(self.s3.delete(key), 204), lambda: None, unlink):
+        for fate in "deleted", "overwritten", "unlinked":
             self.tag(key, {"a": "1"})
             self.assertTrue(files_of(self.cluster, SIDECARS + key))
-            remove()
+
+            if fate == "deleted":
+                self.expect(self.s3.delete(key), 204)
+            elif fate == "unlinked":
+                self.expect(self.cluster.request("UNLINK", key), 204)
             self.ok(self.s3.put(key, b"same"))
+
             self.has_tags(key, {})
             wait_for("the sidecar is removed", lambda: not files_of(self.cluster, SIDECARS + key))
 
 
 class Recovery(TagsTest, ShardsTest):
     def test_new_objects_with_large_tags(self):
-        c = self.store(volumes=1)
+        store = self.store(volumes=1)
         put, joined, copy, native = keys = [self.bucket + name
                                             for name in ("/put", "/joined", "/copy", "/native")]
         self.ok(self.s3.put(put, b"value", LARGE_HEADERS))
         self.put_in_parts(joined, [b"value"], LARGE_HEADERS)
         self.ok(self.s3.copy(put, copy))
-        self.expect(c.request("PUT", native, query="from=" + put), 201)
-        for step in (lambda: None, lambda: self.rebuild(c)):
-            step()
+        self.expect(store.request("PUT", native, query="from=" + put), 201)
+
+        def assert_complete():
             for key in keys:
                 self.has_tags(key, LARGE)
                 self.has(key, b"value", {"x-amz-meta-m": LARGE_HEADERS["x-amz-meta-m"]})
 
+        assert_complete()
+        self.rebuild(store)
+        assert_complete()
+
     def test_a_new_object_does_not_inherit_a_sidecar_that_has_survived(self):
-        c = self.store(volumes=1)
+        store = self.store(volumes=1)
         key = self.bucket + "/k"
         self.ok(self.s3.put(key, b"same"))
         self.tag(key, {"a": "1"})
-        (sidecar,) = files_of(c, SIDECARS + key)
-        shutil.copy2(sidecar, c.path("saved"))
+        (sidecar,) = files_of(store, SIDECARS + key)
+
+        # The sidecar returns after its object has been deleted, and a rebuild finds it.
+        shutil.copy2(sidecar, store.path("saved"))
         self.expect(self.s3.delete(key), 204)
-        c.wait_idle()
-        shutil.copy2(c.path("saved"), sidecar)
-        self.rebuild(c)
+        store.wait_idle()
+        shutil.copy2(store.path("saved"), sidecar)
+        self.rebuild(store)
         self.ok(self.s3.put(key, b"same"))
         self.has_tags(key, {})
 

@@ -20,95 +20,100 @@ def index_writes(master):
 
 
 class Batches(HistoryTest, NotificationTest):
-    def delete(self, name, versions, etags=None):
+    def delete_versions(self, name, versions, etags=None):
         """Returns the IDs of the deleted versions, and the error codes of the others by ID."""
-        objects = "".join("<Object><Key>%s</Key><VersionId>%s</VersionId>%s</Object>" % (
-            name, version, "<ETag>%s</ETag>" % etags[version] if version in (etags or {}) else "")
-            for version in versions)
+        objects = ""
+        for version in versions:
+            condition = f"<ETag>{etags[version]}</ETag>" if version in (etags or {}) else ""
+            objects += f"<Object><Key>{name}</Key><VersionId>{version}</VersionId>{condition}</Object>"
         response = self.ok(self.s3.post(self.bucket, ("<Delete>%s</Delete>" % objects).encode(), delete=""))
+
         deleted = texts(response, "Deleted/VersionId")
         for version in deleted:
             self.histories[self.bucket + "/" + name].pop(version, None)
         errors = zip(texts(response, "Error/VersionId"), texts(response, "Error/Code"), strict=True)
         return deleted, dict(errors)
 
-    def history(self, name, count):
+    def add_versions(self, name, count):
         """Adds versions, of which every fifth is a delete marker, and returns their IDs."""
         return [self.write(self.bucket + "/" + name, None if n % 5 == 4 else b"%d" % n) for n in range(count)]
 
     def test_versions_share_index_writes(self):
         """One after the other, each version would take at least two index writes."""
-        c = self.store(*SHORT_DAY, volumes=1)
+        store = self.store(*SHORT_DAY, volumes=1)
         self.write(self.bucket + "/newest", b"null")
         self.set_versioning()
+
+        # DeleteObjects removes all but two versions of a key, in each of these orders.
         orders = {"newest": list.reverse, "oldest": lambda _: None, "shuffled": random.Random(1).shuffle}
         for name, arrange in orders.items():
-            self.history(name, COUNT)
+            self.add_versions(name, COUNT)
             versions = list(self.histories[self.bucket + "/" + name])
             del versions[7], versions[2]
             arrange(versions)
-            c.settle()
-            before = index_writes(c.master)
-            deleted, errors = self.delete(name, versions)
-            self.assertLess(index_writes(c.master) - before, 1.5 * COUNT, name)
+            store.settle()
+            before = index_writes(store.master)
+            deleted, errors = self.delete_versions(name, versions)
+            self.assertLess(index_writes(store.master) - before, 1.5 * COUNT, name)
             self.assertEqual((sorted(deleted), errors), (sorted(versions), {}))
         self.assert_histories()
-        self.wait_replicas(c)
+        self.wait_replicas(store)
 
+        # A lifecycle rule removes all but the three newest versions.
         key = self.bucket + "/expiring"
         versions = [self.write(key, b"x") for _ in range(COUNT)]
-        c.settle()
-        before = index_writes(c.master)
+        store.settle()
+        before = index_writes(store.master)
         self.set_rules(rule(noncurrent(NoncurrentDays=1, NewerNoncurrentVersions=2), "expiring"))
-        wait_for("the versions to expire", lambda: set(files_by_version(c, key)) == set(versions[-3:]))
-        self.assertLess(index_writes(c.master) - before, 1.5 * COUNT)
+        wait_for("the versions have expired", lambda: set(files_by_version(store, key)) == set(versions[-3:]))
+        self.assertLess(index_writes(store.master) - before, 1.5 * COUNT)
 
     def test_each_expired_version_has_its_own_event(self):
-        c = self.notifying_store(*SHORT_DAY, "--protect")
+        store = self.notifying_store(*SHORT_DAY, "--protect")
         self.notify(webhook_rule("app", "s3:LifecycleExpiration:*"))
         self.set_versioning()
-        versions = self.history("k", 13)
+        versions = self.add_versions("k", 13)
         self.set_rules(rule(noncurrent(NoncurrentDays=1), "k"))
         self.receiver.wait(12, self.bucket + "/")
-        self.assertCountEqual([event.version for event in self.all_events(c.master)], versions[:-1])
+        self.assertCountEqual([event.version for event in self.all_events(store.master)], versions[:-1])
 
     def test_each_version_has_its_own_result(self):
-        c = self.notifying_store()
+        store = self.notifying_store()
         self.bucket += "-locked"
         self.ok(self.s3.put(self.bucket, b"", {"x-amz-bucket-object-lock-enabled": "true"}))
         self.notify(webhook_rule("app", "s3:ObjectRemoved:Delete"))
-        versions = self.history("k", 13)
+        versions = self.add_versions("k", 13)
         held, changed, missing = versions[5], versions[7], versions[1]
         self.ok(self.s3.put(self.bucket + "/k", b"<LegalHold><Status>ON</Status></LegalHold>", versionId=held,
                             **{"legal-hold": ""}))
-        self.delete("k", [missing])
+        self.delete_versions("k", [missing])
 
         # Only the held version and the version with a wrong ETag fail. Missing and repeated versions succeed.
-        deleted, errors = self.delete("k", [*versions[::-1], versions[3]],
-                                      {changed: md5(b"other"), versions[8]: md5(b"8")})
+        deleted, errors = self.delete_versions("k", [*versions[::-1], versions[3]],
+                                               {changed: md5(b"other"), versions[8]: md5(b"8")})
         self.assertEqual(errors, {held: "AccessDenied", changed: "PreconditionFailed"})
         gone = [version for version in versions if version not in errors]
         self.assertCountEqual(deleted, [*gone, versions[3]])
         self.assert_histories()
 
         # Each deleted version causes exactly one event.
-        self.assertCountEqual([event.version for event in self.all_events(c.master)], gone)
+        self.assertCountEqual([event.version for event in self.all_events(store.master)], gone)
 
     def test_protect_follows_the_order_of_the_request(self):
         self.store("--protect", volumes=1)
         self.set_versioning()
-        versions = self.history("k", 5)
-        _, errors = self.delete("k", versions[::-1])
+        versions = self.add_versions("k", 5)
+        _, errors = self.delete_versions("k", versions[::-1])
         self.assertEqual(list(errors), [versions[3]])
         self.assert_histories()
 
     def test_other_clients_write_meanwhile(self):
-        c = self.store(volumes=1)
+        store = self.store(volumes=1)
         self.set_versioning()
-        versions = self.history("k", COUNT)
+        versions = self.add_versions("k", COUNT)
         with ThreadPoolExecutor(1) as pool:
-            deleting = pool.submit(self.delete, "k", versions[::-1])
-            self.history("k", 8)
+            deleting = pool.submit(self.delete_versions, "k", versions[::-1])
+            self.add_versions("k", 8)
             self.assertEqual(deleting.result()[1], {})
         self.assert_histories()
-        self.wait_replicas(c)
+        self.wait_replicas(store)

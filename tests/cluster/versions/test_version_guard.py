@@ -1,10 +1,10 @@
 """Versioning needs servers that support it. The old release is built from git."""
 import shutil
-import subprocess
 import unittest
 
 from coding import needs_replicas
-from harness import BIN, SLOW, build_release, fetch, from_release, poll
+from command_runner import ANY, run_command
+from harness import BIN, build_release, fetch, from_release
 from histories import HistoryTest, files_by_version, versioning
 from masters import have_etcd
 from s3 import text, with_endpoint
@@ -22,7 +22,7 @@ class GuardTest(HistoryTest, ShardsTest):
         self.enter(store.master)
         return store
 
-    def run_from(self, server, programs):
+    def restart_from(self, server, programs):
         server.stop()
         server.argv = from_release(programs, server.argv)
         return server.start()
@@ -38,27 +38,33 @@ class GuardTest(HistoryTest, ShardsTest):
 
     def enable_after_upgrade(self):
         """The master keeps refusing until it has heard from the upgraded server."""
-        poll("versioning can be enabled", 20 * SLOW, every=0.1,
-             condition=lambda: self.expect(versioning(self.s3, self.bucket), 200, 409, 503).status == 200)
+        wait_for("versioning can be enabled",
+                 lambda: self.expect(versioning(self.s3, self.bucket), 200, 409, 503).status == 200,
+                 every=0.1)
 
     def test_volumes(self):
         store = self.open_store(volumes=1)
-        old = self.run_from(store.new_volume(start=False), self.earlier)
+
+        # An old volume server prevents versioning, even while it is offline.
+        old = self.restart_from(store.new_volume(start=False), self.earlier)
         self.expect(fetch("POST", store.url + "/admin/add-volume", old.url.encode()), 200)
         self.assert_refused(old, "too old")
         old.stop()
-        self.run_from(store.master, BIN)
+        self.restart_from(store.master, BIN)
         self.assert_refused(old, "has not responded", 503)
-        self.run_from(old, BIN)
+        self.restart_from(old, BIN)
         self.set_versioning()
 
-        another = self.run_from(store.new_volume(start=False), self.earlier)
+        # With versioning, no old volume server may be added.
+        another = self.restart_from(store.new_volume(start=False), self.earlier)
         response = self.expect(fetch("POST", store.url + "/admin/add-volume", another.url.encode()), 409)
         self.assertIn(another.address + " runs a larder-volume that is too old", response.body.decode())
 
-        self.run_from(old, self.earlier)
-        poll("the status names the downgraded volume", 20 * SLOW, every=0.1,
-             condition=lambda: b"too old for object versions" in store.larder("status").stdout)
+        # A downgraded volume server is reported, and gets no versions.
+        self.restart_from(old, self.earlier)
+        wait_for("the status names the downgraded volume",
+                 lambda: "too old for object versions" in store.run_larder("status", exit_status=ANY).stdout,
+                 every=0.1)
         for n in range(12):
             key = "%s/%d" % (self.bucket, n)
             self.write(key, b"data")
@@ -74,16 +80,16 @@ class GuardTest(HistoryTest, ShardsTest):
     @needs_replicas("adds a shard of an earlier release")
     def test_shards(self):
         store = self.open_store(volumes=1)
-        shard = self.run_from(store.new_shard([]), self.earlier)
+        shard = self.restart_from(store.new_shard([]), self.earlier)
         store.wait_settled()
         self.assert_refused(shard, "too old")
-        self.run_from(shard, BIN)
+        self.restart_from(shard, BIN)
         self.enable_after_upgrade()
+
+        # With versioning, an old shard may not join.
         another = store.new_shard([])
         store.joined.remove(another)
-        ended = subprocess.run(from_release(self.earlier, another.argv), capture_output=True,
-                               text=True, timeout=20 * SLOW)
-        self.assertEqual(ended.returncode, 1)
+        ended = run_command(*from_release(self.earlier, another.argv), exit_status=1)
         self.assertIn(another.address + " is too old for object versions", ended.stderr)
         self.assertEqual(len(store.map(store.master)["shards"]), 2)
 
@@ -91,12 +97,12 @@ class GuardTest(HistoryTest, ShardsTest):
     def test_masters_of_a_cluster(self):
         store = self.open_store(Groups, masters=1, etcds=1, volumes=1)
         old = store.add_master(options=[])
-        self.run_from(old, self.earlier)
+        self.restart_from(old, self.earlier)
         wait_for("the old master has published its position",
                  lambda: len(store.state(store.master)["members"]) == 2)
         old.stop()
         self.assert_refused(old, "too old")
-        self.run_from(old, BIN)
+        self.restart_from(old, BIN)
         self.enable_after_upgrade()
 
 

@@ -7,7 +7,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from coding import needs_replicas
-from harness import SLOW, fetch, free_port, poll
+from harness import fetch, free_port
 from histories import HistoryTest, files_by_version
 from late_md5 import MD5, PARTS, WHOLE, LateTest
 from masters import MastersTest, have_etcd
@@ -28,13 +28,13 @@ class JobTest(HistoryTest):
         response = self.ok(self.s3.get(key, tagging="", versionId="null"))
         self.assertEqual(text(response, "TagSet/Tag/Value"), "red")
 
-    def audit(self, c, master):
+    def audit(self, store, master):
         """Returns the report of a new pass. An automatic pass may end before that one begins."""
-        rounds = c.admin("/admin/status", master)["audit"]["rounds"]
+        rounds = store.admin("/admin/status", master)["audit"]["rounds"]
         self.expect(fetch("POST", master.url + "/admin/scrub"), 204)
 
         def ended():
-            report = c.admin("/admin/status", master)["audit"]
+            report = store.admin("/admin/status", master)["audit"]
             return report["rounds"] > rounds and not report["running"] and report
         return wait_for("the audit ends", ended)
 
@@ -42,24 +42,25 @@ class JobTest(HistoryTest):
 class RepairTest(JobTest, LateTest):
     @needs_replicas("rebalances a store of two volumes")
     def test_bad_replicas_of_noncurrent_versions(self):
-        c = self.store(*FAST, volumes=2, replicas=2)
-        self.audit(c, c.master)  # This postpones the automatic pass, which would find the problems first.
+        store = self.store(*FAST, volumes=2, replicas=2)
+        # This postpones the automatic pass, which would find the problems first.
+        self.audit(store, store.master)
         key, missing, stripped, deleted = self.fill()
-        for volume in c.volumes:
+        for volume in store.volumes:
             wait_for("the volume knows its master",
-                     lambda volume=volume: c.admin("/admin/health", volume).get("master"))
+                     lambda volume=volume: store.admin("/admin/health", volume).get("master"))
 
         with self.subTest("a volume reports corruption"):
             for version in list(self.histories[key])[:2]:
-                path = files_by_version(c, key, c.volumes[:1])[version][0]
+                path = files_by_version(store, key, store.volumes[:1])[version][0]
                 damage(path)
-                url = c.volumes[0].url + path.removeprefix(c.volumes[0].dir)
+                url = store.volumes[0].url + path.removeprefix(store.volumes[0].dir)
                 self.expect(fetch("GET", url, None, {"Larder-Internal": "1"}, follow=False), 404, 500)
-            self.wait_replicas(c)
+            self.wait_replicas(store)
 
         with self.subTest("a reader finds a replica missing"):
             for version, data in list(self.histories[missing].items())[:2]:
-                path = files_by_version(c, missing)[version][0]
+                path = files_by_version(store, missing)[version][0]
                 os.unlink(path)
 
                 def repaired(version=version, data=data, path=path):
@@ -68,117 +69,119 @@ class RepairTest(JobTest, LateTest):
                 wait_for("the reads cause a repair", repaired)
 
         with self.subTest("a volume sends a reader of the current version back"):
-            url = c.request("GET", key, follow=False).headers["location"]
+            url = store.request("GET", key, follow=False).headers["location"]
             version, data = list(self.histories[key].items())[-1]
-            os.unlink(files_by_version(c, key, [c.volume_of(url)])[version][0])
+            os.unlink(files_by_version(store, key, [store.volume_of(url)])[version][0])
             self.assertEqual(self.ok(fetch("GET", url, follow=True)).body, data)
-            self.wait_replicas(c)
+            self.wait_replicas(store)
 
         with self.subTest("a volume asks for lost attributes"):
             for version, data in list(self.histories[stripped].items())[:2]:
-                path = files_by_version(c, stripped, c.volumes[:1])[version][0]
+                path = files_by_version(store, stripped, store.volumes[:1])[version][0]
                 for name in os.listxattr(path):
                     os.removexattr(path, name)
-                url = c.volumes[0].url + path.removeprefix(c.volumes[0].dir)
+                url = store.volumes[0].url + path.removeprefix(store.volumes[0].dir)
                 self.assertEqual(self.ok(fetch("GET", url, follow=False)).body, data)
                 self.assertTrue(os.listxattr(path), version)
 
         with self.subTest("the audit finds what is missing, and removes only orphans"):
             self.tag(key)
-            files = files_by_version(c, deleted)
+            files = files_by_version(store, deleted)
             original = files[list(self.histories[deleted])[1]][0]
             orphan = original.rpartition(".")[0] + ".77v"
             shutil.copy2(original, orphan)
             for paths in files.values():
                 os.unlink(paths[0])
             second = int(time.time())  # Listings give the files' times in whole seconds.
-            wait_for("all files are old enough to be orphans", lambda: time.time() > second + 1.01, within=5)
-            report = self.audit(c, c.master)
+            wait_for("all files are old enough to be orphans", lambda: time.time() > second + 1.01)
+            report = self.audit(store, store.master)
             self.assertEqual((report["suspects"], report["orphans"]), (len(files), 1))
-            self.wait_replicas(c)
+            self.wait_replicas(store)
             self.assert_tagged(key)
 
         with self.subTest("a rebalance replaces what is missing"):
-            for paths in files_by_version(c, missing).values():
+            for paths in files_by_version(store, missing).values():
                 os.unlink(paths[0])
-            self.tool(c, "rebalance", "--all")
-            self.wait_replicas(c)
+            store.run_larder("rebalance", "--all")
+            self.wait_replicas(store)
         self.assert_histories()
 
     def test_a_running_volume_is_given_up(self):
         """No volume is spare, so the command has to read every kind of file."""
-        c = self.store(*FAST, volumes=2, replicas=2)
+        store = self.store(*FAST, volumes=2, replicas=2)
         key, *_ = self.fill()
         self.tag(key)
-        self.expect(c.put("/unlinked", "x"), 201)
-        self.expect(fetch("UNLINK", c.url + "/unlinked"), 204)
-        self.tool(c, "remove-volume", "--lost", c.volumes[0].address)
+        self.expect(store.put("/unlinked", "x"), 201)
+        self.expect(fetch("UNLINK", store.url + "/unlinked"), 204)
+        store.run_larder("remove-volume", "--lost", store.volumes[0].address)
         self.assert_tagged(key)
 
     @needs_replicas("shrinks the store to two volumes")
     def test_a_lost_disk_and_a_drain(self):
-        c = self.store(*FAST, volumes=4, replicas=2)
+        store = self.store(*FAST, volumes=4, replicas=2)
         keys = self.fill()
         self.tag(keys[0])
         self.set_versioning("Suspended")
         self.write(keys[1], None)
 
         # One volume is lost, and another is drained.
-        lost, drained, *others = c.volumes
+        lost, drained, *others = store.volumes
         lost.kill()
-        self.tool(c, "remove-volume", "--lost", lost.address)
-        self.wait_replicas(c, [drained, *others])
-        self.tool(c, "drain", drained.address)
-        poll("the volume can be removed", 30 * SLOW, every=0.2, condition=lambda: fetch(
-            "POST", c.url + "/admin/remove-volume", drained.url.encode()).status == 200)
-        self.assertEqual(c.files(drained), [])
+        store.run_larder("remove-volume", "--lost", lost.address)
+        self.wait_replicas(store, [drained, *others])
+        store.run_larder("drain", drained.address)
+
+        def remove_drained_volume():
+            return fetch("POST", store.url + "/admin/remove-volume", drained.url.encode()).status == 200
+        wait_for("the volume can be removed", remove_drained_volume, every=0.2)
+        self.assertEqual(store.files(drained), [])
         drained.stop()
 
         # The remaining volumes have every version and the tags.
-        self.wait_replicas(c, others)
+        self.wait_replicas(store, others)
         self.assert_histories()
         self.assert_tagged(keys[0])
 
     def test_the_tombstone_of_a_version_spares_the_null_version(self):
-        c = self.store(*FAST, volumes=2, replicas=2)
+        store = self.store(*FAST, volumes=2, replicas=2)
         (key,) = self.fill(1)
 
         # Deleting versions while a volume is down leaves tombstones.
-        c.volumes[0].stop()
+        store.volumes[0].stop()
         for version in list(self.histories[key])[1:]:
             self.expect(self.s3.delete(key, versionId=version), 204)
             del self.histories[key][version]
         self.assert_histories()
-        tombstones = [name for folder, _, names in os.walk(c.volumes[1].dir) for name in names
-                      if "/tombstones/" in folder]
+        tombstones = [name for folder, _,
+                      names in os.walk(store.volumes[1].dir) for name in names if "/tombstones/" in folder]
         self.assertEqual(len(tombstones), 3)
 
         # The null version survives the volume's return.
-        c.volumes[0].start()
-        c.wait_idle()
-        self.wait_replicas(c)
+        store.volumes[0].start()
+        store.wait_idle()
+        self.wait_replicas(store)
         self.assert_histories()
 
     @needs_replicas("needs an MD5 that stays pending")
     def test_a_version_with_a_pending_md5_becomes_noncurrent(self):
-        c = self.store(volumes=2)
+        store = self.store(volumes=2)
         self.set_versioning()
-        unfinished = self.postpone_md5s(c)
+        unfinished = self.postpone_md5s(store)
         keys, versions = [self.bucket + "/asked", self.bucket + "/left"], []
         for key in keys:
             versions.append(self.note(key, self.put_in_parts(key, PARTS), WHOLE))
-            self.assert_pending(c, key)
+            self.assert_pending(store, key)
             self.write(key, b"newer")
 
         # A request for a noncurrent version gets its MD5.
-        response = c.request("GET", keys[0], query="versionId=" + versions[0], follow=False)
+        response = store.request("GET", keys[0], query="versionId=" + versions[0], follow=False)
         self.assertEqual(response.headers["content-md5"], MD5)
 
         # The other version's MD5 is completed in the background, on every replica.
         unfinished.close()
-        c.wait_idle()
-        for path in files_by_version(c, keys[1])[versions[1]]:
-            volume = next(v for v in c.volumes if path.startswith(v.dir + "/"))
+        store.wait_idle()
+        for path in files_by_version(store, keys[1])[versions[1]]:
+            volume = next(volume for volume in store.volumes if path.startswith(volume.dir + "/"))
             response = fetch("HEAD", volume.url + path.removeprefix(volume.dir))
             self.assertEqual(response.headers["etag"], '"%s"' % MD5)
         self.assert_histories()
@@ -187,19 +190,19 @@ class RepairTest(JobTest, LateTest):
 @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
 class LeaderTest(JobTest, MastersTest):
     def test_a_new_leader_continues_the_histories(self):
-        c = self.new_masters(masters=2, etcds=1, volumes=2, master_options=FAST, start=False)
-        for master in c.masters:
+        store = self.new_masters(masters=2, etcds=1, volumes=2, master_options=FAST, start=False)
+        for master in store.masters:
             master.argv += ["--s3", str(free_port())]
-        for server in c.volumes:
+        for server in store.volumes:
             server.start()
-        c.start_master()
-        old = c.writer()
+        store.start_master()
+        old = store.writer()
         self.enter(old)
         keys = self.fill(2)
 
         old.stop()
-        leader = c.writer()
-        c.wait_master_ready()
+        leader = store.writer()
+        store.wait_master_ready()
         self.s3 = endpoint_of(leader)
 
         # The new leader can add a version and remove a delete marker.
@@ -233,6 +236,8 @@ class MoveTest(JobTest, ShardsTest):
         keys = self.fill(8)
         moving = [key for key in keys if owner(key, [1, 2]) == 2]
         self.assertTrue(1 < len(moving) < len(keys))
+
+        # One of the moving keys has a sidecar and a close neighbour, and another has a very long history.
         self.tag(moving[0])
         self.write(moving[0] + "!", b"sorts right after the history of another key")
         padding = {"x-amz-meta-padding": "x" * 1900}
@@ -241,6 +246,7 @@ class MoveTest(JobTest, ShardsTest):
         for response in responses:
             self.note(moving[1], self.ok(response), b"long")
 
+        # Each shard has only its own keys after the join, and nothing is lost when the shard leaves again.
         stop = threading.Event()
         with ThreadPoolExecutor(4) as pool:
             writers = [pool.submit(self.keep_writing, key, stop) for key in {*moving[:2], *keys[:2]}]
@@ -250,7 +256,8 @@ class MoveTest(JobTest, ShardsTest):
                 self.assert_tagged(moving[0])
                 for master, name in (store.master, 1), (shard, 2):
                     records = store.admin("/admin/keys?own&limit=10000", master)["records"]
-                    names = {r["key"].removeprefix("/admin/s3/h").partition("%01")[0] for r in records}
+                    names = {record["key"].removeprefix("/admin/s3/h").partition("%01")[0]
+                             for record in records}
                     self.assertEqual(names & set(keys), {key for key in keys if owner(key, [1, 2]) == name})
                 store.remove(shard)
             finally:

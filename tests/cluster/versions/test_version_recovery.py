@@ -1,8 +1,8 @@
 """Rebuild, verify and restore keep versions, delete markers, tags, locks and bucket settings."""
 import base64
+import collections
 import glob
 import hashlib
-import json
 import os
 import random
 from urllib.parse import unquote
@@ -17,6 +17,8 @@ from tool_cases import BackupTest
 # The second name sorts among the version keys of the first, and the last is as long as S3 allows.
 NAMES = ["a", "a\x01fffffe", "a/b", "b", "c", "d", "n" * 1024]
 UNTIL = "2099-01-01T00:00:00Z"
+
+Row = collections.namedtuple("Row", "path version kind is_latest etag")
 
 
 class VersionsTest(S3Test, BackupTest):
@@ -41,27 +43,27 @@ class VersionsTest(S3Test, BackupTest):
         return self.patiently(lambda: self.s3.get(path, **query), 200)
 
     def versions(self, bucket):
-        """Returns (path, version ID, kind, whether it is the latest, ETag) in the order of the listing."""
+        """Returns the versions and the delete markers in the order of the listing."""
         page = self.read_back(bucket, versions="", encoding_type="url")
         rows = []
         for entry in ElementTree.fromstring(page.body):
             kind = entry.tag.rpartition("}")[2]
             if kind in ("Version", "DeleteMarker"):
                 path = bucket + "/" + unquote(entry.findtext("{*}Key"))
-                rows.append((path, entry.findtext("{*}VersionId"),
-                             kind, entry.findtext("{*}IsLatest"), entry.findtext("{*}ETag")))
+                rows.append(Row(path, entry.findtext("{*}VersionId"), kind, entry.findtext("{*}IsLatest"),
+                                entry.findtext("{*}ETag")))
         return rows
 
-    def state(self):
+    def client_view(self):
         """Returns all that a client can find out about the versions in the store."""
         found = []
         for bucket in ("/" + name for name in texts(self.read_back("/"), "Buckets/Bucket/Name")):
             found.append(self.read_back(bucket, versioning="").body)
             for row in self.versions(bucket):
                 found.append(row)
-                if row[2] == "Version":
-                    answer = self.read_back(row[0], versionId=row[1])
-                    tags = self.read_back(row[0], tagging="", versionId=row[1])
+                if row.kind == "Version":
+                    answer = self.read_back(row.path, versionId=row.version)
+                    tags = self.read_back(row.path, tagging="", versionId=row.version)
                     found.append((answer.body, texts(tags, "TagSet/Tag/Value"),
                                   {name: value for name, value in answer.headers.items() if "lock" in name}))
             found.append(texts(self.read_back(bucket, encoding_type="url"), "Contents/Key"))
@@ -69,7 +71,8 @@ class VersionsTest(S3Test, BackupTest):
 
     def change_randomly(self, rng, steps):
         for _ in range(steps):
-            action, path = rng.random(), self.bucket + "/" + rng.choice(NAMES)
+            action = rng.random()
+            path = self.bucket + "/" + rng.choice(NAMES)
             if action < 0.4:
                 self.write(path, rng.randbytes(rng.choice([0, 5, 50])), {"x-amz-tagging": "t=first"})
             elif action < 0.55:
@@ -83,28 +86,28 @@ class VersionsTest(S3Test, BackupTest):
                 elif kind == "Version":
                     self.set_tag(path, rng.randrange(1000), versionId=version)
 
-    def begin_history(self, c, seed):
+    def begin_history(self, store, seed):
         """Writes objects from before versioning, and then a random history."""
         rng = random.Random(harness.seed(seed))
         for name in NAMES[1:]:
             self.write(self.bucket + "/" + name, b"before versioning")
-        self.expect(c.request("UNLINK", self.bucket + "/" + NAMES[-2]), 204)
+        self.expect(store.request("UNLINK", self.bucket + "/" + NAMES[-2]), 204)
         self.set_versioning("Enabled")
         self.change_randomly(rng, 50)
         return rng
 
-    def while_a_volume_is_down(self, c, change):
+    def while_a_volume_is_down(self, store, change):
         """Leaves the master stopped, so that the volume still has the files of deleted versions."""
-        c.volumes[0].stop()
+        store.volumes[0].stop()
         change()
-        expected = self.state()
-        self.lose_index(c)
-        c.volumes[0].start()
+        expected = self.client_view()
+        self.lose_index(store)
+        store.volumes[0].start()
         return expected
 
-    def rebuild(self, c):
-        return self.run_tool(c, 0, "rebuild", "--db", c.path("index"), "--replicas", "2", "--subvolumes", "2",
-                             "--volumes", ",".join(c.names())).stdout.decode()
+    def rebuild(self, store):
+        return store.run_larder("rebuild", "--db", store.path("index"), "--replicas", "2",
+                                "--subvolumes", "2", "--volumes", ",".join(store.names()))
 
 
 class OneIndexTest(VersionsTest):
@@ -121,88 +124,95 @@ class OneIndexTest(VersionsTest):
         self.put_document("/locked/k", "<LegalHold><Status>ON</Status></LegalHold>", legal_hold="",
                           versionId=self.on_hold)
 
-    def check(self, c, expected, retained):
+    def check_recovered(self, store, expected, retained):
         for version in retained, self.on_hold:  # This comes first, while the index has no metadata.
             self.patiently(lambda version=version: self.s3.delete("/locked/k", versionId=version), 403)
-        self.assertEqual(self.state(), expected)
-        self.assertTrue(self.verify(c)["ok"])
-        self.assertEqual(self.state(), expected)
+        self.assertEqual(self.client_view(), expected)
+        self.assertTrue(self.verify(store)["ok"])
+        self.assertEqual(self.client_view(), expected)
 
     def delete_many_versions(self, versions):
-        objects = "".join(f"<Object><Key>many</Key><VersionId>{v}</VersionId></Object>" for v in versions)
+        objects = "".join(f"<Object><Key>many</Key><VersionId>{version}</VersionId></Object>"
+                          for version in versions)
         response = self.ok(self.s3.post("/locked", f"<Delete>{objects}</Delete>".encode(), delete=""))
         self.assertCountEqual(texts(response, "Deleted/VersionId"), versions)
 
     def test_rebuild(self):
-        c = self.store(volumes=3, replicas=2)
-        rng, retained = self.begin_history(c, 1), self.lock_versions()
+        store = self.store(volumes=3, replicas=2)
+        rng = self.begin_history(store, 1)
+        retained = self.lock_versions()
         self.hold()
+        many = [self.write("/locked/many", b"%d" % n) for n in range(12)]
 
         def change():
             self.change_randomly(rng, 40)
-            self.delete_many_versions(many[:0:-1])
-        many = [self.write("/locked/many", b"%d" % n) for n in range(12)]
-        expected = self.while_a_volume_is_down(c, change)
-        self.rebuild(c)
-        c.start_master()
-        self.check(c, expected, retained)
+            self.delete_many_versions(many[:0:-1])  # All but the oldest, starting with the newest.
+        expected = self.while_a_volume_is_down(store, change)
+        self.rebuild(store)
+        store.start_master()
+        self.check_recovered(store, expected, retained)
 
     def test_restore(self):
-        c = self.store(volumes=3, replicas=2)
-        rng, retained = self.begin_history(c, 2), self.lock_versions()
-        path, _ = self.backup(c)
+        store = self.store(volumes=3, replicas=2)
+        rng = self.begin_history(store, 2)
+        retained = self.lock_versions()
+        path, _ = self.backup(store)
         self.hold()
         self.change_randomly(rng, 30)
-        expected = self.while_a_volume_is_down(c, lambda: self.change_randomly(rng, 20))
-        self.start_restored(c, path)
-        self.repair(c)
-        self.check(c, expected, retained)
+        expected = self.while_a_volume_is_down(store, lambda: self.change_randomly(rng, 20))
+        self.start_restored(store, path)
+        self.repair(store)
+        self.check_recovered(store, expected, retained)
 
     def test_commands_understand_versions(self):
-        c = self.store(volumes=2)
+        store = self.store(volumes=2)
         path = self.bucket + "/k"
         self.write(path, b"null")
-        backup, _ = self.backup(c)
+        backup, _ = self.backup(store)
         self.set_versioning("Enabled")
         old = self.write(path, b"older")
         self.expect(self.s3.delete(path), 204)
         current = self.write(path, b"current")
-        expected = self.state()
-        self.assertEqual(self.run_tool(c, 0, "ls").stdout.decode().split(), [path])
+        expected = self.client_view()
+        self.assertEqual(store.run_larder("ls").stdout.split(), [path])
 
         def file_of(version):
-            return glob.glob(f"{c.volumes[0].dir}/sv*/*/*/*.{version}")[0]
+            return glob.glob(f"{store.volumes[0].dir}/sv*/*/*/*.{version}")[0]
 
+        # `verify` names missing files with their versions, and repairs them.
         os.remove(file_of(current))
         os.remove(file_of(old))
-        report = json.loads(self.run_tool(c, 1, "verify", "--deep", "--json", "--settle", "1ms").stdout)
+        report = store.run_larder("verify", "--deep", "--json", "--settle", "1ms", exit_status=1).json()
         self.assertEqual({(found["key"], found["version"], found["problem"]) for found in report["findings"]},
                          {(path, current, "missing"), (path, old, "missing")})
-        self.repair(c, "--deep", "--settle", "1ms")
-        self.assertTrue(self.verify(c)["ok"] and file_of(current) and file_of(old))
+        self.repair(store, "--deep", "--settle", "1ms")
+        self.assertTrue(self.verify(store)["ok"] and file_of(current) and file_of(old))
 
-        self.run_tool(c, 0, "add-volume", c.new_volume().address)
-        self.run_tool(c, 0, "rebalance")
-        self.assertEqual(self.run_tool(c, 0, "rebalance", "--dry-run").stdout, b"")
-        records = self.records(c)
+        # After a rebalance, nothing is left to move.
+        store.run_larder("add-volume", store.new_volume().address)
+        store.run_larder("rebalance")
+        self.assertEqual(store.run_larder("rebalance", "--dry-run").stdout, "")
+        records = self.records(store)
 
-        self.lose_index(c)
-        summary = self.rebuild(c)
+        # A rebuild counts each kind of record, and gives the same index.
+        self.lose_index(store)
+        summary = self.rebuild(store).stdout
         for row in "live keys +1 ", "noncurrent +2 ", "delete markers +1 ", "internal keys +2 ":
             self.assertRegex(summary, row)
-        c.start_master()
-        self.assertEqual(self.backup_format(c), 2)
-        self.assertEqual((self.records(c), self.state()), (records, expected))
+        store.start_master()
+        self.assertEqual(self.backup_format(store), 2)
+        self.assertEqual((self.records(store), self.client_view()), (records, expected))
 
-        self.lose_index(c)
-        self.start_restored(c, backup)
-        self.repair(c)
-        self.assertEqual((self.records(c), self.state()), (records, expected))
-        self.assertEqual(self.backup_format(c), 2)
+        # So does the restore of a backup from before versioning.
+        self.lose_index(store)
+        self.start_restored(store, backup)
+        self.repair(store)
+        self.assertEqual((self.records(store), self.client_view()), (records, expected))
+        self.assertEqual(self.backup_format(store), 2)
 
-    def backup_format(self, c):
+    def backup_format(self, store):
         """Format 2 shows that the index has the mark that keeps older masters out."""
-        path, _ = self.backup(c, "marked")
+        path, _ = self.backup(store, "marked")
         number = self.read(path)[11]
         os.remove(path)
         return number
@@ -217,19 +227,21 @@ class ShardTest(VersionsTest, ShardsTest):
         rng = self.begin_history(store, 3)
         backup, _ = self.backup(store)
         self.change_randomly(rng, 30)
-        expected = self.state()
+        expected = self.client_view()
 
+        # The second shard's index is rebuilt.
         store.lose_index(second)
-        self.run_tool(store, 0, "rebuild", "--db", db, "--join", store.master.url)
+        store.run_larder("rebuild", "--db", db, "--join", store.master.url)
         second.start()
         store.wait_settled()
-        self.assertEqual(self.state(), expected)
+        self.assertEqual(self.client_view(), expected)
 
+        # It is then restored from the older backup.
         store.lose_index(second)
-        self.run_tool(store, 0, "restore", backup, "--db", db, "--shard", "2")
+        store.run_larder("restore", backup, "--db", db, "--shard", "2")
         with racing():  # The status stays partial until the index is repaired.
             second.start()
         self.repair(store)
         store.wait_settled()
-        self.assertEqual(self.state(), expected)
-        self.run_tool(store, 0, "verify", "--settle", "1ms")
+        self.assertEqual(self.client_view(), expected)
+        store.run_larder("verify", "--settle", "1ms")

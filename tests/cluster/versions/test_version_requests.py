@@ -1,4 +1,5 @@
 """Requests for versions: listings against a model, the native API, and other shards and masters."""
+import collections
 import json
 import random
 import unittest
@@ -14,6 +15,18 @@ from waiting import wait_for
 # The keys with \x01 have version keys that sort among those of "a".
 NAMES = ["a", "a\x01", "a\x01b", "a\x01z/x", "a b", "a/", "a/b", "a/b/c", "a0", "b/1", "b/2", "c%", "ü"]
 
+Row = collections.namedtuple("Row", "name version is_marker is_latest")
+
+
+def row_of(entry):
+    return Row(name=unquote(entry.findtext("{*}Key")), version=entry.findtext("{*}VersionId"),
+               is_marker=entry.tag.endswith("Marker"), is_latest=entry.findtext("{*}IsLatest") == "true")
+
+
+def listing_order(name):
+    """Returns a sort key that puts a name after those that continue it with \\x01, as version keys do."""
+    return name + "\x01g"
+
 
 class VersionTest(S3Test, ShardsTest):
     def versioning(self, status="Enabled"):
@@ -25,13 +38,12 @@ class VersionTest(S3Test, ShardsTest):
         return self.ok(self.s3.put(key, body)).headers.get("x-amz-version-id", "null")
 
     def pages(self, size, **query):
-        """Yields the versions of each page as (name, ID, is a marker, is the latest), and its folders."""
+        """Yields the rows and the folders of each page of the listing of versions."""
         query.update({"max-keys": size, "encoding-type": "url", "versions": ""})
         while True:
             page = self.ok(self.s3.get(self.bucket, **query))
-            rows = [(unquote(e.findtext("{*}Key")), e.findtext("{*}VersionId"), e.tag.endswith("Marker"),
-                     e.findtext("{*}IsLatest") == "true")
-                    for e in ElementTree.fromstring(page.body) if e.find("{*}Key") is not None]
+            rows = [row_of(entry) for entry in ElementTree.fromstring(page.body)
+                    if entry.find("{*}Key") is not None]
             folders = [unquote(name) for name in texts(page, "CommonPrefixes/Prefix")]
             self.assertLessEqual(len(rows) + len(folders), size)
             yield rows, folders
@@ -42,43 +54,63 @@ class VersionTest(S3Test, ShardsTest):
 
     def change_at_random(self, seed):
         """Returns each name's versions, newest first, as (ID, body). A marker's body is None."""
-        rng, model = random.Random(seed), {name: [] for name in NAMES}
+        rng = random.Random(seed)
+        model = {name: [] for name in NAMES}
         for status in (None, "Enabled", "Suspended", "Enabled"):
             if status:
                 self.versioning(status)
             for n in range(30 if status else 6):
-                name, dice = rng.choice(NAMES), rng.random() if status else 0
+                name = rng.choice(NAMES)
+                dice = rng.random() if status else 0  # Before versioning, there are only PUTs.
                 key, versions = self.bucket + "/" + name, model[name]
                 if dice > 0.85 and versions:
                     version, _ = versions.pop(rng.randrange(len(versions)))
                     self.expect(self.s3.delete(key, versionId=version), 204)
                     continue
+
                 if dice > 0.6:
-                    new = self.expect(self.s3.delete(key), 204).headers["x-amz-version-id"], None
+                    body = None
+                    version = self.expect(self.s3.delete(key), 204).headers["x-amz-version-id"]
                 else:
-                    new = self.put(key, b"%d" % n), b"%d" % n
-                model[name] = [new, *(old for old in versions if old[0] != new[0])]
+                    body = b"%d" % n
+                    version = self.put(key, body)
+
+                # A new null version replaces the old one.
+                model[name] = [(version, body), *(old for old in versions if old[0] != version)]
         return model
 
-    def check(self, model):
-        rows = [(name, version, body is None, i == 0) for name in sorted(model, key=lambda n: n + "\x01g")
-                for i, (version, body) in enumerate(model[name])]
+    def check_version_listings(self, model):
+        rows = [Row(name, version, is_marker=body is None, is_latest=i == 0)
+                for name in sorted(model, key=listing_order) for i, (version, body) in enumerate(model[name])]
         for prefix, delimiter in (("", ""), ("", "/"), ("a", "/"), ("a/", "/"), ("a\x01", ""), ("", "b")):
-            inside = [row for row in rows if row[0].startswith(prefix)]
-            cuts = [row[0].find(delimiter, len(prefix)) + 1 if delimiter else 0 for row in inside]
+            expected_rows = []
+            expected_folders = set()
+            for row in rows:
+                if not row.name.startswith(prefix):
+                    continue
+                folder_length = row.name.find(delimiter, len(prefix)) + 1 if delimiter else 0
+                if folder_length:
+                    expected_folders.add(row.name[:folder_length])
+                else:
+                    expected_rows.append(row)
+
             for size in (1, 3, 1000):
                 pages = list(self.pages(size, prefix=prefix, delimiter=delimiter))
                 listed = [row for page, _ in pages for row in page]
                 # The order of keys that continue another key with \x01 is not specified.
-                self.assertEqual(sorted(listed, key=lambda row: row[0] + "\x01g"),
-                                 [row for row, cut in zip(inside, cuts) if not cut])
-                plain = [row[0] for row in listed if "\x01" not in row[0]]
+                self.assertEqual(sorted(listed, key=lambda row: listing_order(row.name)), expected_rows)
+                plain = [row.name for row in listed if "\x01" not in row.name]
                 self.assertEqual(plain, sorted(plain))
-                self.assertEqual([name for _, folders in pages for name in folders],
-                                 sorted({row[0][:cut] for row, cut in zip(inside, cuts) if cut}))
+                self.assertEqual([name for _, folders in pages for name in folders], sorted(expected_folders))
+
+    def assert_matches_model(self, model):
+        self.check_version_listings(model)
+
         current = texts(self.ok(self.s3.get(self.bucket, **{"encoding-type": "url"})), "Contents/Key")
         self.assertEqual([unquote(name) for name in current],
                          sorted(name for name, versions in model.items() if versions and versions[0][1]))
+
+        # Each version can be read by its ID, and the newest also without it.
         for name, versions in model.items():
             for i, (version, body) in enumerate(versions):
                 for query in [{"versionId": version}] + [{}] * (i == 0):
@@ -91,16 +123,16 @@ class VersionTest(S3Test, ShardsTest):
         """Deletes each page with DeleteObjects before it asks for the next."""
         for rows, _ in self.pages(7):
             self.refused(self.s3.delete(self.bucket), 409, "BucketNotEmpty")
-            plain = [row for row in rows if "\x01" not in row[0]]  # XML cannot hold that character.
+            plain = [row for row in rows if "\x01" not in row.name]  # XML cannot hold that character.
             for name, version, _, _ in set(rows) - set(plain):
                 self.expect(self.s3.delete(self.bucket + "/" + name, versionId=version), 204)
-            objects = "".join("<Object><Key>%s</Key><VersionId>%s</VersionId></Object>" % row[:2]
+            objects = "".join(f"<Object><Key>{row.name}</Key><VersionId>{row.version}</VersionId></Object>"
                               for row in plain)
             response = self.ok(self.s3.post(self.bucket, ("<Delete>%s</Delete>" % objects).encode(),
                                             delete=""))
-            self.assertCountEqual(texts(response, "Deleted/VersionId"), [row[1] for row in plain])
+            self.assertCountEqual(texts(response, "Deleted/VersionId"), [row.version for row in plain])
             self.assertCountEqual(texts(response, "Deleted/DeleteMarkerVersionId"),
-                                  [row[1] for row in plain if row[2]])
+                                  [row.version for row in plain if row.is_marker])
         self.expect(self.s3.delete(self.bucket), 204)
 
 
@@ -108,7 +140,7 @@ class OneMaster(VersionTest):
     SHARED = True
 
     def test_random_histories(self):
-        self.check(self.change_at_random(1))
+        self.assert_matches_model(self.change_at_random(1))
         self.empty_while_listing()
 
     def test_invalid_requests(self):
@@ -127,42 +159,53 @@ class OneMaster(VersionTest):
         self.refused(self.s3.delete(self.bucket), 409, "BucketNotEmpty")
 
     def test_native_api(self):
-        c, key = self.cluster, self.bucket + "/a key"
+        store = self.cluster
+        key = self.bucket + "/a key"
         self.versioning()
-        one = self.expect(c.put(key, b"one"), 201).headers["larder-version"]
+
+        # Writes and reads name their version, and a read can choose one.
+        one = self.expect(store.put(key, b"one"), 201).headers["larder-version"]
         two = self.put(key, b"second")
-        self.assertEqual(c.request("GET", key, follow=False).headers["larder-version"], two)
-        old = self.ok(c.request("GET", key, query="versionId=" + one))
+        self.assertEqual(store.request("GET", key, follow=False).headers["larder-version"], two)
+        old = self.ok(store.request("GET", key, query="versionId=" + one))
         self.assertEqual((old.body, old.headers["larder-version"]), (b"one", one))
-        deleted = self.expect(c.delete(key), 204).headers
+
+        # A delete adds a marker.
+        deleted = self.expect(store.delete(key), 204).headers
         marker = deleted["larder-version"]
         self.assertEqual(deleted["larder-delete-marker"], "true")
-        missing = self.expect(c.request("HEAD", key, query="versionId=" + marker), 404)
+        missing = self.expect(store.request("HEAD", key, query="versionId=" + marker), 404)
         self.assertEqual(missing.headers["larder-delete-marker"], "true")
 
+        # The listing has all three, one on each page.
         listed, start = [], ""
         for _ in range(3):
-            page = json.loads(self.ok(c.request("GET", self.bucket,
-                                                query="list&versions&limit=1" + start)).body)
-            listed += [(e["key"], e["version"], e["latest"], e["marker"], e["size"])
-                       for e in page["versions"]]
+            response = self.ok(store.request("GET", self.bucket, query="list&versions&limit=1" + start))
+            page = json.loads(response.body)
+            listed += [(entry["key"], entry["version"], entry["latest"], entry["marker"], entry["size"])
+                       for entry in page["versions"]]
             start = "&start=" + page["next"]
         self.assertEqual(page["next"], "")
         self.assertEqual(listed, [(quote(key), marker, True, True, 0), (quote(key), two, False, False, 6),
                                   (quote(key), one, False, False, 3)])
 
-        copy = self.expect(c.request("PUT", key, query="from=%s&versionId=%s" % (quote(key), one)), 201)
-        self.assertEqual(c.get(key).body, b"one")
+        # An old version can be copied, and a version or a marker can be deleted.
+        copy = self.expect(store.request("PUT", key, query="from=%s&versionId=%s" % (quote(key), one)), 201)
+        self.assertEqual(store.get(key).body, b"one")
         for status in (204, 404):
-            self.expect(c.request("DELETE", key, query="versionId=" + copy.headers["larder-version"]), status)
-        self.expect(c.request("DELETE", key, query="versionId=" + marker), 204)
+            self.expect(store.request("DELETE", key, query="versionId=" + copy.headers["larder-version"]),
+                        status)
+        self.expect(store.request("DELETE", key, query="versionId=" + marker), 204)
+
+        # Other requests refuse a version ID.
         for method, query in (("PUT", ""), ("UNLINK", ""), ("DELETE", "unlink&"), ("GET", "record&")):
             body = b"v" if method == "PUT" else None
-            self.expect(c.request(method, key, body, query=query + "versionId=" + one), 400)
+            self.expect(store.request(method, key, body, query=query + "versionId=" + one), 400)
+
         # The route for other shards must not be a way around the rules for versions.
         version_key = "/admin/s3/h%s\x01%016xv" % (key, 2 ** 64 - 1 - int(one[:-1]))
-        self.expect(c.request("DELETE", "/admin/stored" + version_key), 400)
-        self.assertEqual(c.get(key).body, b"second")
+        self.expect(store.request("DELETE", "/admin/stored" + version_key), 400)
+        self.assertEqual(store.get(key).body, b"second")
 
 
 class SeveralMasters(VersionTest):
@@ -172,7 +215,9 @@ class SeveralMasters(VersionTest):
         self.enter(store.master)
         model = self.change_at_random(2)
         store.join([])
-        self.check(model)
+        self.assert_matches_model(model)
+
+        # The oldest version of each key can be copied, whichever shard has it.
         for name, versions in model.items():
             for version, body in [entry for entry in versions if entry[1]][-1:]:
                 source = "%s/%s?versionId=%s" % (self.bucket, quote(name), version)
@@ -184,11 +229,11 @@ class SeveralMasters(VersionTest):
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     def test_a_follower(self):
         store = self.new_store(Groups, masters=2, etcds=1, volumes=1, subvolumes=1)
-        follower = next(m for m in store.join_group() if not store.report(m)["writes"])
+        follower = next(master for master in store.join_group() if not store.report(master)["writes"])
         follower.stop()
         follower.argv += ["--s3", str(free_port())]
         follower.start()
-        wait_for("it serves", lambda: endpoint_of(follower).put("/ready").status == 200)
+        wait_for("the follower serves", lambda: endpoint_of(follower).put("/ready").status == 200)
         self.enter(follower)
         self.versioning()
         version = self.put(self.bucket + "/k", b"v")
