@@ -5,6 +5,7 @@ from failover import roster
 from orchestrated import OrchestratedTest
 from supervised import objects, wipe
 from timing import real_timeouts
+from waiting import wait_for
 
 
 @real_timeouts
@@ -14,23 +15,31 @@ class SecondStore(OrchestratedTest):
         retired, *machines = pods = self.new_pods(4 + spares)
         self.install(machines[:3])
         self.stored = self.fill(machines[0], objects(4))
-        self.store = machines[0].record()["store"]
+        self.store_id = machines[0].record()["store"]
         self.install([retired])
         self.pods = pods
         return machines
 
     def assert_joins(self, machine):
-        record = machine.until("the machine has chosen", (machine / "a/members.json").read_text)
-        self.assertEqual(json.loads(record)["store"], self.store)
+        record = wait_for("the machine has chosen", (machine / "a/members.json").read_text, ignoring=OSError)
+        self.assertEqual(json.loads(record)["store"], self.store_id)
         machine.await_banner()
         self.assertEqual(len(roster(self.pods[0])["machines"]), 1)
         self.assert_serves(machine)
+
+    def assert_waits(self, machine):
+        """Checks that the empty machine writes nothing to its disk, and says why it waits."""
+        disk = machine / "a"
+        wait_for("the machine waits or joins",
+                 lambda: any(disk.iterdir()) or "its store does not know this machine" in machine.output())
+        self.assertEqual(list(disk.iterdir()), [])
 
     def test_a_wiped_machine_and_a_new_one(self):
         first, second, third, new = self.install_beside_a_second_store(spares=1)
         self.replace(third)
         self.assert_joins(third)
         self.await_cluster(first, second, third)
+
         self.launch(new)
         self.assert_joins(new)
 
@@ -39,10 +48,10 @@ class SecondStore(OrchestratedTest):
         for machine in machines:
             machine.stop()
         wipe(third / "a")
+
         self.launch(third)
-        third.until("the machine waits or joins", lambda: any((third / "a").iterdir())
-                    or "its store does not know this machine" in third.output())
-        self.assertEqual(list((third / "a").iterdir()), [])
+        self.assert_waits(third)
+
         self.launch(first, second)
         self.assert_joins(third)
 
@@ -50,11 +59,12 @@ class SecondStore(OrchestratedTest):
         first, second, third = self.install_beside_a_second_store()
         self.pods.remove(second)
         first.stop()
+
+        # Of the two other listed machines, one is down and the other runs the second store.
         self.replace(third)
-        third.until("the machine waits or joins", lambda: any((third / "a").iterdir())
-                    or "its store does not know this machine" in third.output())
-        self.assertEqual(list((third / "a").iterdir()), [])
+        self.assert_waits(third)
         self.assertIn(f"may belong to a store on {first.host}:3000. Start", third.output())
+
         self.launch(first)
         self.assert_joins(third)
 
@@ -66,9 +76,11 @@ class Growth(OrchestratedTest):
         first, second, third = machines = self.new_pods(3)
         self.install([first])
         self.stored = self.fill(first, objects(4))
+
         self.pods = machines
         self.launch(second)
         second.await_output("its store does not know this machine")
+
         self.launch(third)
         for machine in second, third:
             machine.await_banner()

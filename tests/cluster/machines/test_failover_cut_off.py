@@ -3,28 +3,35 @@ import os
 import time
 import unittest
 
+from command_runner import ANY
 from failover import roster, status
 from namespaces import ip
 from snapshots import GAVE_WAY, SnapshotTest
 from supervised import objects
 from timing import has_speed_limit, real_timeouts, speed_limit
+from waiting import wait_for
 
+# The volumes of the first two machines.
 LOST = ("10.9.0.1:3001", "10.9.0.2:3001")
 
 
 @real_timeouts
 class CutOff(SnapshotTest):
     def take_over(self, survivor):
-        """Leaves the survivor able to reach only the test."""
+        """Cuts the survivor off from the other machines, and makes it the sole master."""
         ip([f"route add blackhole {volume.partition(':')[0]}" for volume in LOST], survivor.prefix)
         survivor.stop()
         survivor.launch("a", "--sole-master", "--replicas", "1")
-        survivor.until("the survivor's master runs", lambda: status(survivor).get("restored"))
-        verify = ("verify", "--repair", "--without", ",".join(LOST))
-        survivor.until("the index is reconciled",
-                       lambda: survivor.larder(*verify, status=None) and not status(survivor)["restored"])
+        wait_for("the survivor's master runs", lambda: status(survivor).get("restored"),
+                 every=0.1, ignoring=OSError)
 
-    def heal(self, survivor):
+        def reconcile():
+            survivor.run_larder("verify", "--repair", "--without", ",".join(LOST), exit_status=ANY)
+            return not status(survivor)["restored"]
+
+        wait_for("the index is reconciled", reconcile, every=0.1, ignoring=OSError)
+
+    def end_partition(self, survivor):
         ip([f"route del blackhole {volume.partition(':')[0]}" for volume in LOST], survivor.prefix)
 
     @has_speed_limit
@@ -38,7 +45,7 @@ class CutOff(SnapshotTest):
         self.change_store(third)
 
         # When it ends, the other two machines give way.
-        self.heal(third)
+        self.end_partition(third)
         began = time.monotonic()
         for machine in (first, second):
             machine.await_output(GAVE_WAY)
@@ -68,12 +75,13 @@ class CutOff(SnapshotTest):
         second.stop()
         self.take_over(third)
         for volume in LOST:
-            third.larder("remove-volume", "--lost", volume)
-        third.until("the machines have left the roster", lambda: len(roster(third)["machines"]) == 1)
+            third.run_larder("remove-volume", "--lost", volume)
+        wait_for("the machines have left the roster", lambda: len(roster(third)["machines"]) == 1,
+                 ignoring=OSError)
         self.change_store(third)
 
         # The first returns from a snapshot in which it was alone. It gives way, and keeps its files.
-        self.heal(third)
+        self.end_partition(third)
         self.restore(first, "alone")
         first.launch("a", "--listen", "0.0.0.0")
         first.await_output(GAVE_WAY)

@@ -2,19 +2,25 @@
 import shutil
 import signal
 
+from command_runner import ANY
 from failover import FailoverTest, roster, status
 from supervised import objects
 from timing import racing, real_timeouts
+from waiting import wait_for
 
 
 class SoleMaster(FailoverTest):
     def test_is_refused_while_the_store_works(self):
         first, second, third = self.start_cluster()
+
         third.stop()
         self.assertIn("responds, and has an index",
                       third.run("a", "--sole-master", "--replicas", "1", status=1))
+
+        # The option is not accepted in a file, where it would apply at every start.
         (third / "server.conf").write_text("sole-master\n")
         self.assert_refused(third, ["a", "--config", "server.conf"], "on the command line, once", status=2)
+
         third.start("a")
         self.await_cluster(first, second, third)
         self.assertEqual(status(third)["replicas"], 3)
@@ -23,6 +29,8 @@ class SoleMaster(FailoverTest):
     def test_two_machines_are_lost(self):
         """The survivor's master has missed writes that reached its disk."""
         first, second, third = self.start_cluster()
+
+        # The third machine's index is copied before the later writes.
         third.catch_up()
         third.stop()
         for name in ("index", "etcd"):
@@ -31,22 +39,26 @@ class SoleMaster(FailoverTest):
         self.await_cluster(first, second, third)
         self.stored |= self.fill(first, objects(5, "/later/"))
         self.await_replicas(third, "a", self.stored)
+
+        # All machines die, and the third is left with that older index.
         for machine in (first, second, third):
             machine.stop(signal.SIGKILL)
         for name in ("index", "etcd"):
             shutil.rmtree(third / "a" / name)
             (third / name).rename(third / "a" / name)
 
+        # It takes over, but is not ready until its index is reconciled with its disk.
         self.assertIn("may lack the latest writes",
                       third.run("a", "--sole-master", "--replicas", "1", "--setup-only"))
         with racing():  # The index must be distrusted from the first moment.
             third.start("a")
         self.assertFalse(status(third)["ready"])
         self.expect(third.request("GET", "/later/0"), 200, 503)
+
         lost = ("10.9.0.1:3001", "10.9.0.2:3001")
-        third.larder("verify", "--repair", "--without", ",".join(lost), status=None)
+        third.run_larder("verify", "--repair", "--without", ",".join(lost), exit_status=ANY)
         for volume in lost:
-            third.larder("remove-volume", "--lost", "--yes", volume)
+            third.run_larder("remove-volume", "--lost", "--yes", volume)
         self.await_sole(third)
         self.assert_serves(third)
 
@@ -67,7 +79,7 @@ class SoleMaster(FailoverTest):
         first.launch("a")
         third.launch("a")
         for machine in (first, third):
-            machine.until("the master runs", lambda machine=machine: "master" in machine.parts())
+            wait_for("the master runs", lambda machine=machine: "master" in machine.parts(), ignoring=OSError)
         self.assertIn("Rebuilding the index", second.start("a", "--sole-master"))
 
         # The cluster forms again, with all objects.
@@ -86,14 +98,18 @@ class SoleMaster(FailoverTest):
 
         # One machine takes over, and the others join with its new token.
         third.launch("a", "--sole-master")
-        third.until("the token is new", lambda: roster(third)["log"] > old_log and "master" in third.parts())
+        wait_for("the token is new", lambda: roster(third)["log"] > old_log and "master" in third.parts(),
+                 ignoring=OSError)
         for machine in (first, second):
             self.copy_token(third, machine)
             machine.launch("--token", "token", "a")
         for machine in machines:
             machine.await_banner()
 
-        third.until("the index is reconciled",
-                    lambda: third.larder("verify", "--repair", status=None) and not status(third)["restored"])
+        def reconcile():
+            third.run_larder("verify", "--repair", exit_status=ANY)
+            return not status(third)["restored"]
+
+        wait_for("the index is reconciled", reconcile, every=0.1, ignoring=OSError)
         self.await_cluster(*machines)
         self.assert_serves(first)

@@ -1,6 +1,7 @@
 """A store of `larder server` forms a cluster when it has three machines, and dissolves it again."""
 import signal
 
+from command_runner import ANY, FAILURE, run_command
 from failover import ETCD, FailoverTest, roster, seats, status
 from harness import fetch
 from supervised import objects
@@ -8,41 +9,60 @@ from timing import no_stalls, racing
 from waiting import wait_for
 
 
+def await_replica_count(count, *machines):
+    for machine in machines:
+        wait_for(f"the master on {machine.host} keeps {count} replicas",
+                 lambda machine=machine: status(machine).get("replicas") == count,
+                 every=0.1, ignoring=OSError)
+
+
 class Growth(FailoverTest):
     def test_from_one_machine_to_four(self):
         first, second, third, fourth = machines = self.new_hosts(4)
+
+        # A single machine never calls etcd. A variable for etcd must not disturb the cluster later.
         self.give_etcd(first, f'echo "$1" >>{first.root}/calls; exec {ETCD} "$@"')
         first.env.append("ETCD_NAME=from-the-environment")
         self.found(first, "--no-overwrite")
         self.stored = self.fill(first, objects(5))
         self.assertFalse((first.root / "calls").exists())
 
+        # The second machine runs only its volume, and the records keep the format of earlier releases.
         self.join(second, first)
         self.assertEqual(set(second.parts()), {"a"})
         self.assertNotIn("etcd", first.parts())
         self.assertEqual([first.record()["format"], second.record()["format"]], [1, 1])
 
+        # The third machine completes the cluster. The fourth gets a master, but no member of etcd.
         self.join(third, first)
         self.await_cluster(first, second, third)
         self.join(fourth, second)
         self.await_cluster(*machines)
-        fourth.larder("key", "add", "monitor", "--permissions", "admin")
-        self.assertIn("last access key that can manage", fourth.larder("key", "remove", "admin", status=1))
+        fourth.run_larder("key", "add", "monitor", "--permissions", "admin")
+        self.assertIn("last access key that can manage",
+                      fourth.run_larder("key", "remove", "admin", exit_status=1).stderr)
         self.assertEqual(["etcd" in machine.parts() for machine in machines], [True, True, True, False])
+
+        # Every machine serves both APIs and the console, with the first machine's --no-overwrite.
         for machine in machines:
             self.assert_serves(machine)
             self.assertEqual(self.expect(machine.s3().get("/photos/0"), 200).body, self.stored["/photos/0"])
             self.expect(machine.request("PUT", "/photos/0", b"other"), 403)
-            machine.until("the console responds",
-                          lambda host=machine.host: fetch("GET", f"https://{host}:3080/").status < 500)
+            wait_for("the console responds",
+                     lambda host=machine.host: fetch("GET", f"https://{host}:3080/").status < 500,
+                     every=0.1, ignoring=OSError)
             self.assertEqual(machine.record()["format"], 2)
 
     def test_etcd_admits_only_the_machines(self):
         first = self.start_cluster()[0]
-        command = ["curl", "-sk", "-o", "/dev/null", "-w", "%{http_code}", "https://10.9.0.2:2998/version"]
-        self.assertEqual(self.inside(first, *command, "--cert", first.home / "security/etcd.pem"), "200")
-        for options in ("", f"--cert {first.home}/security/server.pem"):
-            self.assertEqual(self.inside(first, "sh", "-c", f'"$@" {options}; true', "-", *command), "000")
+        security = first.home / "security"
+        curl = [*first.prefix, "curl", "-sk", "-o", "/dev/null", "-w", "%{http_code}",
+                "https://10.9.0.2:2998/version"]
+        self.assertEqual(run_command(*curl, "--cert", security / "etcd.pem").stdout, "200")
+
+        # Without that certificate, there is no HTTP response.
+        for options in ([], ["--cert", security / "server.pem"]):
+            self.assertEqual(run_command(*curl, *options, exit_status=FAILURE).stdout, "000")
 
     def test_options_belong_to_the_store(self):
         first, second, third = self.new_hosts(3)
@@ -58,24 +78,30 @@ class Growth(FailoverTest):
         third.stop()
         third.more["master"] = ["--cors=not an origin"]
         self.assertIn("--cors", third.run("a", status=2))
+
+        # New values on one machine reach all of them.
         third.more["master"] = ["--cors="]
         third.run("a", "--setup-only", "--replicas", "2")
         third.start("a", "--name", "store.example")
-        for machine in (first, second, third):
-            machine.until("the master has the new options", lambda m=machine: status(m).get("replicas") == 2)
+        await_replica_count(2, first, second, third)
         self.await_cluster(first, second, third)
         self.assertEqual(roster(first)["options"],
                          {"protect": "true", "cors": "", "name": "store.example", "repair-share": "50",
                           "client-keys": "true"})
         self.expect(second.request("DELETE", "/photos/0"), 403)
-        curl = f"curl -s --cacert {first.home}/security/ca.pem https://store.example:3000/admin/health"
-        for machine in (first, second, third):
-            machine.until("the certificate has the name", lambda host=machine.host: "yes" in self.inside(
-                first, "sh", "-c", f"{curl} --resolve store.example:3000:{host} && echo yes; true"))
 
-        second.restart("a", "--replicas", "3")
+        def is_certified(machine):
+            curl = run_command(*first.prefix, "curl", "-s", "--cacert", first.home / "security/ca.pem",
+                               "--resolve", f"store.example:3000:{machine.host}",
+                               "https://store.example:3000/admin/health", exit_status=ANY)
+            return curl.exit_status == 0
+
         for machine in (first, second, third):
-            machine.until("the later choice wins", lambda m=machine: status(m).get("replicas") == 3)
+            wait_for("the certificate has the name", lambda machine=machine: is_certified(machine), every=0.1)
+
+        # A later choice on another machine wins.
+        second.restart("a", "--replicas", "3")
+        await_replica_count(3, first, second, third)
 
     def test_a_crash_at_any_step_of_forming(self):
         first, second, third = machines = self.new_hosts(3)
@@ -108,15 +134,16 @@ class Shrinking(FailoverTest):
     def test_removing_the_first_machine(self):
         first, second, third = self.start_cluster()
         second.restart("a", "--replicas", "2")
-        for machine in (first, second, third):
-            machine.until("the master keeps two replicas", lambda m=machine: status(m).get("replicas") == 2)
+        await_replica_count(2, first, second, third)
         self.await_cluster(first, second, third)
-        second.larder("drain", "--wait", "10.9.0.1:3001")
-        second.larder("remove-volume", "10.9.0.1:3001")
+
+        # Without the first machine's volume, two machines are left, and the cluster dissolves.
+        second.run_larder("drain", "--wait", "10.9.0.1:3001")
+        second.run_larder("remove-volume", "10.9.0.1:3001")
         self.await_sole(second, first, third)
         self.assertEqual(len(roster(second)["machines"]), 2)
         self.assert_serves(second)
-        self.assertIn("10.9.0.2", third.larder("status", status=None))
+        self.assertIn("10.9.0.2", third.run_larder("status", exit_status=ANY).stdout)
 
     def test_no_failover_is_remembered(self):
         first, second, third = machines = self.start_cluster()
@@ -124,9 +151,12 @@ class Shrinking(FailoverTest):
         self.await_sole(first, second, third)
         self.assert_serves(first)
         self.assertEqual(first.record()["format"], 1)
+
+        # A start without the option does not turn failover on again.
         third.restart("a")
         self.assertEqual((roster(third)["failover"], roster(third)["mode"]), (False, "single"))
 
+        # With --failover, the cluster forms again. An index that was set aside earlier is kept.
         (third / "a/index.old").mkdir(exist_ok=True)
         (third / "a/index.old/earlier").touch()
         second.stop()
@@ -149,11 +179,15 @@ class WithoutEtcd(FailoverTest):
         self.join(third, first)
 
         # The status says that etcd is missing, or too old, and the store keeps its single master.
-        first.until("the status names the cause",
-                    lambda: "install the package etcd-server" in first.larder("status", status=None))
+        wait_for("the status names the cause",
+                 lambda: "install the package etcd-server" in first.run_larder("status",
+                                                                               exit_status=ANY).stdout,
+                 every=0.1)
         self.give_etcd(third, "echo etcd Version: 3.3.25")
-        first.until("the status advises a later release than the package's",
-                    lambda: "but 3.3.25; download a later release" in first.larder("status", status=None))
+        wait_for("the status advises a later release than the package's",
+                 lambda: "but 3.3.25; download a later release" in first.run_larder("status",
+                                                                                    exit_status=ANY).stdout,
+                 every=0.1)
         self.await_sole(first, second, third)
 
         # The cluster forms as soon as a suitable etcd appears, without a restart.
@@ -168,14 +202,17 @@ class WithoutEtcd(FailoverTest):
         self.inside(third, "nft", "add table inet t;"
                                   "add chain inet t c { type filter hook input priority 0; };"
                                   "add rule inet t c tcp dport 2998-2999 drop")
+
         self.found(first)
         self.stored = self.fill(first, objects(2))
         self.join(second, first)
         with racing():  # The store must serve while it tries to form a cluster.
             self.join(third, first)
         self.assert_serves(first)
+
+        # The attempt alone takes a minute.
         wait_for("the attempt is given up", lambda: roster(first).get("failure"), within=180, every=0.5)
-        self.assertIn("etcd on 10.9.0.3 does not respond", first.larder("status", status=None))
+        self.assertIn("etcd on 10.9.0.3 does not respond", first.run_larder("status", exit_status=ANY).stdout)
         self.await_sole(first, second, third)
         self.assert_serves(first)
 

@@ -1,21 +1,31 @@
 """A machine of a cluster runs only its volumes while the disk with its index is missing."""
+from command_runner import ANY
 from failover import FailoverTest
 from supervised import snapshot, wipe
 from timing import racing, real_timeouts
+from waiting import wait_for
 
 
 class MissingDisk(FailoverTest):
     def assert_runs_only_volumes(self, machine, other):
+        """`machine` lacks its disk "a", but has its disk "b". `other` is a healthy machine."""
         self.assertIn("runs only the volume servers", machine.output())
         self.assertEqual({"b", "master", "etcd", "console"} & set(machine.parts()), {"b"})
         address = f"{machine.host}:3002"
-        other.until("the second disk is in use", lambda: any(
-            volume["address"] == address and volume["state"] == "up" for volume in other.volumes()))
+        wait_for("the second disk is in use",
+                 lambda: any(volume["address"] == address and volume["state"] == "up"
+                             for volume in other.volumes()), every=0.1, ignoring=OSError)
         self.assert_serves(other)
-        machine.until("the status shows the store",
-                      lambda: f"{other.host}:3001" in machine.larder("status", status=None))
-        self.assertNotIn("--sole-master", machine.larder("status", status=None))
-        self.assertIn("its disk is missing", machine.larder("--store", machine / "a", "status", status=2))
+
+        # Commands on the machine still reach the store.
+        wait_for("the status shows the store",
+                 lambda: f"{other.host}:3001" in machine.run_larder("status", exit_status=ANY).stdout,
+                 every=0.1)
+        self.assertNotIn("--sole-master", machine.run_larder("status", exit_status=ANY).output)
+        self.assertIn("its disk is missing",
+                      machine.run_larder("--store", machine / "a", "status", exit_status=2).stderr)
+
+        # Nothing is written to the empty mount point, and nothing moves to the other disk.
         self.assertEqual(snapshot(machine / "a"), {})
         for name in ("index", "etcd", "security"):
             self.assertFalse((machine / "b" / name).exists(), name)
@@ -23,10 +33,12 @@ class MissingDisk(FailoverTest):
     def assert_healthy(self, machine, machines):
         self.await_cluster(*machines)
         self.assertEqual(machine.home, machine / "a")
-        machine.until("all volumes are up", lambda: {v["state"] for v in machine.volumes()} == {"up"})
-        machine.larder("repair", "--wait")
+        wait_for("all volumes are up", lambda: {volume["state"] for volume in machine.volumes()} == {"up"},
+                 every=0.1, ignoring=OSError)
+        machine.run_larder("repair", "--wait")
         self.assert_serves(machine)
-        machine.until("the store is healthy", lambda: not machine.admin("status")["problems"])
+        wait_for("the store is healthy", lambda: not machine.admin("status")["problems"],
+                 every=0.1, ignoring=OSError)
 
     @real_timeouts
     def test_mounting_and_replacing_the_first_disk(self):

@@ -6,6 +6,7 @@ from failover import FailoverTest, roster, seats, status
 from namespaces import ip
 from supervised import wipe
 from timing import racing, real_timeouts
+from waiting import wait_for
 
 
 class OneMachine(FailoverTest):
@@ -22,12 +23,15 @@ class OneMachine(FailoverTest):
         self.assert_serves(first)
         account = first.account()
 
+        # The first machine dies. Its disk is kept for later, in a machine with the same name.
         first.stop(signal.SIGKILL)
-        zombie = self.host("store1")
-        shutil.copytree(first / "a", zombie / "a")
+        old_machine = self.host("store1")
+        shutil.copytree(first / "a", old_machine / "a")
         wipe(first / "a")
         self.assert_serves(second)
         self.assert_serves(third)
+
+        # The replacement takes its place, and gets the access keys and the objects.
         (first / "token").write_bytes(old_token)
         self.assertNotIn("Rebuilding", first.start("--token", "token", "--replace", "a"))
         self.await_cluster(*machines)
@@ -37,10 +41,11 @@ class OneMachine(FailoverTest):
 
         # The old machine is repaired, and starts with another address.
         successor = first.record()["machine"]
-        zombie.launch("a")
-        zombie.home = zombie / "a"
-        zombie.until("it knows of its successor", lambda: successor in roster(zombie)["seats"]
-                     and not (zombie / "a/etcd").exists())
+        old_machine.launch("a")
+        old_machine.home = old_machine / "a"
+        wait_for("the old machine knows of its successor",
+                 lambda: successor in roster(old_machine)["seats"] and not (old_machine / "a/etcd").exists(),
+                 ignoring=OSError)
         second.stop(signal.SIGKILL)
         self.assert_serves(first)
         self.assertIn(successor, roster(first)["seats"])
@@ -48,6 +53,8 @@ class OneMachine(FailoverTest):
     @real_timeouts
     def test_lost_data_and_a_new_address(self):
         first, second, third = machines = self.start_cluster()
+
+        # One machine loses its index and its etcd data.
         first.stop()
         shutil.rmtree(first / "a/index")
         shutil.rmtree(first / "a/etcd")
@@ -55,6 +62,7 @@ class OneMachine(FailoverTest):
         self.await_cluster(*machines)
         self.assert_serves(first)
 
+        # The write-ahead log of another machine's etcd is corrupt.
         second.stop()
         for log in (second / "a/etcd/member/wal").glob("*.wal"):
             log.write_bytes(b"\x08" + b"\0" * 7 + b"nonsense" * 100)
@@ -62,12 +70,12 @@ class OneMachine(FailoverTest):
         self.await_cluster(*machines)
         self.assertIn("[etcd] keeps failing", second.output())
 
-        # The machine crashes once while it rejoins.
+        # The third machine gets a new address, and crashes once while it rejoins.
         third.stop()
         self.move(third, "10.9.0.13")
         third.launch("a")
-        third.until("the old member's data is gone",
-                    lambda: third.record()["seat"]["address"] != "10.9.0.3:3000")
+        wait_for("the old member's data is gone",
+                 lambda: third.record()["seat"]["address"] != "10.9.0.3:3000", ignoring=OSError)
         third.stop(signal.SIGKILL)
         third.start("a")
         self.await_cluster(*machines)
@@ -79,6 +87,8 @@ class OneMachine(FailoverTest):
         first, second, third = machines = self.start_cluster()
         first.restart("a", "b")
         self.await_cluster(*machines)
+
+        # The disk with the index cannot be given up by accident, but the machine can run without it.
         first.stop()
         wipe(first / "a")
         self.assert_refused(first, ["a", "b", "--setup-only"], "use --without instead")
@@ -91,12 +101,17 @@ class OneMachine(FailoverTest):
         first, second, third, spare = machines = self.start_cluster(*self.new_hosts(4))
         spare.more["master"] = ["--down-after=8s"]
         spare.restart("a")
+
+        # When a machine with a seat (a member of etcd) stays down, the spare takes its seat.
         first.stop(signal.SIGKILL)
-        spare.until("the seat has moved", lambda: seats(spare) == ["10.9.0.2", "10.9.0.3", "10.9.0.4"])
+        wait_for("the seat has moved", lambda: seats(spare) == ["10.9.0.2", "10.9.0.3", "10.9.0.4"],
+                 ignoring=OSError)
         self.await_cluster(second, third, spare)
+
+        # The machine returns without a seat, and the store again survives a failure.
         first.start("a")
         self.await_cluster(*machines)
-        first.until("the old member is gone", lambda: not (first / "a/etcd").exists())
+        wait_for("the old member is gone", lambda: not (first / "a/etcd").exists())
         second.stop(signal.SIGKILL)
         self.assert_serves(first)
 
@@ -108,6 +123,7 @@ class PowerCycle(FailoverTest):
         self.assert_serves(second)
         for machine in machines:
             machine.stop(signal.SIGKILL)
+
         # The network comes up late, and two machines then start with the wrong port.
         ip(["addr flush dev eth0"], second.prefix)
         self.assertIn("no route", second.run("a", status=1))
@@ -115,10 +131,12 @@ class PowerCycle(FailoverTest):
         for machine in (first, second):
             machine.launch("a", "--port", "4000", "--volume-port", "3001")
         for machine in (first, second):
-            machine.until("the console runs", lambda machine=machine: "console" in machine.parts())
+            wait_for("the console runs", lambda machine=machine: "console" in machine.parts(),
+                     ignoring=OSError)
         for machine in (first, second):
             machine.stop()
 
+        # One machine alone refuses reads, and two machines serve.
         with racing():  # Reads must be refused from the first moment.
             third.start("a")
         self.assertFalse(status(third)["ready"])

@@ -4,11 +4,22 @@ import signal
 import time
 import unittest
 
+from command_runner import ANY
 from failover import roster, seats, status
 from harness import fetch
 from snapshots import GAVE_WAY, SnapshotTest
 from supervised import objects, wipe
 from timing import has_speed_limit, real_timeouts, speed_limit
+from waiting import wait_for
+
+
+def reconcile(machine, *options):
+    """Repeats `larder verify --repair` until the master trusts its index again."""
+    def attempt():
+        machine.run_larder("verify", "--repair", *options, exit_status=ANY)
+        return not status(machine)["restored"]
+
+    wait_for("the index is reconciled", attempt, every=0.1, ignoring=OSError)
 
 
 class Snapshots(SnapshotTest):
@@ -35,6 +46,8 @@ class Snapshots(SnapshotTest):
         second.start("a")
         first.await_banner()
         self.await_cluster(*machines)
+
+        # The store changes, and then the first two machines are restored from their snapshots.
         self.change_store(third)
         # The new object may get a lower generation than the one in the snapshots.
         self.soon(lambda: third.request("DELETE", "/photos/3"), 204)
@@ -46,17 +59,19 @@ class Snapshots(SnapshotTest):
         for machine in (first, second):
             self.restore(machine, "old")
 
+        # The third machine takes over.
         third.run("a", "--setup-only", "--sole-master")
         third.launch("a")
-        third.until("the third machine's master runs", lambda: status(third).get("restored"))
-        verify = ("verify", "--repair", "--without", "10.9.0.1:3001,10.9.0.2:3001")
-        third.until("the index is reconciled",
-                    lambda: third.larder(*verify, status=None) and not status(third)["restored"])
+        wait_for("the third machine's master runs", lambda: status(third).get("restored"),
+                 every=0.1, ignoring=OSError)
+        reconcile(third, "--without", "10.9.0.1:3001,10.9.0.2:3001")
+
+        # The restored machines give way, and nothing of their snapshots comes back.
         for machine in (first, second):
             machine.launch("a")
         self.await_returned(first, second)
         self.await_cluster(*machines)
-        third.larder("verify", "--repair", status=None)
+        third.run_larder("verify", "--repair", exit_status=ANY)
         for machine in machines:
             self.assert_unchanged(machine)
 
@@ -71,9 +86,9 @@ class Snapshots(SnapshotTest):
         for machine in machines:
             self.await_replicas(machine, "a", self.stored)
         self.change_store(second)
-        second.larder("key", "remove", "leaked")
+        second.run_larder("key", "remove", "leaked")
 
-        # The others tell it before its master starts.
+        # The first machine is restored, and the others tell it so before its master starts.
         first.stop()
         self.assert_serves(second)
         self.restore(first, "alone")
@@ -84,13 +99,13 @@ class Snapshots(SnapshotTest):
         self.assert_unchanged(first)
         self.assert_revoked(first)
 
-        # Its network is late, so it serves as a store of its own until then.
+        # It is restored again, and serves as a store of its own until its network comes up.
         self.restore(first, "alone")
         self.disconnect(first)
         self.assert_serves(second)
         self.found(first)
-        first.larder("put", "apart", data=b"apart")
-        first.larder("rm", "photos/2")
+        first.run_larder("put", "apart", data=b"apart")
+        first.run_larder("rm", "photos/2")
         self.reconnect(first)
         began = time.monotonic()
         first.await_output(GAVE_WAY)
@@ -100,7 +115,8 @@ class Snapshots(SnapshotTest):
         self.await_replicas(first, "a", set(self.stored) - {"/photos/1"})
         self.assert_unchanged(first)
 
-        # It starts before the others. Their leader must not take its disk for a sign of a newer index.
+        # It is restored, and starts before the others. Their leader must not conclude from its disk that a
+        # newer index exists.
         for machine in machines:
             machine.stop()
         self.restore(first, "alone")
@@ -162,26 +178,32 @@ class Snapshots(SnapshotTest):
         first.launch("a", "--listen", "0.0.0.0")
         first.await_output("is older than the store")
         first.await_banner()
-        first.until("the master has restarted for two disks", lambda: status(first).get("replicas") == 2)
+        wait_for("the master has restarted for two disks", lambda: status(first).get("replicas") == 2,
+                 every=0.1, ignoring=OSError)
         self.assertTrue(status(first)["restored"])
         self.expect(first.request("GET", "/later/0"), 503)
         self.expect(first.request("PUT", "/apart", b"apart"), 503)
 
         # The repair recovers all objects.
-        first.until("the second volume is known", lambda: len(first.volumes()) == 2)
-        first.until("the index is reconciled",
-                    lambda: first.larder("verify", "--repair", status=None) and not status(first)["restored"])
+        wait_for("the second volume is known", lambda: len(first.volumes()) == 2, every=0.1, ignoring=OSError)
+        reconcile(first)
         self.assert_serves(first)
 
     @real_timeouts
     def test_a_wiped_machine_is_named_as_another_store(self):
         first, second, third = machines = self.start_cluster()
+
+        # The wiped machine creates a new store by mistake.
         first.stop()
         wipe(first / "a")
         self.found(first)
-        second.until("the status names the other store",
-                     lambda: "another store responds" in second.larder("status", status=None))
-        self.assertNotIn("--tls-ca", second.larder("status", status=None) + second.output() + third.output())
+        wait_for("the status names the other store",
+                 lambda: "another store responds" in second.run_larder("status", exit_status=ANY).stdout,
+                 every=0.1)
+        self.assertNotIn("--tls-ca", second.run_larder("status", exit_status=ANY).output)
+        self.assertNotIn("--tls-ca", second.output() + third.output())
+
+        # It rejoins as its own replacement.
         first.stop()
         wipe(first / "a")
         self.join(first, second, "--replace", "a")
@@ -200,25 +222,30 @@ class Snapshots(SnapshotTest):
             machine.start("a")
             self.await_cluster(*machines)
         self.change_store(third)
+
+        # The second machine returns from a snapshot in which it still had its seat.
         second.stop()
-        third.until("the seat has moved", lambda: fourth.host in seats(third))
+        wait_for("the seat has moved", lambda: fourth.host in seats(third), ignoring=OSError)
         self.await_cluster(first, third, fourth)
         self.restore(second, "seated")
         second.start("a")
         self.await_cluster(*machines)
         self.assert_unchanged(second)
 
+        # It returns from that snapshot again after the cluster has dissolved.
         fourth.restart("a", "--no-failover")
         self.await_sole(*machines)
         # A machine that returns while the cluster is still dissolving just follows, and gives up nothing.
         # It asks the master, whose index gets the new roster later than the other machines do.
-        first.until("the cluster has dissolved", lambda: first.admin("machines")["mode"] == "single")
+        wait_for("the cluster has dissolved", lambda: first.admin("machines")["mode"] == "single",
+                 every=0.1, ignoring=OSError)
         self.restore(second, "seated")
         second.start("a")
         self.await_sole(*machines)
         self.await_returned(second)
         self.assert_unchanged(first)
 
+        # The sole master notices that its own snapshot is outdated.
         self.restore(first, "seated")
         first.launch("a", "--listen", "0.0.0.0")
         first.await_output("is older than the store")

@@ -4,24 +4,33 @@ import re
 import signal
 import unittest
 
-from availability import await_status, failover_metrics
+from availability import failover_metrics
+from command_runner import ANY
 from masters import have_etcd
 from namespaces import NetworkTest
 from timing import real_timeouts
+from waiting import wait_for
 
 PROMISE = "\navailability: the store stays available if any one machine fails\n"
 
 
 @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
 class FailoverStatus(NetworkTest):
-    def says(self, machine, *phrases):
-        return await_status(lambda: machine.larder("status", status=None), *phrases)
+    def await_phrases(self, machine, *phrases):
+        """Waits until the machine's status has all the phrases, and returns the finished command."""
+        def status_if_complete():
+            self.latest = machine.run_larder("status", exit_status=ANY)
+            return all(phrase in self.latest.stdout for phrase in phrases) and self.latest
 
-    def await_metrics(self, machine, *values):
+        return wait_for(f"the status says {phrases}", status_if_complete, every=0.4,
+                        explain=lambda: self.latest)
+
+    def await_metrics(self, machine, wanted, ready):
+        """Waits until the metrics say whether failover is wanted, and whether it is ready."""
         def has_values():
             response = machine.request("GET", "/admin/metrics")
-            return response.status == 200 and failover_metrics(response.body) == values
-        machine.until(f"the metrics are {values}", has_values)
+            return response.status == 200 and failover_metrics(response.body) == (wanted, ready)
+        wait_for(f"the metrics have {wanted=} and {ready=}", has_values, every=0.1, ignoring=OSError)
 
     @real_timeouts
     def test_the_promise_is_withdrawn_step_by_step(self):
@@ -30,36 +39,49 @@ class FailoverStatus(NetworkTest):
         for machine in (second, third):
             self.copy_token(first, machine)
             machine.start("--token", "token", "a")
-        a, b, c = (machine.host + ":3000" for machine in (first, second, third))
-        for machine in (first, second, third):
-            machine.until("every machine serves", lambda machine=machine: len(re.findall(
-                r"(?m)^\S+:3000 +(leader|follower) +up$", self.says(machine, PROMISE))) == 3)
-        self.await_metrics(first, 1, 1)
+        master1, master2, master3 = (machine.host + ":3000" for machine in (first, second, third))
 
-        os.kill(etcd := third.parts()["etcd"], signal.SIGSTOP)
+        def lists_three_masters(machine):
+            text = self.await_phrases(machine, PROMISE).stdout
+            return len(re.findall(r"(?m)^\S+:3000 +(leader|follower) +up$", text)) == 3
+
+        for machine in (first, second, third):
+            wait_for("every machine serves", lambda machine=machine: lists_three_masters(machine), every=0.1)
+        self.await_metrics(first, wanted=1, ready=1)
+
+        # One member of etcd hangs.
+        etcd = third.parts()["etcd"]
+        os.kill(etcd, signal.SIGSTOP)
         try:
-            self.says(first, f"etcd on {c} is down, although its master serves", "could stop the store",
-                      f"availability: the store stops if {a} or {b} fails\n")
-            self.await_metrics(first, 1, 0)
+            self.await_phrases(first, f"etcd on {master3} is down, although its master serves",
+                               "could stop the store",
+                               f"availability: the store stops if {master1} or {master2} fails\n")
+            self.await_metrics(first, wanted=1, ready=0)
         finally:
             os.kill(etcd, signal.SIGCONT)
-        self.says(first, PROMISE)
+        self.await_phrases(first, PROMISE)
 
-        os.kill(master := third.parts()["master"], signal.SIGSTOP)
+        # One master hangs.
+        master = third.parts()["master"]
+        os.kill(master, signal.SIGSTOP)
         try:
-            self.says(first, f"Enough other masters are serving, but the master on {c} is down",
-                      "'journalctl -u larder-server'")
+            self.await_phrases(first,
+                               f"Enough other masters are serving, but the master on {master3} is down",
+                               "'journalctl -u larder-server'")
         finally:
             os.kill(master, signal.SIGCONT)
-        first.until("the master is back", lambda: "is down" not in self.says(first, PROMISE))
+        wait_for("the master is back", lambda: "is down" not in self.await_phrases(first, PROMISE).output,
+                 every=0.1)
 
+        # One machine dies.
         first.stop(signal.SIGKILL)
-        self.says(third, f"availability: the store stops if {b} or {c} fails\n", f"  {a} is down.",
-                  f"\n{a:33} down       down\n")
+        self.await_phrases(third, f"availability: the store stops if {master2} or {master3} fails\n",
+                           f"  {master1} is down.", f"\n{master1:33} down       down\n")
 
+        # The second machine dies, and the quorum is lost.
         second.stop(signal.SIGKILL)
-        text = self.says(third, "writes and reads are refused: ", "Bring a second machine",
-                         "'larder take-over'", "it reaches no quorum", f"  {b} is down.")
-        self.assertNotRegex(text, "etcdctl|--cluster|--session-ttl")
-        self.says(third, f"\n{c:33} waiting    unknown\n")
-        third.larder("status", status=1)
+        refusal = self.await_phrases(third, "writes and reads are refused: ", "Bring a second machine",
+                                     "'larder take-over'", "it reaches no quorum", f"  {master2} is down.")
+        self.assertNotRegex(refusal.output, "etcdctl|--cluster|--session-ttl")
+        self.await_phrases(third, f"\n{master3:33} waiting    unknown\n")
+        third.run_larder("status", exit_status=1)

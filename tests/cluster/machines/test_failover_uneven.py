@@ -3,6 +3,7 @@ import unittest
 
 from failover import FailoverTest, is_redundant
 from supervised import objects
+from waiting import wait_for
 
 
 class UnevenMachines(FailoverTest):
@@ -13,8 +14,10 @@ class UnevenMachines(FailoverTest):
             self.join(machine, large)
         self.await_cluster(*machines)
         self.stored = self.fill(large, objects(5))
-        large.until("every machine has every object", lambda: is_redundant(large, 3) and all(
-            machine.holds("a", self.stored) == set(self.stored) for machine in small))
+        wait_for("every machine has every object",
+                 lambda: is_redundant(large, masters=3)
+                 and all(machine.holds("a", self.stored) == set(self.stored) for machine in small),
+                 every=0.1, ignoring=OSError)
 
         for machine in machines:
             machine.stop()

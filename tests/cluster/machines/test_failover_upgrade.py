@@ -2,36 +2,46 @@
 import glob
 import os
 
+from command_runner import ANY
 from failover import ETCD, FailoverTest, roster, status
 from harness import build_release
 from supervised import LARDER, objects
+from waiting import wait_for
 
 CACHE = os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "larder-tests")
 
 
 class Upgrades(FailoverTest):
+    def ask_etcd(self, machine, path, *curl_options):
+        """Returns the response of the machine's own member of etcd."""
+        return self.inside(machine, "curl", "-sk", "--cert", machine.home / "security/etcd.pem",
+                           *curl_options, "https://127.0.0.1:2998" + path)
+
     def test_an_existing_store_waits_for_its_operator(self):
-        old = build_release("d51e1cb") + "/larder"
+        earlier_larder = build_release("d51e1cb") + "/larder"
         first, second, third = machines = self.new_hosts(3)
         for machine in machines:
-            machine.program = old
+            machine.program = earlier_larder
         self.found(first)
         self.join(second, first)
         self.join(third, first)
         self.stored = self.fill(first, objects(5))
-        for machine in (second, first, third):
+
+        # The machines are upgraded one by one. The store suggests failover, but keeps its single master.
+        for machine, options in ((second, ["--token", "token"]), (first, []), (third, ["--token", "token"])):
             machine.program = LARDER
-            machine.restart("a", "--token", "token") if machine is not first else machine.restart("a")
+            machine.restart("a", *options)
             self.assert_serves(first)
-        first.until("the status suggests failover",
-                    lambda: "--failover" in first.larder("status", status=None))
+        wait_for("the status suggests failover",
+                 lambda: "--failover" in first.run_larder("status", exit_status=ANY).stdout, every=0.1)
         self.await_sole(first, second, third)
 
+        # The operator turns failover on, after which the earlier release refuses the directory.
         third.restart("a", "--token", "token", "--failover")
         self.await_cluster(*machines)
         self.assert_serves(second)
         first.stop()
-        first.program = old
+        first.program = earlier_larder
         self.assert_refused(first, ["a"], "a newer release of larder wrote it")
 
     def test_etcd_is_upgraded_and_downgraded(self):
@@ -39,26 +49,32 @@ class Upgrades(FailoverTest):
         if len(newer) < 2:
             self.skipTest("tools/internal/etcds.sh has not built other versions of etcd")
         first, second, third = machines = self.start_cluster()
+
+        def await_cluster_version(version):
+            expected = '"etcdcluster":"%s.0"' % version.rpartition(".")[0]
+            wait_for("the cluster has the new version", lambda: expected in self.ask_etcd(first, "/version"),
+                     every=0.1)
+
         for program in newer:
             version = program.rpartition("etcd-")[2]
             for machine in machines:
                 self.give_etcd(machine, f'exec {program} "$@"')
                 machine.restart("a")
                 self.await_cluster(*machines)
-            first.until("the cluster has the new version", lambda version=version: '"etcdcluster":"%s.0"' % (
-                version.rpartition(".")[0]) in self.inside(
-                    first, "curl", "-sk", "--cert", first.home / "security/etcd.pem",
-                    "https://127.0.0.1:2998/version"))
+            await_cluster_version(version)
             self.assert_serves(first)
         self.assertEqual({entry["etcd"] for entry in roster(third)["machines"]}, {version})
 
+        # A downgraded member cannot start. Its machine still serves, but the status withdraws its promise.
         self.give_etcd(third, f'exec {ETCD} "$@"')
         third.restart("a")
         third.await_output("[etcd] keeps failing")
         self.assert_serves(third)
-        first.until("the status shows the lost member",
-                    lambda: not all(member["healthy"] for member in status(first)["cluster"]["etcd"]))
-        self.assertNotIn("any one machine", first.larder("status", status=None).replace("survives", ""))
+        wait_for("the status shows the lost member",
+                 lambda: not all(member["healthy"] for member in status(first)["cluster"]["etcd"]),
+                 every=0.1, ignoring=OSError)
+        self.assertNotIn("any one machine",
+                         first.run_larder("status", exit_status=ANY).output.replace("survives", ""))
 
     def test_the_cluster_secret_changes(self):
         first, second, third = machines = self.start_cluster()
@@ -71,7 +87,8 @@ class Upgrades(FailoverTest):
         # The other machines can get the new secret from a token or from a file.
         old_token = (first.home / "security/token").read_bytes()
         first.launch("a", "--secret", "secret")
-        first.until("the token is new", lambda: (first.home / "security/token").read_bytes() != old_token)
+        wait_for("the token is new", lambda: (first.home / "security/token").read_bytes() != old_token,
+                 ignoring=OSError)
         self.copy_token(first, second)
         second.launch("a", "--token", "token")
         third.launch("a", "--secret", "secret")
@@ -86,9 +103,12 @@ class Upgrades(FailoverTest):
         for machine in machines:
             self.give_etcd(machine, f'exec {ETCD} "$@" --quota-backend-bytes=4000000')
         first, second, _ = self.start_cluster(*machines)
-        etcd = ["curl", "-sk", "--cert", first.home / "security/etcd.pem"]
-        (first / "put").write_text('{"key":"anVuaw==","value":"%s"}' % ("QUFB" * 100000))
-        first.until("etcd is full", lambda: "space exceeded" in self.inside(
-            first, *etcd, "-d", f"@{first / 'put'}", "https://127.0.0.1:2998/v3/kv/put"))
+
+        # Each request writes 300 kB to the key "junk". The store must free that space by itself.
+        request = first / "put"
+        request.write_text('{"key":"anVuaw==","value":"%s"}' % ("QUFB" * 100000))
+        wait_for("etcd is full",
+                 lambda: "space exceeded" in self.ask_etcd(first, "/v3/kv/put", "-d", f"@{request}"),
+                 every=0.1)
         self.assert_serves(second)
         self.await_cluster(*machines)

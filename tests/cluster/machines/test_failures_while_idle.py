@@ -4,13 +4,13 @@ TEST_IDLE_SECONDS sets the length of the idle time. The test also runs with an e
 """
 import json
 import os
-import subprocess
 import tempfile
 import time
 import unittest
 
 from access import basic
 from block_devices import Disk, need_disks
+from command_runner import run_command
 from failover import FailoverTest, status
 from harness import fetch
 from http11 import temp_root
@@ -44,7 +44,9 @@ class FailuresWhileIdle(FailoverTest):
         disk = Disk(folder)
         self.addCleanup(disk.close)
         # Otherwise, the page cache of the device's file would serve the reads that should hang.
-        subprocess.check_call(["losetup", "--direct-io=on", disk.device])
+        run_command("losetup", "--direct-io=on", disk.device)
+
+        # Three stores become idle: a cluster, and two single machines whose second disks will fail.
         cluster = self.start_cluster()
         dying, hanging = self.new_hosts(2)
         hanging.more["volume"] = ["--reserve=0"]
@@ -56,6 +58,7 @@ class FailuresWhileIdle(FailoverTest):
         time.sleep(IDLE_SECONDS)
 
         self.assertFalse(any(map(sees_failure, (dying, hanging, follower))))
+
         os.rename(dying / "b/volume", dying / "b/gone")
         speed_limit("seconds until a dead disk is noticed",
                     seconds_until("the dead disk is noticed", lambda: sees_failure(dying)), 2)
@@ -71,8 +74,8 @@ class FailuresWhileIdle(FailoverTest):
         began = time.monotonic()
         speed_limit("seconds until a follower notices the leader's volume",
                     seconds_until("the volume is down", lambda: sees_failure(follower)), 3)
-        follower.until("a write succeeds",
-                       lambda: follower.request("PUT", "/after", b"x").status in (201, 204))
+        wait_for("a write succeeds", lambda: follower.request("PUT", "/after", b"x").status in (201, 204),
+                 every=0.1, ignoring=OSError)
         speed_limit("seconds until a write succeeds without the leader", time.monotonic() - began, 10)
         self.assert_readable(follower, self.stored)
 

@@ -3,12 +3,13 @@ import signal
 
 from failover import FailoverTest, roster, seats
 from timing import racing, real_timeouts
+from waiting import wait_for
 
 
 @real_timeouts
 class LongOutages(FailoverTest):
     def cluster_with_a_dead_spare(self):
-        """Returns the three machines with seats, the spare that is running, and the dead one. The dead
+        """Returns the three machines with seats in etcd, the running spare, and the dead one. The dead
         spare would be the first choice for a seat."""
         machines = self.new_hosts(5)
         for machine in machines:
@@ -18,17 +19,23 @@ class LongOutages(FailoverTest):
             self.join(machine, first)
         self.await_cluster(*machines)
         self.assertEqual(seats(first), [first.host, second.host, third.host])
+
+        # The search for a spare begins at a place in the roster that depends on the number of the log.
         hosts = [entry["address"].rpartition(":")[0] for entry in roster(first)["machines"]]
-        dead, spare = sorted(machines[3:], key=lambda m: (hosts.index(m.host) - roster(first)["log"]) % 5)
+        log = roster(first)["log"]
+        dead, spare = sorted(machines[3:],
+                             key=lambda machine: (hosts.index(machine.host) - log) % len(machines))
         dead.stop(signal.SIGKILL)
-        first.until("the volume is lost", lambda: first.request("GET", "/admin/volumes").status == 200
-                    and "lost" in [volume["state"] for volume in first.volumes()])
+        wait_for("the volume is lost",
+                 lambda: first.request("GET", "/admin/volumes").status == 200
+                 and "lost" in [volume["state"] for volume in first.volumes()], every=0.1, ignoring=OSError)
         return first, second, third, spare, dead
 
     def assert_seat_moves(self, first, second, third, spare):
         third.stop(signal.SIGKILL)
-        first.until("the roster changes", lambda: third.host not in seats(first)
-                    or roster(first)["mode"] != "cluster")
+        wait_for("the roster changes",
+                 lambda: third.host not in seats(first) or roster(first)["mode"] != "cluster",
+                 ignoring=OSError)
         self.assertEqual(roster(first)["mode"], "cluster")
         self.assertEqual(seats(first), [first.host, second.host, spare.host])
 
@@ -42,11 +49,13 @@ class LongOutages(FailoverTest):
         first, second, third, spare, dead = self.cluster_with_a_dead_spare()
         with racing():
             spare.restart("a", "--no-failover")
-        first.until("the roster has the choice", lambda: not roster(first)["failover"])
+        wait_for("the roster has the choice", lambda: not roster(first)["failover"], ignoring=OSError)
+
         # The move shows that the leader has considered the choice, and has kept the cluster.
         self.assert_seat_moves(first, second, third, spare)
         # The first machine keeps its master only if it is up, so it must finish the move first.
         self.await_cluster(first, second, spare)
+
         for machine in (third, dead):
             machine.launch("a")
         self.await_sole(first, second, third, spare, dead)

@@ -1,4 +1,7 @@
-"""/admin/ready?serving passes only when the next machine may be wiped, and keeps a store in service."""
+"""The readiness probe, /admin/ready?serving, passes only when an orchestrator may wipe the next machine.
+
+At least one machine always passes, so that the store stays in service.
+"""
 import contextlib
 import os
 import signal
@@ -13,7 +16,7 @@ from supervised import objects
 from timing import real_timeouts
 from waiting import wait_for
 
-FULL = ["--reserve=1000T"]
+FULL = ["--reserve=1000T"]  # With this option, a volume has no usable space.
 
 
 def remove_replicas(key, *machines):
@@ -23,6 +26,7 @@ def remove_replicas(key, *machines):
 
 @contextlib.contextmanager
 def frozen(machine, part):
+    """Stops one of the machine's programs: "master", or the volume server of a disk such as "a"."""
     pid = machine.parts()[part]
     os.kill(pid, signal.SIGSTOP)
     try:
@@ -37,8 +41,9 @@ def hanging_disk(machine):
     """Every master has noticed the fault when the block begins."""
     with frozen(machine, "a"):
         for peer in machine.peers:
-            peer.until("the volume is down", lambda peer=peer: any(
-                volume["state"] == "down" for volume in peer.volumes()))
+            wait_for("the volume is down",
+                     lambda peer=peer: any(volume["state"] == "down" for volume in peer.volumes()),
+                     every=0.1, ignoring=OSError)
         yield
 
 
@@ -63,11 +68,12 @@ class Probe(OrchestratedTest):
         wait_for("the leader has run the repair", lambda: any(map(has_ended, self.pods)), every=0.2)
 
     def assert_held_up(self, machine):
+        """Checks that the machine runs, but fails the probe because objects are at risk."""
         def is_held_up():
             code, text = probe(machine)
             self.assertNotEqual(code, 200)
             return "would be lost with one more machine" in text
-        machine.until(f"{machine.host} says why it is not ready", is_held_up)
+        wait_for(f"{machine.host} says why it is not ready", is_held_up, every=0.1)
         self.expect(fetch("GET", machine.url + "/admin/health"), 200)
 
     def test_wipes_in_turn(self):
@@ -103,12 +109,12 @@ class Probe(OrchestratedTest):
         # With a second empty machine, only the machine with the objects passes.
         self.replace(second)
         self.assert_held_up(second)
-        third.until("the other empty machine fails again", lambda: reports_risk(third))
+        wait_for("the other empty machine fails again", lambda: reports_risk(third), every=0.1)
         self.await_probe(first)
 
         with hanging_disk(first):  # The only source may return, so its objects do not count as lost.
             first.await_output("would be lost with one more machine")
-            first.until("only the leader may pass", lambda: sum(map(reports_risk, self.pods)) >= 2)
+            wait_for("only the leader may pass", lambda: sum(map(reports_risk, self.pods)) >= 2, every=0.1)
 
         # All pass again once one machine has space to be refilled.
         second.more["volume"] = []
@@ -123,12 +129,13 @@ class Probe(OrchestratedTest):
             machine.options = ["--replicas=2"]
         first, second, third = self.install(machines)
         self.store_everywhere(objects(30))
+
         with hanging_disk(second):
-            second.until("the probe fails again", lambda: reports_risk(second))
+            wait_for("the probe fails again", lambda: reports_risk(second), every=0.1)
             self.await_probe(first, third)
             with frozen(third, "master"):
                 time.sleep(20)  # A leader might stand in by now, so this master must rejoin.
-            third.until("it reports the objects of other machines too", lambda: reports_risk(third))
+            wait_for("it reports the objects of other machines too", lambda: reports_risk(third), every=0.1)
         self.await_probe(*self.pods)
 
     def test_machines_without_a_seat(self):
@@ -146,7 +153,7 @@ class Probe(OrchestratedTest):
         # If the disks of the two later machines hang, only those machines fail the probe.
         with frozen(later[0], "a"), frozen(later[1], "a"):
             for machine in later:
-                machine.until("the probe fails again", lambda m=machine: reports_risk(m))
+                wait_for("the probe fails again", lambda machine=machine: reports_risk(machine), every=0.1)
             self.await_probe(*kept)
 
         # If they are gone, two of the remaining machines fail in their place.
@@ -168,11 +175,14 @@ class Probe(OrchestratedTest):
         *others, third = self.install(self.new_pods(3))
         third.stop()
         self.move(third, "10.9.0.77")
+
+        # While the others cannot reach its volume, the machine fails the probe.
         rule = f"to {third.host} dport 3001 prohibit"
         for machine in others:
             ip(["rule add " + rule], machine.prefix)
         self.launch(third)
-        third.until("it waits for its volume", lambda: "volumes is up yet" in probe(third)[1])
+        wait_for("it waits for its volume", lambda: "volumes is up yet" in probe(third)[1], every=0.1)
+
         for machine in others:
             ip(["rule del " + rule], machine.prefix)
         self.await_probe(third)
@@ -184,7 +194,7 @@ class Probe(OrchestratedTest):
         self.await_first_repair()
         remove_replicas("/on-first", second, third)
         remove_replicas("/on-second", first, third)
-        first.larder("verify", status=1)
+        first.run_larder("verify", exit_status=1)
         for machine in self.pods:
             machine.stop()
             machine.more["volume"] = FULL
@@ -198,8 +208,10 @@ class Probe(OrchestratedTest):
         # For this long, Kubernetes might take an earlier leader for ready too.
         self.assertGreater(time.monotonic() - began, 18)
         for machine in self.pods:
-            machine.until("only the leader passes", lambda m=machine: "would be lost" in probe(m)[1]
-                          or status(m).get("cluster", {}).get("role") == "writer")
+            wait_for("only the leader passes",
+                     lambda machine=machine: "would be lost" in probe(machine)[1]
+                     or status(machine).get("cluster", {}).get("role") == "writer",
+                     every=0.1, ignoring=OSError)
 
         # It accepts the deletes that end the risk.
         for key in stored:
@@ -208,20 +220,25 @@ class Probe(OrchestratedTest):
 
     def test_growing_and_rolling_back(self):
         machines = self.new_pods(5)
-        first, = self.install(machines[:1])
+        [first] = self.install(machines[:1])
         stored = self.fill(first, objects(20))
+
+        # The store grows from one machine to three.
         first.stop()
         _, second, third = self.pods = machines[:3]
         self.launch(*self.pods)
         self.await_probe(second, third, first)
         self.assertEqual(second.holds("a", stored) | third.holds("a", stored), set(stored))
 
+        # It grows to five.
         self.pods = machines
         self.launch(*machines[3:])
         for machine in machines:
             machine.await_banner()
         self.await_cluster(*machines)
         self.store_everywhere(objects(60, "/later/"))
+
+        # A rollback to three machines halts at the first restart, until the other two return.
         self.pods = machines[:3]
         for machine in machines[3:]:
             machine.stop()
@@ -238,9 +255,10 @@ class Probe(OrchestratedTest):
         *others, last = self.install(machines)
         self.await_cluster(*machines)
         self.store_everywhere(objects(100))
+
         last.stop()
-        others[0].until("only one pod passes",
-                        lambda: sum(map(passes, others)) == 1 and sum(map(reports_risk, others)) == 2)
+        wait_for("only one pod passes",
+                 lambda: sum(map(passes, others)) == 1 and sum(map(reports_risk, others)) == 2, every=0.1)
         self.launch(last)
         self.await_probe(*machines)
 
@@ -259,8 +277,9 @@ class Probe(OrchestratedTest):
         self.assertEqual(third.holds("a", self.stored), set(self.stored))
 
         # The status promises nothing about machines or zones, but the store survives the loss of a pod.
-        first.until("it claims no machine", lambda: status(first).get("survives", {}).get("zones") == 0)
+        wait_for("it claims no machine", lambda: status(first).get("survives", {}).get("zones") == 0,
+                 every=0.1, ignoring=OSError)
         first.settle()
-        self.assertNotRegex(first.larder("status"), "any (one|two) (machine|zone)")
+        self.assertNotRegex(first.run_larder("status").output, "any (one|two) (machine|zone)")
         first.stop()
         self.assert_serves(third)

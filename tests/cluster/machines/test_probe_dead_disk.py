@@ -9,6 +9,7 @@ from harness import file_path
 from orchestrated import OrchestratedTest
 from supervised import objects
 from timing import real_timeouts
+from waiting import wait_for
 
 
 @real_timeouts
@@ -25,12 +26,15 @@ class DeadDisk(OrchestratedTest):
         hung = third.parts()["a"]
         os.kill(hung, signal.SIGSTOP)
         try:
-            first.until("the volume is down", lambda: "down" in [each["state"] for each in first.volumes()])
+            wait_for("the volume is down", lambda: "down" in [volume["state"] for volume in first.volumes()],
+                     every=0.1, ignoring=OSError)
             self.replace(second)
             self.await_replicas(second, "a", stored)
             self.await_probe(*machines)
-            first.until("the new replicas count",
-                        lambda: status(first).get("census", {}).get("copies") == [0, 0, len(stored), 0])
+            # The census lists how many objects have 0, 1, 2 and 3 replicas.
+            wait_for("the new replicas count",
+                     lambda: status(first).get("census", {}).get("copies") == [0, 0, len(stored), 0],
+                     every=0.1, ignoring=OSError)
             os.remove(f"{third / 'a'}/volume{file_path('/photos/0')}")
         finally:
             os.kill(hung, signal.SIGCONT)
@@ -43,12 +47,15 @@ class DeadDisk(OrchestratedTest):
 class DeadDiskWithFragments(CodedPodsTest):
     def test_another_machine_is_replaced(self):
         first, second, third, _ = machines = self.install_coded("2+2", 2, "--down-after=1h", pods=4)
+
         hung = third.parts()["a"]
         os.kill(hung, signal.SIGSTOP)
         try:
-            first.until("the volume is down", lambda: "down" in [each["state"] for each in first.volumes()])
+            wait_for("the volume is down", lambda: "down" in [volume["state"] for volume in first.volumes()],
+                     every=0.1, ignoring=OSError)
             self.replace(second)
-            second.until("the machine is refilled", lambda: self.has_share(second, self.stored))
+            wait_for("the machine is refilled", lambda: self.has_share(second, self.stored),
+                     every=0.1, ignoring=OSError)
             self.await_probe(*machines)
         finally:
             os.kill(hung, signal.SIGCONT)

@@ -6,6 +6,7 @@ from failover import FailoverTest, roster, seats, status
 from harness import SLOW, patience
 from supervised import LARDER, objects
 from timing import racing
+from waiting import wait_for
 
 
 class RetiringTest(FailoverTest):
@@ -14,38 +15,47 @@ class RetiringTest(FailoverTest):
         self.found(first, "b", "c", "--replicas", "2")
         self.stored = self.fill(first, objects(10))
         self.join(second, first)
-        self.assertIn("only master", first.larder("retire", "store1", status=1))
+        self.assertIn("only master", first.run_larder("retire", "store1", exit_status=1).stderr)
+
         self.join(third, first)
         self.join(fourth, first)
         self.await_cluster(*machines)
         for machine in machines:
-            machine.until("the volumes have said where they are", lambda machine=machine: all(
-                volume["dir"] and volume["state"] == "up" for volume in machine.volumes()))
-        self.assertIn("10.9.0.1:", second.larder("drain", "--stop", f"store1:{first / 'b'}"))
+            wait_for("the master knows the volumes' directories",
+                     lambda machine=machine: all(volume["dir"] and volume["state"] == "up"
+                                                 for volume in machine.volumes()),
+                     every=0.1, ignoring=OSError)
+        self.assertIn("10.9.0.1:", second.run_larder("drain", "--stop", f"store1:{first / 'b'}").stdout)
 
-        # The command runs on the machine that leaves, whose master and seat go away meanwhile.
+        # The command runs on the machine that leaves, whose master and seat go away meanwhile. It is
+        # interrupted once, and then run again.
         with subprocess.Popen([*first.prefix, LARDER, "--store", first.home, "retire", "store1"],
                               stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as command:
             self.assertIn(b"being moved", command.stdout.readline())
             command.send_signal(signal.SIGINT)
             self.assertNotEqual(command.wait(60 * SLOW * patience()), 0)
         with racing():  # The machine is switched off as soon as the command allows it.
-            said = first.larder("retire", "Store1")
-        self.assertEqual(said.count("the volume is removed"), 3)
-        self.assertNotIn("failover", said)
-        self.assertTrue(said.endswith("Store1 is retired, and may be switched off\n"), said)
+            retired = first.run_larder("retire", "Store1")
+        self.assertEqual(retired.stdout.count("the volume is removed"), 3)
+        self.assertNotIn("failover", retired.output)
+        self.assertTrue(retired.stdout.endswith("Store1 is retired, and may be switched off\n"), retired)
+
+        # The other three machines form the cluster.
         first.stop(signal.SIGKILL)
         self.await_cluster(second, third, fourth)
         self.assertEqual(seats(second), ["10.9.0.2", "10.9.0.3", "10.9.0.4"])
         self.assert_serves(second)
-        self.assertIn("store2:", second.larder("retire", "store1", status=2))
+        self.assertIn("store2:", second.run_larder("retire", "store1", exit_status=2).stderr)
 
-        fourth.until("the store is ready", lambda: status(fourth).get("ready"))
+        # Retiring another machine ends failover, and the command says which machine keeps its master.
+        wait_for("the store is ready", lambda: status(fourth).get("ready"), every=0.1, ignoring=OSError)
         with racing():
-            said = fourth.larder("retire", "10.9.0.4")
-        self.assertRegex(said, r"(?s)^larder: this ends failover.*only \S+ serves clients.*switched off\n$")
+            # The streams are merged, because the warning must come before everything else.
+            transcript = fourth.run_larder("retire", "10.9.0.4", stderr=subprocess.STDOUT).stdout
+        self.assertRegex(transcript,
+                         r"(?s)^larder: this ends failover.*only \S+ serves clients.*switched off\n$")
         fourth.stop(signal.SIGKILL)
-        second.until("the roster has arrived", lambda: roster(second)["mode"] == "single")
-        sole, other = (second, third) if "only 10.9.0.2:" in said else (third, second)
+        wait_for("the roster has arrived", lambda: roster(second)["mode"] == "single", ignoring=OSError)
+        sole, other = (second, third) if "only 10.9.0.2:" in transcript else (third, second)
         self.await_sole(sole, other)
         self.assert_serves(sole)

@@ -2,12 +2,13 @@
 import http.client
 import json
 import ssl
-import subprocess
 
+from command_runner import ANY, run_command
 from failover import FailoverTest, status
 from harness import SLOW
 from supervised import objects, snapshot, wipe
 from timing import real_timeouts
+from waiting import wait_for
 
 SECRET = "0123456789abcdef" * 4 + "\n"
 MACHINES = "10.9.0.3,10.9.0.1, 10.9.0.2:3000"
@@ -32,14 +33,17 @@ class SameCommand(FailoverTest):
         self.await_cluster(*machines)
 
     def assert_waits(self, machine, text):
+        """Checks that the machine prints the text, creates no store, and reports that it is not ready."""
         machine.await_output(text)
         self.assertFalse((machine / "a/members.json").exists())
+
         connection = http.client.HTTPSConnection(machine.host, 3000, timeout=20 * SLOW,
                                                  context=ssl._create_unverified_context())
         self.addCleanup(connection.close)
         connection.request("GET", "/admin/ready")
         response = connection.getresponse()
-        self.assertEqual((response.status, b"no store yet" in response.read()), (503, True))
+        self.assertEqual(response.status, 503)
+        self.assertIn(b"no store yet", response.read())
 
     @real_timeouts
     def test_founding_and_refilling(self):
@@ -62,11 +66,14 @@ class SameCommand(FailoverTest):
         self.give_etcd(third, 'case $1 in --version) echo "etcd Version: 3.5.0";; *) exit 1;; esac')
         third.launch(*COMMAND)
         first.home = first / "a"  # Its banner comes only after it has waited for the store to be ready.
-        first.until("it has created the store", lambda: first.read_settings() or True)
-        first.until("its master responds", lambda: status(first))
-        first.until("all volumes are up", lambda: [v["state"] for v in first.volumes()] == ["up"] * 6)
+        wait_for("it has created the store", lambda: first.read_settings() or first.url, ignoring=OSError)
+        wait_for("its master responds", lambda: status(first), every=0.1, ignoring=OSError)
+        wait_for("all volumes are up", lambda: [volume["state"] for volume in first.volumes()] == ["up"] * 6,
+                 every=0.1, ignoring=OSError)
         self.assertFalse(status(first)["ready"])
         self.assertIn(b"waiting for three machines", self.expect(first.request("PUT", "/k", b"v"), 503).body)
+
+        # With a working etcd on the third machine, the cluster forms.
         third.stop()
         third.env = []
         third.start(*COMMAND)
@@ -76,7 +83,7 @@ class SameCommand(FailoverTest):
         self.assertEqual(status(third)["replicas"], 3)
         self.assertIn(b"invoices", self.soon(lambda: second.s3().get("/"), 200).body)
         self.stored = self.fill(second, objects(8))
-        store = first.record()["store"]
+        store_id = first.record()["store"]
 
         # The machine that created the store loses all its disks, and the state file notices.
         guarded = [*COMMAND, "--state-file", first.root / "has-store"]
@@ -98,45 +105,50 @@ class SameCommand(FailoverTest):
         for machine in second, third:
             machine.await_banner()
         self.await_cluster(*machines)
-        self.assertEqual(first.record()["store"], store)
-        first.until("it has a replica of every object", lambda: set(self.stored)
-                    == first.holds("a", self.stored) | first.holds("b", self.stored))
+        self.assertEqual(first.record()["store"], store_id)
+        wait_for("it has a replica of every object",
+                 lambda: set(self.stored) == first.holds("a", self.stored) | first.holds("b", self.stored))
         third.stop()
         self.assert_serves(first)
 
     @real_timeouts
     def test_a_store_of_one_machine_grows(self):
-        machines = self.prepared_hosts(3)
+        first, second, third = machines = self.prepared_hosts(3)
         common = ["--secret", "secret", "a"]
-        for machine in machines[1:]:
+        for machine in second, third:
             machine.env = ["MINIO_ROOT_USER=minioadmin", "MINIO_ROOT_PASSWORD=minioadmin"]
-        self.assertIn("has created a new store", machines[0].start("--machines", "10.9.0.1", *common))
-        self.stored = self.fill(machines[0], objects(3))
-        machines[0].stop()
+        self.assertIn("has created a new store", first.start("--machines", "10.9.0.1", *common))
+        self.stored = self.fill(first, objects(3))
+
+        # With a longer list, the new machines join, and their root user does not become the store's.
+        first.stop()
         self.start_all(machines, "--machines", MACHINES, *common)
-        self.assert_serves(machines[2])
-        self.assertIn("the store was not created with them", machines[2].output())
-        self.assertNotIn("minioadmin", machines[0].larder("key", "list"))
-        self.assertIn("--machines lists 1", machines[0].restart("--machines", "10.9.0.1", *common))
+        self.assert_serves(third)
+        self.assertIn("the store was not created with them", third.output())
+        self.assertNotIn("minioadmin", first.run_larder("key", "list").output)
+        self.assertIn("--machines lists 1", first.restart("--machines", "10.9.0.1", *common))
 
         # Only a first start that was interrupted, before its disk had a name, can do without the token.
-        machines[1].stop()
-        (machines[1] / "a/security/token").unlink()
-        self.assert_refused(machines[1], ["--machines", MACHINES, *common], "its token is missing", 2)
-        record = machines[1].record()
+        second.stop()
+        (second / "a/security/token").unlink()
+        self.assert_refused(second, ["--machines", MACHINES, *common], "its token is missing", status=2)
+        record = second.record()
         record["disks"][0]["name"] = ""
-        (machines[1] / "a/members.json").write_text(json.dumps(record))
-        machines[1].start("--machines", MACHINES, *common)
+        (second / "a/members.json").write_text(json.dumps(record))
+        second.start("--machines", MACHINES, *common)
         self.await_cluster(*machines)
 
     @real_timeouts
     def test_without_tls_and_with_a_certificate(self):
-        machines = self.prepared_hosts(3)
-        certificate = machines[0].root / "own.pem"
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
-                        "-nodes", "-subj", "/CN=own", "-keyout", certificate, "-out", certificate, "-addext",
-                        "subjectAltName=IP:10.9.0.1,IP:10.9.0.2,IP:10.9.0.3"],
-                       check=True, capture_output=True)
+        first, second, _ = machines = self.prepared_hosts(3)
+        certificate = first.root / "own.pem"
+        run_command("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
+                    "-nodes", "-subj", "/CN=own", "-keyout", certificate, "-out", certificate,
+                    "-addext", "subjectAltName=IP:10.9.0.1,IP:10.9.0.2,IP:10.9.0.3")
+
+        def put_succeeds():
+            put = second.run_larder("put", "greeting", data=b"hello", exit_status=ANY)
+            return put.exit_status == 0 and not put.output
 
         # In both setups, the machines form one store and accept MinIO's variables.
         for options in ["--no-tls", "plain"], ["--tls-cert", certificate, "own"]:
@@ -145,42 +157,45 @@ class SameCommand(FailoverTest):
                 machine.launch("--machines", MACHINES, "--secret", "secret", *options)
             for machine in machines:
                 self.assertNotIn("are ignored", machine.await_banner())
-            machines[1].until("a follower accepts a write", lambda: not machines[1].larder(
-                "put", "greeting", data=b"hello", status=None))
-            self.assertEqual(machines[0].larder("get", "greeting"), "hello")
+            wait_for("a follower accepts a write", put_succeeds, every=0.1)
+            self.assertEqual(first.run_larder("get", "greeting").stdout, "hello")
             for machine in machines:
                 machine.stop()
 
     def test_refusals(self):
-        machine, = self.prepared_hosts(1)
+        [machine] = self.prepared_hosts(1)
         (machine / "short").write_text(SECRET[:20])
-        three = ["a", "--secret", "secret", "--machines", MACHINES]
-        for args, message, code in [
+        up_to_list = ["a", "--secret", "secret", "--machines"]
+        three = [*up_to_list, MACHINES]
+
+        # A second --machines adds to the list.
+        for args, message, exit_status in [
                 (["a", "--machines", MACHINES], "needs '--secret FILE'", 2),
                 ([*three, "--secret", "short"], "at least 32 random characters", 2),
                 ([*three, "--secret", "absent"], "absent", 2),
                 ([*three, "--machines", "10.9.0.1:3000"], "10.9.0.1:3000 twice", 2),
                 ([*three, "--machines", "a/b"], "'a/b' is not valid", 2),
-                ([*three[:-1], "store1;store2"], "at least three machines", 2),
-                ([*three[:-1], ",".join(f"m{n}" for n in range(65))], "the limit is 64", 2),
+                ([*up_to_list, "store1;store2"], "at least three machines", 2),
+                ([*up_to_list, ",".join(f"m{number}" for number in range(65))], "the limit is 64", 2),
                 ([*three, "--no-failover"], "leave out --no-failover", 2),
                 ([*three, "--setup-only"], "--setup-only", 2),
                 ([*three, "--advertise", "store9"], "does not list store9", 1),
-                ([*three[:-1], "10.9.0.7 10.9.0.8 10.9.0.9"], "cannot tell which", 1),
-                ([*three[:-1], "10.9.0.1", "--replace", "a"], "nothing to refill", 1)]:
+                ([*up_to_list, "10.9.0.7 10.9.0.8 10.9.0.9"], "cannot tell which", 1),
+                ([*up_to_list, "10.9.0.1", "--replace", "a"], "nothing to refill", 1)]:
             with self.subTest(message):
-                self.assert_refused(machine, args, message, code)
+                self.assert_refused(machine, args, message, exit_status)
         self.give_etcd(machine, None)
-        self.assert_refused(machine, three, "etcd is not installed", 2)
+        self.assert_refused(machine, three, "etcd is not installed", status=2)
 
         # A machine finds itself by its host name, in any spelling, before that resolves.
         machine.env = []
         before = snapshot(machine.top)
-        machine.launch(*three[:-1], "STORE1.example.,10.9.0.2,10.9.0.3")
+        machine.launch(*up_to_list, "STORE1.example.,10.9.0.2,10.9.0.3")
         machine.await_output("waiting for 10.9.0.3:3000")
         self.assertNotIn("store1", machine.output())
         machine.stop()
         self.assertEqual(snapshot(machine.top), before)
 
+        # A machine with a store of its own does not join the listed ones.
         machine.start("a", "--listen", "0.0.0.0", "--secret", "secret")
         self.assertIn("needs --token to join it", machine.restart(*three))

@@ -2,14 +2,25 @@
 from failover import FailoverTest, roster, seats, status
 from supervised import objects, snapshot, wipe
 from timing import real_timeouts
+from waiting import wait_for
 
 DISK = "mnt/larder"
 ADDRESSES = "10.9.0.1,10.9.0.2,10.9.0.3"
 
 
+def command_for(machine_list):
+    return [DISK, "--secret", "secret", "--machines", machine_list]
+
+
+def count_healthy_etcds(machine):
+    return sum(member["healthy"] for member in status(machine).get("cluster", {}).get("etcd", []))
+
+
 class IdentityTest(FailoverTest):
+    """Each machine's directory "device" stands for a disk, which is usually mounted on "mnt"."""
+
     NAMESPACES = ["--net", "--uts", "--mount"]
-    command = [DISK, "--secret", "secret", "--machines", ADDRESSES]
+    command = command_for(ADDRESSES)
 
     def prepared_hosts(self, count):
         machines = self.new_hosts(count)
@@ -79,6 +90,8 @@ class MissingMounts(IdentityTest):
     def test_one_machine_refills_its_mount_point(self):
         first, _, third = machines = self.filled_cluster()
         self.await_replicas(third, ["device/larder"], self.stored)
+
+        # The machine starts without its disk, and is refilled below the mount point.
         self.unmount(third)
         self.assertIn("is refilled", third.start(*self.command))
         self.await_cluster(*machines)
@@ -86,6 +99,7 @@ class MissingMounts(IdentityTest):
         self.soon(lambda: first.request("DELETE", deleted), 204)
         self.assert_serves(first)
 
+        # When the disk returns, its outdated volume is set aside, and the deleted object stays deleted.
         third.stop()
         self.mount(third)
         third.launch(*self.command)
@@ -102,8 +116,9 @@ class MissingMounts(IdentityTest):
 class OneMachine(IdentityTest):
     def test_a_mount_appears_during_the_wait_for_peers(self):
         [machine] = self.prepared_hosts(1)
-        machine.start(*self.command[:-1], machine.host)
+        machine.start(*command_for(machine.host))
         stored, before = self.fill(machine, objects(2)), machine.record()
+
         self.unmount(machine)
         machine.launch(*self.command)
         machine.await_output("has no store yet")
@@ -118,6 +133,7 @@ class OneMachine(IdentityTest):
         [machine] = self.prepared_hosts(1)
         machine.start(DISK, "--listen", "0.0.0.0")
         stored, account = self.fill(machine, objects(2)), machine.account()
+
         self.unmount(machine)
         machine.start(DISK, "--listen", "0.0.0.0")
         self.mount(machine)
@@ -128,7 +144,7 @@ class OneMachine(IdentityTest):
 
     def test_the_only_master_has_another_store(self):
         first, second = self.prepared_hosts(2)
-        command = [*self.command[:-1], first.host]
+        command = command_for(first.host)
         first.start(*command)
         self.join(second, first)
         self.unmount(first)
@@ -140,19 +156,23 @@ class OneMachine(IdentityTest):
     def cover_last_replicas(self, unlinks):
         """A replaced disk is mounted over its successor, and then unmounted again."""
         first, second = self.prepared_hosts(2)
-        first.start(*self.command[:-1], first.host, "--replicas", "1")
+        first.start(*command_for(first.host), "--replicas", "1")
         self.copy_token(first, second)
         second.start(*self.command, "--token", "token")
+
         self.unmount(second)
         second.start(*self.command, "--token", "token", "--replace", DISK)
         stored = self.fill(first, objects(30))
         self.assertTrue(second.holds(DISK, stored))
         for key in stored if unlinks else ():
             self.expect(first.request("UNLINK", key), 204)
+
+        # The old disk must not be set aside and refilled, because the only replicas are below it.
         self.mount(second)
         advice = "some objects have no other available replica"
-        second.until("it has decided", lambda: advice in second.output() or "volume.old-" in second.output())
+        wait_for("it has decided", lambda: advice in second.output() or "volume.old-" in second.output())
         self.assertFalse(list((second / "device/larder").glob("volume.old-*")))
+
         self.unmount(second)
         second.start(*self.command)
         return first, stored
@@ -162,7 +182,7 @@ class OneMachine(IdentityTest):
 
     def test_a_replaced_disk_stays_for_unlinked_objects(self):
         first, _ = self.cover_last_replicas(unlinks=True)
-        first.larder("verify")
+        first.run_larder("verify")
 
 
 @real_timeouts
@@ -173,15 +193,16 @@ class Names(IdentityTest):
         for machine in machines:
             self.inside(machine, "ip", "addr", "add", f"{machine.host}0/24", "dev", "eth0")
             machine.stop()
-        self.command = [*self.command[:-1], "10.9.0.10,10.9.0.20,10.9.0.30"]
+        self.command = command_for("10.9.0.10,10.9.0.20,10.9.0.30")
 
         # The first two are needed for the quorum, so they keep their names.
         for machine in first, second:
             machine.launch(*self.command)
             machine.await_output("one new name at a time")
         for machine in first, second:
-            machine.until("its etcd runs", lambda machine=machine: sum(
-                member["healthy"] for member in status(machine).get("cluster", {}).get("etcd", [])) == 2)
+            wait_for("its etcd runs", lambda machine=machine: count_healthy_etcds(machine) == 2,
+                     every=0.1, ignoring=OSError)
+
         third.host = "10.9.0.30"
         third.launch(*self.command)
         for machine in machines:

@@ -7,7 +7,9 @@ from failover import FailoverTest, status
 from harness import file_path
 from supervised import wipe
 from timing import racing, real_timeouts
+from waiting import wait_for
 
+# The volumes of the first two machines.
 LOST = ("10.9.0.1:3001", "10.9.0.2:3001")
 
 
@@ -17,20 +19,27 @@ class Refilling(FailoverTest):
         machine.start("a")
 
     def assert_in_doubt(self, machine, keys, *options):
-        said = machine.larder("verify", "--repair", *options, status=1)
-        self.assertIn("Recover objects from an old disk", said)
+        """Checks that a repair keeps exactly these keys as "in doubt", and that reading them gets 503."""
+        repair = machine.run_larder("verify", "--repair", *options, exit_status=1)
+        self.assertIn("Recover objects from an old disk", repair.stdout)
         for key in self.stored:
-            self.assertEqual(f"{key}: in doubt" in said, key in keys, said)
+            if key in keys:
+                self.assertIn(f"{key}: in doubt", repair.stderr)
+            else:
+                self.assertNotIn(f"{key}: in doubt", repair.output)
         for key in keys:
             self.expect(machine.request("GET", key), 503)
 
     def assert_recovers(self, machine, old):
-        said = machine.larder("verify", "--missing-files", "--settle", "1ms", status=1)
-        (machine / "missing").write_text("\n".join(line for line in said.splitlines() if " " not in line))
+        """Copies the missing files from the old volume's directory, as the manual says."""
+        report = machine.run_larder("verify", "--missing-files", "--settle", "1ms", exit_status=1).stdout
+        paths = [line for line in report.splitlines() if " " not in line]
+        (machine / "missing").write_text("\n".join(paths))
         self.inside(machine, "rsync", "-aXu", "--files-from", machine / "missing", old, machine / "a/volume")
-        machine.larder("scrub", "--wait")
-        machine.larder("repair", "--wait")
-        machine.larder("verify", "--missing-files", "--settle", "1ms")
+
+        machine.run_larder("scrub", "--wait")
+        machine.run_larder("repair", "--wait")
+        machine.run_larder("verify", "--missing-files", "--settle", "1ms")
         self.assert_serves(machine)
 
     @real_timeouts
@@ -42,27 +51,31 @@ class Refilling(FailoverTest):
             response = third.request("GET", key + "?record")
             return response.status == 200 and json.loads(response.body).get("suspect")
 
+        # The third machine is to be refilled, but the others die before any file is copied.
         volume = third.parts()["a"]
         os.kill(volume, signal.SIGSTOP)  # This holds up the refill.
         try:
             for key in lacking:
                 os.unlink(f"{third / 'a/volume'}{file_path(key)}")
             with racing():
-                first.larder("add-volume", "--replace", "10.9.0.3:3001")
-            third.until("the sweep has ended", lambda: all(map(is_flagged, lacking))
-                        and status(third).get("sweep", {}).get("running") is False)
+                first.run_larder("add-volume", "--replace", "10.9.0.3:3001")
+            wait_for("the sweep has ended",
+                     lambda: all(map(is_flagged, lacking))
+                     and status(third).get("sweep", {}).get("running") is False, every=0.1, ignoring=OSError)
             for machine in first, second:
                 machine.stop(signal.SIGKILL)
         finally:
             os.kill(volume, signal.SIGCONT)
+
         third.stop()
         self.take_over(third)
         self.assert_in_doubt(third, lacking, "--without", ",".join(LOST))
 
         # A returning volume is set aside only if it has seen a change that the survivor missed.
-        third.larder("remove-volume", "--lost", "--yes", LOST[1])
+        third.run_larder("remove-volume", "--lost", "--yes", LOST[1])
         first.start("a")
-        third.until("all volumes are up", lambda: all(v["state"] == "up" for v in third.volumes()))
+        wait_for("all volumes are up", lambda: all(volume["state"] == "up" for volume in third.volumes()),
+                 every=0.1, ignoring=OSError)
         for old in first.top.glob("a/volume.old-*"):
             self.assert_recovers(third, old)
         self.assert_serves(third)
@@ -73,10 +86,12 @@ class Refilling(FailoverTest):
         for machine in third, first, second:
             machine.stop(signal.SIGKILL)
         wipe(third / "a/volume")
+
         self.take_over(third, "--replace", "a")
-        third.until("the empty volume is accepted", lambda: "up" in [v["state"] for v in third.volumes()])
+        wait_for("the empty volume is accepted",
+                 lambda: "up" in [volume["state"] for volume in third.volumes()], every=0.1, ignoring=OSError)
         for volume in LOST:
-            third.larder("remove-volume", "--lost", "--yes", volume)
+            third.run_larder("remove-volume", "--lost", "--yes", volume)
         self.assert_in_doubt(third, self.stored)
         self.assert_recovers(third, second / "a/volume")
 
@@ -90,14 +105,16 @@ class Refilling(FailoverTest):
 
         # The repair drops the key whose only available file is gone.
         self.take_over(third)
-        self.assertIn(f"{key}: dropped", third.larder("verify", "--repair", "--without", ",".join(LOST)))
+        self.assertIn(f"{key}: dropped",
+                      third.run_larder("verify", "--repair", "--without", ",".join(LOST)).stderr)
         self.expect(third.request("GET", key + "?record"), 404)  # Nothing is waiting to be erased.
 
         # Another machine returns with its replica, and the scrub does not remove that file.
-        third.larder("remove-volume", "--lost", "--yes", LOST[1])
+        third.run_larder("remove-volume", "--lost", "--yes", LOST[1])
         first.start("a")
-        third.until("all volumes are up", lambda: all(v["state"] == "up" for v in third.volumes()))
-        third.larder("scrub", "--wait")
+        wait_for("all volumes are up", lambda: all(volume["state"] == "up" for volume in third.volumes()),
+                 every=0.1, ignoring=OSError)
+        third.run_larder("scrub", "--wait")
         self.expect(third.request("GET", key), 404)
         [kept] = first.top.glob("a/volume*" + file_path(key))
 

@@ -9,13 +9,15 @@ from failover import status
 from orchestrated import OrchestratedTest, passes, probe
 from supervised import objects, wipe
 from timing import has_speed_limit, real_timeouts, speed_limit
+from waiting import wait_for
 
-FULL = ["--reserve=1000T"]
+FULL = ["--reserve=1000T"]  # With this option, a volume has no usable space.
 WARNING = 11  # The seconds after an upload for which the leader warns the other machines.
 KUBERNETES_LAG = 35  # The seconds after a probe has passed for which an evicted pod may still run.
 
 
-def confined(machine):
+def count_confined(machine):
+    """Returns the number of objects that the loss of one machine would destroy, or None without a status."""
     return status(machine).get("survives", {}).get("confined")
 
 
@@ -31,13 +33,14 @@ class UnequalProbe(OrchestratedTest):
         super().replace(machine)
 
     def new_unequal_pods(self, *options):
+        """Returns a large machine with three disks, and two small ones with one disk each."""
         machines = self.new_pods(3)
         for machine, names in zip(machines, ["abc", "a", "a"]):
             machine.disk_names, machine.options = names, list(options)
             machine.more["master"] = ["--grace=0", "--erasure-pause=0"]
         return machines
 
-    def restart_with(self, options, *machines):
+    def restart_with_volume_options(self, options, *machines):
         for machine in machines:
             machine.more["volume"] = options
             self.restart(machine)
@@ -45,40 +48,49 @@ class UnequalProbe(OrchestratedTest):
 
     def await_refusal(self, *machines):
         for machine in machines:
-            machine.until(f"{machine.host} says what ends the wait",
-                          lambda machine=machine: "run 'larder repair --wait'" in probe(machine)[1])
+            wait_for(f"{machine.host} says what ends the wait",
+                     lambda machine=machine: "run 'larder repair --wait'" in probe(machine)[1], every=0.1)
             self.assertFalse(passes(machine))
 
     @has_speed_limit
     def test_all_replicas_are_on_the_large_machine(self):
         large, *small = self.install(self.new_unequal_pods())
         self.await_cluster(*self.pods)
-        self.restart_with(FULL, *small)
+        self.restart_with_volume_options(FULL, *small)
         self.await_probe(*self.pods)
+
+        # The uploads fit only on the large machine, so they wait until no eviction can be in progress.
         began = time.monotonic()
         stored = self.fill(large, objects(20))
         self.assertGreater(time.monotonic() - began, KUBERNETES_LAG)
         self.assertEqual([machine.holds("a", stored) for machine in small], [set(), set()])
+
         # The probe finds a key in the repair queue without reading all keys.
-        large.until("the objects are queued for repair",
-                    lambda: status(large)["repair"]["queue"] >= len(stored))
+        wait_for("the objects are queued for repair", lambda: status(large)["repair"]["queue"] >= len(stored),
+                 every=0.1, ignoring=OSError)
         self.await_refusal(*small)
         self.await_probe(large)
         for machine in small:
-            machine.until("only the probe for orchestrators fails",
-                          lambda machine=machine: machine.request("GET", "/admin/ready").status == 200)
-        large.until("the status counts the objects", lambda: (confined(large) or 0) >= len(stored))
-        self.assertRegex(large.larder("status", status=1),
+            wait_for("only the probe for orchestrators fails",
+                     lambda machine=machine: machine.request("GET", "/admin/ready").status == 200,
+                     every=0.1, ignoring=OSError)
+        wait_for("the status counts the objects", lambda: (count_confined(large) or 0) >= len(stored),
+                 every=0.1, ignoring=OSError)
+        self.assertRegex(large.run_larder("status", exit_status=1).stdout,
                          "all their replicas on one machine(?s:.*)add a disk")
+
+        # While the probes fail, uploads need not wait.
         time.sleep(WARNING)
         began = time.monotonic()
         stored |= self.fill(large, {"/later": b"later"})
         speed_limit("seconds for an upload while the probes are failing", time.monotonic() - began, 10)
 
-        self.restart_with([], small[0])
+        # Once a small machine has space for the objects, the large one may be wiped.
+        self.restart_with_volume_options([], small[0])
         self.await_probe(*self.pods)
         self.assertEqual(small[0].holds("a", stored), set(stored))
-        large.until("the status counts no object", lambda: confined(large) == 0)
+        wait_for("the status counts no object", lambda: count_confined(large) == 0,
+                 every=0.1, ignoring=OSError)
         self.replace(large)
         self.await_probe(*self.pods)
         self.assert_readable(large, stored)
@@ -88,17 +100,18 @@ class UnequalProbe(OrchestratedTest):
         large, *small = self.install(self.new_unequal_pods())
         self.await_cluster(*self.pods)
         stored = self.fill(large, {"/kept": b"old"})
-        self.restart_with(FULL, *small)
+        self.restart_with_volume_options(FULL, *small)
         self.await_probe(*self.pods)
-        self.restart_with([], large)  # The leader is then another machine, and outlives the upload.
+        # The leader is then another machine, and outlives the upload.
+        self.restart_with_volume_options([], large)
         self.await_probe(*self.pods)
 
         # The overwrite could be stored only on the large machine, so it is not acknowledged.
         with ThreadPoolExecutor(1) as pool:
             upload = pool.submit(small[0].request, "PUT", "/kept", b"new")
             for machine in small:
-                machine.until(f"{machine.host} is warned",
-                              lambda machine=machine: "recent uploads" in probe(machine)[1])
+                wait_for(f"{machine.host} is warned",
+                         lambda machine=machine: "recent uploads" in probe(machine)[1], every=0.1)
             self.assertTrue(passes(large))
             large.stop()
             self.assertEqual(upload.result().status, 503)
@@ -114,9 +127,15 @@ class UnequalProbe(OrchestratedTest):
         """The store had only the large machine when it converted the objects."""
         large, *small = machines = self.new_unequal_pods("--erasure", "2+1")
         self.install([large])
-        stored = self.fill(large, {f"/large/{n}": content(n) for n in range(2)})
-        large.until("only fragments are left", lambda: [
-            label != "replica" for _, label, _ in files_on(large)] == [True] * 6)
+        stored = self.fill(large, {f"/large/{number}": content(number) for number in range(2)})
+
+        def has_only_fragments():
+            labels = [label for _, label, _ in files_on(large)]
+            return len(labels) == 3 * len(stored) and "replica" not in labels
+
+        wait_for("only fragments are left", has_only_fragments, every=0.1, ignoring=OSError)
+
+        # The small machines join, but have no space for fragments.
         large.stop()
         self.pods = machines
         for machine in small:
@@ -127,7 +146,7 @@ class UnequalProbe(OrchestratedTest):
         self.await_refusal(*small)
         self.await_probe(large)
 
-        self.restart_with([], *small)
+        self.restart_with_volume_options([], *small)
         self.await_probe(*machines)
         self.replace(large)
         self.await_probe(*machines)

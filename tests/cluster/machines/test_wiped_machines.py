@@ -4,12 +4,14 @@ import re
 import shutil
 import signal
 
+from command_runner import ANY
 from failover import FailoverTest, recorded_volumes
 from supervised import objects, wipe
 from timing import racing, real_timeouts
+from waiting import wait_for
 
 COMMAND = ["--machines", "10.9.0.1,10.9.0.2,10.9.0.3", "--secret", "secret", "a"]
-HARMFUL = "--lost|--db|Use another master|add-volume"
+HARMFUL_ADVICE = "--lost|--db|Use another master|add-volume"
 
 
 class WipedMachines(FailoverTest):
@@ -25,17 +27,24 @@ class WipedMachines(FailoverTest):
         machines[0].settle()
         return machines
 
-    def piped_status(self, machine, text):
-        return machine.until(f"the status says '{text}'", lambda: next(
-            (said for said in [machine.larder("status", status=None)] if text in said), None))
+    def await_piped_status(self, machine, text):
+        """Waits until the status, which is not on a terminal, has the text. Returns all of its output."""
+        def output_if_complete():
+            status = machine.run_larder("status", exit_status=ANY)
+            return text in status.stdout and status.output
+
+        return wait_for(f"the status says '{text}'", output_if_complete, every=0.1)
 
     def wipe_and_take_over(self, survivor, wiped, *options):
+        """Returns what the survivor's status said before the takeover."""
         for machine in wiped:
             machine.stop(signal.SIGKILL)
             wipe(machine / "a")
         for machine in wiped:
             machine.launch(*COMMAND)
-        advice = self.piped_status(survivor, "2 volumes are foreign")
+        advice = self.await_piped_status(survivor, "2 volumes are foreign")
+
+        # A wiped machine may not take over, but the survivor may.
         survivor.stop()
         wiped[0].stop()
         self.assertIn("take over on a machine that has kept its data",
@@ -44,7 +53,7 @@ class WipedMachines(FailoverTest):
         survivor.run(*COMMAND, "--setup-only", "--sole-master", *options)
         with racing():  # The store cannot settle before it is reconciled.
             survivor.start(*COMMAND)
-            survivor.larder("verify", "--repair", "--without", "store1,store2")
+            survivor.run_larder("verify", "--repair", "--without", "store1,store2")
         for machine in wiped:
             machine.await_banner()
         self.await_cluster(survivor, *wiped)
@@ -54,33 +63,39 @@ class WipedMachines(FailoverTest):
     def test_refilling_and_the_piped_advice(self):
         first, second, third = self.start_store()
         advice = self.wipe_and_take_over(third, [first, second])
-        third.larder("repair", "--wait")
+        third.run_larder("repair", "--wait")
         for machine in first, second:
             self.await_replicas(machine, "a", self.stored)
         self.assert_serves(first)
 
+        # The advice is also safe when one machine is down, and when the running ones have no index.
         third.stop(signal.SIGKILL)
-        advice += self.piped_status(first, "1 volume is down")
+        advice += self.await_piped_status(first, "1 volume is down")
         for machine in first, second:
             machine.stop(signal.SIGKILL)
         for machine in second, third:
             shutil.rmtree(machine / "a/index")
             machine.launch(*COMMAND)
-        advice += self.piped_status(third, "has no index of the store yet")
-        self.assertEqual(re.findall(HARMFUL, advice), [], advice)
+        advice += self.await_piped_status(third, "has no index of the store yet")
+        self.assertEqual(re.findall(HARMFUL_ADVICE, advice), [], advice)
 
     @real_timeouts
     def test_giving_up_both_after_they_have_received_objects(self):
         *wiped, survivor = machines = self.start_store()
         self.wipe_and_take_over(survivor, wiped, "--replicas", "1")
-        survivor.until("the objects have moved", lambda: any(
-            volumes and not any(survivor.host in volume for volume in volumes)
-            for volumes in (recorded_volumes(survivor, key) for key in self.stored)))
+
+        def has_left_the_survivor(key):
+            volumes = recorded_volumes(survivor, key)
+            return volumes and not any(survivor.host in volume for volume in volumes)
+
+        wait_for("the objects have moved", lambda: any(map(has_left_the_survivor, self.stored)),
+                 every=0.1, ignoring=OSError)
+
         with racing(), contextlib.ExitStack() as stack:
             for machine in machines:  # The supervisors are to see both removals at once.
                 machine.server.pause()
                 stack.callback(machine.server.resume)
             for name in "store1", "store2":
-                survivor.larder("remove-volume", "--lost", "--yes", name)
+                survivor.run_larder("remove-volume", "--lost", "--yes", name)
         self.await_sole(survivor, *wiped)
         self.assert_serves(survivor)
