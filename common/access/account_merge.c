@@ -5,7 +5,7 @@
  * have any revision, so a revision can be a reason to refuse an edit, but never shows that there is
  * one.
  *
- * account_stamp.h defines a mirror's *stamp* and *base*.
+ * revision_line.h defines a mirror's *revision line* and *base*.
  */
 #include "common/access/account_merge.h"
 
@@ -15,9 +15,9 @@
 #include "common/access/account_marks.h"
 #include "common/access/account_overrides.h"
 #include "common/access/account_rotation.h"
-#include "common/access/account_stamp.h"
 #include "common/access/account_text.h"
 #include "common/access/credentials.h"
+#include "common/access/revision_line.h"
 #include "common/access/web_session.h"
 #include "common/base/text.h"
 
@@ -25,10 +25,11 @@ enum { REFUSED_MAX = 200 }; /* The length after which no more names are listed. 
 
 enum rules {
     RULES_SEPARATE, /* Every line applies. */
-    RULES_IMPORT,   /* The file has no stamp, so the table remembers what it contained. */
+    RULES_IMPORT,   /* The file has no revision line, so the table remembers what it contained. */
     RULES_EDITS,    /* The differences between the mirror and its base are requests. */
-    /* Every difference from the table applies, unless that name has changed since the stamp. The
-     * mirror either stands in for the table, or has no base but stems from the table's history. */
+    /* Every difference from the table applies, unless that name has changed since the mirror was
+     * written. The mirror either stands in for the table, or has no base but stems from the table's
+     * history. */
     RULES_REVISIONS,
     RULES_NONE /* The mirror has no base, and its origin is unknown. */
 };
@@ -37,8 +38,8 @@ struct merge {
     struct account_table *table;
     enum account_source source;
     enum rules rules;
-    struct account_stamp stamp;
-    bool is_known; /* The stamp has a revision that this table has had. */
+    struct revision_line revision_line;
+    bool is_known; /* The revision line has a revision that this table has had. */
     /* The mirror was written from a table that has been lost, and knows names that this one never
      * had. A table that has removed or revoked anything is not taken for such a new one. */
     bool is_of_lost_table;
@@ -64,10 +65,10 @@ static void refuse(const struct merge *merge, const char *name)
  * Returns whether the table has changed this name since the mirror was written. A name without an
  * entry may have been removed and forgotten as late as the table's horizon.
  */
-static bool has_changed_since_stamp(const struct merge *merge, const char *name)
+static bool has_changed_since_mirror(const struct merge *merge, const char *name)
 {
     const struct account_entry *entry = account_table_find(merge->table, name);
-    return (entry ? entry->revision : merge->table->horizon) > merge->stamp.revision;
+    return (entry ? entry->revision : merge->table->horizon) > merge->revision_line.revision;
 }
 
 /* Handles a difference between the mirror and the table that does not apply. If the store has
@@ -75,7 +76,7 @@ static bool has_changed_since_stamp(const struct merge *merge, const char *name)
  * the mirror has a change that the store never made. */
 static void refuse_unless_outdated(const struct merge *merge, const char *name)
 {
-    if (!has_changed_since_stamp(merge, name))
+    if (!has_changed_since_mirror(merge, name))
         refuse(merge, name);
 }
 
@@ -88,9 +89,9 @@ static bool must_stay(const struct account_table *table, const char *name)
     return web_session_relies_on(table, name) || account_links_rely_on(table, name);
 }
 
-/* --- A file without a stamp --- */
+/* --- A file without a revision line --- */
 
-/* Returns whether the entry still has the line that a file without a stamp gave it. */
+/* Returns whether the entry still has the line that a file without a revision line gave it. */
 static bool is_as_imported(const struct account_entry *entry)
 {
     return entry->line && (entry->imported == account_line_digest(entry->line, ACCOUNT_LINE) ||
@@ -116,7 +117,7 @@ static bool import_line(const struct merge *merge, const char *name, const char 
     struct account_table *table = merge->table;
     struct account_entry *entry = account_table_find(table, name);
 
-    /* A mirror without a stamp does not bring back a removed account. */
+    /* A mirror without a revision line does not bring back a removed account. */
     if (merge->source == SOURCE_MIRROR && entry && !entry->line)
         return false;
     entry = account_table_find_or_add(table, name);
@@ -183,24 +184,24 @@ static bool is_first_admin(const struct merge *merge, const struct account *acco
            strcmp(account_name(account), "admin") == 0 && account_may(account, RIGHT_ADMIN, "/", 1);
 }
 
-/* --- A mirror with a stamp --- */
+/* --- A mirror with a revision line --- */
 
 /* Returns whether the editor saw this stored account's secret key, and it has been valid since. */
 static bool has_seen_secret(const struct merge *merge, const char *stored)
 {
-    return account_stamp_has(&merge->stamp, stored, ACCOUNT_SECRET) &&
-           account_table_revoked_at(merge->table, stored) <= merge->stamp.revision;
+    return revision_line_has(&merge->revision_line, stored, ACCOUNT_SECRET) &&
+           account_table_revoked_at(merge->table, stored) <= merge->revision_line.revision;
 }
 
 /* Returns whether the table still has what the edit to `line` started from. */
 static bool has_same_base(const struct merge *merge, const char *name, const char *line)
 {
     const char *stored = account_table_line(merge->table, name);
-    if (has_changed_since_stamp(merge, name) ||
+    if (has_changed_since_mirror(merge, name) ||
         (!merge->is_known && revives_secret(merge, name, line)))
         return false;
-    return stored ? account_stamp_has(&merge->stamp, stored, ACCOUNT_LINE)
-                  : !account_stamp_has(&merge->stamp, line, ACCOUNT_NAME);
+    return stored ? revision_line_has(&merge->revision_line, stored, ACCOUNT_LINE)
+                  : !revision_line_has(&merge->revision_line, line, ACCOUNT_NAME);
 }
 
 /* Gives the stored account the secret key of `line`, and keeps the rest. */
@@ -245,9 +246,10 @@ static void mirror_line(const struct merge *merge, const char *name, const char 
     if (entry && entry->line && account_overrides_match(entry->line, line))
         return;
 
-    if (merge->rules == RULES_EDITS && !account_stamp_has(&merge->stamp, line, ACCOUNT_LINE))
+    if (merge->rules == RULES_EDITS &&
+        !revision_line_has(&merge->revision_line, line, ACCOUNT_LINE))
         request_edit(merge, name, line);
-    else if (merge->rules == RULES_REVISIONS ? !has_changed_since_stamp(merge, name)
+    else if (merge->rules == RULES_REVISIONS ? !has_changed_since_mirror(merge, name)
                                              : merge->is_of_lost_table && !entry)
         account_table_set(merge->table, name, line);
     else
@@ -262,11 +264,11 @@ static void mirror_absence(const struct merge *merge, const struct account_entry
     if (merge->has_revoked_root && account_marks_resemble_root(entry->line))
         return;
 
-    bool is_edit =
-        merge->rules == RULES_EDITS && account_stamp_has(&merge->stamp, entry->line, ACCOUNT_NAME);
+    bool is_edit = merge->rules == RULES_EDITS &&
+                   revision_line_has(&merge->revision_line, entry->line, ACCOUNT_NAME);
     bool applies =
         is_edit ? has_seen_secret(merge, entry->line)
-                : merge->rules == RULES_REVISIONS && !has_changed_since_stamp(merge, entry->name);
+                : merge->rules == RULES_REVISIONS && !has_changed_since_mirror(merge, entry->name);
 
     if (applies && !must_stay(merge->table, entry->name))
         account_table_set(merge->table, entry->name, NULL);
@@ -282,7 +284,7 @@ static void mirror_absence(const struct merge *merge, const struct account_entry
 static bool replaces_table(const struct merge *merge)
 {
     const struct account_table *table = merge->table;
-    return merge->stamp.revision > table->revision &&
+    return merge->revision_line.revision > table->revision &&
            (table->is_doubtful || account_table_is_provisional(table));
 }
 
@@ -293,7 +295,7 @@ static bool replaces_table(const struct merge *merge)
 static void examine_history(struct merge *merge)
 {
     const struct account_table *table = merge->table;
-    uint64_t revision = merge->stamp.revision;
+    uint64_t revision = merge->revision_line.revision;
     merge->is_known = revision == table->revision;
     merge->is_of_lost_table = !table->horizon;
 
@@ -307,11 +309,11 @@ static enum rules choose_rules(const struct merge *merge)
 {
     if (merge->source == SOURCE_SEPARATE)
         return RULES_SEPARATE;
-    if (!merge->stamp.revision)
+    if (!merge->revision_line.revision)
         return RULES_IMPORT;
     if (merge->table->is_doubtful || replaces_table(merge))
         return RULES_REVISIONS;
-    if (merge->stamp.count)
+    if (merge->revision_line.count)
         return RULES_EDITS;
     return merge->is_known ? RULES_REVISIONS : RULES_NONE;
 }
@@ -326,14 +328,15 @@ static bool has_space_for(const struct account_table *table, const char *name, c
     return !table->size_limit || (stored && strlen(line) <= strlen(stored));
 }
 
-/* Returns whether a file without a stamp would take a member out of its groups with this line,
- * which has none. That does not count if the same file wrote the stored line, or if the line has
- * not changed since the last import. */
+/* Returns whether a file without a revision line would take a member out of its groups with this
+ * line, which has none. That does not count if the same file wrote the stored line, or if the line
+ * has not changed since the last import. */
 static bool ends_membership(const struct merge *merge, const char *name, const char *line)
 {
     const struct account_entry *entry = account_table_find(merge->table, name);
     SCOPED_ACCOUNT_TEXT stored = {0};
-    if (merge->stamp.revision || !entry || !entry->line || !strstr(entry->line, GROUPS_MARK))
+    if (merge->revision_line.revision || !entry || !entry->line ||
+        !strstr(entry->line, GROUPS_MARK))
         return false;
 
     if (merge->rules == RULES_IMPORT &&
@@ -351,7 +354,7 @@ static bool is_known_line(const struct merge *merge, const char *name, const cha
         return true;
     if (merge->rules == RULES_IMPORT)
         return entry && entry->imported == account_line_digest(line, ACCOUNT_LINE);
-    return account_stamp_has(&merge->stamp, line, ACCOUNT_LINE);
+    return revision_line_has(&merge->revision_line, line, ACCOUNT_LINE);
 }
 
 /* Refuses a misleading line (account_slips.h) that is new or has changed. A new secret key still
@@ -482,7 +485,7 @@ static void merge_absences(const struct merge *merge, bool of_overrides)
 
         if (!entry->in_file && merge->rules == RULES_IMPORT)
             import_absence(merge, entry);
-        else if (!entry->in_file && entry->line && merge->stamp.revision)
+        else if (!entry->in_file && entry->line && merge->revision_line.revision)
             mirror_absence(merge, entry);
     }
 }
@@ -506,7 +509,7 @@ static enum status merge_accounts(struct merge *merge, const struct buf *content
     if (replaces_table(merge)) {
         if (account_table_line(table, WEB_SECRET_ENTRY))
             account_table_set(table, WEB_SECRET_ENTRY, NULL);
-        table->revision = table->horizon = merge->stamp.revision;
+        table->revision = table->horizon = merge->revision_line.revision;
         table->changed = table->follows_mirror = true;
     }
 
@@ -521,7 +524,7 @@ enum status account_merge(struct account_table *table, const struct buf *content
     bool ok = true;
     if (source == SOURCE_MIRROR)
         ok = text_decode(&text, buf_text(content), content->len) &&
-             account_stamp_parse(&merge.stamp, buf_text(&text));
+             revision_line_parse(&merge.revision_line, buf_text(&text));
 
     examine_history(&merge);
     merge.rules = choose_rules(&merge);
@@ -529,6 +532,6 @@ enum status account_merge(struct account_table *table, const struct buf *content
     enum status st = ST_NO_MEMORY;
     if (ok)
         st = merge_accounts(&merge, content, why);
-    account_stamp_free(&merge.stamp);
+    revision_line_free(&merge.revision_line);
     return st;
 }

@@ -95,7 +95,8 @@ static enum status replace_secret(struct account_table *table, const struct acco
 }
 
 /* Revokes as many secret keys as fit, because a table with too many would forget them all. Those of
- * an imported file come first. A mirror needs no revocations, because its stamp shows its age. */
+ * an imported file come first. A mirror needs no revocations, because its revision line shows its
+ * age. */
 static void revoke_old(struct account_table *table, const struct account_table *old, size_t limit)
 {
     size_t spare = account_table_spare_revocations(table, limit);

@@ -33,7 +33,7 @@ struct account_entry {
     const char *name;
     char *line; /* The account's line in a normalized form, or NULL if it has been removed. */
     uint64_t revision; /* The revision at which this name last changed. */
-    uint64_t imported; /* A digest of the last line that a file without a stamp had, or 0. */
+    uint64_t imported; /* A digest of the last line from a file without a revision, or 0. */
     bool was_listed;   /* The last imported file had this name. */
     /* The file that was merged last has this name, and the same secret key. These are not stored.
      */

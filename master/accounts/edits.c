@@ -81,8 +81,8 @@ static enum status merge_one_group(const struct master *master, const struct gro
 }
 
 /* Applies the request to the table. If the --credentials file is a mirror, its unsaved edits are
- * merged into the table first. An imported file is not merged: it has no stamp, so this master's
- * copy could undo a newer import. */
+ * merged into the table first. An imported file is not merged: it has no revision line, so this
+ * master's copy could undo a newer import. */
 static enum status apply(const struct master *master, struct account_table *table,
                          const struct account_request *request, struct buf *why)
 {

@@ -13,8 +13,8 @@
 
 #include "common/access/account_request.h"
 #include "common/access/account_slips.h"
-#include "common/access/account_stamp.h"
 #include "common/access/account_table.h"
+#include "common/access/revision_line.h"
 #include "common/access/secret.h"
 #include "common/access/secret_cipher.h"
 #include "common/access/web_session.h"
@@ -364,7 +364,7 @@ static void describe_result(const struct editing *editing, const struct account_
                       http_request_id(editing->req), http_request_peer(editing->req),
                       buf_text(&table->refused));
         }
-        buf_addf(out, ACCOUNTS_STAMP "%" PRIu64 "\n", table->revision);
+        buf_addf(out, REVISION_LINE_PREFIX "%" PRIu64 "\n", table->revision);
         return;
     }
 

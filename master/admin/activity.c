@@ -21,7 +21,7 @@ enum { TICK_MS = 250 };
 struct activity {
     struct timed_job timed;
     /* What the last tick saw. */
-    uint64_t sequence, reach; /* index_sequence() and volumes_reach_stamp(). */
+    uint64_t sequence, reach; /* index_sequence() and volumes_reach_fingerprint(). */
     int64_t revision;
     bool was_idle;
 };
@@ -81,7 +81,8 @@ static void tick(void *arg)
     struct master *master = seen->timed.worker->master;
     struct cluster *cluster = master->cluster;
 
-    uint64_t sequence = index_sequence(master->index), reach = volumes_reach_stamp(master->volumes);
+    uint64_t sequence = index_sequence(master->index),
+             reach = volumes_reach_fingerprint(master->volumes);
     int64_t revision = cluster ? cluster->revision : 0;
     bool changed = sequence != seen->sequence || reach != seen->reach || revision != seen->revision;
     if (changed || (cluster && (!cluster->leader_lease || !cluster_reaches_etcd(cluster))) ||

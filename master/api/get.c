@@ -272,17 +272,17 @@ static void locate_replicas(struct worker *worker, struct http_request *req, con
         found->avoid[0] = 0;
 
     buf_clear(locations);
-    uint64_t stamp = found->ticket.stamp;
+    uint64_t memo = found->ticket.memo;
     found->balanced = volumes_lookup(worker->master->volumes, key, worker->master->config->replicas,
                                      found->view.locations, found->view.location_count, locations,
-                                     found->copies, &found->ticket.stamp);
+                                     found->copies, &found->ticket.memo);
     if (found->coded)
         found->balanced = fragments_are_placed(worker->master->volumes, key, found->coded);
     found->locations = locations;
 
     if (!found->view.has_dirs) /* The record cache keeps the result for later requests. */
         found->view.has_dirs = name_dirs(key, found->view.dirs) == ST_OK;
-    if (!found->ticket.found || found->ticket.stamp != stamp)
+    if (!found->ticket.found || found->ticket.memo != memo)
         index_cache_view(worker->master->index, key, &found->view, &found->ticket);
 }
 

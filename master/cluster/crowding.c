@@ -100,17 +100,17 @@ static bool is_active(void)
 }
 
 /* Returns a number that changes if a disk at one of the locations is replaced. */
-static uint64_t stamp_of(struct volumes *volumes, const char *const *locations, size_t count)
+static uint64_t fingerprint_of(struct volumes *volumes, const char *const *locations, size_t count)
 {
-    uint64_t stamp = 0;
+    uint64_t fingerprint = 0;
     const char *disk;
     (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < count; i++) {
         const struct volume *volume = volumes_by_location(volumes, locations[i], &disk);
-        stamp = stamp * 31 + (volume ? disks_stamp(volume) : 0);
+        fingerprint = fingerprint * 31 + (volume ? disks_fingerprint(volume) : 0);
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
-    return stamp;
+    return fingerprint;
 }
 
 /* Adds an upload to the warning about the machine of `holder`, and starts that warning if
@@ -167,8 +167,8 @@ enum crowding_verdict crowding_judge(const struct master *master, struct crowded
 
     /* Fail if a disk has changed since the last call, because the machine may have been wiped and
      * restarted. */
-    uint64_t stamp = stamp_of(master->volumes, locations, count);
-    if (!is_readable || (upload->keeps_warning && stamp != upload->stamp))
+    uint64_t fingerprint = fingerprint_of(master->volumes, locations, count);
+    if (!is_readable || (upload->keeps_warning && fingerprint != upload->fingerprint))
         return CROWDING_FAIL;
 
     /* Publish at once if there is no master to warn. A machine without a running master already
@@ -179,7 +179,7 @@ enum crowding_verdict crowding_judge(const struct master *master, struct crowded
     if (!upload->keeps_warning) {
         upload->keeps_warning = keep_warning(holder);
         upload->since_ms = loop_now_ms();
-        upload->stamp = stamp;
+        upload->fingerprint = fingerprint;
     }
     if (!upload->keeps_warning)
         return CROWDING_FAIL;

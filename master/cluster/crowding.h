@@ -38,7 +38,7 @@ enum crowding_verdict {
 struct crowded_upload {
     bool keeps_warning; /* The upload keeps the warning active until crowding_release(). */
     uint64_t since_ms;
-    uint64_t stamp; /* Identifies the disks that had the replicas at `since_ms`. */
+    uint64_t fingerprint; /* Identifies the disks that had the replicas at `since_ms`. */
 };
 
 /* Decides whether an upload whose replicas are at these locations may be published. The master must

@@ -93,7 +93,7 @@ enum status index_get(struct index *index, const struct key *key, struct record 
 enum status index_get_view(struct index *index, const struct key *key, struct buf *text,
                            struct record_view *view, struct record_cache_ticket *ticket) MUST_CHECK;
 /* Caches the view that index_get_view() returned, which the caller must not have modified.
- * ticket->stamp is cached with it; struct record_cache_ticket explains that value. */
+ * ticket->memo is cached with it; struct record_cache_ticket explains that value. */
 void index_cache_view(struct index *index, const struct key *key, const struct record_view *view,
                       const struct record_cache_ticket *ticket);
 /* The `term` of a record that may be outdated, and so must not be changed or used to delete files.
@@ -139,11 +139,11 @@ enum status index_version_before(struct index *index, const struct key *key, uin
  * Starts a thread that fills the key filter, and the record cache too if all records fit. Call this
  * at most once. index_stop() stops the thread.
  *
- * The thread calls `stamp` for each record that it caches, and stores the returned value with the
+ * The thread calls `memo` for each record that it caches, and stores the returned value with the
  * record. struct record_cache_ticket explains that value.
  */
 void index_warm(struct index *index,
-                uint64_t (*stamp)(void *arg, const struct key *key, const struct record_view *view),
+                uint64_t (*memo)(void *arg, const struct key *key, const struct record_view *view),
                 void *arg);
 
 /* One atomic change. The caller owns the struct, and must not touch it between index_commit() and

@@ -401,7 +401,7 @@ static enum status reopen(struct index *index)
     ldb_close(index->db);
     index->reopenings++;
     index->version++;
-    index->notifications_stamp++;
+    index->notifications_revision++;
     ledger_forget(index->options.ledger);
     index_suspect_all(index);
 
@@ -483,7 +483,7 @@ enum status index_write_changes(struct index *index, bool sync, uint64_t sequenc
         record_cache_changed(index->record_cache);
 
     if (index->notifications_next)
-        index->notifications_stamp++;
+        index->notifications_revision++;
     index->notifications_next = false;
     if (index->version_next)
         index->version++;
@@ -809,7 +809,7 @@ enum status index_open_db(struct index *index)
     enum status st = ldb_open(&index->db, index->path, &index->db_options, &error);
     index_suspect_all(index);
     index->version++;
-    index->notifications_stamp++;
+    index->notifications_revision++;
     ledger_forget(index->options.ledger);
 
     if (!st)

@@ -62,9 +62,9 @@ void index_skip_to(struct index *index, uint64_t sequence)
     (void)pthread_mutex_unlock(&index->lock);
 }
 
-uint64_t index_notifications_stamp(const struct index *index)
+uint64_t index_notifications_revision(const struct index *index)
 {
-    return index->notifications_stamp;
+    return index->notifications_revision;
 }
 
 void index_number_notifications(struct index_change *change, uint64_t sequence)

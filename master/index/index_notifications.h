@@ -45,7 +45,7 @@ bool index_notification_parse(const char *name, size_t len, char target[WEBHOOK_
 
 /* Returns a positive number that increases whenever entries may have become visible.
  * Thread-safe. */
-uint64_t index_notifications_stamp(const struct index *index);
+uint64_t index_notifications_revision(const struct index *index);
 
 /* Fills in the NUMBERs of a change that is about to be committed. This is for the committer. */
 void index_number_notifications(struct index_change *change, uint64_t sequence);

@@ -42,7 +42,7 @@ struct index {
      * suspect. */
     _Atomic uint64_t suspicions, suspicions_cleared;
     _Atomic uint64_t version;                       /* See index_version(). */
-    _Atomic uint64_t notifications_stamp;           /* See index_notifications_stamp(). */
+    _Atomic uint64_t notifications_revision;        /* See index_notifications_revision(). */
     _Atomic uint64_t suspects[INDEX_SUSPECT_WORDS]; /* A bitmap of the hashes of suspect keys. */
 
     pthread_rwlock_t db_lock; /* Locked for writing only to reopen or replace the database. */
@@ -70,8 +70,8 @@ struct index {
     _Atomic bool is_reading; /* The thread has not finished yet. */
     bool warmer_started;     /* The thread `warmer` must be joined. */
     bool fills_cache;        /* All records fit in the record cache. */
-    uint64_t (*stamp)(void *arg, const struct key *key, const struct record_view *view);
-    void *stamp_arg;
+    uint64_t (*memo)(void *arg, const struct key *key, const struct record_view *view);
+    void *memo_arg;
     pthread_t warmer;
 
     /* Protects the queue and the members up to write_lock. Atomic members may be read without
@@ -106,7 +106,7 @@ struct index {
     bool shards_changed;     /* options.shards needs to be called. */
     bool buckets_stale;      /* options.buckets needs to be called for all buckets. */
     bool id_lacks_suffix;    /* The stored INDEX_ID must be written again. */
-    bool notifications_next; /* Writing the batch must increment `notifications_stamp`. */
+    bool notifications_next; /* Writing the batch must increment `notifications_revision`. */
     bool suspects_next;      /* Writing the batch must increment `suspicions`. */
     bool version_next;       /* Writing the batch must increment `version`. */
     enum index_mark mark_next; /* The value that `mark` has once the batch is written. */

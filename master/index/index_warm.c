@@ -33,8 +33,8 @@ static void cache_record(struct index *index, const struct index_cursor *cursor,
         record_view_decode(&view, cursor->value, cursor->value_len))
         return;
 
-    const struct record_cache_ticket ticket = {
-        .time = time, .stamp = index->stamp(index->stamp_arg, &name, &view)};
+    const struct record_cache_ticket ticket = {.time = time,
+                                               .memo = index->memo(index->memo_arg, &name, &view)};
     record_cache_put(index->record_cache, &name, &view, &ticket);
 }
 
@@ -96,7 +96,7 @@ bool index_warming(struct index *index)
 
 /* If the thread cannot be started, the only effect is that reads are slower. */
 void index_warm(struct index *index,
-                uint64_t (*stamp)(void *arg, const struct key *key, const struct record_view *view),
+                uint64_t (*memo)(void *arg, const struct key *key, const struct record_view *view),
                 void *arg)
 {
     /* In a cluster, the database may be in the middle of being replaced. */
@@ -109,8 +109,8 @@ void index_warm(struct index *index,
     if (!index->fills_cache && !index->key_filter)
         return;
 
-    index->stamp = stamp;
-    index->stamp_arg = arg;
+    index->memo = memo;
+    index->memo_arg = arg;
     index->is_reading = true;
     index->warmer_started = thread_start(&index->warmer, warm, index);
     if (!index->warmer_started)

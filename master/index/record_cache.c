@@ -56,10 +56,10 @@ enum {
 };
 
 struct entry {
-    uint64_t stamp; /* See struct record_cache_ticket. */
-    uint32_t next;  /* The handle of the next entry in the bucket. */
-    uint32_t hash;  /* The upper half of the key's hash. */
-    uint16_t size;  /* The size of the entire entry, in bytes. */
+    uint64_t memo; /* See struct record_cache_ticket. */
+    uint32_t next; /* The handle of the next entry in the bucket. */
+    uint32_t hash; /* The upper half of the key's hash. */
+    uint16_t size; /* The size of the entire entry, in bytes. */
     uint16_t key_len;
     uint8_t location_count : 7;
     bool has_meta : 1;
@@ -229,11 +229,11 @@ static char *write_meta(const struct record_cache *cache, union draft *draft, ch
 
 /* Builds an entry. Returns false if a location cannot be interned or name_dirs() fails. */
 static bool write_entry(const struct record_cache *cache, union draft *draft, const struct key *key,
-                        const struct record_view *view, const struct meta *meta, uint64_t stamp)
+                        const struct record_view *view, const struct meta *meta, uint64_t memo)
 {
     struct entry *entry = &draft->entry;
     *entry = (struct entry){
-        .stamp = stamp,
+        .memo = memo,
         .key_len = (uint16_t)key->len,
         .bits = (uint8_t)((int)view->naming | (view->state == KEY_UNLINKED ? UNLINKED : 0) |
                           (view->md5[0] ? HAS_MD5 : 0) | (view->generation ? HAS_GENERATION : 0)),
@@ -325,7 +325,7 @@ bool record_cache_find_object(struct record_cache *cache, const struct key *key,
         struct entry *entry = entry_of(lookup.shard, *lookup.link);
         entry->bits |= USED;
         ticket->found = true;
-        ticket->stamp = entry->stamp;
+        ticket->memo = entry->memo;
         const char *at = read_entry(entry, cache->locations, view);
         if (meta && at)
             has_meta = read_meta(at, text, meta);
@@ -360,7 +360,7 @@ void record_cache_put_object(struct record_cache *cache, const struct key *key,
     /* A coded object is large, so reading its record from LevelDB adds little to a download. */
     if (form_has_fragments(view->labels, view->location_count))
         return;
-    if (!write_entry(cache, &draft, key, view, meta, ticket->stamp))
+    if (!write_entry(cache, &draft, key, view, meta, ticket->memo))
         return;
 
     struct lookup lookup = lock_and_find(cache, key->bytes, key->len);
@@ -369,7 +369,7 @@ void record_cache_put_object(struct record_cache *cache, const struct key *key,
 
         /* An existing entry is replaced only if the new one adds the metadata. */
         if (old && (old->has_meta || !draft.entry.has_meta)) {
-            old->stamp = ticket->stamp;
+            old->memo = ticket->memo;
         } else {
             if (old)
                 drop(lookup.shard, lookup.link);

@@ -34,7 +34,7 @@ struct record_cache_ticket {
     uint64_t time; /* The value of record_cache_now() before the index was read. */
     /* A value to cache with the record, or 0. A GET uses it to remember whether the key's replicas
      * are on the right volumes, which is costly to compute; see volumes_lookup(). */
-    uint64_t stamp;
+    uint64_t memo;
     bool found; /* The key was found in the cache. */
 };
 
@@ -63,8 +63,8 @@ bool record_cache_has(struct record_cache *record_cache, const struct key *key,
  * at once. Thread-safe. */
 uint64_t record_cache_now(const struct record_cache *record_cache) MUST_CHECK;
 
-/* Caches a record that was read from the index after ticket->time, together with ticket->stamp. If
- * the key is already cached, only updates its stamp. Does nothing if the key may have changed since
+/* Caches a record that was read from the index after ticket->time, together with ticket->memo. If
+ * the key is already cached, only updates its memo. Does nothing if the key may have changed since
  * that time, or if memory runs out. Thread-safe. */
 void record_cache_put(struct record_cache *record_cache, const struct key *key,
                       const struct record_view *view, const struct record_cache_ticket *ticket);

@@ -62,9 +62,9 @@ struct version_seen {
     uint64_t time_ms;
     bool noncurrent; /* The named version is not the key's newest. */
     bool alone;      /* The named version is the key's only one. */
-    /* The version's properties have not changed since history_properties_stamp() returned this. If
-     * it is 0, they may have. */
-    uint64_t properties_stamp;
+    /* The version's properties have not changed since history_properties_revision() returned this.
+     * If it is 0, they may have. */
+    uint64_t properties_revision;
     /* These versions are noncurrent objects, and newer than the named version. */
     const struct version_id *newer;
     size_t newer_count;

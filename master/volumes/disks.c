@@ -183,12 +183,13 @@ bool disks_is_in_doubt(const struct volume *volume, const char *disk)
     return disks_is_unswept(volume, 0) || disks_is_unswept(volume, slot_of(disk));
 }
 
-uint64_t disks_stamp(const struct volume *volume)
+uint64_t disks_fingerprint(const struct volume *volume)
 {
-    uint64_t stamp = 0;
+    uint64_t fingerprint = 0;
     for (size_t i = 0; i < VOLUME_DISKS; i++)
-        stamp = stamp * 31 + volume->facts.local.disks[i].swept_ms + disks_is_unswept(volume, i);
-    return stamp;
+        fingerprint =
+            fingerprint * 31 + volume->facts.local.disks[i].swept_ms + disks_is_unswept(volume, i);
+    return fingerprint;
 }
 
 /* A disk no longer counts as given up once a disk is seen in its place, even before the facts

@@ -71,9 +71,8 @@ void disks_seen(struct volume *volume, const struct volume_report *report);
 /* Returns true if the change from `before` to the volume's current facts calls for a sweep, and
  * logs the disks that were replaced. */
 bool disks_need_sweep(const struct volume *volume, const struct volume_facts *before);
-/* Returns a hash that changes whenever the result of volumes_in_doubt() may change. Despite the
- * function's name, it is unrelated to write stamps. */
-uint64_t disks_stamp(const struct volume *volume);
+/* Returns a hash that changes whenever the result of volumes_in_doubt() may change. */
+uint64_t disks_fingerprint(const struct volume *volume);
 bool disks_is_unswept(const struct volume *volume, size_t number);
 /* Returns whether that holds for any of the volume's disks. */
 bool disks_await_sweep(const struct volume *volume);

@@ -285,7 +285,7 @@ void volume_explain_lack(const char *name, enum volume_kind kind, const char *wh
 bool volumes_keeps(struct volumes *volumes, const char *location);
 /* Returns a number that changes whenever the set of locations to which readers can be sent
  * changes. */
-uint64_t volumes_reach_stamp(struct volumes *volumes);
+uint64_t volumes_reach_fingerprint(struct volumes *volumes);
 /* Returns true if the location's volume was removed from the store, or its disk was given up. Files
  * there no longer matter. */
 bool volumes_is_removed(struct volumes *volumes, const char *location);
@@ -391,14 +391,13 @@ struct replica_status {
  * result of volumes_wanted(), in the same order. There is one difference: volumes_wanted() skips a
  * disk that is lost or given up, but this function considers only whole volumes.
  *
- * The comparison costs one MD5 per volume, so its result is cached in `*stamp` (which is unrelated
- * to a disk's write stamp). Set `*stamp` to 0 at first. A later call with the same key, `locations`
- * and `wanted` uses the cached result, unless the set of volumes whose replicas count
- * (volumes_keeps()), a zone or a weight has changed.
+ * The comparison costs one MD5 per volume, so its result is cached in `*memo`. Set `*memo` to 0 at
+ * first. A later call with the same key, `locations` and `wanted` uses the cached result, unless
+ * the set of volumes whose replicas count (volumes_keeps()), a zone or a weight has changed.
  */
 bool volumes_lookup(struct volumes *volumes, const struct key *key, size_t wanted,
                     const char *const *locations, size_t count, struct buf *text,
-                    struct replica_status *replicas, uint64_t *stamp);
+                    struct replica_status *replicas, uint64_t *memo);
 
 /* Returns replica_status.lagging for one location. */
 bool volumes_lagging(struct volumes *volumes, const char *location);
@@ -408,10 +407,10 @@ bool volumes_lagging(struct volumes *volumes, const char *location);
 uint64_t volumes_nearest(struct volumes *volumes, const char *address, const char *const *locations,
                          size_t count);
 
-/* Returns only the stamp that volumes_lookup() would compute, or 0 if the result cannot be cached.
+/* Returns only the memo that volumes_lookup() would compute, or 0 if the result cannot be cached.
  */
-uint64_t volumes_stamp(struct volumes *volumes, const struct key *key, size_t wanted,
-                       const char *const *locations, size_t count);
+uint64_t volumes_balance_memo(struct volumes *volumes, const struct key *key, size_t wanted,
+                              const char *const *locations, size_t count);
 
 /* Records the result of a health check of volume `i`, unless the volume's address has changed in
  * the meantime. The volume is marked as down if it refuses the connection, or misses two checks in

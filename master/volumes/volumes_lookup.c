@@ -55,19 +55,19 @@ static uint64_t placement_inputs(const struct volumes *volumes)
     return (volumes->keeping_digest ^ volumes->zoning_changes * 0x9e3779b97f4a7c15ULL) >> 1 | 1;
 }
 
-/* Returns true if `locations` are the key's wanted locations. `*stamp` caches the result in its
+/* Returns true if `locations` are the key's wanted locations. `*memo` caches the result in its
  * lowest bit, with placement_inputs() above it, and is recomputed if those have changed. The caller
  * holds the lock. */
-static bool check_stamp(const struct volumes *volumes, const struct key *key, size_t wanted,
-                        const char *const *locations, size_t count, uint64_t *stamp)
+static bool check_balance(const struct volumes *volumes, const struct key *key, size_t wanted,
+                          const char *const *locations, size_t count, uint64_t *memo)
 {
     uint64_t now = placement_inputs(volumes);
-    if (*stamp >> 1 == now)
-        return *stamp & 1;
+    if (*memo >> 1 == now)
+        return *memo & 1;
 
     struct placement_best best = {.limit = wanted, .count = 0};
     assert(wanted <= PLACEMENT_BEST_MAX);
-    *stamp = 0;
+    *memo = 0;
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
         const struct placement_volume offered = {
@@ -84,23 +84,23 @@ static bool check_stamp(const struct volumes *volumes, const struct key *key, si
     bool balanced = best.count == count;
     for (size_t i = 0; i < count && balanced; i++)
         balanced = placement_matches(&best, i, volumes->subvolumes, locations[i]);
-    *stamp = now << 1 | balanced;
+    *memo = now << 1 | balanced;
     return balanced;
 }
 
-uint64_t volumes_stamp(struct volumes *volumes, const struct key *key, size_t wanted,
-                       const char *const *locations, size_t count)
+uint64_t volumes_balance_memo(struct volumes *volumes, const struct key *key, size_t wanted,
+                              const char *const *locations, size_t count)
 {
-    uint64_t stamp = 0;
+    uint64_t memo = 0;
     (void)pthread_rwlock_rdlock(&volumes->lock);
-    (void)check_stamp(volumes, key, wanted, locations, count, &stamp);
+    (void)check_balance(volumes, key, wanted, locations, count, &memo);
     (void)pthread_rwlock_unlock(&volumes->lock);
-    return stamp;
+    return memo;
 }
 
 bool volumes_lookup(struct volumes *volumes, const struct key *key, size_t wanted,
                     const char *const *locations, size_t count, struct buf *text,
-                    struct replica_status *replicas, uint64_t *stamp)
+                    struct replica_status *replicas, uint64_t *memo)
 {
     (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < count; i++) {
@@ -108,7 +108,7 @@ bool volumes_lookup(struct volumes *volumes, const struct key *key, size_t wante
             buf_addc(text, ',');
         describe_replica(volumes, locations[i], text, &replicas[i]);
     }
-    bool balanced = check_stamp(volumes, key, wanted, locations, count, stamp);
+    bool balanced = check_balance(volumes, key, wanted, locations, count, memo);
     (void)pthread_rwlock_unlock(&volumes->lock);
     return balanced;
 }

@@ -432,22 +432,24 @@ enum status volumes_rank(struct volumes *volumes, const struct key *key, struct 
     return st;
 }
 
-/* The stamp is an FNV-1a hash of which volumes and disks are unreadable, and which disks were
+/* The fingerprint is an FNV-1a hash of which volumes and disks are unreadable, and which disks were
  * replaced. */
-uint64_t volumes_reach_stamp(struct volumes *volumes)
+uint64_t volumes_reach_fingerprint(struct volumes *volumes)
 {
-    uint64_t stamp = 14695981039346656037ULL;
+    uint64_t fingerprint = 14695981039346656037ULL;
     (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
-        stamp = (stamp ^ (2U + volume_readable(volumes_state_of(volume, NULL)))) * 1099511628211ULL;
+        fingerprint = (fingerprint ^ (2U + volume_readable(volumes_state_of(volume, NULL)))) *
+                      1099511628211ULL;
         for (size_t j = 0; j < volume->subvolume_count; j++)
             if (!volume_readable(volume->subvolumes[j].state))
-                stamp = (stamp ^ (4 + disks_number(volume->subvolumes[j].name))) * 1099511628211ULL;
-        stamp = (stamp ^ disks_stamp(volume)) * 1099511628211ULL;
+                fingerprint = (fingerprint ^ (4 + disks_number(volume->subvolumes[j].name))) *
+                              1099511628211ULL;
+        fingerprint = (fingerprint ^ disks_fingerprint(volume)) * 1099511628211ULL;
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
-    return stamp;
+    return fingerprint;
 }
 
 size_t volumes_keeping(struct volumes *volumes)

@@ -263,7 +263,8 @@ static void begin_scan(struct queue *queue, size_t batch)
     room -= room < queue->finished_count ? room : queue->finished_count;
 
     bool loads = queue->position.unloaded && room >= batch;
-    bool counts = batch == 1 && queue->position.stamp != index_notifications_stamp(master->index);
+    bool counts =
+        batch == 1 && queue->position.revision != index_notifications_revision(master->index);
     if (scan->running || !(loads || counts))
         return;
 

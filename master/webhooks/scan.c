@@ -35,14 +35,15 @@ static bool next_entry(struct index_cursor *cursor, uint64_t *number)
 }
 
 /*
- * Counts up to COUNT_MAX further events. An unchanged stamp means that the index has no new ones.
+ * Counts up to COUNT_MAX further events. An unchanged revision means that the index has no new
+ * ones.
  */
 static enum status count(struct index *index, const char *target, struct scan_position *position)
 {
-    uint64_t stamp = index_notifications_stamp(index), number;
+    uint64_t revision = index_notifications_revision(index), number;
     struct index_cursor cursor;
     size_t counted = 0;
-    if (stamp == position->stamp)
+    if (revision == position->revision)
         return ST_OK;
 
     begin_at(&cursor, index, target, position->count_from);
@@ -52,7 +53,7 @@ static enum status count(struct index *index, const char *target, struct scan_po
 
     enum status st = index_cursor_end(&cursor);
     if (!st && counted < COUNT_MAX)
-        position->stamp = stamp;
+        position->revision = revision;
     return st;
 }
 

@@ -14,8 +14,8 @@ struct index;
 struct scan_position {
     uint64_t count_from, load_from; /* the lowest numbers that have not been counted and loaded */
     uint64_t unloaded;              /* the events between those two */
-    /* The index_notifications_stamp() at which counting reached the end of the queue. */
-    uint64_t stamp;
+    /* The index_notifications_revision() at which counting reached the end of the queue. */
+    uint64_t revision;
 };
 
 /* Counts some more events, and appends at most `room` to `loaded`. After an error, the position is

@@ -42,8 +42,8 @@ struct sender {
     uint64_t survey_due_ms;
     struct {
         struct pool_job job;
-        uint64_t stamp;   /* the index_notifications_stamp() before the scan */
-        struct buf heads; /* an array of struct scan_head */
+        uint64_t revision; /* the index_notifications_revision() before the scan */
+        struct buf heads;  /* an array of struct scan_head */
         enum status st;
     } survey;
 };
@@ -106,7 +106,7 @@ static void run_survey(void *arg)
 {
     struct sender *sender = arg;
     struct index *index = sender->timed.worker->master->index;
-    sender->survey.stamp = index_notifications_stamp(index);
+    sender->survey.revision = index_notifications_revision(index);
     buf_clear(&sender->survey.heads);
     sender->survey.st = scan_heads(index, &sender->survey.heads);
 }
@@ -125,7 +125,7 @@ static void surveyed(void *arg)
                   "event=dropped cause=\"the shard was removed with --force, and its index is too "
                   "corrupt to count the events\"");
     if (abandons || (!sender->survey.st && !heads->len))
-        webhooks_note_empty(webhooks, sender->survey.stamp);
+        webhooks_note_empty(webhooks, sender->survey.revision);
 
     for (struct named_queue *named = sender->queues; named; named = named->next)
         named->oldest_ms = 0;

@@ -16,7 +16,8 @@ struct webhooks {
     pthread_mutex_t lock; /* Protects the next two members. */
     struct webhook_targets targets;
     struct webhook_reports reports;
-    _Atomic uint64_t version, empty_stamp; /* See webhooks_version() and webhooks_note_empty(). */
+    _Atomic uint64_t version;        /* See webhooks_version(). */
+    _Atomic uint64_t empty_revision; /* See webhooks_note_empty(). */
     atomic_bool load_failed, has_given_up;
 };
 
@@ -124,14 +125,14 @@ void webhooks_get_reports(struct webhooks *webhooks, struct webhook_reports *rep
     copy_reports(webhooks, reports, &webhooks->reports);
 }
 
-void webhooks_note_empty(struct webhooks *webhooks, uint64_t stamp)
+void webhooks_note_empty(struct webhooks *webhooks, uint64_t revision)
 {
-    webhooks->empty_stamp = stamp;
+    webhooks->empty_revision = revision;
 }
 
 bool webhooks_may_have_events(const struct master *master)
 {
-    return master->webhooks->empty_stamp != index_notifications_stamp(master->index);
+    return master->webhooks->empty_revision != index_notifications_revision(master->index);
 }
 
 void webhooks_give_up(struct webhooks *webhooks)

@@ -65,8 +65,8 @@ struct webhook_reports {
 void webhooks_publish(struct webhooks *webhooks, const struct webhook_reports *reports);
 void webhooks_get_reports(struct webhooks *webhooks, struct webhook_reports *reports);
 
-/* Records that the index had no events at this index_notifications_stamp(). */
-void webhooks_note_empty(struct webhooks *webhooks, uint64_t stamp);
+/* Records that the index had no events at this index_notifications_revision(). */
+void webhooks_note_empty(struct webhooks *webhooks, uint64_t revision);
 /* Returns false only if the index certainly has no undelivered event. */
 bool webhooks_may_have_events(const struct master *master) MUST_CHECK;
 

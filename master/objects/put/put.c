@@ -84,7 +84,7 @@ enum status put_set_headers(struct put *put, const char *headers)
     const struct edit *edit = &put->edit;
     struct buf lines = BUF_INIT;
     bool has_tags = put->op.tags && *put->op.tags;
-    if (!put->mode.lock_stamp && !has_tags) {
+    if (!put->mode.lock_fingerprint && !has_tags) {
         put->op.headers = headers;
         return ST_OK;
     }

@@ -190,7 +190,8 @@ static enum status check_mode(struct put *put)
 {
     struct history_mode mode;
     enum status st = history_mode(&put->edit, &mode);
-    if (st || (mode.versioning == put->mode.versioning && mode.lock_stamp == put->mode.lock_stamp))
+    if (st || (mode.versioning == put->mode.versioning &&
+               mode.lock_fingerprint == put->mode.lock_fingerprint))
         return st;
 
     buf_adds(

@@ -78,7 +78,7 @@ enum status history_mode(struct edit *edit, struct history_mode *mode)
     }
 
     mode->versioning = settings->versioning;
-    mode->lock_stamp = lock ? hash_bytes(0, lock, strlen(lock)) : 0;
+    mode->lock_fingerprint = lock ? hash_bytes(0, lock, strlen(lock)) : 0;
     if (mode->versioning != VERSIONING_NEVER)
         return ST_OK;
 
@@ -211,18 +211,18 @@ static enum status check_identity(const struct edit *edit, const struct key *key
     return meta.time_ms == seen->time_ms ? ST_OK : ST_CONDITION;
 }
 
-/* Every change of a property gives the version's sidecar (sidecar.h) a higher generation. The stamp
- * is that generation plus 2, or 1 if there is no sidecar. */
-enum status history_properties_stamp(struct index *index, const struct key *key,
-                                     uint64_t generation, uint64_t *stamp)
+/* Every change of a property gives the version's sidecar (sidecar.h) a higher generation. The
+ * revision is that generation plus 2, or 1 if there is no sidecar. */
+enum status history_properties_revision(struct index *index, const struct key *key,
+                                        uint64_t generation, uint64_t *revision)
 {
     struct edit_version sidecar;
-    *stamp = 1;
+    *revision = 1;
     if (version_sidecar_key(&sidecar.key, key, generation))
         return ST_OK;
     enum status st = index_get(index, &sidecar.key, &sidecar.rec);
     if (!st)
-        *stamp = sidecar.rec.generation + 2;
+        *revision = sidecar.rec.generation + 2;
     record_free(&sidecar.rec);
     return st == ST_NOT_FOUND ? ST_OK : st;
 }
@@ -230,14 +230,14 @@ enum status history_properties_stamp(struct index *index, const struct key *key,
 static enum status check_properties(const struct edit *edit)
 {
     const struct version_seen *seen = edit->op.seen;
-    uint64_t stamp;
-    if (!seen->properties_stamp)
+    uint64_t revision;
+    if (!seen->properties_revision)
         return ST_OK;
-    enum status st =
-        history_properties_stamp(edit->worker->master->index, &edit->key, seen->generation, &stamp);
+    enum status st = history_properties_revision(edit->worker->master->index, &edit->key,
+                                                 seen->generation, &revision);
     if (st)
         return st;
-    return stamp == seen->properties_stamp ? ST_OK : ST_CONDITION;
+    return revision == seen->properties_revision ? ST_OK : ST_CONDITION;
 }
 
 /* Returns ST_CONDITION unless all versions in `seen->newer` are still noncurrent objects. An object

@@ -16,7 +16,7 @@
 /* The settings that decide how a new version is stored. */
 struct history_mode {
     enum versioning versioning;
-    uint64_t lock_stamp; /* a hash of the bucket's object lock setting, or 0 */
+    uint64_t lock_fingerprint; /* a hash of the bucket's object lock setting, or 0 */
 };
 
 /* Gets the mode for the edit's key. Returns ST_LAGGING, and sets edit->why, if the bucket's
@@ -29,8 +29,8 @@ enum status history_prepare(struct edit *edit, const struct edit_flow **flow) MU
 
 /* Gets a number that is never 0, and that changes whenever the version with this generation gets
  * other tags, another lock or another ACL. The key need not be locked. */
-enum status history_properties_stamp(struct index *index, const struct key *key,
-                                     uint64_t generation, uint64_t *stamp) MUST_CHECK;
+enum status history_properties_revision(struct index *index, const struct key *key,
+                                        uint64_t generation, uint64_t *revision) MUST_CHECK;
 
 /* Gets the key's newest version that is older than `generation` and is stored under a version key.
  * The caller must free found->rec. Returns ST_NOT_FOUND if there is none. */

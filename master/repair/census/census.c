@@ -120,7 +120,7 @@ uint64_t census_index_version(struct index *index)
 /* Returns a number that changes whenever the volumes do in a way that affects the counts. */
 static uint64_t volumes_version(struct volumes *volumes)
 {
-    return volumes_reach_stamp(volumes) ^ redundancy_stamp(volumes);
+    return volumes_reach_fingerprint(volumes) ^ redundancy_fingerprint(volumes);
 }
 
 static struct sharding sharding_of(struct shards *shards)

@@ -346,7 +346,8 @@ static struct survey survey_volumes(const struct risk_search *search)
         if (address_same_host(search->own_address, volume->facts.address)) {
             survey.own_is_impaired |= is_impaired;
             survey.own_is_new |= volume->facts.added_ms + NEW_VOLUME_MS > loop_wall_ms();
-            survey.own_reach = (survey.own_reach * 31 + unreadable) * 31 + disks_stamp(volume);
+            survey.own_reach =
+                (survey.own_reach * 31 + unreadable) * 31 + disks_fingerprint(volume);
         }
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
@@ -440,7 +441,7 @@ void risk_search_tick(struct risk_search *search, const char *own_address, enum 
     }
 
     const struct master *master = search->walk.worker->master;
-    uint64_t reach = volumes_reach_stamp(master->volumes);
+    uint64_t reach = volumes_reach_fingerprint(master->volumes);
     if (reach != search->reach || scope != search->scope)
         search->due_ms = search->all_due_ms = 0;
     search->own_address = own_address;

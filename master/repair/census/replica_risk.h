@@ -54,7 +54,7 @@ struct risk_search {
     struct key_walk walk;
     const char *own_address;
     enum risk_scope scope;
-    uint64_t reach;     /* volumes_reach_stamp() when the search began. */
+    uint64_t reach;     /* volumes_reach_fingerprint() when the search began. */
     uint64_t own_reach; /* A similar number for this machine's disks alone. */
     bool spreads;       /* machine_layout_get().spreads when the search began. */
     /* When the search began, one machine may have had too many files of an object. */

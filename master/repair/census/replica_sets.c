@@ -73,7 +73,7 @@ struct replica_sets {
     struct volumes *volumes;
     unsigned wanted;
     size_t max_bytes;
-    uint64_t sweeps; /* redundancy_sweep_stamp() when the table was created. */
+    uint64_t sweeps; /* redundancy_sweep_fingerprint() when the table was created. */
     struct intern *names;
     struct known_location *locations; /* Location N is at index N - 1. */
     size_t location_count, location_capacity;
@@ -173,7 +173,7 @@ static struct known_location *location_of(const struct replica_sets *sets, uint3
 static void merge_location(struct replica_sets *sets, size_t i)
 {
     size_t first = 0;
-    while (sets->locations[first].condition.stamp != sets->locations[i].condition.stamp)
+    while (sets->locations[first].condition.fingerprint != sets->locations[i].condition.fingerprint)
         first++;
     sets->locations[i].merged_into = (uint16_t)(first + 1);
 }
@@ -368,10 +368,10 @@ static bool read_conditions(struct replica_sets *sets)
         struct known_location *location = &sets->locations[i];
         struct location_condition now =
             redundancy_condition(sets->volumes, intern_text(sets->names, (uint16_t)(i + 1)));
-        location->changed =
-            now.stamp != location->condition.stamp || now.device != location->condition.device;
+        location->changed = now.fingerprint != location->condition.fingerprint ||
+                            now.device != location->condition.device;
         location->condition = now;
-        if (now.stamp != sets->locations[location->merged_into - 1].condition.stamp)
+        if (now.fingerprint != sets->locations[location->merged_into - 1].condition.fingerprint)
             return false;
     }
     return true;
@@ -386,7 +386,7 @@ bool replica_sets_update(struct replica_sets *sets, struct census_count counts[K
         return false;
     if (!read_conditions(sets))
         return false;
-    if (sets->sweeps != redundancy_sweep_stamp(sets->volumes))
+    if (sets->sweeps != redundancy_sweep_fingerprint(sets->volumes))
         return false;
 
     for (struct census_count *count = counts; count < counts + KEY_KINDS; count++) {
@@ -421,7 +421,7 @@ struct replica_sets *replica_sets_new(struct volumes *volumes, unsigned wanted, 
     *sets = (struct replica_sets){.volumes = volumes,
                                   .wanted = wanted,
                                   .max_bytes = max_bytes,
-                                  .sweeps = redundancy_sweep_stamp(volumes),
+                                  .sweeps = redundancy_sweep_fingerprint(volumes),
                                   .names = intern_new()};
     if (!sets->names) {
         free(sets);

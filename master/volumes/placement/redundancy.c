@@ -293,33 +293,35 @@ struct redundancy_outlook redundancy_get_outlook(struct volumes *volumes, unsign
     return outlook;
 }
 
-/* A disk on the same file system as the volume's own directory is left out, so that the stamp stays
- * the same when a PUT creates one. */
-uint64_t redundancy_stamp(struct volumes *volumes)
+/* A disk on the same file system as the volume's own directory is left out, so that the fingerprint
+ * stays the same when a PUT creates one. */
+uint64_t redundancy_fingerprint(struct volumes *volumes)
 {
-    uint64_t stamp = 0;
+    uint64_t fingerprint = 0;
     (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
         const struct subvolume_report *disks = volume->subvolumes;
-        stamp = hash_bytes(stamp, volume->facts.zoning.zone, strlen(volume->facts.zoning.zone) + 1);
+        fingerprint = hash_bytes(fingerprint, volume->facts.zoning.zone,
+                                 strlen(volume->facts.zoning.zone) + 1);
         for (size_t n = 0; n < volume->subvolume_count; n++)
             if (n == 0 || disks[n].device != disks[0].device)
-                stamp = hash_bytes(stamp, (const char *)&disks[n].device, sizeof disks[n].device);
+                fingerprint =
+                    hash_bytes(fingerprint, (const char *)&disks[n].device, sizeof disks[n].device);
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
-    return stamp;
+    return fingerprint;
 }
 
-uint64_t redundancy_sweep_stamp(struct volumes *volumes)
+uint64_t redundancy_sweep_fingerprint(struct volumes *volumes)
 {
-    uint64_t stamp = 0;
+    uint64_t fingerprint = 0;
     (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++)
         for (size_t n = 0; n < VOLUME_DISKS; n++)
-            stamp += volumes->list[i]->facts.local.disks[n].swept_ms;
+            fingerprint += volumes->list[i]->facts.local.disks[n].swept_ms;
     (void)pthread_rwlock_unlock(&volumes->lock);
-    return stamp;
+    return fingerprint;
 }
 
 /* --- Locations --- */
@@ -337,15 +339,15 @@ static bool is_shared(const struct volumes *volumes, const struct volume *volume
 }
 
 /* Returns a number that changes with the zones, and with which volumes may keep replicas. */
-static uint64_t zones_stamp(const struct volumes *volumes)
+static uint64_t zones_fingerprint(const struct volumes *volumes)
 {
-    uint64_t stamp = 2U * all_have_zones(volumes) + volumes->zoned;
+    uint64_t fingerprint = 2U * all_have_zones(volumes) + volumes->zoned;
     for (size_t i = 0; volumes->zoned && i < volumes->count; i++) {
         const size_t zone[] = {volumes->list[i]->zone,
                                volumes_keeps_replicas(volumes->list[i], NULL)};
-        stamp = hash_bytes(stamp, (const char *)zone, sizeof zone);
+        fingerprint = hash_bytes(fingerprint, (const char *)zone, sizeof zone);
     }
-    return stamp;
+    return fingerprint;
 }
 
 struct location_condition redundancy_condition(struct volumes *volumes, const char *location)
@@ -358,7 +360,7 @@ struct location_condition redundancy_condition(struct volumes *volumes, const ch
     if (volume) {
         uint64_t device = position_of(volume, disk, false).device;
         /* It does not matter which file system a replica is on if no other volume uses it. */
-        const uint64_t facts[] = {zones_stamp(volumes),
+        const uint64_t facts[] = {zones_fingerprint(volumes),
                                   volume->zone,
                                   volume_readable(volumes_state_of(volume, disk)),
                                   volumes_keeps_replicas(volume, disk),
@@ -370,7 +372,7 @@ struct location_condition redundancy_condition(struct volumes *volumes, const ch
         condition = (struct location_condition){
             volume, hash_bytes(name, (const char *)facts, sizeof facts), device};
     } else {
-        condition.stamp = hash_bytes(0, location, strlen(location));
+        condition.fingerprint = hash_bytes(0, location, strlen(location));
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
     return condition;

@@ -62,17 +62,17 @@ struct redundancy_outlook redundancy_get_outlook(struct volumes *volumes, unsign
 struct redundancy redundancy_of_code(struct volumes *volumes, const struct code *code);
 
 /* Returns a number that changes if a volume's zone or file systems do. */
-uint64_t redundancy_stamp(struct volumes *volumes);
+uint64_t redundancy_fingerprint(struct volumes *volumes);
 /* Returns a number that changes when the sweep after a disk's replacement ends (disks.h). */
-uint64_t redundancy_sweep_stamp(struct volumes *volumes);
+uint64_t redundancy_sweep_fingerprint(struct volumes *volumes);
 
 /* Everything about a replica location that decides whether a replica there is available, and what
  * it adds to an object's redundancy. The members can only be compared. */
 struct location_condition {
     const void *volume; /* NULL if the volume is not in the table. */
-    /* If two locations have the same stamp, they are on the same volume, and either can stand for
-     * the other in an object that has no second replica on that volume. */
-    uint64_t stamp;
+    /* If two locations have the same fingerprint, they are on the same volume, and either can stand
+     * for the other in an object that has no second replica on that volume. */
+    uint64_t fingerprint;
     uint64_t device;
 };
 

@@ -32,8 +32,8 @@ static struct {
     bool restored;
     enum status read_fails;
     unsigned kept; /* The number of index_cache_view() calls. */
-    bool knows;    /* Reads count as cache hits, with `stamp`. */
-    uint64_t stamp;
+    bool knows;    /* Reads count as cache hits, with `memo`. */
+    uint64_t memo;
     const struct meta *meta;
     bool meta_is_of_version; /* Only version keys have `meta`. */
     /* If `version` is set, every version key has these two entries. Their lines end with '\n'. */
@@ -101,7 +101,7 @@ enum status index_get_view(struct index *index UNUSED, const struct key *key UNU
                            struct record_cache_ticket *ticket)
 {
     *ticket = (struct record_cache_ticket){
-        .time = 1, .found = fake_index.knows, .stamp = fake_index.knows ? fake_index.stamp : 0};
+        .time = 1, .found = fake_index.knows, .memo = fake_index.knows ? fake_index.memo : 0};
     buf_clear(text);
     buf_adds(text, fake_index.value);
     if (fake_index.read_fails || !fake_index.value[0])
@@ -113,7 +113,7 @@ void index_cache_view(struct index *index UNUSED, const struct key *key UNUSED,
                       const struct record_view *view, const struct record_cache_ticket *ticket)
 {
     ck_assert_uint_eq(ticket->time, 1);
-    fake_index.stamp = fake_index.knows ? ticket->stamp : 0;
+    fake_index.memo = fake_index.knows ? ticket->memo : 0;
     ck_assert_int_ne(view->state, KEY_ABSENT);
     fake_index.kept++;
 }

@@ -158,17 +158,17 @@ struct redundancy redundancy_min(struct redundancy a, struct redundancy b)
     return a.volumes < b.volumes ? a : b;
 }
 
-uint64_t redundancy_stamp(struct volumes *volumes UNUSED)
+uint64_t redundancy_fingerprint(struct volumes *volumes UNUSED)
 {
     return 0;
 }
 
-uint64_t volumes_reach_stamp(struct volumes *volumes UNUSED)
+uint64_t volumes_reach_fingerprint(struct volumes *volumes UNUSED)
 {
-    uint64_t stamp = 1;
+    uint64_t memo = 1;
     for (size_t i = 0; i < FAKE_VOLUMES; i++)
-        stamp = 2 * stamp + volume_readable(fake_volumes[i].state);
-    return stamp;
+        memo = 2 * memo + volume_readable(fake_volumes[i].state);
+    return memo;
 }
 
 bool volumes_is_removed(struct volumes *volumes UNUSED, const char *location)
@@ -234,7 +234,7 @@ bool volumes_unresponsive(struct volumes *volumes UNUSED, const char *location)
 
 bool volumes_lookup(struct volumes *volumes, const struct key *key, size_t most,
                     const char *const *locations, size_t count, struct buf *text,
-                    struct replica_status *copies, uint64_t *stamp)
+                    struct replica_status *copies, uint64_t *memo)
 {
     struct ranked *ranked;
     size_t wanted = 0;
@@ -246,7 +246,7 @@ bool volumes_lookup(struct volumes *volumes, const struct key *key, size_t most,
         volumes_add_address(volumes, locations[i], text);
         copies[i].len = text->len - copies[i].offset;
     }
-    *stamp = 1;
+    *memo = 1;
     bool same = volumes_wanted(volumes, key, most, &ranked, &wanted) == ST_OK && wanted == count;
     for (size_t i = 0; i < count && same; i++)
         same = strcmp(ranked[i].location, locations[i]) == 0;

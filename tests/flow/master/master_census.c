@@ -57,7 +57,7 @@ bool conversion_wants_view(const struct config *config UNUSED, const char *key U
 
 static uint64_t sweeps_ended;
 
-uint64_t redundancy_sweep_stamp(struct volumes *volumes UNUSED)
+uint64_t redundancy_sweep_fingerprint(struct volumes *volumes UNUSED)
 {
     return sweeps_ended;
 }
@@ -65,7 +65,7 @@ uint64_t redundancy_sweep_stamp(struct volumes *volumes UNUSED)
 struct location_condition redundancy_condition(struct volumes *volumes UNUSED, const char *location)
 {
     return (struct location_condition){.volume = volume_at(location),
-                                       .stamp =
+                                       .fingerprint =
                                            (uint64_t)location[1] << 8 | volume_at(location)->state};
 }
 

@@ -237,8 +237,8 @@ void stored_free(struct stored *object UNUSED)
 {
 }
 
-enum status history_properties_stamp(struct index *index UNUSED, const struct key *key UNUSED,
-                                     uint64_t generation, uint64_t *stamp)
+enum status history_properties_revision(struct index *index UNUSED, const struct key *key UNUSED,
+                                        uint64_t generation, uint64_t *stamp)
 {
     *stamp = PROPERTIES_STAMP + generation;
     return ST_OK;
@@ -263,7 +263,7 @@ static const char *check_role(const struct edit_operation *op, size_t i)
         return "upload";
     ck_assert_uint_eq(seen->generation, generation_of(i));
     ck_assert(seen->generation || seen->time_ms == time_of(i));
-    ck_assert_uint_eq(seen->properties_stamp,
+    ck_assert_uint_eq(seen->properties_revision,
                       row->by_tag ? PROPERTIES_STAMP + seen->generation : 0);
     ck_assert_uint_eq(seen->newer_count, seen->noncurrent ? row->rule.noncurrent_kept : 0);
     for (size_t n = 0; n < seen->newer_count; n++)

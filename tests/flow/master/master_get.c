@@ -102,7 +102,7 @@ START_TEST(what_was_read_is_kept)
     /* A cached record is offered again only once. */
     fake_index.knows = true;
     get();
-    ck_assert_uint_eq(fake_index.kept, 3); /* The cached record gets a stamp that it lacked. */
+    ck_assert_uint_eq(fake_index.kept, 3); /* The cached record gets a memo that it lacked. */
     get();
     ck_assert_uint_eq(fake_index.kept, 3);
 

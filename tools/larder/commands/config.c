@@ -74,7 +74,7 @@ static bool names_file(const struct settings_report *report, const char *setting
  * check their lines. */
 static bool is_usable(const struct settings_report *report, const char *file)
 {
-    return given_stamp(file) &&
+    return given_file_version(file) &&
            (names_file(report, "master-config", file) ||
             names_file(report, "volume-config", file) || server_check_config(file));
 }
@@ -88,18 +88,20 @@ static void warn_if_outdated(const struct settings_report *report)
         return;
     }
 
-    /* Compare each file's stamp, which changes with its settings, to the stamp in the report. */
+    /* Compare each file's version, which changes with its settings, to the version in the report.
+     */
     const char *changed = "";
     for (size_t i = 0; i < json_count(report->rows); i++) {
         struct setting_row row = setting_row_read(json_item(report->rows, i));
-        if (!row.stamp || strcmp(row.file, changed) == 0 || row.stamp == given_stamp(row.file))
+        if (!row.file_version || strcmp(row.file, changed) == 0 ||
+            row.file_version == given_file_version(row.file))
             continue;
 
         changed = row.file;
         if (!is_usable(report, changed)) {
             output_error(
                 "warning: %s %s. Correct that before you restart the server, or it will not start",
-                changed, given_stamp(changed) ? "has the mistake above" : "cannot be read");
+                changed, given_file_version(changed) ? "has the mistake above" : "cannot be read");
             return;
         }
     }

@@ -8,8 +8,8 @@
 #include "common/access/account_merge.h"
 #include "common/access/account_request.h"
 #include "common/access/account_slips.h"
-#include "common/access/account_stamp.h"
 #include "common/access/credentials_edit.h"
+#include "common/access/revision_line.h"
 #include "common/base/file_advice.h"
 #include "tools/larder/server/security/mirror.h"
 #include "tools/larder/terminal/output.h"
@@ -79,17 +79,17 @@ static bool can_revoke(struct key_command *key)
     const struct account_text *account = &key->before.account;
     const char *comment = buf_text(&account->comment);
     bool is_mirror =
-        key_file_is_mirror(key->path) || account_stamp_revision(buf_text(&key->edited.content));
+        key_file_is_mirror(key->path) || revision_line_number(buf_text(&key->edited.content));
     bool may_be_root =
         is_mirror ? account_marks_resemble_root(comment) : strcmp(comment, ACCOUNT_ROOT_MARK) == 0;
     if (!may_be_root)
         return true;
 
-    struct account_stamp stamp = {0};
+    struct revision_line stamp = {0};
     SCOPED_BUF line = BUF_INIT;
     account_text_compose(&line, key->name, account, account);
-    bool is_stored = account_stamp_parse(&stamp, buf_text(&key->edited.content)) &&
-                     account_stamp_has(&stamp, buf_text(&line), ACCOUNT_SECRET);
+    bool is_stored = revision_line_parse(&stamp, buf_text(&key->edited.content)) &&
+                     revision_line_has(&stamp, buf_text(&line), ACCOUNT_SECRET);
 
     if (!is_stored)
         buf_adds(
@@ -98,7 +98,7 @@ static bool can_revoke(struct key_command *key)
             "change. Start the store first, or change the password where 'larder server' gets it: "
             "in --root-password-file, LARDER_ROOT_PASSWORD or MINIO_ROOT_PASSWORD");
 
-    account_stamp_free(&stamp);
+    revision_line_free(&stamp);
     return is_stored;
 }
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access/account_stamp.h"
+#include "common/access/revision_line.h"
 #include "common/access/secret.h"
 #include "common/base/json.h"
 #include "tools/larder/api/client.h"
@@ -56,13 +56,13 @@ static bool post(void *client, const char *path, const char *body, struct buf *r
     return true;
 }
 
-/* Only a file with a stamp is surely a mirror. */
+/* Only a file with a revision line is surely a mirror. */
 void key_store_exchange_file(const struct key_command *key)
 {
     struct mirror mirror = {.path = key->path, .post = post, .arg = key->client};
     if (key->path && secret_is_set() && mirror_read(&mirror)) {
         mirror.source = key_file_is_mirror(key->path) ? SOURCE_MIRROR : SOURCE_IMPORT;
-        if (mirror.source == SOURCE_IMPORT || account_stamp_revision(buf_text(&mirror.content)))
+        if (mirror.source == SOURCE_IMPORT || revision_line_number(buf_text(&mirror.content)))
             (void)!mirror_exchange(&mirror);
     }
     mirror_free(&mirror);

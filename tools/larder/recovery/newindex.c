@@ -665,14 +665,14 @@ static char *old_name(const char *dir)
 {
     time_t now = time(NULL);
     struct tm parts;
-    char stamp[32];
-    if (!gmtime_r(&now, &parts) || !strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%SZ", &parts))
+    char timestamp[32];
+    if (!gmtime_r(&now, &parts) || !strftime(timestamp, sizeof timestamp, "%Y%m%dT%H%M%SZ", &parts))
         return NULL;
 
     for (int i = 1;; i++) {
         char *name = NULL;
-        int len = i == 1 ? asprintf(&name, "%s.old-%s", dir, stamp)
-                         : asprintf(&name, "%s.old-%s-%d", dir, stamp, i);
+        int len = i == 1 ? asprintf(&name, "%s.old-%s", dir, timestamp)
+                         : asprintf(&name, "%s.old-%s-%d", dir, timestamp, i);
         if (len < 0)
             return NULL;
         if (access(name, F_OK) != 0)

@@ -5,9 +5,9 @@
 
 #include "common/access/account_marks.h"
 #include "common/access/account_merge.h"
-#include "common/access/account_stamp.h"
 #include "common/access/account_text.h"
 #include "common/access/credentials.h"
+#include "common/access/revision_line.h"
 #include "tests/unit/rows.h"
 
 #define GROUP  "policy#group#g s download #+iam policies=p\n"
@@ -212,7 +212,7 @@ START_TEST(a_mirror_agrees_with_a_mistyped_line_that_is_stored)
     ck_assert(account_table_parse(&table, "9 0\n9 0 0 ann s download # +iam policies=p\n"));
     account_table_add_lines(&table, false, &mirror);
     ck_assert(!account_merge(&normalized, &mirror, SOURCE_SEPARATE, &why));
-    account_stamp_add(&mirror, table.revision, &normalized);
+    revision_line_add(&mirror, table.revision, &normalized);
 
     ck_assert(!account_merge(&table, &mirror, SOURCE_MIRROR, &why));
     ck_assert_str_eq(buf_text(&table.refused), "");

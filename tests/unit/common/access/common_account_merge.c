@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "common/access/account_merge.h"
-#include "common/access/account_stamp.h"
 #include "common/access/oidc_options.h"
+#include "common/access/revision_line.h"
 #include "common/access/web_session.h"
 #include "tests/unit/common/access/token_fixture.h"
 
@@ -39,7 +39,7 @@ static void write_mirror(const struct account_table *table, const char *lines, b
         buf_adds(&mirror, lines);
     else
         account_table_add_lines(table, false, &mirror);
-    account_stamp_add(&mirror, table->revision, has_base ? table : &(struct account_table){0});
+    revision_line_add(&mirror, table->revision, has_base ? table : &(struct account_table){0});
 }
 
 /* Merges `mirror` into the store, and returns the resulting accounts. */
@@ -151,7 +151,7 @@ START_TEST(no_old_file_brings_back_a_rotated_secret_key)
     ck_assert_str_eq(merge(SOURCE_MIRROR), rotated);
     ck_assert_str_eq(buf_text(&refused), "");
 
-    /* Files without a stamp cannot restore the old secret key either. */
+    /* Files without a revision line cannot restore the old secret key either. */
     ck_assert_str_eq(merge_unstamped(SOURCE_MIRROR, START), rotated);
     ck_assert_str_eq(buf_text(&refused), "'app'");
     ck_assert_str_eq(merge_unstamped(SOURCE_IMPORT, "app 2 write\n"), rotated);
@@ -178,14 +178,14 @@ START_TEST(mirrors_stand_in_only_until_the_store_changes)
     write_mirror(&far, NULL, true);
     ck_assert_str_eq(merge(SOURCE_MIRROR), "admin 1 admin #+keys\nnew 3 read\n");
 
-    /* A file without a stamp was the first to fill the lost table. */
+    /* A file without a revision line was the first to fill the lost table. */
     start();
     account_table_free(&store);
     change(&store, "admin", "admin 1 admin #+keys", LATER_MS);
     write_mirror(&far, NULL, true);
     ck_assert_str_eq(merge(SOURCE_MIRROR), START);
 
-    /* A table in which every account has changed since the stamp was not lost. */
+    /* A table in which every account has changed since the mirror was written was not lost. */
     start();
     change(&far, "far", "far 4 read", NOW_MS);
     change(&store, "app", NULL, LATER_MS);
@@ -233,7 +233,7 @@ END_TEST
 
 struct merge_row {
     const char *name, *table, *file, *result, *refused;
-    uint64_t stamp;
+    uint64_t revision;
     const char *base;    /* The accounts from which the mirror was written. */
     const char *revoked; /* The table has revoked this secret key in revision 100. */
     const char *revokes; /* The merge must revoke this secret key. */
@@ -245,7 +245,7 @@ static void add_stamp(const struct merge_row *row)
     SCOPED_BUF base = BUF_INIT, why = BUF_INIT;
     buf_adds(&base, or_else(row->base, ""));
     ck_assert(!account_merge(&far, &base, SOURCE_SEPARATE, &why));
-    account_stamp_add(&mirror, row->stamp, &far);
+    revision_line_add(&mirror, row->revision, &far);
 }
 
 static void check_merge(const struct merge_row *row, enum account_source source)
@@ -262,7 +262,7 @@ static void check_merge(const struct merge_row *row, enum account_source source)
     store.is_doubtful = row->is_doubtful;
     store.size_limit = row->is_full ? 1000 : 0;
     buf_adds(&mirror, row->file);
-    if (row->stamp)
+    if (row->revision)
         add_stamp(row);
     assert_text(row->name, merge(source), row->result);
     assert_text(row->name, buf_text(&refused), or_else(row->refused, ""));
@@ -274,66 +274,66 @@ static void check_merge(const struct merge_row *row, enum account_source source)
 START_TEST(edits_of_a_mirror)
 {
     static const struct merge_row rows[] = {
-        {"an addition", USUAL, .stamp = 100, .base = A B, .file = A B C, .result = A B C},
-        {"a removal", USUAL, .stamp = 100, .base = A B, .file = A, .result = A, .revokes = B},
-        {"a rotation", USUAL, .stamp = 100, .base = A B, .file = A "b 7 write\n",
+        {"an addition", USUAL, .revision = 100, .base = A B, .file = A B C, .result = A B C},
+        {"a removal", USUAL, .revision = 100, .base = A B, .file = A, .result = A, .revokes = B},
+        {"a rotation", USUAL, .revision = 100, .base = A B, .file = A "b 7 write\n",
          .result = A "b 7 write\n", .revokes = B},
-        {"an edit of a line that has changed since", USUAL, .stamp = 50, .base = A B,
+        {"an edit of a line that has changed since", USUAL, .revision = 50, .base = A B,
          .file = A "b 2 admin\n", .result = A B, .refused = "'b'"},
-        {"an edit of a line that the store never had", USUAL, .stamp = 200, .base = A "b 2 write\n",
-         .file = A "b 2 admin\n", .result = A B, .refused = "'b'"},
-        {"an edit of a name that the store never had", USUAL, .stamp = 200, .base = A B C,
+        {"an edit of a line that the store never had", USUAL, .revision = 200,
+         .base = A "b 2 write\n", .file = A "b 2 admin\n", .result = A B, .refused = "'b'"},
+        {"an edit of a name that the store never had", USUAL, .revision = 200, .base = A B C,
          .file = A B "c 3 write\n", .result = A B, .refused = "'c'"},
-        {"a late rotation", USUAL, .stamp = 50, .base = A B, .file = A "b 7 read\n",
+        {"a late rotation", USUAL, .revision = 50, .base = A B, .file = A "b 7 read\n",
          .result = A "b 7 read\n", .revokes = B},
-        {"an account that the editor did not see", USUAL, .stamp = 50, .base = A, .file = A,
+        {"an account that the editor did not see", USUAL, .revision = 50, .base = A, .file = A,
          .result = A B},
-        {"a deliberate revival", TABLE AT(100) "b\n", .revoked = B, .stamp = 100, .base = A,
+        {"a deliberate revival", TABLE AT(100) "b\n", .revoked = B, .revision = 100, .base = A,
          .file = A B, .result = A B},
-        {"a revival from an unknown history", TABLE AT(100) "b\n", .revoked = B, .stamp = 200,
+        {"a revival from an unknown history", TABLE AT(100) "b\n", .revoked = B, .revision = 200,
          .base = A, .file = A B, .result = A, .refused = "'b'"},
-        {"the removal of a revived account", USUAL, .revoked = B, .stamp = 100, .base = A B,
+        {"the removal of a revived account", USUAL, .revoked = B, .revision = 100, .base = A B,
          .file = A, .result = A},
-        {"an addition from before the horizon", "100 60\n" AT(50) A, .stamp = 50, .base = A,
+        {"an addition from before the horizon", "100 60\n" AT(50) A, .revision = 50, .base = A,
          .file = A C, .result = A, .refused = "'c'"},
-        {"a parent takes its service accounts along", USUAL AT(100) CHILD, .stamp = 100,
+        {"a parent takes its service accounts along", USUAL AT(100) CHILD, .revision = 100,
          .base = A B CHILD, .file = A CHILD, .result = A, .revokes = CHILD},
-        {"a revoked root key", TABLE AT(100) ROOT("6"), .revoked = ROOT("5"), .stamp = 100,
+        {"a revoked root key", TABLE AT(100) ROOT("6"), .revoked = ROOT("5"), .revision = 100,
          .base = A ROOT("6"), .file = A ROOT("5"), .result = A ROOT("6")},
         {"a revoked root key of another name", USUAL AT(100) ROOT("6"), .revoked = "old 5",
-         .stamp = 100, .base = A B ROOT("6"), .file = A "old 5 admin #root-user\n",
+         .revision = 100, .base = A B ROOT("6"), .file = A "old 5 admin #root-user\n",
          .result = A ROOT("6")},
         {"a revoked root key with a mistyped mark", TABLE AT(100) ROOT("6"), .revoked = ROOT("5"),
-         .stamp = 100, .base = A ROOT("6"), .file = A "root 5 admin # Root-User\n",
+         .revision = 100, .base = A ROOT("6"), .file = A "root 5 admin # Root-User\n",
          .result = A ROOT("6")},
         {"a stored root key with a mistyped mark", TABLE AT(100) "root 6 admin #+root-user\n",
-         .stamp = 100, .base = A ROOT("6"), .file = A "root 6 admin #+root-user\n",
+         .revision = 100, .base = A ROOT("6"), .file = A "root 6 admin #+root-user\n",
          .result = A "root 6 admin #+root-user\n"},
-        {"a comment that was stored as the root key's mark", TABLE AT(100) ROOT("6"), .stamp = 100,
-         .base = A ROOT("6"), .file = A "root 6 admin # root-user\n",
+        {"a comment that was stored as the root key's mark", TABLE AT(100) ROOT("6"),
+         .revision = 100, .base = A ROOT("6"), .file = A "root 6 admin # root-user\n",
          .result = A "root 6 admin # root-user\n"},
-        {"a new misleading line", TABLE, .stamp = 100, .base = A, .file = A MISLEADING("2") C,
+        {"a new misleading line", TABLE, .revision = 100, .base = A, .file = A MISLEADING("2") C,
          .result = A C, .refused = "'b'"},
-        {"a policy after a prefix", TABLE AT(100) LIMITED("2"), .stamp = 100,
+        {"a policy after a prefix", TABLE AT(100) LIMITED("2"), .revision = 100,
          .base = A LIMITED("2"), .file = A MISLEADING("7"), .result = A LIMITED("7"),
          .refused = "'b'", .revokes = B},
-        {"an unchanged misleading line", TABLE AT(100) READER("2"), .stamp = 100,
+        {"an unchanged misleading line", TABLE AT(100) READER("2"), .revision = 100,
          .base = A READER("2"), .file = A MISLEADING("2"), .result = A READER("2")},
-        {"a rotated misleading line", TABLE AT(100) READER("2"), .stamp = 100,
+        {"a rotated misleading line", TABLE AT(100) READER("2"), .revision = 100,
          .base = A READER("2"), .file = A MISLEADING("7"), .result = A READER("7")},
-        {"a misleading line of a lost table", "0 0\n", .stamp = 100, .base = A READER("2"),
+        {"a misleading line of a lost table", "0 0\n", .revision = 100, .base = A READER("2"),
          .file = A MISLEADING("2"), .result = A READER("2")},
-        {"a deleted list of policies", TABLE AT(100) READER("2"), .stamp = 100,
+        {"a deleted list of policies", TABLE AT(100) READER("2"), .revision = 100,
          .base = A READER("2"), .file = A "b 2 download #+iam\n", .result = A READER("2"),
          .refused = "'b'"},
-        {"a user's override", TABLE AT(50) POLICY("readwrite") AT(50) WRITER, .stamp = 100,
+        {"a user's override", TABLE AT(50) POLICY("readwrite") AT(50) WRITER, .revision = 100,
          .base = A POLICY("readwrite") WRITER, .file = A WRITER,
          .result = A POLICY("readwrite") WRITER, .refused = "'policy#readwrite'"},
-        {"a full table", USUAL, .is_full = true, .stamp = 100, .base = A B,
+        {"a full table", USUAL, .is_full = true, .revision = 100, .base = A B,
          .file = "a 1 write\nb 7 read\n" C, .result = A "b 7 read\n"},
-        {"an old sign-in secret", TABLE AT(100) SIGN_IN("2"), .stamp = 100, .base = A,
+        {"an old sign-in secret", TABLE AT(100) SIGN_IN("2"), .revision = 100, .base = A,
          .file = A SIGN_IN("1"), .result = A SIGN_IN("2")},
-        {"a policy that hides a built-in one", TABLE AT(50) POLICY("readonly"), .stamp = 100,
+        {"a policy that hides a built-in one", TABLE AT(50) POLICY("readonly"), .revision = 100,
          .base = A POLICY("readonly"), .file = A, .result = A POLICY("readonly"),
          .refused = "'policy#readonly'"},
     };
@@ -346,34 +346,35 @@ END_TEST
 START_TEST(mirrors_of_other_origins)
 {
     static const struct merge_row rows[] = {
-        {"no base, but the current revision", TABLE, .stamp = 100, .file = C, .result = C},
-        {"no base, but an earlier revision", USUAL, .stamp = 50, .file = C, .result = B C},
-        {"no base, and a rotation", USUAL, .stamp = 100, .file = A "b 7 read\n",
+        {"no base, but the current revision", TABLE, .revision = 100, .file = C, .result = C},
+        {"no base, but an earlier revision", USUAL, .revision = 50, .file = C, .result = B C},
+        {"no base, and a rotation", USUAL, .revision = 100, .file = A "b 7 read\n",
          .result = A "b 7 read\n", .revokes = B},
-        {"no base, and an unknown revision", USUAL, .stamp = 70, .file = C, .result = A B,
+        {"no base, and an unknown revision", USUAL, .revision = 70, .file = C, .result = A B,
          .refused = "'c', 'a'"},
-        {"the oldest stamp counts", USUAL, .stamp = 100, .file = A "#revision=50\n", .result = A B},
-        {"a stamp inside a comment", USUAL, .file = A "# #revision=100\n", .result = A B},
-        {"a mistyped stamp", USUAL, .file = A "b 2 admin\n # Revision = 50 1 2 3\n", .result = A B,
-         .refused = "'b'"},
-        {"a mistyped stamp beside a new one", USUAL, .stamp = 100,
+        {"the oldest revision line counts", USUAL, .revision = 100, .file = A "#revision=50\n",
+         .result = A B},
+        {"a revision line inside a comment", USUAL, .file = A "# #revision=100\n", .result = A B},
+        {"a mistyped revision line", USUAL, .file = A "b 2 admin\n # Revision = 50 1 2 3\n",
+         .result = A B, .refused = "'b'"},
+        {"a mistyped revision line beside a new one", USUAL, .revision = 100,
          .file = A "# revision=50 1 2 3\n", .result = A},
         {"a comment about a revision", USUAL, .file = C "# Revision = 70\n", .result = A B C},
-        {"a lost table", USUAL, .stamp = 40, .base = "a 9 read\n" C, .file = "a 9 read\n" C,
+        {"a lost table", USUAL, .revision = 40, .base = "a 9 read\n" C, .file = "a 9 read\n" C,
          .result = A B C},
-        {"a table with the stamp's revision was not lost", USUAL, .stamp = 50, .base = A C,
-         .file = A C, .result = A B, .refused = "'c'"},
-        {"a table with a horizon was not lost", "100 45\n" AT(50) A, .stamp = 40, .base = C,
+        {"a table with the revision line's revision was not lost", USUAL, .revision = 50,
+         .base = A C, .file = A C, .result = A B, .refused = "'c'"},
+        {"a table with a horizon was not lost", "100 45\n" AT(50) A, .revision = 40, .base = C,
          .file = C, .result = A},
         {"a doubtful table and a newer mirror", USUAL AT(100) SIGN_IN("1"), .is_doubtful = true,
-         .stamp = 101, .base = A C, .file = A C, .result = A C},
+         .revision = 101, .base = A C, .file = A C, .result = A C},
         {"a doubtful table and a mirror of its age", USUAL AT(100) SIGN_IN("1"),
-         .is_doubtful = true, .stamp = 100, .base = A, .file = A, .result = A SIGN_IN("1")},
+         .is_doubtful = true, .revision = 100, .base = A, .file = A, .result = A SIGN_IN("1")},
         {"a doubtful table and an older mirror", TABLE AT(100) "b\n", .is_doubtful = true,
-         .stamp = 50, .base = A B, .file = A B, .result = A},
-        {"a provisional table", "100 99\n" AT(100) B, .stamp = 200, .base = A, .file = A,
+         .revision = 50, .base = A B, .file = A B, .result = A},
+        {"a provisional table", "100 99\n" AT(100) B, .revision = 200, .base = A, .file = A,
          .result = A},
-        {"a provisional table that is full", "100 99\n" AT(100) B, .is_full = true, .stamp = 200,
+        {"a provisional table that is full", "100 99\n" AT(100) B, .is_full = true, .revision = 200,
          .base = A, .file = A, .result = B},
         {"no stamp removes nothing", TABLE LISTED B, .file = A, .result = A B},
         {"no stamp, and a new root key", TABLE AT(50) ROOT("5"), .file = ROOT("6"),
@@ -399,7 +400,8 @@ START_TEST(imported_and_separate_files)
         {
             {"'admin' gains nothing", "0 0\n", .file = "admin 1 admin\n",
              .result = "admin 1 admin\n"},
-            {"a stamp means nothing", USUAL, .stamp = 100, .base = A B, .file = A, .result = A B},
+            {"a revision line means nothing", USUAL, .revision = 100, .base = A B, .file = A,
+             .result = A B},
             {"an empty file", TABLE LISTED B, .file = "# nobody\n", .result = A B},
             {"a removed parent", TABLE LISTED B AT(50) CHILD, .file = A, .result = A},
             {"a revoked secret key", TABLE, .revoked = B, .file = A B, .result = A,

@@ -4,7 +4,7 @@
 
 #include "common/access/account_merge.h"
 #include "common/access/account_rotation.h"
-#include "common/access/account_stamp.h"
+#include "common/access/revision_line.h"
 #include "common/access/web_session.h"
 #include "common/base/json.h"
 #include "tests/unit/rows.h"
@@ -140,7 +140,7 @@ START_TEST(no_old_file_revives_a_secret_key)
         account_table_revoke(&table, "own earlier read", false);
         commit(SPACIOUS);
         buf_adds(&mirror, own.data);
-        account_stamp_add(&mirror, table.revision, &table);
+        revision_line_add(&mirror, table.revision, &table);
 
         size_t limit = text.len + row->spare_bytes;
         ck_row(rotate(table.revision, secrets.data, limit) == ST_OK);
@@ -202,7 +202,7 @@ START_TEST(a_leak_demands_a_rotation_that_no_edit_undoes)
 
         /* `larder server` makes this edit if its root password is changed back. */
         buf_adds(&mirror, "root old admin #+keys\n");
-        account_stamp_add(&mirror, table.revision, &table);
+        revision_line_add(&mirror, table.revision, &table);
         ck_row(revives(mirror.data, SOURCE_MIRROR) == row->can_return);
         clear();
     }

@@ -4,7 +4,7 @@
 
 #include "common/access/account_merge.h"
 #include "common/access/account_space.h"
-#include "common/access/account_stamp.h"
+#include "common/access/revision_line.h"
 #include "tests/unit/rows.h"
 
 #define DAY_MS    UINT64_C(86400000)
@@ -78,7 +78,7 @@ START_TEST(no_old_file_brings_them_back)
         ck_assert(!account_merge(&table, &file, cases[i].source, &why));
         commit();
         if (cases[i].has_stamp)
-            account_stamp_add(&file, table.revision, &table);
+            revision_line_add(&file, table.revision, &table);
 
         account_space_reclaim(&table, 1, EXPIRY_MS + 99 * DAY_MS, &names);
         ck_assert_str_eq(buf_text(&names), "job ");

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "common/access/account_merge.h"
-#include "common/access/account_stamp.h"
+#include "common/access/revision_line.h"
 #include "common/base/buf.h"
 #include "tests/unit/suite.h"
 
@@ -20,13 +20,13 @@ static void commit(void)
     ck_assert(buf_ok(&text) && account_table_parse(&table, text.data));
 }
 
-/* Merges a file that has `stamp` unless that is 0, and returns the resulting accounts. */
-static const char *merge(enum account_source source, const char *lines, uint64_t stamp)
+/* Merges a file that has this `revision` unless that is 0, and returns the resulting accounts. */
+static const char *merge(enum account_source source, const char *lines, uint64_t revision)
 {
     struct buf file = BUF_INIT, why = BUF_INIT;
     buf_adds(&file, lines);
-    if (stamp)
-        buf_addf(&file, ACCOUNTS_STAMP "%" PRIu64 "\n", stamp);
+    if (revision)
+        buf_addf(&file, REVISION_LINE_PREFIX "%" PRIu64 "\n", revision);
     ck_assert_msg(!account_merge(&table, &file, source, &why), "%s", buf_text(&why));
     buf_free(&file);
     commit();

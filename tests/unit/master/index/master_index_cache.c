@@ -208,7 +208,7 @@ END_TEST
 
 /* --- At the start --- */
 
-static uint64_t stamp(void *arg, const struct key *key, const struct record_view *of)
+static uint64_t memo(void *arg, const struct key *key, const struct record_view *of)
 {
     ck_assert_ptr_eq(arg, dir);
     ck_assert_uint_eq(of->location_count, 1);
@@ -248,13 +248,13 @@ START_TEST(one_that_fits_is_read_at_the_start)
     close_index();
     open_index(4 << 20);
 
-    /* After the warm-up, every key is in the cache with its stamp. */
-    index_warm(tested, stamp, dir);
+    /* After the warm-up, every key is in the cache with its memo. */
+    index_warm(tested, memo, dir);
     wait_for_keys(MANY);
     for (int i = 0; i < MANY; i++) {
         (void)snprintf(name, sizeof name, "/key/%04d", i);
         ck_known(name, "v:1");
-        ck_assert_uint_eq(ticket.stamp, 9);
+        ck_assert_uint_eq(ticket.memo, 9);
     }
 
     /* A change still replaces the cached record. */
@@ -272,7 +272,7 @@ START_TEST(it_is_read_beside_changes)
     close_index();
     open_index(4 << 20);
 
-    index_warm(tested, stamp, dir);
+    index_warm(tested, memo, dir);
     for (int i = 0; i < 200; i++) {
         (void)snprintf(name, sizeof name, "/key/%04d", i * 7919 % MANY);
         ck_assert_int_eq(save(name, "v:2", ""), ST_OK);

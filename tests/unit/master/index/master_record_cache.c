@@ -99,7 +99,7 @@ START_TEST(all_of_a_record_is_kept)
     for (size_t i = 0; i < 4; i++) {
         struct key key = key_of(names[i]);
         struct record_cache_ticket ticket = ticket_for(names[i]);
-        ticket.stamp = 1000 + i;
+        ticket.memo = 1000 + i;
         record_cache_put(record_cache, &key, &views[i], &ticket);
     }
 
@@ -109,7 +109,7 @@ START_TEST(all_of_a_record_is_kept)
         struct record_view view;
         struct record_cache_ticket ticket;
         ck_assert(record_cache_find(record_cache, &key, &view, &ticket));
-        ck_assert(ticket.found && ticket.stamp == 1000 + i);
+        ck_assert(ticket.found && ticket.memo == 1000 + i);
         ck_assert_int_eq(view.state, views[i].state);
         ck_assert_int_eq(view.naming, views[i].naming);
         ck_assert_uint_eq(view.generation, views[i].generation);
@@ -162,22 +162,22 @@ START_TEST(a_stamp_is_kept_later)
 
     keep("/a", "v:1");
     ck_assert(record_cache_find(record_cache, &key, &view, &ticket));
-    ck_assert_uint_eq(ticket.stamp, 0);
+    ck_assert_uint_eq(ticket.memo, 0);
 
-    /* A stamp can be added to a cached record. */
-    ticket.stamp = 7;
+    /* A memo can be added to a cached record. */
+    ticket.memo = 7;
     record_cache_put(record_cache, &key, &view, &ticket);
     ck_assert(record_cache_find(record_cache, &key, &view, &ticket));
-    ck_assert_uint_eq(ticket.stamp, 7);
+    ck_assert_uint_eq(ticket.memo, 7);
 
-    /* The stamp of an older version is not applied to the new version. */
+    /* The memo of an older version is not applied to the new version. */
     record_cache_changing(record_cache, "/a", 2);
     record_cache_changed(record_cache);
     keep("/a", "v:2");
-    ticket.stamp = 8;
+    ticket.memo = 8;
     record_cache_put(record_cache, &key, &view, &ticket);
     ck_assert(record_cache_find(record_cache, &key, &view, &ticket));
-    ck_assert_uint_eq(ticket.stamp, 0);
+    ck_assert_uint_eq(ticket.memo, 0);
     ck_assert_str_eq(view.locations[0], "v:2");
 }
 END_TEST
@@ -294,7 +294,7 @@ START_TEST(many_are_kept_with_one_time)
 
     record_cache_changing(record_cache, "/before", 7);
     record_cache_changed(record_cache);
-    const struct record_cache_ticket of_all = {.time = record_cache_now(record_cache), .stamp = 5};
+    const struct record_cache_ticket of_all = {.time = record_cache_now(record_cache), .memo = 5};
     record_cache_changing(record_cache, "/changed", 8);
     record_cache_changed(record_cache);
     record_cache_changing(record_cache, "/changing", 9);
@@ -310,7 +310,7 @@ START_TEST(many_are_kept_with_one_time)
     ck_assert_str_eq(known("/changing"), "");
     struct key key = key_of("/before");
     ck_assert(record_cache_find(record_cache, &key, &view, &ticket));
-    ck_assert_uint_eq(ticket.stamp, 5);
+    ck_assert_uint_eq(ticket.memo, 5);
 }
 END_TEST
 

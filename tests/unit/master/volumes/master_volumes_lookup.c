@@ -3,7 +3,7 @@
 
 #include "tests/unit/master/volumes/volumes_fixture.h"
 
-/* A stamp saves computing the placement, but only while the result would be the same. */
+/* A memo saves computing the placement, but only while the result would be the same. */
 START_TEST(stamps_are_of_the_volumes_that_keep_copies)
 {
     struct location ranked[3];
@@ -12,30 +12,30 @@ START_TEST(stamps_are_of_the_volumes_that_keep_copies)
     const char *const locations[] = {ranked[0].name, ranked[1].name};
     struct replica_status copies[2];
     struct buf text = BUF_INIT;
-    uint64_t stamp = 0;
-    ck_assert(volumes_lookup(volumes, &key, 2, locations, 2, &text, copies, &stamp));
-    uint64_t first = stamp;
+    uint64_t memo = 0;
+    ck_assert(volumes_lookup(volumes, &key, 2, locations, 2, &text, copies, &memo));
+    uint64_t first = memo;
     ck_assert_uint_ne(first, 0);
-    ck_assert_uint_eq(volumes_stamp(volumes, &key, 2, locations, 2), first);
-    ck_assert(volumes_lookup(volumes, &key, 2, locations, 2, &text, copies, &stamp));
-    ck_assert_uint_eq(stamp, first);
-    stamp ^= 1; /* The lookup trusts the stamp, even a wrong one. */
-    ck_assert(!volumes_lookup(volumes, &key, 2, locations, 2, &text, copies, &stamp));
+    ck_assert_uint_eq(volumes_balance_memo(volumes, &key, 2, locations, 2), first);
+    ck_assert(volumes_lookup(volumes, &key, 2, locations, 2, &text, copies, &memo));
+    ck_assert_uint_eq(memo, first);
+    memo ^= 1; /* The lookup trusts the memo, even a wrong one. */
+    ck_assert(!volumes_lookup(volumes, &key, 2, locations, 2, &text, copies, &memo));
 
     struct volume_facts facts;
     ck_assert(volumes_facts(volumes, names[ranked[0].volume], &facts));
     facts.draining = true;
     ck_assert_int_eq(volumes_set(volumes, names[ranked[0].volume], &facts), ST_OK);
-    stamp = first;
-    ck_assert(!volumes_lookup(volumes, &key, 2, locations, 2, &text, copies, &stamp));
-    ck_assert_uint_ne(stamp, first);
+    memo = first;
+    ck_assert(!volumes_lookup(volumes, &key, 2, locations, 2, &text, copies, &memo));
+    ck_assert_uint_ne(memo, first);
     facts.draining = false;
     ck_assert_int_eq(volumes_set(volumes, names[ranked[0].volume], &facts), ST_OK);
-    ck_assert(volumes_lookup(volumes, &key, 2, locations, 2, &text, copies, &stamp));
-    ck_assert_uint_eq(stamp, first);
+    ck_assert(volumes_lookup(volumes, &key, 2, locations, 2, &text, copies, &memo));
+    ck_assert_uint_eq(memo, first);
     add("new:1", NULL);
-    (void)volumes_lookup(volumes, &key, 2, locations, 2, &text, copies, &stamp);
-    ck_assert_uint_ne(stamp >> 1, first >> 1);
+    (void)volumes_lookup(volumes, &key, 2, locations, 2, &text, copies, &memo);
+    ck_assert_uint_ne(memo >> 1, first >> 1);
 
     buf_free(&text);
 }
@@ -44,7 +44,7 @@ END_TEST
 static uint64_t stamp_now(void)
 {
     const char *const locations[] = {"a:1/sv00"};
-    return volumes_stamp(volumes, &key, 1, locations, 1);
+    return volumes_balance_memo(volumes, &key, 1, locations, 1);
 }
 
 START_TEST(stamps_follow_the_states_of_many_volumes)
@@ -57,9 +57,9 @@ START_TEST(stamps_follow_the_states_of_many_volumes)
         (void)snprintf(name, sizeof name, "n%d:1", i);
         add(name, NULL);
     }
-    uint64_t stamp = volumes_stamp(volumes, &key, 1, locations, 1) ^ 1;
-    bool planted = stamp & 1;
-    ck_assert(volumes_lookup(volumes, &key, 1, locations, 1, &text, &copy, &stamp) == planted);
+    uint64_t memo = volumes_balance_memo(volumes, &key, 1, locations, 1) ^ 1;
+    bool planted = memo & 1;
+    ck_assert(volumes_lookup(volumes, &key, 1, locations, 1, &text, &copy, &memo) == planted);
     buf_free(&text);
 
     (void)checked(0, ID_A);

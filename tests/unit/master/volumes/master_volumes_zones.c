@@ -252,7 +252,7 @@ START_TEST(two_zones_share_the_replicas_evenly)
 }
 END_TEST
 
-/* Reads use placement_offer() and writes use spread_choose(), so the two must agree. The stamp is
+/* Reads use placement_offer() and writes use spread_choose(), so the two must agree. The memo is
  * carried from one layout to the next, and must not keep an outdated result. */
 START_TEST(reads_agree_with_writes_in_random_layouts)
 {
@@ -260,7 +260,7 @@ START_TEST(reads_agree_with_writes_in_random_layouts)
     unsigned seed = 1;
     char old[REPLICAS][8] = {""};
     const char *const old_locations[] = {old[0], old[1], old[2]};
-    uint64_t stamp = 0;
+    uint64_t memo = 0;
     for (size_t i = 0; i < VOLUMES_MAX; i++)
         set_volume(i, "", 0);
 
@@ -282,7 +282,7 @@ START_TEST(reads_agree_with_writes_in_random_layouts)
         ck_assert(volumes_lookup(volumes, &key, wanted, locations, count, &text, replicas,
                                  &(uint64_t){0}));
 
-        /* Every other round asks about the same key and locations, with the old stamp. */
+        /* Every other round asks about the same key and locations, with the old memo. */
         if (round % 2) {
             bool same = true;
             for (size_t i = 0; i < REPLICAS; i++) {
@@ -290,9 +290,9 @@ START_TEST(reads_agree_with_writes_in_random_layouts)
                     memcpy(old[i], locations[i], sizeof "vA:1");
                 same = same && !strcmp(old[i], locations[i]);
             }
-            ck_assert_int_eq(volumes_lookup(volumes, &key, wanted, old_locations, count, &text,
-                                            replicas, &stamp),
-                             same);
+            ck_assert_int_eq(
+                volumes_lookup(volumes, &key, wanted, old_locations, count, &text, replicas, &memo),
+                same);
         }
 
         buf_free(&text);

@@ -43,13 +43,13 @@ static struct setting_row find_row(const struct settings_report *report,
 static bool is_in_force(const struct job *job, const struct settings_report *report)
 {
     const struct new_settings *settings = job->options.details;
-    uint64_t stamp = given_stamp(buf_text(&job->service.conf_path));
+    uint64_t file_version = given_file_version(buf_text(&job->service.conf_path));
     if (!job->service.is_active || !buf_equal(&job->conf.text, &job->conf.saved))
         return false;
 
     for (size_t i = 0; i < settings->count; i++) {
         struct setting_row row = find_row(report, &settings->items[i]);
-        if (row.origin != FROM_FILE || row.stamp != stamp)
+        if (row.origin != FROM_FILE || row.file_version != file_version)
             return false;
     }
     return true;

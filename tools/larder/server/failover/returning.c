@@ -114,21 +114,22 @@ void returning_give_way(struct returning *returning)
 /* --- Announced rosters --- */
 
 /* Returns a number that changes whenever a volume server stores another roster. */
-static uint64_t stamp_files(const struct membership *members)
+static uint64_t fingerprint_files(const struct membership *members)
 {
-    uint64_t stamp = 0;
+    uint64_t fingerprint = 0;
     for (size_t i = 0; i < members->disk_count; i++) {
         struct stat info;
         if (directories_uses(&members->disks[i]) &&
             !fstatat(members->disks[i].fd, ANNOUNCED_FILE, &info, 0))
-            stamp += info.st_ino + (uint64_t)info.st_mtim.tv_sec + (uint64_t)info.st_mtim.tv_nsec;
+            fingerprint +=
+                info.st_ino + (uint64_t)info.st_mtim.tv_sec + (uint64_t)info.st_mtim.tv_nsec;
     }
-    return stamp;
+    return fingerprint;
 }
 
 bool returning_has_news(const struct returning *returning)
 {
-    return stamp_files(returning->services->machine->members) != returning->files_stamp;
+    return fingerprint_files(returning->services->machine->members) != returning->files_fingerprint;
 }
 
 /* Returns the newest announced roster, or NULL unless it supersedes the record's. */
@@ -181,11 +182,11 @@ void returning_listen(struct returning *returning)
 {
     struct machine *machine = returning->services->machine;
     const struct membership *members = machine->members;
-    uint64_t stamp = stamp_files(members);
+    uint64_t fingerprint = fingerprint_files(members);
     struct roster *roster = NULL;
-    if (stamp != returning->files_stamp || returning->is_deferred)
+    if (fingerprint != returning->files_fingerprint || returning->is_deferred)
         roster = read_announced(members);
-    returning->files_stamp = stamp;
+    returning->files_fingerprint = fingerprint;
 
     /*
      * A roster that makes this machine the sole master is adopted only after its index was checked.

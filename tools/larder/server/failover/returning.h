@@ -29,8 +29,8 @@ enum judgment { VOLUME_ACCEPTED, VOLUME_UNJUDGED, VOLUME_REFUSED };
 /* Set `services`, and zero the rest. */
 struct returning {
     struct services *services;
-    uint64_t files_stamp; /* It changes if a volume server stores another roster. */
-    bool is_deferred;     /* The announced roster must be read again at the next check. */
+    uint64_t files_fingerprint; /* It changes if a volume server stores another roster. */
+    bool is_deferred;           /* The announced roster must be read again at the next check. */
     /* These say that this run has looked for DIR/rejoining, and that step 3 is pending. */
     bool has_started, awaits_judgment;
     enum judgment judgment; /* The worst judgment of this machine's volumes at the last check. */

@@ -16,15 +16,16 @@
 
 enum { PATTERNS_MAX = 300 }; /* The status has space for this many bytes in its advice. */
 
-static uint64_t stamp_directories(const struct membership *members)
+static uint64_t fingerprint_directories(const struct membership *members)
 {
-    uint64_t stamp = 0;
+    uint64_t fingerprint = 0;
     for (size_t i = 0; i < members->disk_count; i++) {
         struct stat info;
         if (directories_uses(&members->disks[i]) && fstat(members->disks[i].fd, &info) == 0)
-            stamp += info.st_nlink + (uint64_t)info.st_mtim.tv_sec + (uint64_t)info.st_mtim.tv_nsec;
+            fingerprint +=
+                info.st_nlink + (uint64_t)info.st_mtim.tv_sec + (uint64_t)info.st_mtim.tv_nsec;
     }
-    return stamp;
+    return fingerprint;
 }
 
 static int is_old_volume(const struct dirent *entry)
@@ -55,15 +56,15 @@ static void add_pattern(struct buf *text, const struct disk *disk)
 void set_aside_update(struct set_aside *found, const struct membership *members)
 {
     SCOPED_BUF text = BUF_INIT;
-    uint64_t stamp = stamp_directories(members);
-    if (stamp == found->stamp)
+    uint64_t fingerprint = fingerprint_directories(members);
+    if (fingerprint == found->fingerprint)
         return;
 
     for (size_t i = 0; i < members->disk_count; i++)
         if (directories_uses(&members->disks[i]) && has_old_volume(&members->disks[i]))
             add_pattern(&text, &members->disks[i]);
 
-    found->stamp = stamp;
+    found->fingerprint = fingerprint;
     (void)snprintf(found->patterns, sizeof found->patterns, "%s",
                    text.len <= PATTERNS_MAX ? buf_text(&text) : "DIR/" PATTERN);
 }

@@ -9,7 +9,7 @@
 
 /* Begin with a zeroed struct. */
 struct set_aside {
-    uint64_t stamp;                    /* It changes if an entry of any disk's directory does. */
+    uint64_t fingerprint;              /* It changes if an entry of any disk's directory does. */
     char patterns[ROSTER_REASON_SIZE]; /* The directories as words for a shell, or "". */
 };
 

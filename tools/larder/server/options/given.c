@@ -20,7 +20,7 @@ static bool is_setting(const char *line)
            (len != strlen("forget") || strncasecmp(line, "forget", len) != 0);
 }
 
-uint64_t given_stamp(const char *file)
+uint64_t given_file_version(const char *file)
 {
     SCOPED_BUF bytes = BUF_INIT, text = BUF_INIT;
     struct stat info;
@@ -70,7 +70,7 @@ static bool update(struct given *entry, bool is_list, const char *value, const c
     else
         buf_adds(&entry->value, value);
     buf_addf(&entry->lines, "%s%u", entry->lines.len ? "," : "", line);
-    entry->stamp = given_stamp(file);
+    entry->file_version = given_file_version(file);
     return buf_ok(&entry->name) && buf_ok(&entry->value) && buf_ok(&entry->file) &&
            buf_ok(&entry->lines);
 }

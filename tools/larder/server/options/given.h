@@ -13,7 +13,7 @@ struct given {
     struct buf name, value; /* The items of a list are separated by commas. */
     struct buf file;        /* An absolute path, or empty for the command line. */
     struct buf lines;       /* The line numbers, such as "8", or "8,9" for a list. */
-    uint64_t stamp;         /* given_stamp() of the file when it was read. */
+    uint64_t file_version;  /* given_file_version() of the file when it was read. */
 };
 
 /* Adds a value as the parser applies it (options_trace.h). Returns false after printing an error.
@@ -31,6 +31,6 @@ void given_free(struct given *list);
 
 /* Returns a number that changes with the file's settings, or 0 if it is not a readable regular
  * file. Comments, blank lines and `forget`, which acts only once, do not count. */
-uint64_t given_stamp(const char *file);
+uint64_t given_file_version(const char *file);
 
 #endif

@@ -50,7 +50,7 @@ static bool note_line(void *lines, const struct option_spec *option, const char 
 static bool read_file(const char *path, enum recipient to, struct given **lines)
 {
     SCOPED_BUF text = BUF_INIT;
-    if (!path || !given_stamp(path) || durable_read(AT_FDCWD, path, &text))
+    if (!path || !given_file_version(path) || durable_read(AT_FDCWD, path, &text))
         return true;
     if (to == TO_MASTER && !check_master_lines(&text, path))
         return false;

@@ -1,6 +1,6 @@
 /* Sends a credentials file to the store, and rewrites the mirror from the result. A rewritten
- * mirror keeps its comments, and the order and spelling of unchanged lines. Its *stamp* is the line
- * that says which revision of the accounts it copies (common/access/account_stamp.h). */
+ * mirror keeps its comments, and the order and spelling of unchanged lines. Its *revision line* is
+ * the line that says which revision of the accounts it copies (common/access/revision_line.h). */
 #include "tools/larder/server/security/mirror.h"
 
 #include <inttypes.h>
@@ -8,8 +8,8 @@
 #include <sys/stat.h>
 
 #include "common/access/account_overrides.h"
-#include "common/access/account_stamp.h"
 #include "common/access/credentials.h"
+#include "common/access/revision_line.h"
 #include "common/access/secret_cipher.h"
 #include "common/access/web_session.h"
 #include "common/base/file_writers.h"
@@ -43,13 +43,13 @@ static void note_undone(const struct rewrite *rewrite, const char *name)
         buf_addf(undone, "%s%s", undone->len ? ", " : "", buf_text(&quoted));
 }
 
-/* Copies the lines before the one with this number, or all remaining lines if that is 0. The stamp
- * is left out. */
+/* Copies the lines before the one with this number, or all remaining lines if that is 0. The
+ * revision line is left out. */
 static void copy_comments(struct rewrite *rewrite, unsigned until)
 {
     for (; rewrite->rest && *rewrite->rest && rewrite->number + 1 != until; rewrite->number++) {
         const char *line = strsep(&rewrite->rest, rewrite->line_end);
-        if (strncmp(line, ACCOUNTS_STAMP, strlen(ACCOUNTS_STAMP)) != 0)
+        if (strncmp(line, REVISION_LINE_PREFIX, strlen(REVISION_LINE_PREFIX)) != 0)
             buf_addf(&rewrite->out, "%s\n", line);
     }
 }
@@ -107,7 +107,7 @@ static bool rewrite_content(struct mirror *mirror, const struct buf *stored)
             note_undone(&rewrite, entry->name);
     }
 
-    account_stamp_add(&rewrite.out, mirror->revision, &rewrite.store);
+    revision_line_add(&rewrite.out, mirror->revision, &rewrite.store);
     buf_free(&mirror->content);
     mirror->content = rewrite.out;
     account_table_free(&rewrite.file);
@@ -172,7 +172,7 @@ static bool keep_copy(struct mirror *mirror, struct buf *path)
 {
     struct edited_file file = {.dir_fd = -1};
     buf_addf(path, "%s.refused-%" PRIu64, mirror->path,
-             account_stamp_revision(buf_text(&mirror->content)));
+             revision_line_number(buf_text(&mirror->content)));
 
     bool ok = buf_ok(path) && edited_file_open(&file, path->data, true, &mirror->why);
     if (ok && !buf_equal(&file.content, &mirror->content))
@@ -208,7 +208,7 @@ bool mirror_exchange(struct mirror *mirror)
     SCOPED_BUF stored = BUF_INIT, copy = BUF_INIT;
     bool ok = mirror_merge(mirror, &stored);
     const char *refused = strstr(buf_text(&stored), "\n" ACCOUNTS_REFUSED);
-    mirror->revision = account_stamp_revision(buf_text(&stored));
+    mirror->revision = revision_line_number(buf_text(&stored));
 
     if (ok && mirror->source == SOURCE_MIRROR && mirror->revision) {
         if (refused)

@@ -32,7 +32,7 @@ struct mirror {
 /* Reads the file into `content`. A missing file counts as empty. Returns false if the file cannot
  * be read or is being written, which the master reports. */
 bool mirror_read(struct mirror *mirror) MUST_CHECK;
-/* Sends `content` to the store, and appends the accounts that result, with their stamp, to
+/* Sends `content` to the store, and appends the accounts that result, with their revision line, to
  * `stored`. It blocks, and does not touch the file. */
 bool mirror_merge(struct mirror *mirror, struct buf *stored) MUST_CHECK;
 /* Sends `content`, and blocks. Returns false unless the store has merged it, and a mirror has been

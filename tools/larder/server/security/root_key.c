@@ -2,8 +2,8 @@
  * Reads the root access key from the options or variables, and puts it into the mirror and the
  * store. Both get the same edit, as the text of a credentials file.
  *
- * The *mirror* is this machine's copy of the store's accounts (mirror.h). Its *stamp* says which
- * accounts the store had when the mirror was written (common/access/account_stamp.h).
+ * The *mirror* is this machine's copy of the store's accounts (mirror.h). Its *revision line* says
+ * which accounts the store had when the mirror was written (common/access/revision_line.h).
  */
 #include "tools/larder/server/security/root_key.h"
 
@@ -17,10 +17,10 @@
 
 #include "common/access/account_marks.h"
 #include "common/access/account_merge.h"
-#include "common/access/account_stamp.h"
 #include "common/access/account_text.h"
 #include "common/access/credentials.h"
 #include "common/access/credentials_edit.h"
+#include "common/access/revision_line.h"
 #include "common/base/file_advice.h"
 #include "common/base/text.h"
 #include "tools/larder/files/edited_file.h"
@@ -380,21 +380,22 @@ static void report_revoked(const struct root_key *key)
  * that. Writing the given key would undo it. */
 static bool has_waiting_revocation(const struct machine *machine, const struct buf *content)
 {
-    struct account_stamp stamp = {0};
+    struct revision_line revision_line = {0};
     struct account_table table = {0};
     SCOPED_BUF given = BUF_INIT, why = BUF_INIT;
     add_line(&given, &machine->root_key, "");
 
     /* --setup-only has no later chance to apply another secret key. */
     enum account_part part = machine->options->setup_only ? ACCOUNT_SECRET : ACCOUNT_NAME;
-    bool was_stored = account_stamp_parse(&stamp, buf_text(content)) &&
-                      account_stamp_has(&stamp, buf_text(&given), part) &&
+    bool was_stored = revision_line_parse(&revision_line, buf_text(content)) &&
+                      revision_line_has(&revision_line, buf_text(&given), part) &&
                       !account_merge(&table, content, SOURCE_SEPARATE, &why);
 
     const char *line = account_table_line(&table, machine->root_key.name);
-    bool is_waiting = was_stored && !(line && account_stamp_has(&stamp, line, ACCOUNT_SECRET));
+    bool is_waiting =
+        was_stored && !(line && revision_line_has(&revision_line, line, ACCOUNT_SECRET));
 
-    account_stamp_free(&stamp);
+    revision_line_free(&revision_line);
     account_table_free(&table);
     return is_waiting;
 }
@@ -420,14 +421,14 @@ static bool has_operator_changed_key(const struct machine *machine)
  * must not get that key, because it would apply while a restored index awaits its repair. */
 static bool is_superseded(const struct machine *machine, const struct buf *content)
 {
-    struct account_stamp stamp = {0};
+    struct revision_line revision_line = {0};
     SCOPED_BUF given = BUF_INIT;
     add_line(&given, &machine->root_key, "");
-    bool superseded = files_exist(secrets_home(machine), LAST_KEY_FILE) &&
-                      !has_operator_changed_key(machine) &&
-                      account_stamp_parse(&stamp, buf_text(content)) && stamp.count &&
-                      !account_stamp_has(&stamp, buf_text(&given), ACCOUNT_SECRET);
-    account_stamp_free(&stamp);
+    bool superseded =
+        files_exist(secrets_home(machine), LAST_KEY_FILE) && !has_operator_changed_key(machine) &&
+        revision_line_parse(&revision_line, buf_text(content)) && revision_line.count &&
+        !revision_line_has(&revision_line, buf_text(&given), ACCOUNT_SECRET);
+    revision_line_free(&revision_line);
     return superseded;
 }
 
@@ -495,19 +496,19 @@ bool root_key_store(struct machine *machine, struct buf *why)
     SCOPED_BUF accounts = BUF_INIT;
     struct root_key_outcome again = {0};
     bool ok = access_keys_merge(machine, &accounts, why);
-    uint64_t revision = account_stamp_revision(buf_text(&accounts));
+    uint64_t revision = revision_line_number(buf_text(&accounts));
     if (ok)
         ok = send_edit(machine, ACCOUNT_ROOT_MARK, &accounts, &key->outcome, why);
 
     bool is_revoked =
-        ok && key->outcome.has_changed && revision == account_stamp_revision(buf_text(&accounts));
+        ok && key->outcome.has_changed && revision == revision_line_number(buf_text(&accounts));
 
     /* The operator has changed the key back on purpose, so send it without the mark first. The
      * store ignores even that if the key was revoked after a leak. */
     if (is_revoked && has_operator_changed_key(machine)) {
         ok = send_edit(machine, "", &accounts, &again, why) &&
              send_edit(machine, ACCOUNT_ROOT_MARK, &accounts, &again, why);
-        is_revoked = ok && revision == account_stamp_revision(buf_text(&accounts));
+        is_revoked = ok && revision == revision_line_number(buf_text(&accounts));
     }
 
     if (ok)

@@ -40,7 +40,7 @@ static void describe_place(const struct setting_value *value, struct setting_row
         buf_addf(text, "%s:%s", buf_text(&line->file), buf_text(&line->lines));
         row->place = buf_text(text);
         row->file = buf_text(&line->file);
-        row->stamp = line->stamp;
+        row->file_version = line->file_version;
     } else if (line) {
         row->place = setting_origin_name(FROM_COMMAND_LINE);
     } else if (value->variable) {

@@ -38,8 +38,8 @@ void setting_row_write(const struct setting_row *row, struct buf *out)
     put_optional(out, "place", row->place);
     put_optional(out, "file", row->file);
     put_optional(out, "obstacle", row->obstacle);
-    if (row->stamp)
-        json_put_uint(out, "stamp", row->stamp);
+    if (row->file_version)
+        json_put_uint(out, "stamp", row->file_version);
     json_close_object(out);
     json_break(out);
 }
@@ -51,7 +51,7 @@ struct setting_row setting_row_read(const struct json *json)
                               .standard = string_member(json, "default"),
                               .place = string_member(json, "place"),
                               .file = string_member(json, "file"),
-                              .stamp = json_unsigned(json, "stamp"),
+                              .file_version = json_unsigned(json, "stamp"),
                               .obstacle = string_member(json, "obstacle")};
 
     for (enum setting_origin origin = FROM_FILE; origin <= FROM_STORE; origin++)

@@ -29,9 +29,9 @@ struct setting_row {
     /* The FILE:LINE, the variable or "command line" that gives the setting. If the origin is the
      * store, the store's value overrides that. */
     const char *place;
-    const char *file;     /* The file that has the line, or that had it before it was deleted. */
-    uint64_t stamp;       /* given_stamp() of a file that has the line. */
-    const char *obstacle; /* Why `larder config unset` cannot drop the value, and what to do. */
+    const char *file;      /* The file that has the line, or that had it before it was deleted. */
+    uint64_t file_version; /* given_file_version() of a file that has the line. */
+    const char *obstacle;  /* Why `larder config unset` cannot drop the value, and what to do. */
 };
 
 void setting_row_write(const struct setting_row *row, struct buf *out);
