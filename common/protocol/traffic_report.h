@@ -36,7 +36,7 @@ struct traffic_rows {
 /* These are the members of the access log, except that the client has no port. */
 enum refused_text {
     REFUSED_ACCESS_KEY,
-    REFUSED_CLAIM,
+    REFUSED_CLAIMED_ACCESS_KEY,
     REFUSED_CLIENT,
     REFUSED_OPERATION,
     REFUSED_ERROR,

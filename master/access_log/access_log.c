@@ -122,7 +122,7 @@ static void format_line(struct buf *line, const struct access_entry *entry)
 
     /* Who sent the request. */
     add_text(line, "\",\"access_key\":", entry->access_key);
-    add_if_any(line, ",\"claimed_access_key\":", entry->claim);
+    add_if_any(line, ",\"claimed_access_key\":", entry->claimed_access_key);
     if (entry->session)
         add_text(line, ",\"session\":", entry->session);
     add_text(line, ",\"client\":", entry->client);

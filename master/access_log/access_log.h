@@ -36,7 +36,7 @@ struct access_entry {
     uint64_t bytes;
     const char *request_id;
     /* The remaining members describe a refusal, and are left out if they are NULL or empty. */
-    const char *claim; /* The access key that the sender has named, but not proven. */
+    const char *claimed_access_key; /* The access key that the sender has named, but not proven. */
     const char *error, *reason, *action, *policy, *statement;
 };
 

@@ -171,17 +171,18 @@ static const char *copy_encoded(struct wire_memory *memory, const char *name, si
 
 static struct kept_refusal describe_refusal(const struct access_entry *entry, uint64_t now_ms)
 {
-    struct kept_refusal kept = {.refusal = {.time_ms = now_ms,
-                                            .count = 1,
-                                            .texts = {[REFUSED_ACCESS_KEY] = entry->access_key,
-                                                      [REFUSED_CLAIM] = entry->claim,
-                                                      [REFUSED_CLIENT] = entry->client,
-                                                      [REFUSED_OPERATION] = entry->operation,
-                                                      [REFUSED_ERROR] = entry->error,
-                                                      [REFUSED_REASON] = entry->reason,
-                                                      [REFUSED_ACTION] = entry->action,
-                                                      [REFUSED_POLICY] = entry->policy,
-                                                      [REFUSED_STATEMENT] = entry->statement}}};
+    struct kept_refusal kept = {
+        .refusal = {.time_ms = now_ms,
+                    .count = 1,
+                    .texts = {[REFUSED_ACCESS_KEY] = entry->access_key,
+                              [REFUSED_CLAIMED_ACCESS_KEY] = entry->claimed_access_key,
+                              [REFUSED_CLIENT] = entry->client,
+                              [REFUSED_OPERATION] = entry->operation,
+                              [REFUSED_ERROR] = entry->error,
+                              [REFUSED_REASON] = entry->reason,
+                              [REFUSED_ACTION] = entry->action,
+                              [REFUSED_POLICY] = entry->policy,
+                              [REFUSED_STATEMENT] = entry->statement}}};
 
     /* Replace each text with a copy, and leave out the client's port. */
     const char **texts = kept.refusal.texts;

@@ -112,10 +112,10 @@ static void log_request(const struct master *master, struct http_request *req)
             master, &entry, head->method == HTTP_DELETE || head->method == HTTP_UNLINK);
 
     if (has_reason) {
-        char claim[CLAIM_SIZE];
-        claim_read(head, claim);
+        char claimed[CLAIMED_ACCESS_KEY_SIZE];
+        claimed_access_key_read(head, claimed);
         trace->is_expected |= is_denied_probe(trace, head);
-        request_log_add_refusal(master, trace, entry, claim);
+        request_log_add_refusal(master, trace, entry, claimed);
     } else {
         access_log_add(&entry);
     }

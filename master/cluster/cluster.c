@@ -41,7 +41,7 @@ enum {
 
 /* --- the log, as the index uses it --- */
 
-struct append_claim {
+struct append_context {
     struct cluster *cluster;
     uint64_t term;
 };
@@ -50,33 +50,33 @@ struct append_claim {
  * so at most one attempt outlives the lease, and etcd rejects that attempt. */
 static bool may_try(void *arg, bool again)
 {
-    const struct append_claim *claim = arg;
+    const struct append_context *context = arg;
     const struct timespec time = {0, RETRY_MS * 1000000L};
     if (again)
         (void)nanosleep(&time, NULL);
 
-    return election_lease(claim->cluster) &&
-           index_term(claim->cluster->master->index) == claim->term;
+    return election_lease(context->cluster) &&
+           index_term(context->cluster->master->index) == context->term;
 }
 
 /* Returns ST_OK if every master can decode a long skip (entry.h), and otherwise ST_TOO_LARGE. A
  * leader that has only just started first waits until it has read the other masters' releases, and
  * returns ST_NOT_LEADER if that takes too long or its term ends. */
-static enum status check_long_skip(struct append_claim *claim)
+static enum status check_long_skip(struct append_context *context)
 {
     char old[CLUSTER_ADDRESS_MAX];
-    for (unsigned ms = 0; !cluster_old_master(claim->cluster, old); ms += RETRY_MS) {
+    for (unsigned ms = 0; !cluster_old_master(context->cluster, old); ms += RETRY_MS) {
         if (ms >= RELEASES_MS)
             return ST_NOT_LEADER;
-        if (!may_try(claim, true)) /* This pauses for RETRY_MS. */
+        if (!may_try(context, true)) /* This pauses for RETRY_MS. */
             return ST_NOT_LEADER;
     }
 
-    if (claim->cluster->abilities & ABILITY_LONG_SKIPS)
+    if (context->cluster->abilities & ABILITY_LONG_SKIPS)
         return ST_OK;
 
     static _Atomic uint64_t warned_term;
-    if (atomic_exchange(&warned_term, claim->term) != claim->term)
+    if (atomic_exchange(&warned_term, context->term) != context->term)
         log_event(
             LOG_WARN, "cluster",
             "event=numbers-not-skipped error=\"a master is older than 1.2.0, so the sequencers "
@@ -90,16 +90,17 @@ static enum status append(void *arg, uint64_t term, uint64_t first, uint32_t cou
                           const struct buf *ops)
 {
     struct cluster *cluster = arg;
-    struct append_claim context = {cluster, term};
-    struct oplog_claim claim = {.term = (int64_t)term, .may_try = may_try, .arg = &context};
+    struct append_context context = {cluster, term};
+    struct oplog_leadership leadership = {
+        .term = (int64_t)term, .may_try = may_try, .arg = &context};
     struct entry entry = {
         .first = first, .count = count, .ops = buf_text(ops), .ops_len = ops->len};
 
     enum status st = ST_OK;
     if (entry_long_skip(&entry))
         st = check_long_skip(&context);
-    claim.lease = election_lease(cluster);
-    if (!claim.lease || !may_try(&context, false))
+    leadership.lease = election_lease(cluster);
+    if (!leadership.lease || !may_try(&context, false))
         return ST_NOT_LEADER;
     if (st)
         return st;
@@ -110,7 +111,7 @@ static enum status append(void *arg, uint64_t term, uint64_t first, uint32_t cou
     read_slots_note(&cluster->slots, &entry);
     cluster->proposed = entry_last(&entry);
     uint64_t sent_ms = clock_boot_ms();
-    st = oplog_append(&cluster->keys, cluster->etcd, &claim, &entry);
+    st = oplog_append(&cluster->keys, cluster->etcd, &leadership, &entry);
 
     if (!st) {
         election_extend_read_lease(cluster, sent_ms);

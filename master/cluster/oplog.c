@@ -105,7 +105,7 @@ enum status oplog_update_view(const struct oplog_keys *keys, struct etcd *etcd, 
 /* An append, which is sent unchanged in every attempt. */
 struct append {
     const struct oplog_keys *keys;
-    const struct oplog_claim *claim;
+    const struct oplog_leadership *leadership;
     const struct entry *entry;
     struct buf bytes;
     char key[OPLOG_KEY_MAX];
@@ -119,7 +119,7 @@ static enum status prepare(struct append *append, struct entry *entry)
     if (getrandom(entry->token, ENTRY_TOKEN, 0) != ENTRY_TOKEN)
         return ST_INTERNAL;
 
-    entry->term = (uint64_t)append->claim->term;
+    entry->term = (uint64_t)append->leadership->term;
     append->entry = entry;
     oplog_entry_key(append->keys, entry->first, append->key);
     (void)snprintf(append->before, sizeof append->before, "%" PRIu64, entry->first - 1);
@@ -145,8 +145,8 @@ static enum status try_append(const struct append *append, struct etcd *etcd)
     const struct oplog_keys *keys = append->keys;
     const struct etcd_txn txn = {
         .compares = {{keys->head, ETCD_VALUE, .value = append->before},
-                     {keys->leader, ETCD_CREATED, .number = append->claim->term},
-                     {keys->leader, ETCD_LEASE, .number = append->claim->lease}},
+                     {keys->leader, ETCD_CREATED, .number = append->leadership->term},
+                     {keys->leader, ETCD_LEASE, .number = append->leadership->lease}},
         .puts = {{append->key, append->bytes.data, append->bytes.len, 0},
                  {keys->head, append->after, 0, 0}},
         .otherwise = append->key, /* read in the same transaction, so no append can intervene */
@@ -173,9 +173,9 @@ static enum status try_append(const struct append *append, struct etcd *etcd)
 }
 
 enum status oplog_append(const struct oplog_keys *keys, struct etcd *etcd,
-                         const struct oplog_claim *claim, struct entry *entry)
+                         const struct oplog_leadership *leadership, struct entry *entry)
 {
-    struct append append = {.keys = keys, .claim = claim, .bytes = BUF_INIT};
+    struct append append = {.keys = keys, .leadership = leadership, .bytes = BUF_INIT};
     uint64_t unknown_since_ms = 0; /* when an attempt first had an unknown outcome, or 0 */
     enum status st = prepare(&append, entry);
     etcd_return_to_own(etcd);
@@ -183,7 +183,7 @@ enum status oplog_append(const struct oplog_keys *keys, struct etcd *etcd,
     for (bool again = false; !st; again = true) {
         /* Check before the first attempt too, because the commit may have been queued for a long
          * time. */
-        if (!claim->may_try(claim->arg, again)) {
+        if (!leadership->may_try(leadership->arg, again)) {
             st = unknown_since_ms ? ST_OUTCOME_UNKNOWN : ST_NOT_LEADER;
             break;
         }

@@ -56,7 +56,7 @@ enum status oplog_update_view(const struct oplog_keys *keys, struct etcd *etcd, 
                               struct oplog_view *view) MUST_CHECK;
 
 /* The term and lease that entitle a master to append. */
-struct oplog_claim {
+struct oplog_leadership {
     int64_t term, lease;
     /* Called before each attempt. `again` is true for a retry, in which case the function should
      * pause briefly. It returns false if the lease may have expired or the term has ended. */
@@ -66,15 +66,15 @@ struct oplog_claim {
 
 /* Appends an entry, provided that the head is still `entry->first - 1`. Fills in `entry->term`, and
  * `entry->token` with random bytes that identify this append. If a response is lost, retries for a
- * few seconds while the claim holds. Returns:
+ * few seconds while the leadership holds. Returns:
  *   ST_OK               The entry is in the log.
- *   ST_NOT_LEADER       It never will be: the claim has ended, or the head has moved.
+ *   ST_NOT_LEADER       It never will be: the leadership has ended, or the head has moved.
  *   ST_NO_SPACE         It never will be: etcd is out of space.
  *   ST_PEER             It never will be: etcd rejected it for another reason.
  *   ST_OUTCOME_UNKNOWN  The retries ended before the outcome was known.
  *   ST_TOO_LARGE, ST_NO_MEMORY, ST_INTERNAL  Nothing was sent. */
 enum status oplog_append(const struct oplog_keys *keys, struct etcd *etcd,
-                         const struct oplog_claim *claim, struct entry *entry) MUST_CHECK;
+                         const struct oplog_leadership *leadership, struct entry *entry) MUST_CHECK;
 
 enum { OPLOG_FETCH = 16 }; /* the most entries in one fetch; each is at most 1 MiB */
 

@@ -26,13 +26,14 @@ void request_log_count(const struct http_trace *trace, const struct http_head *h
 
 /* Adds the access key that a refused request has named, and conceals it if it is unknown. Some
  * responses call a disabled or expired access key unknown, but the log tells them apart. */
-static void describe_claim(struct credentials *credentials, const struct http_trace *trace,
-                           struct access_entry *entry, char claim[CLAIM_SIZE])
+static void describe_claimed_access_key(struct credentials *credentials,
+                                        const struct http_trace *trace, struct access_entry *entry,
+                                        char claimed[CLAIMED_ACCESS_KEY_SIZE])
 {
     struct account *account = NULL;
-    entry->claim = claim;
-    if (!credentials || !credentials_find(credentials, claim, &account))
-        claim_conceal(claim);
+    entry->claimed_access_key = claimed;
+    if (!credentials || !credentials_find(credentials, claimed, &account))
+        claimed_access_key_conceal(claimed);
     else if (trace->failure == ST_NO_ACCOUNT && credentials_have_expired(credentials, account, 0))
         entry->reason =
             account_is_disabled(account) ? ACCOUNT_DISABLED : "the access key has expired";
@@ -40,7 +41,7 @@ static void describe_claim(struct credentials *credentials, const struct http_tr
 }
 
 void request_log_add_refusal(const struct master *master, const struct http_trace *trace,
-                             struct access_entry entry, char claim[CLAIM_SIZE])
+                             struct access_entry entry, char claimed[CLAIMED_ACCESS_KEY_SIZE])
 {
     entry.stream = ACCESS_OTHER;
     entry.error = trace->error;
@@ -52,7 +53,7 @@ void request_log_add_refusal(const struct master *master, const struct http_trac
     }
 
     if (!entry.access_key)
-        describe_claim(master->credentials, trace, &entry, claim);
+        describe_claimed_access_key(master->credentials, trace, &entry, claimed);
     if (!trace->is_passed_on && !trace->is_expected)
         traffic_note_refusal(&entry, loop_wall_ms());
     access_log_add(&entry);

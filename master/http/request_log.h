@@ -8,7 +8,7 @@
 
 #include <stdio.h>
 
-#include "common/access/claim.h"
+#include "common/access/claimed_access_key.h"
 #include "common/format/objects/version.h"
 #include "common/http/http_head.h"
 #include "common/http/server/http_trace.h"
@@ -73,10 +73,10 @@ static inline bool request_log_is_wanted(const struct http_trace *trace,
  * access key if one was proven. */
 void request_log_count(const struct http_trace *trace, const struct http_head *head,
                        struct traffic_request *request);
-/* Logs a refusal with the cause in the trace, and keeps it for `larder top`. `claim` is the access
- * key that the request names, and may be changed. */
+/* Logs a refusal with the cause in the trace, and keeps it for `larder top`. `claimed` is the
+ * access key that the request names, and may be changed. */
 void request_log_add_refusal(const struct master *master, const struct http_trace *trace,
-                             struct access_entry entry, char claim[CLAIM_SIZE]);
+                             struct access_entry entry, char claimed[CLAIMED_ACCESS_KEY_SIZE]);
 /* Returns an entry of the stream ACCESS_OTHER, with the status and the bytes of the request. */
 struct access_entry request_log_begin(struct http_request *req);
 /* Sets the addresses and the request ID. `client` is NULL if it is unknown. */

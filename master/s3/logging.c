@@ -157,13 +157,13 @@ static void add_entry(const struct s3 *s3, const struct http_trace *trace,
         return;
     }
 
-    char claim[CLAIM_SIZE];
+    char claimed[CLAIMED_ACCESS_KEY_SIZE];
     const char *in_form = s3->post ? post_object_credential(s3) : NULL;
     if (in_form)
-        (void)snprintf(claim, sizeof claim, "%.*s", (int)strcspn(in_form, "/"), in_form);
+        (void)snprintf(claimed, sizeof claimed, "%.*s", (int)strcspn(in_form, "/"), in_form);
     else
-        claim_read(s3->sent, claim);
-    request_log_add_refusal(s3->worker->master, trace, *entry, claim);
+        claimed_access_key_read(s3->sent, claimed);
+    request_log_add_refusal(s3->worker->master, trace, *entry, claimed);
 }
 
 static void log_request(const struct s3 *s3, const struct http_trace *trace)

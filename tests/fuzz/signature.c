@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "common/access/claim.h"
+#include "common/access/claimed_access_key.h"
 #include "tests/fuzz/credentials_file.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
@@ -22,10 +22,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     if (copy && !http_head_parse(&head, memcpy(copy, bytes, len), len)) {
         check(signature_check(credentials, &head, &context, &signer) && !signer.account,
               "it is refused");
-        char claim[CLAIM_SIZE];
-        claim_read(&head, claim);
-        claim_conceal(claim);
-        check(strlen(claim) <= strlen("four..."), "the log gets only the start of its claim");
+        char claimed[CLAIMED_ACCESS_KEY_SIZE];
+        claimed_access_key_read(&head, claimed);
+        claimed_access_key_conceal(claimed);
+        check(strlen(claimed) <= strlen("four..."), "the log gets only the start of its claim");
     }
     free(copy);
     return 0;

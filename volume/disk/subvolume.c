@@ -93,7 +93,7 @@ struct subvolume {
     ino_t inode;
     uint64_t free, total, used, files, inodes_percent, errors, quarantined;
     uint64_t reclaimable; /* see subvolume_add_reclaimable() */
-    uint64_t claimed;     /* see subvolume_claim() */
+    uint64_t reserved;    /* see subvolume_reserve_space() */
     uint64_t writes;      /* number of calls of subvolume_note_written() */
     struct write_stamp stamp;
     bool stamping;     /* a thread is updating the stamp */
@@ -466,28 +466,28 @@ enum status subvolume_admit(struct subvolume *sub, enum subvolume_use use, uint6
 }
 
 /* The free space is measured again before a refusal, because files may just have been removed. */
-enum status subvolume_claim(struct subvolume *sub, enum subvolume_use use, uint64_t bytes)
+enum status subvolume_reserve_space(struct subvolume *sub, enum subvolume_use use, uint64_t bytes)
 {
     (void)pthread_mutex_lock(&sub->lock);
-    sub->claimed += bytes;
-    uint64_t claimed = sub->claimed;
+    sub->reserved += bytes;
+    uint64_t reserved = sub->reserved;
     (void)pthread_mutex_unlock(&sub->lock);
 
-    enum status st = admit(sub, use, claimed, true);
+    enum status st = admit(sub, use, reserved, true);
     if (st == ST_NO_SPACE) {
         (void)subvolume_check(sub, true);
-        st = admit(sub, use, claimed, true);
+        st = admit(sub, use, reserved, true);
     }
 
     if (st)
-        subvolume_release(sub, bytes);
+        subvolume_release_space(sub, bytes);
     return st;
 }
 
-void subvolume_release(struct subvolume *sub, uint64_t bytes)
+void subvolume_release_space(struct subvolume *sub, uint64_t bytes)
 {
     (void)pthread_mutex_lock(&sub->lock);
-    sub->claimed -= bytes;
+    sub->reserved -= bytes;
     (void)pthread_mutex_unlock(&sub->lock);
 }
 

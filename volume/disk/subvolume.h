@@ -173,11 +173,12 @@ void subvolume_name_temp(struct subvolume *sub, char name[SUBVOLUME_TEMP_NAME]);
  * subvolume_check() removes it once the disk is writable. */
 void subvolume_remove_temp_later(struct subvolume *sub, const char *name);
 
-/* Like subvolume_admit(), but also sets the bytes aside until subvolume_release(). Other claims
- * cannot use them, so writes that begin together stay within their part of the reserve. Blocks. */
-enum status subvolume_claim(struct subvolume *sub, enum subvolume_use use,
-                            uint64_t bytes) MUST_CHECK;
-void subvolume_release(struct subvolume *sub, uint64_t bytes);
+/* Like subvolume_admit(), but also sets the bytes aside until subvolume_release_space(). Other
+ * reservations cannot use them, so writes that begin together stay within their part of the
+ * reserve. Blocks. */
+enum status subvolume_reserve_space(struct subvolume *sub, enum subvolume_use use,
+                                    uint64_t bytes) MUST_CHECK;
+void subvolume_release_space(struct subvolume *sub, uint64_t bytes);
 
 /* Subtracts a newly written object from the free space, without waiting for the next check. */
 void subvolume_note_written(struct subvolume *sub, uint64_t bytes);

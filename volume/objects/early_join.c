@@ -31,7 +31,7 @@ enum {
 #define SIZE_LIMIT (UINT64_C(4) << 30)
 
 /* A request from a real join, which waits until `answered` is set. */
-struct claim {
+struct handover {
     const struct store_op *op;
     const struct early_part *parts;
     size_t count, held;
@@ -49,7 +49,7 @@ struct early_join {
     uint64_t next;         /* The number of the next part to append. */
     char *waiting[WINDOW]; /* The files of parts from `next` on, by their number modulo WINDOW. */
     struct buf held;       /* A struct early_part for each part that has been begun. */
-    struct claim *claim;
+    struct handover *handover;
     /* These members are used by the thread. */
     struct subvolume *sub;
     struct local_copy copy;
@@ -169,11 +169,12 @@ static void wait_briefly(struct early_joins *joins)
     (void)pthread_cond_timedwait(&joins->changed, &joins->lock, &until);
 }
 
-/* Appends parts until the early join is claimed or dropped. The lock is held on entry and exit. */
+/* Appends parts until the early join is handed over or dropped. The lock is held on entry and exit.
+ */
 static void append_parts(struct early_join *join)
 {
     struct early_joins *joins = join->joins;
-    while (!join->dropped && !join->claim) {
+    while (!join->dropped && !join->handover) {
         char *file = join->full ? NULL : join->waiting[join->next % WINDOW];
         if (file)
             join->waiting[join->next++ % WINDOW] = NULL;
@@ -192,11 +193,11 @@ static void append_parts(struct early_join *join)
     }
 }
 
-static bool is_prefix(const struct early_join *join, const struct claim *claim)
+static bool is_prefix(const struct early_join *join, const struct handover *handover)
 {
-    bool matches = held_count(join) <= claim->count;
+    bool matches = held_count(join) <= handover->count;
     for (size_t i = 0; matches && i < held_count(join); i++)
-        matches = holds(join, i, &claim->parts[i]);
+        matches = holds(join, i, &handover->parts[i]);
     return matches;
 }
 
@@ -207,11 +208,11 @@ static void *run(void *arg)
     (void)pthread_mutex_lock(&joins->lock);
     append_parts(join);
 
-    /* Hand the write over to the claim, if the claim's list begins with the parts in the file. */
-    if (!join->dropped && is_prefix(join, join->claim)) {
-        writing_reassign(join->copy.writing, join->claim->op);
-        join->claim->writing = join->copy.writing;
-        join->claim->held = held_count(join);
+    /* Hand the write over to the request, if its list begins with the parts in the file. */
+    if (!join->dropped && is_prefix(join, join->handover)) {
+        writing_reassign(join->copy.writing, join->handover->op);
+        join->handover->writing = join->copy.writing;
+        join->handover->held = held_count(join);
         join->copy.writing = NULL;
     }
     join->dropped = true;
@@ -228,9 +229,9 @@ static void *run(void *arg)
     for (size_t i = 0; i < WINDOW; i++)
         free(join->waiting[i]);
     buf_free(&join->held);
-    if (join->claim)
-        join->claim->answered = true;
-    join->claim = NULL;
+    if (join->handover)
+        join->handover->answered = true;
+    join->handover = NULL;
     join->ended = true;
     (void)pthread_cond_broadcast(&joins->changed);
     (void)pthread_mutex_unlock(&joins->lock);
@@ -421,29 +422,29 @@ void early_joins_note_delete(struct early_joins *joins, const struct path *path)
 struct writing *early_joins_take(struct early_joins *joins, const struct store_op *op,
                                  const struct early_part *parts, size_t count, size_t *held)
 {
-    struct claim claim = {.op = op, .parts = parts, .count = count};
+    struct handover handover = {.op = op, .parts = parts, .count = count};
     (void)pthread_mutex_lock(&joins->lock);
 
     /*
      * Find the early join that began with parts[0], and wait until its thread has answered the
-     * claim.
+     * handover.
      */
-    for (size_t i = 0; i < JOINS && !claim.answered; i++) {
+    for (size_t i = 0; i < JOINS && !handover.answered; i++) {
         struct early_join *join = joins->slots[i];
-        if (!join || join->dropped || join->claim || join->op.subvolume != op->subvolume ||
+        if (!join || join->dropped || join->handover || join->op.subvolume != op->subvolume ||
             !held_count(join) || !holds(join, 0, parts))
             continue;
 
-        join->dropped = !is_prefix(join, &claim);
+        join->dropped = !is_prefix(join, &handover);
         if (join->dropped)
             continue;
 
-        join->claim = &claim;
+        join->handover = &handover;
         (void)pthread_cond_broadcast(&joins->changed);
-        while (!claim.answered)
+        while (!handover.answered)
             (void)pthread_cond_wait(&joins->changed, &joins->lock);
     }
     (void)pthread_mutex_unlock(&joins->lock);
-    *held = claim.held;
-    return claim.writing;
+    *held = handover.held;
+    return handover.writing;
 }

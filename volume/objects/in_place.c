@@ -1,11 +1,11 @@
 /*
- * Claims and frees the places of parts (in_place.h). All parts of an upload are written into one
+ * Takes and frees the places of parts (in_place.h). All parts of an upload are written into one
  * *shared file*, and a part's *place* is its range in that file. The part's own file is a *stub*,
- * which only points to the place. A *claim* is a hard link to the stub in the upload's directory,
- * and reserves the place. The numbered rules are in in_place.h.
+ * which only points to the place. A *place link* is a hard link to the stub in the upload's
+ * directory, and reserves the place. The numbered rules are in in_place.h.
  *
- * A lock on an upload's directory guards its claims and its state. A failure to free a place is
- * ignored, because the next sweep tries again.
+ * A lock on an upload's directory guards its place links and its state. A failure to free a place
+ * is ignored, because the next sweep tries again.
  */
 #include "volume/objects/in_place.h"
 
@@ -144,15 +144,17 @@ static bool set_state(struct upload *upload, enum stage stage, uint64_t retired)
     return true;
 }
 
-/* Returns the part's number, or 0 if the name is not that of a claim. */
-static unsigned number_of(const char *claim)
+/* Returns the part's number, or 0 if the name is not that of a place link. */
+static unsigned number_of(const char *place_link)
 {
     uint64_t number;
-    return strlen(claim) == PART_DIGITS && decimal_parse(claim, &number) ? (unsigned)number : 0;
+    return strlen(place_link) == PART_DIGITS && decimal_parse(place_link, &number)
+               ? (unsigned)number
+               : 0;
 }
 
-/* Returns true if the upload's directory can be listed, and has exactly this many claims. */
-static bool has_exactly(const struct upload *upload, size_t claims)
+/* Returns true if the upload's directory can be listed, and has exactly this many place links. */
+static bool has_exactly(const struct upload *upload, size_t place_links)
 {
     DIR *list = disk_list(upload->dir, ".", 0);
     if (!list)
@@ -160,14 +162,14 @@ static bool has_exactly(const struct upload *upload, size_t claims)
 
     size_t found = 0;
     errno = 0;
-    for (const struct dirent *entry; found <= claims && (entry = readdir(list));)
+    for (const struct dirent *entry; found <= place_links && (entry = readdir(list));)
         found += number_of(entry->d_name) != 0;
-    bool matches = !errno && found == claims;
+    bool matches = !errno && found == place_links;
     (void)closedir(list);
     return matches;
 }
 
-/* Removes the upload's directory if it has no claims, and unlocks it. */
+/* Removes the upload's directory if it has no place links, and unlocks it. */
 static void leave(const struct upload *upload, const char *name)
 {
     char path[UPLOAD_PATH];
@@ -184,16 +186,16 @@ static void leave(const struct upload *upload, const char *name)
 /* --- Freeing places --- */
 
 /*
- * Removes a claim, and frees the blocks of its place. If the stub may have had a name, the part's
- * number is retired first (rule 2).
+ * Removes a place link, and frees the blocks of its place. If the stub may have had a name, the
+ * part's number is retired first (rule 2).
  */
-static void free_place(struct upload *upload, const char *claim, bool may_have_had_name)
+static void free_place(struct upload *upload, const char *place_link, bool may_have_had_name)
 {
-    unsigned number = number_of(claim);
+    unsigned number = number_of(place_link);
     bool must_retire = may_have_had_name && upload->stage == OPEN && number > upload->retired;
     if (must_retire && !set_state(upload, OPEN, number))
         return;
-    if (upload->disk->unlink(upload->dir, claim))
+    if (upload->disk->unlink(upload->dir, place_link))
         return;
 
     /* The bytes of a part that is still being read stay until the upload ends. */
@@ -203,7 +205,7 @@ static void free_place(struct upload *upload, const char *claim, bool may_have_h
                                      (off_t)upload->part_size);
 }
 
-/* A claim is kept if the disk has its stub, or if `keeps` returns true for the stub's path. */
+/* A place link is kept if the disk has its stub, or if `keeps` returns true for the stub's path. */
 struct exception {
     bool (*keeps)(const struct exception *exception, const char *path);
     const struct store_op *op;
@@ -211,55 +213,55 @@ struct exception {
 };
 
 /* Returns true if the part is still arriving, or if that cannot be found out. */
-static bool may_have_writer(const struct upload *upload, const char *claim)
+static bool may_have_writer(const struct upload *upload, const char *place_link)
 {
     struct stat info;
     if (upload->shared >= 0)
-        return part_is_in_use(upload->shared, number_of(claim), PART_WRITING);
+        return part_is_in_use(upload->shared, number_of(place_link), PART_WRITING);
     return !upload->disk->stat_at(upload->dir, PART_SHARED_FILE, &info) || errno != ENOENT;
 }
 
 /* Frees a place if it is certain that nobody needs it. `exception` may be NULL. */
-static void review(struct upload *upload, const char *claim, const struct exception *exception)
+static void review(struct upload *upload, const char *place_link, const struct exception *exception)
 {
-    if (may_have_writer(upload, claim))
+    if (may_have_writer(upload, place_link))
         return;
 
-    /* The claim of a part that never arrived completely is still empty (ENOMSG). A corrupt claim
-     * (ENODATA) is freed too, but its stub may have had a name. */
-    struct part_stub claimed, named;
-    int err = part_stub_read(upload->dir, claim, &claimed);
+    /* The place link of a part that never arrived completely is still empty (ENOMSG). A corrupt
+     * place link (ENODATA) is freed too, but its stub may have had a name. */
+    struct part_stub linked, named;
+    int err = part_stub_read(upload->dir, place_link, &linked);
     if (err == ENOMSG || err == ENODATA)
-        free_place(upload, claim, err == ENODATA);
+        free_place(upload, place_link, err == ENODATA);
     if (err)
         return;
 
     /* The place is not needed if the stub is gone, or if an ordinary file has replaced it. */
-    err = part_stub_read(upload->root, claimed.path, &named);
+    err = part_stub_read(upload->root, linked.path, &named);
     bool is_replaced = err == ENOMSG;
-    bool is_gone = err == ENOENT && !(exception && exception->keeps(exception, claimed.path));
+    bool is_gone = err == ENOENT && !(exception && exception->keeps(exception, linked.path));
     if (is_replaced || is_gone)
-        free_place(upload, claim, true);
+        free_place(upload, place_link, true);
 }
 
-/* Locks the upload `name`, and frees the place of `claim` if nobody needs it. If `claim` is NULL,
- * this only removes a directory without claims. */
-static void lock_and_review(const struct disk *disk, int root, const char *name, const char *claim,
-                            const struct exception *exception)
+/* Locks the upload `name`, and frees the place of `place_link` if nobody needs it. If `place_link`
+ * is NULL, this only removes a directory without place links. */
+static void lock_and_review(const struct disk *disk, int root, const char *name,
+                            const char *place_link, const struct exception *exception)
 {
     int dir = in_place_lock(disk, root, name);
     if (dir < 0)
         return;
 
     struct upload upload = load(disk, root, dir);
-    if (claim)
-        review(&upload, claim, exception);
+    if (place_link)
+        review(&upload, place_link, exception);
     leave(&upload, name);
 }
 
 /*
- * Keeps a claim whose stub is another generation of the part than the file that was deleted or
- * replaced. A claim whose path is not that of a part is corrupt, and is not kept.
+ * Keeps a place link whose stub is another generation of the part than the file that was deleted or
+ * replaced. A place link whose path is not that of a part is corrupt, and is not kept.
  */
 static bool is_other_generation(const struct exception *exception, const char *path)
 {
@@ -273,7 +275,7 @@ void in_place_release(const struct store_op *op, int root)
     const struct exception exception = {.keeps = is_other_generation, .op = op};
     struct part_name name;
     if (!part_name_parse(op->file, &name))
-        lock_and_review(disk_of(op), root, name.upload, name.claim, &exception);
+        lock_and_review(disk_of(op), root, name.upload, name.place_link, &exception);
 }
 
 static bool is_in_quarantine(const struct exception *exception, const char *path)
@@ -283,16 +285,16 @@ static bool is_in_quarantine(const struct exception *exception, const char *path
     return exception->is_quarantined(&stub);
 }
 
-static bool has_stub(int root, int dir, const char *claim)
+static bool has_stub(int root, int dir, const char *place_link)
 {
-    struct part_stub claimed, named;
-    return part_stub_read(dir, claim, &claimed) == 0 &&
-           part_stub_read(root, claimed.path, &named) == 0;
+    struct part_stub linked, named;
+    return part_stub_read(dir, place_link, &linked) == 0 &&
+           part_stub_read(root, linked.path, &named) == 0;
 }
 
-/* Frees the stale places of one upload. It takes the lock only for a claim that seems to be stale.
- * Reading thousands of stubs at the scrub's priority can take minutes, and each part that waits for
- * the lock occupies a thread of the disk. */
+/* Frees the stale places of one upload. It takes the lock only for a place link that seems to be
+ * stale. Reading thousands of stubs at the scrub's priority can take minutes, and each part that
+ * waits for the lock occupies a thread of the disk. */
 static void sweep_upload(int root, const char *name, const struct exception *exception)
 {
     const struct disk *disk = disk_of(exception->op);
@@ -301,17 +303,17 @@ static void sweep_upload(int root, const char *name, const struct exception *exc
     if (!list)
         return;
 
-    bool has_claims = false;
+    bool has_place_links = false;
     for (const struct dirent *entry; (entry = readdir(list));) {
         if (!number_of(entry->d_name))
             continue;
-        has_claims = true;
+        has_place_links = true;
         if (!has_stub(root, dirfd(list), entry->d_name))
             lock_and_review(disk, root, name, entry->d_name, exception);
     }
     (void)closedir(list);
 
-    if (!has_claims)
+    if (!has_place_links)
         lock_and_review(disk, root, name, NULL, exception);
 }
 
@@ -336,8 +338,8 @@ void in_place_sweep(const struct store_op *op, bool (*is_quarantined)(const stru
 
 /* --- Writing a part --- */
 
-/* Creates the shared file, if this part may set the part size and the upload has no claims. If
- * claims have lost their shared file, a new file would give their stubs zeros. */
+/* Creates the shared file, if this part may set the part size and the upload has no place links. If
+ * place links have lost their shared file, a new file would give their stubs zeros. */
 static void create_shared_file(struct upload *upload, uint64_t part_size)
 {
     if (!in_place_sets_size(part_size) || !has_exactly(upload, 0))
@@ -360,10 +362,10 @@ static bool may_use_place(const struct upload *upload, unsigned number, enum ori
     return origin == MOVED && !part_is_in_use(upload->shared, number, PART_READING);
 }
 
-/* Claims the part's place by linking `temp` into the upload's directory. On success, the upload's
+/* Takes the part's place by linking `temp` into the upload's directory. On success, the upload's
  * descriptor of the shared file moves to the place. Otherwise, place->fd stays -1. */
-static void claim_place(struct upload *upload, struct place *place, const char *temp,
-                        enum origin origin)
+static void take_place(struct upload *upload, struct place *place, const char *temp,
+                       enum origin origin)
 {
     unsigned number = place->name.number;
     if (upload->stage != OPEN || !may_use_place(upload, number, origin) ||
@@ -373,10 +375,10 @@ static void claim_place(struct upload *upload, struct place *place, const char *
     place->offset = (number - 1) * upload->part_size;
     if (lseek(upload->shared, (off_t)place->offset, SEEK_SET) < 0)
         return;
-    if (upload->disk->link(upload->root, temp, upload->dir, place->name.claim))
+    if (upload->disk->link(upload->root, temp, upload->dir, place->name.place_link))
         return;
     if (!part_announce_use(upload->shared, number, PART_WRITING)) {
-        free_place(upload, place->name.claim, false);
+        free_place(upload, place->name.place_link, false);
         return;
     }
 
@@ -392,7 +394,8 @@ static struct place begin(const struct store_op *op, int root, const char *temp,
     if (part_name_parse(op->file, &place.name) || !places_parts(disk, root))
         return place;
 
-    /* A claim knows its stub only by the path, so a file that may replace a stub is ordinary. */
+    /* A place link knows its stub only by the path, so a file that may replace a stub is ordinary.
+     */
     struct stat info;
     if (origin == ARRIVING && (!disk->stat_at(root, op->file, &info) || errno != ENOENT))
         return place;
@@ -409,7 +412,7 @@ static struct place begin(const struct store_op *op, int root, const char *temp,
     struct upload upload = load(disk, root, dir);
     if (upload.shared < 0)
         create_shared_file(&upload, size);
-    claim_place(&upload, &place, temp, origin);
+    take_place(&upload, &place, temp, origin);
     leave(&upload, place.name.upload);
     return place;
 }
@@ -425,7 +428,7 @@ struct place in_place_begin_move(const struct store_op *op, int root, const char
     return begin(op, root, temp, size, MOVED);
 }
 
-/* The pin is a lock on the temporary file. The claim is that file's second link. */
+/* The pin is a lock on the temporary file. The place link is that file's second link. */
 int in_place_pin(const struct place *place, int fd)
 {
     while (flock(fd, LOCK_EX))
@@ -489,22 +492,22 @@ int in_place_make_stub(const struct place *place, const char *path, int fd)
 void in_place_end(const struct place *place)
 {
     (void)place->disk->close(place->fd);
-    lock_and_review(place->disk, place->root, place->name.upload, place->name.claim, NULL);
+    lock_and_review(place->disk, place->root, place->name.upload, place->name.place_link, NULL);
 }
 
 /* --- Joining --- */
 
-/* Takes away a claim whose part is still arriving. The lock waits for a write in progress. */
-static void cancel_if_arriving(struct upload *upload, const char *claim)
+/* Takes away a place link whose part is still arriving. The lock waits for a write in progress. */
+static void cancel_if_arriving(struct upload *upload, const char *place_link)
 {
-    int fd = upload->disk->open(upload->dir, claim, O_RDONLY | O_NOFOLLOW | O_NONBLOCK, 0);
+    int fd = upload->disk->open(upload->dir, place_link, O_RDONLY | O_NOFOLLOW | O_NONBLOCK, 0);
     if (fd < 0)
         return;
 
     struct stat info;
     bool is_locked = flock(fd, LOCK_EX) == 0;
     if (is_locked && upload->disk->stat(fd, &info) == 0 && info.st_size == 0)
-        free_place(upload, claim, false);
+        free_place(upload, place_link, false);
     (void)upload->disk->close(fd);
 }
 
@@ -533,8 +536,8 @@ static bool cancel_or_find_stub(const struct store_op *op, int root, struct part
         return false;
 
     struct upload upload = load(disk_of(op), root, dir);
-    cancel_if_arriving(&upload, name.claim);
-    bool is_taken = part_stub_read(dir, name.claim, stub) == 0;
+    cancel_if_arriving(&upload, name.place_link);
+    bool is_taken = part_stub_read(dir, name.place_link, stub) == 0;
     leave(&upload, name.upload);
     return is_taken;
 }

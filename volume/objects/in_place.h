@@ -1,14 +1,14 @@
 /*
  * Writes the parts of a multipart upload straight to their *places* in the future object, so that a
  * join on ext4 need not copy them. larder-files(5), 'Parts in place', defines the shared file, the
- * stubs and the claims. All state is on the disk, so an upload continues after a restart.
+ * stubs and the place links. All state is on the disk, so an upload continues after a restart.
  *
- * 1. Only the holder of a claim writes to its place, and only before its stub has a name. It pins
- *    the claim for each write, because a join may take away a claim that is still empty.
- * 2. Once a stub that may have had a name loses its claim, only parts with higher numbers are
+ * 1. Only the holder of a place link writes to its place, and only before its stub has a name. It
+ *    pins the link for each write, because a join may take away a link that is still empty.
+ * 2. Once a stub that may have had a name loses its place link, only parts with higher numbers are
  *    placed, because that stub may still have readers. A join may move a part to any place that has
  *    no reader.
- * 3. A join takes the shared file only if the object has every claimed place where it is. From then
+ * 3. A join takes the shared file only if the object has every linked place where it is. From then
  *    on, nobody else changes the file.
  *
  * The module syncs nothing. The writer syncs the shared file and the stub, and the file system's
@@ -40,15 +40,15 @@ struct place {
     uint64_t offset, size, allocated;
 };
 
-/* Claims the place of a part for the empty file `temp`, and positions the shared file there. If
+/* Takes the place of a part for the empty file `temp`, and positions the shared file there. If
  * that is impossible for any reason, the result has no file. */
 struct place in_place_begin(const struct store_op *op, int root, const char *temp, uint64_t size);
 /* Does the same for a part that exists as an ordinary file, which the stub will replace. */
 struct place in_place_begin_move(const struct store_op *op, int root, const char *temp,
                                  uint64_t size);
-/* Keeps a join from taking away the claim, whose temporary file is `fd`, until in_place_unpin().
- * Returns 0, ECANCELED if a join has already done so, or another errno. The next two functions and
- * every write to the place need the pin. */
+/* Keeps a join from taking away the place link, whose temporary file is `fd`, until
+ * in_place_unpin(). Returns 0, ECANCELED if a join has already done so, or another errno. The next
+ * two functions and every write to the place need the pin. */
 int in_place_pin(const struct place *place, int fd) MUST_CHECK;
 void in_place_unpin(int fd);
 /* Call this before writing up to byte `end` of the part. */
@@ -63,10 +63,10 @@ void in_place_end(const struct place *place);
 /* Frees the place of the part op->file from the attempts that this file supersedes. An attempt that
  * is still arriving will fail, and the stub of an earlier generation is deleted. */
 void in_place_supersede(const struct store_op *op);
-/* Keeps the claims of an upload from changing. Returns a descriptor to close, or -1. */
+/* Keeps the place links of an upload from changing. Returns a descriptor to close, or -1. */
 int in_place_lock(const struct disk *disk, int root, const char *upload) MUST_CHECK;
-/* If the locked upload has exactly `count` claims, links its shared file as `temp`, and returns a
- * descriptor for writing. Otherwise returns -1. */
+/* If the locked upload has exactly `count` place links, links its shared file as `temp`, and
+ * returns a descriptor for writing. Otherwise returns -1. */
 int in_place_take(const struct disk *disk, int root, int lock, size_t count,
                   const char *temp) MUST_CHECK;
 

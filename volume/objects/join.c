@@ -183,13 +183,13 @@ static enum status move_to_place(struct join *join, const struct store_op *op,
 
     measure_free_space(op);
     struct subvolume *sub = subvolumes_find(op->disks, op->subvolume);
-    st = subvolume_claim(sub, SUBVOLUME_WRITE, part->size);
+    st = subvolume_reserve_space(sub, SUBVOLUME_WRITE, part->size);
     if (st) {
         writing_abort(writing);
         return st;
     }
     st = replace_with_stub(join, writing, op, part);
-    subvolume_release(sub, part->size);
+    subvolume_release_space(sub, part->size);
     return st;
 }
 
@@ -205,9 +205,9 @@ enum status join_move_to_places(struct join *join)
     return st ? st : join_measure(join);
 }
 
-/* Superseded attempts are ended first, because their claims would prevent taking the shared file.
- * The parts are then counted again under the lock. Each placed part has a claim of its own, so
- * equal numbers prove that the shared file has no other part, and no writer. */
+/* Superseded attempts are ended first, because their place links would prevent taking the shared
+ * file. The parts are then counted again under the lock. Each placed part has a place link of its
+ * own, so equal numbers prove that the shared file has no other part, and no writer. */
 enum status join_take_placed(struct join *join, struct writing *writing)
 {
     enum status st = ST_OK;

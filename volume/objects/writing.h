@@ -45,7 +45,7 @@ bool writing_move_to_place(struct writing *writing, uint64_t size, uint64_t offs
 /* Calls in_place_lock() on the disk of the write. */
 int writing_lock_upload(const struct writing *writing, const char *upload) MUST_CHECK;
 /* Replaces the empty file with the shared file of the locked upload, which must have `count`
- * claims, and cuts or extends that file to `size`. Appending a part that is in its place then
+ * place links, and cuts or extends that file to `size`. Appending a part that is in its place then
  * writes nothing. Returns ST_NOT_FOUND, and leaves the write as it was, if all parts must be
  * copied. */
 enum status writing_take_placed(struct writing *writing, int lock, size_t count,

@@ -133,8 +133,8 @@ struct pull {
     struct flow flow;
     enum pull_state state;
     _Atomic enum gather_trouble trouble; /* What the gather for `plan` has reported. */
-    struct subvolume *claimed_disk; /* The disk on which `claimed` bytes are set aside, or NULL. */
-    uint64_t claimed;
+    struct subvolume *reserved_disk; /* The disk that has `reserved` bytes set aside, or NULL. */
+    uint64_t reserved;
     struct pull *next;
     char expected[MD5_HEX + 1]; /* The MD5 of the whole source, or "" if it is unknown. */
     /* The source's URL or local path, which points into the request header. NULL for a join. */
@@ -457,7 +457,7 @@ static enum status parse_erasure_headers(struct pull *pull)
     }
 
     if (label_is_fragment(path_label(pull->flow.op.file)))
-        pull->flow.fragment_use = SUBVOLUME_REPAIR; /* claim_space() may allow less. */
+        pull->flow.fragment_use = SUBVOLUME_REPAIR; /* reserve_space() may allow less. */
     pull->watch = loop_timer_new(http_request_loop(pull->flow.req), watch_master, pull);
     if (!pull->watch)
         return ST_NO_MEMORY;
@@ -533,17 +533,17 @@ static bool has_replica(const struct pull *pull)
 }
 
 /* Sets aside the space for a fragment that may use the reserve; see the top of this file. */
-static enum status claim_space(struct pull *pull, uint64_t size)
+static enum status reserve_space(struct pull *pull, uint64_t size)
 {
     const struct store_op *op = &pull->flow.op;
     struct subvolume *sub = subvolumes_find(op->disks, op->subvolume);
     assert(sub); /* writing_begin() has entered the disk. */
     enum status st =
-        subvolume_claim(sub, op->converts ? SUBVOLUME_CONVERT : SUBVOLUME_REPAIR, size);
+        subvolume_reserve_space(sub, op->converts ? SUBVOLUME_CONVERT : SUBVOLUME_REPAIR, size);
     if (st == ST_NO_SPACE && op->converts && has_replica(pull))
-        st = subvolume_claim(sub, SUBVOLUME_REPAIR, size);
-    pull->claimed_disk = st ? NULL : sub;
-    pull->claimed = size;
+        st = subvolume_reserve_space(sub, SUBVOLUME_REPAIR, size);
+    pull->reserved_disk = st ? NULL : sub;
+    pull->reserved = size;
     return st;
 }
 
@@ -554,12 +554,12 @@ static enum status begin_writing(struct pull *pull, uint64_t size)
     if (is_too_large(pull, size))
         return ST_TOO_LARGE;
 
-    bool claims = pull->flow.fragment_use != SUBVOLUME_WRITE;
-    enum status st = claims ? ST_OK : flow_admit(&pull->flow, SUBVOLUME_WRITE, size);
+    bool reserves = pull->flow.fragment_use != SUBVOLUME_WRITE;
+    enum status st = reserves ? ST_OK : flow_admit(&pull->flow, SUBVOLUME_WRITE, size);
     if (!st)
         st = writing_begin(&pull->writing, &pull->flow.op);
-    if (!st && claims)
-        st = claim_space(pull, size);
+    if (!st && reserves)
+        st = reserve_space(pull, size);
     else if (!st)
         st = flow_check_space(&pull->flow, size);
 
@@ -797,7 +797,7 @@ static enum status copy_progress(void *arg, size_t added)
     if (pull->must_share && !writing_may_share(pull->writing))
         return ST_NO_SPACE;
 
-    /* While a join moves its parts, it has no write yet, and claims the space of each part. */
+    /* While a join moves its parts, it has no write yet, and reserves the space of each part. */
     bool needs_space = pull->writing && !writing_has_just_shared(pull->writing);
     enum status st = flow_admit(&pull->flow, SUBVOLUME_WRITE, needs_space ? added : 0);
     if (st)
@@ -1011,8 +1011,8 @@ static void pull_finish(void *arg)
     *link = pull->next;
     (void)pthread_mutex_unlock(&service->pulls->lock);
 
-    if (pull->claimed_disk)
-        subvolume_release(pull->claimed_disk, pull->claimed);
+    if (pull->reserved_disk)
+        subvolume_release_space(pull->reserved_disk, pull->reserved);
 
     if (pull->flow.result == ST_FORBIDDEN && !pull->authorized) {
         /* After a 403, the master silently falls back to copying objects itself. So explain the

@@ -54,8 +54,8 @@ int part_name_parse(const char *path, struct part_name *name)
     if (md5_pair(key.bytes, key.len, NULL, 0, digest))
         return ENOMEM;
     md5_hex(digest, name->upload);
-    memcpy(name->claim, key.bytes + key.len, PART_DIGITS);
-    name->claim[PART_DIGITS] = '\0';
+    memcpy(name->place_link, key.bytes + key.len, PART_DIGITS);
+    name->place_link[PART_DIGITS] = '\0';
     return 0;
 }
 
@@ -138,19 +138,19 @@ static int check_place(int upload, int shared, const struct part_name *name,
                        const struct part_stub *stub, uint64_t size)
 {
     /*
-     * Announce the read before checking the claim. Whoever frees the place removes the claim and
-     * then looks for readers, so one side notices the other.
+     * Announce the read before checking the place link. Whoever frees the place removes the place
+     * link and then looks for readers, so one side notices the other.
      */
     (void)part_announce_use(shared, name->number, PART_READING);
-    struct part_stub claim = {0};
-    int err = part_stub_read(upload, name->claim, &claim);
+    struct part_stub place_link = {0};
+    int err = part_stub_read(upload, name->place_link, &place_link);
     if (err)
         return err;
 
     struct stat info;
     if (fstat(shared, &info))
         return errno;
-    bool is_owner = claim.offset == stub->offset && !strcmp(claim.path, stub->path);
+    bool is_owner = place_link.offset == stub->offset && !strcmp(place_link.path, stub->path);
     return is_owner && (uint64_t)info.st_size >= stub->offset + size ? 0 : ENODATA;
 }
 

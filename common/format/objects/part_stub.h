@@ -2,7 +2,7 @@
  * Names and reads the parts of a multipart upload that were written in place. The file of such a
  * part is a *stub*, and its bytes are in the upload's *shared file*; see larder-files(5), 'Parts in
  * place'. volume/objects/in_place.h writes them. A part's *place* is its range in the shared file.
- * A *claim* is a file in the upload's directory that says which stub has that place.
+ * A *place link* is a file in the upload's directory that says which stub has that place.
  */
 #ifndef LARDER_COMMON_PART_STUB_H
 #define LARDER_COMMON_PART_STUB_H
@@ -26,8 +26,8 @@ struct key;
 unsigned part_split_key(struct key *key) MUST_CHECK;
 
 struct part_name {
-    char upload[MD5_HEX + 1];    /* The upload's directory in PART_UPLOADS. */
-    char claim[PART_DIGITS + 1]; /* The part's claim in that directory. */
+    char upload[MD5_HEX + 1];         /* The upload's directory in PART_UPLOADS. */
+    char place_link[PART_DIGITS + 1]; /* The part's place link in that directory. */
     unsigned number;
 };
 
@@ -49,8 +49,8 @@ bool part_stub_parse(const char *text, struct part_stub *stub) MUST_CHECK;
 /* Opens the directory of an upload without following links, or returns -1 and sets errno. */
 int part_open_upload(int root, const char *upload) MUST_CHECK;
 
-/* Reads the stub or claim at `path`. Returns 0, ENOMSG if the file is not a stub, ENODATA if it is
- * a corrupt stub, or the errno of a system call. */
+/* Reads the stub or place link at `path`. Returns 0, ENOMSG if the file is not a stub, ENODATA if
+ * it is a corrupt stub, or the errno of a system call. */
 int part_stub_read(int dir, const char *path, struct part_stub *stub) MUST_CHECK;
 
 /* Finds the `size` bytes of the file `fd`, which has or had `path` on the disk `root`. If the file

@@ -64,7 +64,7 @@ static bool may_try(void *arg UNUSED, bool again)
 
 static enum status append(struct entry *entry)
 {
-    const struct oplog_claim claim = {
+    const struct oplog_leadership claim = {
         .term = fake_key_find(keys.leader)->created, .lease = 77, .may_try = may_try};
     *entry = (struct entry){.first = 11, .count = 3, .ops = "", .ops_len = 0};
     fake_etcd.usurp = usurp;

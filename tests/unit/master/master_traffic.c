@@ -21,11 +21,11 @@ static void count(const char *access_key, const char *bucket, bool exists)
         now);
 }
 
-static void refuse(const char *claim, const char *client, const char *key)
+static void refuse(const char *claimed, const char *client, const char *key)
 {
     traffic_note_refusal(
         &(struct access_entry){
-            .claim = claim, .client = client, .key = key, .key_len = strlen(key)},
+            .claimed_access_key = claimed, .client = client, .key = key, .key_len = strlen(key)},
         now);
 }
 
@@ -154,7 +154,7 @@ START_TEST(a_persistent_client_hides_no_other_refusal)
     ck_assert_str_eq(report.refusals[0].texts[REFUSED_CLIENT], "[::1]");
     ck_assert_str_eq(report.refusals[0].texts[REFUSED_OBJECT], "last");
     ck_assert(report.refusals[0].has_other_objects && !report.refusals[1].has_other_objects);
-    ck_assert_str_eq(report.refusals[1].texts[REFUSED_CLAIM], "é?????");
+    ck_assert_str_eq(report.refusals[1].texts[REFUSED_CLAIMED_ACCESS_KEY], "é?????");
     ck_assert_str_eq(report.refusals[1].texts[REFUSED_BUCKET], "%FF");
 }
 END_TEST

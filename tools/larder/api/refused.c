@@ -11,8 +11,8 @@ void refused_describe_request(struct buf *out, const struct traffic_refusal *ref
 {
     const char *const *texts = refusal->texts;
     const char *bucket = texts[REFUSED_BUCKET], *object = texts[REFUSED_OBJECT];
-    if (*texts[REFUSED_CLAIM])
-        buf_addf(out, "%s (claimed)", texts[REFUSED_CLAIM]);
+    if (*texts[REFUSED_CLAIMED_ACCESS_KEY])
+        buf_addf(out, "%s (claimed)", texts[REFUSED_CLAIMED_ACCESS_KEY]);
     else
         buf_adds(out, *texts[REFUSED_ACCESS_KEY] ? texts[REFUSED_ACCESS_KEY] : "(no access key)");
     if (*texts[REFUSED_CLIENT])

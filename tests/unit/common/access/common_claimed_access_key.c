@@ -1,14 +1,14 @@
 /* The claimed access key is found in every kind of signature, and nothing else is taken for it. */
 #include <string.h>
 
-#include "common/access/claim.h"
+#include "common/access/claimed_access_key.h"
 #include "common/http/http_head.h"
 #include "tests/unit/suite.h"
 
 START_TEST(claims_are_read_and_concealed)
 {
     static const struct {
-        const char *query, *header, *claim, *concealed;
+        const char *query, *header, *claimed, *concealed;
     } cases[] = {
         {"", "AWS4-HMAC-SHA256 Signature=ab, Credential=gallery/20300101/r", "gallery", "gall..."},
         {"", "aws4-hmac-sha256 Credential=ann,Signature=ab", "ann", "ann"},
@@ -26,18 +26,18 @@ START_TEST(claims_are_read_and_concealed)
                                        .query_len = strlen(cases[i].query),
                                        .headers = {{"Authorization", cases[i].header}},
                                        .header_count = 1};
-        char claim[CLAIM_SIZE];
-        claim_read(&head, claim);
-        ck_assert_str_eq(claim, cases[i].claim);
-        claim_conceal(claim);
-        ck_assert_str_eq(claim, cases[i].concealed);
+        char claimed[CLAIMED_ACCESS_KEY_SIZE];
+        claimed_access_key_read(&head, claimed);
+        ck_assert_str_eq(claimed, cases[i].claimed);
+        claimed_access_key_conceal(claimed);
+        ck_assert_str_eq(claimed, cases[i].concealed);
     }
 }
 END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("common_claim");
+    Suite *suite = suite_create("common_claimed_access_key");
     suite_case(suite, "claim", (const TTest *const[]){claims_are_read_and_concealed, NULL});
     return suite_run(suite);
 }
