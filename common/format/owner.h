@@ -63,7 +63,7 @@ static inline bool owner_has_released(const struct owner *owner)
 #define OWNER_LIST_FILE "shards" /* The name of the shard list's file in .larder. */
 /* A placeholder epoch ID that belongs to no master. On a WebDAV volume, shard 1's owner file also
  * says which store the disk belongs to. If another shard finds that file missing, it creates the
- * file with this ID (plain_owner.c). The file then marks the disk as part of the store, but does
+ * file with this ID (webdav_owner.c). The file then marks the disk as part of the store, but does
  * not keep shard 1 from claiming the disk. */
 #define OWNER_NO_EPOCH "00000000000000000000000000000000"
 

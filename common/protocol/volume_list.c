@@ -26,11 +26,11 @@ static void wire_state(struct wire *wire, struct volume_condition *now)
 
 static void wire_kind(struct wire *wire, struct listed_volume *volume)
 {
-    static const char *const kinds[] = {[VOLUME_PLAIN] = "plain", [VOLUME_LARDER] = "larder"};
+    static const char *const kinds[] = {[VOLUME_WEBDAV] = "plain", [VOLUME_LARDER] = "larder"};
     if (!volume->kind_text)
         volume->kind_text = kinds[volume->kind];
     wire_text(wire, "kind", &volume->kind_text);
-    volume->kind = strcmp(volume->kind_text, kinds[VOLUME_LARDER]) ? VOLUME_PLAIN : VOLUME_LARDER;
+    volume->kind = strcmp(volume->kind_text, kinds[VOLUME_LARDER]) ? VOLUME_WEBDAV : VOLUME_LARDER;
 }
 
 static void wire_figures(struct wire *wire, struct volume_condition *now)

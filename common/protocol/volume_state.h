@@ -29,7 +29,7 @@
 enum volume_state { VOLUME_STATE_LIST(VOLUME_STATE_NAME) VOLUME_STATE_COUNT };
 
 enum volume_kind {
-    VOLUME_PLAIN, /* Any WebDAV server, such as minikeyvalue's nginx. */
+    VOLUME_WEBDAV, /* Any WebDAV server, such as minikeyvalue's nginx. */
     VOLUME_LARDER
 };
 

@@ -267,7 +267,7 @@ struct location_status {
 
 static struct location_status status_of(struct volumes *volumes, const char *location)
 {
-    struct location_status status = {.state = VOLUME_UNKNOWN, .kind = VOLUME_PLAIN, .keeps = true};
+    struct location_status status = {.state = VOLUME_UNKNOWN, .kind = VOLUME_WEBDAV, .keeps = true};
     const char *disk;
 
     (void)pthread_rwlock_rdlock(&volumes->lock);

@@ -61,7 +61,7 @@ static void begin(struct service *service, struct http_request *req, struct path
     list->kind = kind;
     /* Without `meta`, the output has nginx's format, and `below` is ignored. */
     if (!http_request_has(req, "meta"))
-        list->form = LISTING_PLAIN;
+        list->form = LISTING_BASIC;
     else if (http_request_has(req, "below"))
         list->form = LISTING_BELOW;
     else

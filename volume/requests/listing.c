@@ -159,7 +159,7 @@ enum status listing_begin(struct listing **listing, const struct store_op *op,
 
 void listing_include_headers(struct listing *l)
 {
-    l->with_headers = l->form != LISTING_PLAIN;
+    l->with_headers = l->form != LISTING_BASIC;
 }
 
 void listing_allow_marks(struct listing *l, unsigned marks)
@@ -473,7 +473,7 @@ static void add_details(struct listing *l, struct level *level, const char *name
 
     if (kind == KIND_FILE)
         buf_addf(out, ", \"size\":%" PRIu64, (uint64_t)details->info.st_size);
-    if (kind == KIND_FILE && l->form != LISTING_PLAIN)
+    if (kind == KIND_FILE && l->form != LISTING_BASIC)
         add_meta(details, out);
     if (kind == KIND_FILE && l->with_headers && !details->unreadable)
         add_headers(details, l->headers, out);
@@ -528,7 +528,7 @@ static enum status add_text(struct listing *l, struct level *level, const struct
         details.info.st_mode = S_IFDIR;
     else
         st = stat_entry(l, dir, name, &details.info);
-    if (!st && l->form != LISTING_PLAIN && S_ISREG(details.info.st_mode))
+    if (!st && l->form != LISTING_BASIC && S_ISREG(details.info.st_mode))
         st = read_attributes(l, dir, name, &details);
     if (st)
         return st == ST_NOT_FOUND ? ST_OK : st;

@@ -14,10 +14,10 @@
 struct buf;
 struct listing;
 
-/* LISTING_PLAIN gives only what nginx gives: the name, type, mtime and size. LISTING_META adds the
+/* LISTING_BASIC gives only what nginx gives: the name, type, mtime and size. LISTING_META adds the
  * attributes of files. LISTING_BELOW also adds the contents of subdirectories, if that is cheap.
  * See larder-protocol(7). */
-enum listing_form { LISTING_PLAIN, LISTING_META, LISTING_BELOW };
+enum listing_form { LISTING_BASIC, LISTING_META, LISTING_BELOW };
 
 /* Opens the directory that `op` names, which stays open until listing_free(). `op` must outlive the
  * listing. Returns ST_NOT_FOUND if the path does not exist or is not a directory. Other errors

@@ -23,12 +23,12 @@ struct check {
     bool decides;                      /* See disks_update(). */
     struct http_call *name_call; /* The request from check_send_name() in progress, or NULL. */
     uint64_t name_sent_ms;       /* When the name was last sent, from loop_now_ms(), or 0. */
-    bool open;                 /* A warning that the volume accepts unsigned requests was logged. */
-    bool unsaved;              /* The volume's ID is not in the index yet. */
-    bool left_behind;          /* The value of local_facts.left_behind that `change` saves. */
-    uint64_t owned_term;       /* The last term in which this master owned the volume, or 0. */
-    uint64_t date_ms;          /* The Date of the last response, or 0 if the check failed. */
-    struct plain_owner *plain; /* Sends the checks, and tracks the owner of a WebDAV volume. */
+    bool open;           /* A warning that the volume accepts unsigned requests was logged. */
+    bool unsaved;        /* The volume's ID is not in the index yet. */
+    bool left_behind;    /* The value of local_facts.left_behind that `change` saves. */
+    uint64_t owned_term; /* The last term in which this master owned the volume, or 0. */
+    uint64_t date_ms;    /* The Date of the last response, or 0 if the check failed. */
+    struct webdav_owner *webdav; /* Sends the checks, and tracks the owner of a WebDAV volume. */
     /* The last check has no result yet, or has begun a change. A check saves only one. */
     bool needs_repeat;
     struct claims *claims; /* The claims on the volume's disks. */

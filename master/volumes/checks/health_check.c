@@ -22,9 +22,9 @@
 #include "master/volumes/checks/check_state.h"
 #include "master/volumes/member_list.h"
 #include "master/volumes/owners/claims.h"
-#include "master/volumes/owners/plain_owner.h"
 #include "master/volumes/owners/sharing.h"
 #include "master/volumes/owners/votes.h"
+#include "master/volumes/owners/webdav_owner.h"
 #include "master/volumes/placement/code_warning.h"
 
 /* The period is short, so that an unresponsive volume is noticed at most half a second plus
@@ -50,7 +50,7 @@ static void report_completion(const struct check *check)
 }
 
 /* Handles the response to a health check, or its failure. Checking a WebDAV volume can take several
- * requests (plain_owner.h). */
+ * requests (webdav_owner.h). */
 static void check_finished(void *arg, struct http_call *call, enum status st)
 {
     struct check *check = arg;
@@ -65,7 +65,7 @@ static void check_finished(void *arg, struct http_call *call, enum status st)
     if (!had_date) /* This must be known before the volume is used. */
         check_report_dates(check->health);
 
-    if (!plain_owner_read(check->plain, check_volume_name(check), &report, call, st)) {
+    if (!webdav_owner_read(check->webdav, check_volume_name(check), &report, call, st)) {
         send_check(check);
         return;
     }
@@ -76,7 +76,7 @@ static void check_finished(void *arg, struct http_call *call, enum status st)
     free(report.owners);
     free(report.subvolumes);
 
-    if (plain_owner_has_claim(check->plain))
+    if (webdav_owner_has_claim(check->webdav))
         send_check(check);
     report_completion(check);
 }
@@ -92,8 +92,8 @@ static void send_check(struct check *check)
 
     check->started_ms = loop_now_ms();
     check->needs_repeat = true;
-    check->call = plain_owner_request(check->plain, check->address, facts.id[0] ? facts.id : NULL,
-                                      check_finished, check);
+    check->call = webdav_owner_request(check->webdav, check->address, facts.id[0] ? facts.id : NULL,
+                                       check_finished, check);
     if (check->call)
         volumes_check_started(worker->master->volumes, check->volume);
 }
@@ -121,11 +121,11 @@ static void add_checks(struct health_check *health, size_t count)
             return;
         check->health = health;
         check->volume = health->count;
-        check->plain = plain_owner_new(health->worker);
-        if (check->plain)
-            check->claims = claims_new(health->worker, check->plain, claims_settled, check);
+        check->webdav = webdav_owner_new(health->worker);
+        if (check->webdav)
+            check->claims = claims_new(health->worker, check->webdav, claims_settled, check);
         if (!check->claims) {
-            plain_owner_free(check->plain);
+            webdav_owner_free(check->webdav);
             free(check);
             return;
         }
@@ -199,7 +199,7 @@ static void health_tick(void *arg)
             continue;
         if (removed) /* claims_end() does nothing if this store owns none of the disks. */
             claims_end(check->claims);
-        else if ((due || !up || check->needs_repeat) && plain_owner_is_due(check->plain))
+        else if ((due || !up || check->needs_repeat) && webdav_owner_is_due(check->webdav))
             send_check(check);
     }
 
@@ -243,7 +243,7 @@ void health_check_free(void *job)
         if (health->checks[i]->name_call)
             http_call_cancel(health->checks[i]->name_call);
         claims_free(health->checks[i]->claims);
-        plain_owner_free(health->checks[i]->plain);
+        webdav_owner_free(health->checks[i]->webdav);
         registry_change_free(&health->checks[i]->change);
         free(health->checks[i]);
     }

@@ -133,7 +133,7 @@ void probe_parse(struct volume_report *report, const char *text, size_t len)
         return;
 
     report->responded = true;
-    report->kind = st ? VOLUME_PLAIN : VOLUME_LARDER;
+    report->kind = st ? VOLUME_WEBDAV : VOLUME_LARDER;
     if (st)
         return;
 

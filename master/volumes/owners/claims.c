@@ -29,9 +29,9 @@
 #include "master/index/index_cursor.h"
 #include "master/index/trust.h"
 #include "master/volumes/owners/ownership.h"
-#include "master/volumes/owners/plain_owner.h"
 #include "master/volumes/owners/sharing.h"
 #include "master/volumes/owners/stale.h"
+#include "master/volumes/owners/webdav_owner.h"
 #include "master/volumes/volume_request.h"
 #include "master/volumes/volumes.h"
 
@@ -61,7 +61,7 @@ struct disk {
 
 struct claims {
     struct worker *worker;
-    struct plain_owner *plain;
+    struct webdav_owner *webdav;
     void (*settled)(void *arg);
     void *arg;
     char name[VOLUME_NAME_MAX + 1]; /* The volume's name. */
@@ -89,14 +89,14 @@ struct claims {
     bool outdated;    /* See claims_found_newer(). */
 };
 
-struct claims *claims_new(struct worker *worker, struct plain_owner *plain,
+struct claims *claims_new(struct worker *worker, struct webdav_owner *webdav,
                           void (*settled)(void *arg), void *arg)
 {
     struct claims *claims = calloc(1, sizeof *claims);
     if (!claims)
         return NULL;
     claims->worker = worker;
-    claims->plain = plain;
+    claims->webdav = webdav;
     claims->settled = settled;
     claims->arg = arg;
     return claims;
@@ -333,8 +333,8 @@ static enum ownership check_shards(struct claims *claims, struct volume_report *
     if (!list.len || !buf_ok(&list))
         return best;
 
-    if (report->kind == VOLUME_PLAIN)
-        plain_owner_set_list(claims->plain, buf_text(&list));
+    if (report->kind == VOLUME_WEBDAV)
+        webdav_owner_set_list(claims->webdav, buf_text(&list));
     else
         send_list(claims, buf_text(&list));
     return best;
@@ -363,7 +363,7 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
     if (facts.id[0] && strcmp(facts.id, report->id) != 0)
         return false;
 
-    bool plain = report->kind == VOLUME_PLAIN;
+    bool webdav = report->kind == VOLUME_WEBDAV;
     bool idle = claims->in_progress == 0;
     (void)snprintf(claims->address, sizeof claims->address, "%s", report->address);
     (void)snprintf(claims->name, sizeof claims->name, "%s", name);
@@ -384,7 +384,7 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
                                         * empty. This rule does not apply to WebDAV volumes. Earlier
                                         * releases recorded no owner on them, so one without an
                                         * owner may hold this store's objects. */
-                                       .fresh = facts.fresh && !plain,
+                                       .fresh = facts.fresh && !webdav,
                                        .restored = !trust_may_judge_volumes(master)};
     disk_case.has_epoch = index_epoch(master->index, &disk_case.epoch);
     self->epoch = disk_case.epoch;
@@ -436,10 +436,10 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
             owned = OWNERSHIP_WAIT;
 
         /* On a WebDAV volume, writing the owner file both makes a claim and renews one. */
-        if (plain && owned <= OWNERSHIP_FREE)
-            plain_owner_write(claims->plain, self, owned == OWNERSHIP_FREE);
+        if (webdav && owned <= OWNERSHIP_FREE)
+            webdav_owner_write(claims->webdav, self, owned == OWNERSHIP_FREE);
         if (owned == OWNERSHIP_OURS) {
-            claims->ours = !plain;
+            claims->ours = !webdav;
             continue;
         }
 
@@ -448,13 +448,13 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
          * volume that was foreign at the last check stays so until a claim succeeds. */
         bool was_foreign = is_root && claims->vote == VOTE_OTHER_STORE;
         bool has_objects =
-            owned == OWNERSHIP_EMPTY && (plain || was_foreign || (claim && claim->refused == 409));
+            owned == OWNERSHIP_EMPTY && (webdav || was_foreign || (claim && claim->refused == 409));
 
         if (owned == OWNERSHIP_EMPTY && !has_objects)
             why[0] = '\0';
         if (why[0] && !report->why[0]) {
             (void)snprintf(report->why, sizeof report->why, "%s", why);
-            if (plain && owned == OWNERSHIP_EMPTY)
+            if (webdav && owned == OWNERSHIP_EMPTY)
                 (void)strncat(report->why, "; if that store is gone, remove .larder/owner there",
                               sizeof report->why - strlen(report->why) - 1);
         }
@@ -481,7 +481,7 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
         /* Prepare the claim on a disk of a larder-volume. A disk that only another shard owns has
          * no epoch of this shard to replace. */
         bool usable = volume_erasable(disk->state);
-        if (idle && claim && usable && !plain) {
+        if (idle && claim && usable && !webdav) {
             claim->claimable = owned == OWNERSHIP_FREE || owned == OWNERSHIP_EMPTY;
             claim->if_empty = owned == OWNERSHIP_EMPTY;
             claim->saw = other_shard ? (struct epoch){.number = 0} : found->owner.epoch;
@@ -576,7 +576,8 @@ bool claims_found_newer(const struct claims *claims)
 
 bool claims_idle(const struct claims *claims)
 {
-    return claims->in_progress == 0 && !claims->release_call && plain_owner_is_idle(claims->plain);
+    return claims->in_progress == 0 && !claims->release_call &&
+           webdav_owner_is_idle(claims->webdav);
 }
 
 static void released(void *arg, struct http_call *call, enum status st)
@@ -596,7 +597,7 @@ static void released(void *arg, struct http_call *call, enum status st)
  * master owns. `leaves` is set if the volume was removed from the store. */
 static void release(struct claims *claims, const char *owner, bool leaves)
 {
-    plain_owner_end(claims->plain, leaves);
+    webdav_owner_end(claims->webdav, leaves);
     if (claims->ours && !claims->release_call &&
         index_epoch(claims->worker->master->index, &claims->owner.epoch))
         claims->release_call = post(claims, "", owner, NULL, leaves, released, claims);

@@ -118,7 +118,7 @@ enum ownership ownership_judge(const struct ownership_case *disk, char why[OWNER
     }
 
     /* A disk of this store is free if it has no owner from this shard: only another shard has
-     * claimed it, or its owner line is a placeholder (plain_owner.c). */
+     * claimed it, or its owner line is a placeholder (webdav_owner.c). */
     if (disk->other_shard || strcmp(owner->epoch.id, OWNER_NO_EPOCH) == 0)
         return disk->has_epoch && !disk->restored ? OWNERSHIP_FREE : OWNERSHIP_WAIT;
     return judge_epoch(disk, why);

@@ -23,7 +23,7 @@ struct sharing {
     struct buf list;  /* The shard list that the volume has. */
     bool resend_list; /* The volume asks this master to send the list again. */
     /* The owners that belong to shards other than 1. They are reported only to an index without
-     * shards. (plain_shards.c also uses this array to hold shard 1's owner during a round.) */
+     * shards. (webdav_shards.c also uses this array to hold shard 1's owner during a round.) */
     struct disk_owner *others;
     size_t other_count;
     bool failed; /* Memory ran out, so the information is incomplete. */

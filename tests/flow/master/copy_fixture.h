@@ -69,7 +69,7 @@ static inline enum status copy_from_length(size_t source_count, uint64_t length)
 /* Starts a copy from a plain WebDAV server, which must go through the master. */
 static inline enum status copy_from(size_t source_count)
 {
-    fake_volumes[0].kind = VOLUME_PLAIN;
+    fake_volumes[0].kind = VOLUME_WEBDAV;
     return copy_from_length(source_count, 5);
 }
 

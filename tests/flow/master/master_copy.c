@@ -34,7 +34,7 @@ END_TEST
  * byte. */
 START_TEST(another_kind_of_volume_has_it_checked_here)
 {
-    fake_volumes[4].kind = VOLUME_PLAIN;
+    fake_volumes[4].kind = VOLUME_WEBDAV;
     struct http_call *call = start_copy();
     ck_assert(call_brings(call, "value"));
     ck_assert(!uploads.rep->spec.volumes_verify && uploads.rep->spec.digest);

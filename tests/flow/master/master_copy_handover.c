@@ -80,7 +80,7 @@ END_TEST
 START_TEST(other_kinds_of_volumes_fetch_nothing)
 {
     static const size_t plain[] = {0, 4};
-    fake_volumes[plain[_i]].kind = VOLUME_PLAIN;
+    fake_volumes[plain[_i]].kind = VOLUME_WEBDAV;
     ck_assert_int_eq(copy_from_length(1, LARGE), ST_OK);
     loop_turns();
     ck_trace("GET:v1:1 ");

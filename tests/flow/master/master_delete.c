@@ -238,7 +238,7 @@ END_TEST
 START_TEST(plain_volumes_cannot_keep_tombstones)
 {
     for (int i = 0; i < FAKE_VOLUMES; i++)
-        fake_volumes[i].kind = VOLUME_PLAIN;
+        fake_volumes[i].kind = VOLUME_WEBDAV;
     start();
     index_commits();
     burial_ends("v2:1", NULL);

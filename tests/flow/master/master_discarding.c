@@ -150,7 +150,7 @@ static void set_scene(const struct scene *given)
     fake_master.volumes = &volume_table;
     volumes_are(FAKE_VOLUMES);
     fake_volumes[1] = (struct fake_volume){.state = scene.state ? scene.state : VOLUME_UP,
-                                           .kind = scene.is_webdav ? VOLUME_PLAIN : VOLUME_LARDER,
+                                           .kind = scene.is_webdav ? VOLUME_WEBDAV : VOLUME_LARDER,
                                            .settled = !scene.is_unsettled,
                                            .discounted = scene.state == VOLUME_DRAINING ||
                                                          scene.state == VOLUME_LOST,

@@ -685,7 +685,7 @@ static void find_stray(const struct stray *row)
     fake_index.version_work = row->version_work;
     fake_lock.taken = row->locked != NULL;
     fake_lock.version_taken = row->is_version_locked;
-    fake_volumes[0].kind = row->is_webdav ? VOLUME_PLAIN : VOLUME_LARDER;
+    fake_volumes[0].kind = row->is_webdav ? VOLUME_WEBDAV : VOLUME_LARDER;
     clock_ahead_ms = row->clock_ahead_ms;
     (void)snprintf(text, sizeof text, "[{\"name\":\"%s\",\"type\":\"file\",%s}]",
                    row->file ? row->file : NAME ".7",

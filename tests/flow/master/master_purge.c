@@ -155,7 +155,7 @@ START_TEST(a_tombstone_goes_to_volumes_while_copies_remain)
 {
     record_is("W1;tombstone 7;garbage 7 larder v1:1;garbage 7 larder v2:1;");
     fake_volumes[1].state = VOLUME_DOWN;
-    fake_volumes[2].kind = VOLUME_PLAIN;
+    fake_volumes[2].kind = VOLUME_WEBDAV;
 
     /* The file on v2 cannot be removed, so the tombstone goes to other larder volumes. */
     bury(false);

@@ -163,7 +163,7 @@ static void play(const struct surplus_case *row)
     if (row->key)
         ck_assert(!key_from_bytes(&fake_key, row->key, strlen(row->key)));
     if (row->webdav)
-        fake_volumes[row->webdav - 1].kind = VOLUME_PLAIN;
+        fake_volumes[row->webdav - 1].kind = VOLUME_WEBDAV;
     questions.fail_at = row->failing_request;
     fake_volumes[0].discounted = row->is_given_up;
     fake_volumes[0].state = row->before ? row->before : VOLUME_UP;

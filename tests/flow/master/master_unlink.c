@@ -67,7 +67,7 @@ END_TEST
 START_TEST(only_volumes_that_can_note_it_are_asked)
 {
     fake_volumes[0].state = VOLUME_DOWN;
-    fake_volumes[1].kind = VOLUME_PLAIN;
+    fake_volumes[1].kind = VOLUME_WEBDAV;
     fake_volumes[2].state = VOLUME_FULL;
     start();
     index_commits();

@@ -554,10 +554,10 @@ START_TEST(keys_are_classified_by_what_rclone_can_do)
         const char *prefix, *name;
         uint64_t size;
         enum source_key kind;
-    } keys[] = {{"/", "bucket/key", 0, SOURCE_KEY_PLAIN},
+    } keys[] = {{"/", "bucket/key", 0, SOURCE_KEY_VERBATIM},
                 {"/", "key", 1, SOURCE_KEY_OUTSIDE},
                 {"/", "/key", 1, SOURCE_KEY_OUTSIDE},
-                {"/b/", "...", 1, SOURCE_KEY_PLAIN},
+                {"/b/", "...", 1, SOURCE_KEY_VERBATIM},
                 {"/b/", "", 0, SOURCE_KEY_FOLDER},
                 {"/b/", "folder/", 0, SOURCE_KEY_FOLDER},
                 {"/b/", "content/", 1, SOURCE_KEY_IMPOSSIBLE},

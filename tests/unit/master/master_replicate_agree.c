@@ -131,7 +131,7 @@ START_TEST(it_is_computed_here_where_they_cannot_tell)
     if (_i == 0)
         spec.minimum = 1;
     else if (_i == 1)
-        fake_volumes[2].kind = VOLUME_PLAIN; /* nginx */
+        fake_volumes[2].kind = VOLUME_WEBDAV; /* nginx */
     else
         spec.expected_md5 = big_md5;
 
@@ -152,7 +152,7 @@ END_TEST
  * bytes. */
 START_TEST(a_plain_volume_takes_over)
 {
-    fake_volumes[3].kind = VOLUME_PLAIN;
+    fake_volumes[3].kind = VOLUME_WEBDAV;
     start_big();
     ck_assert_uint_eq(replicate_data(rep, big, WINDOW), WINDOW);
 
@@ -175,7 +175,7 @@ END_TEST
 /* A candidate is skipped if its replica could no longer be verified. */
 START_TEST(no_memory_to_compute_it)
 {
-    fake_volumes[3].kind = VOLUME_PLAIN;
+    fake_volumes[3].kind = VOLUME_WEBDAV;
     start_big();
 
     memory_arm(2); /* The first allocation records why v2 has failed. */

@@ -37,7 +37,7 @@ static void check_list(const char *file, const char *expected)
 {
     struct buf text = BUF_INIT;
     unsigned pieces;
-    ck_assert_int_eq(list(file, LISTING_PLAIN, &text, &pieces), ST_OK);
+    ck_assert_int_eq(list(file, LISTING_BASIC, &text, &pieces), ST_OK);
     ck_assert_str_eq(buf_text(&text), expected);
     buf_free(&text);
 }
@@ -85,8 +85,8 @@ START_TEST(test_missing)
     struct buf text = BUF_INIT;
     unsigned pieces;
     write_file("sv00/file", "x");
-    ck_assert_int_eq(list("nothing", LISTING_PLAIN, &text, &pieces), ST_NOT_FOUND);
-    ck_assert_int_eq(list("file", LISTING_PLAIN, &text, &pieces), ST_NOT_FOUND);
+    ck_assert_int_eq(list("nothing", LISTING_BASIC, &text, &pieces), ST_NOT_FOUND);
+    ck_assert_int_eq(list("file", LISTING_BASIC, &text, &pieces), ST_NOT_FOUND);
     buf_free(&text);
 }
 END_TEST
@@ -103,7 +103,7 @@ START_TEST(test_links)
     /* A link to a directory is listed as a directory, and a link to a file as "other". */
     struct buf text = BUF_INIT;
     unsigned pieces;
-    ck_assert_int_eq(list("l", LISTING_PLAIN, &text, &pieces), ST_OK);
+    ck_assert_int_eq(list("l", LISTING_BASIC, &text, &pieces), ST_OK);
     ck_assert_ptr_nonnull(strstr(buf_text(&text), "\"disk\", \"type\":\"directory\""));
     ck_assert_ptr_nonnull(strstr(buf_text(&text), "\"value\", \"type\":\"other\""));
     buf_free(&text);
@@ -181,7 +181,7 @@ START_TEST(test_many)
 
     /* Every name is listed once, and the response comes in pieces. */
     struct buf text = BUF_INIT;
-    ck_assert_int_eq(list("many", LISTING_PLAIN, &text, &pieces), ST_OK);
+    ck_assert_int_eq(list("many", LISTING_BASIC, &text, &pieces), ST_OK);
     struct json *json = json_parse(buf_text(&text), text.len, NULL);
     ck_assert_uint_eq(json_count(json), MANY);
     for (unsigned i = 0; i < MANY; i++) {

@@ -211,7 +211,7 @@ static bool on_change(void *arg, const struct json *json)
         source_log_skipped(&follower->prefix, name, SOURCE_RENAME_ADVICE);
 
     pthread_mutex_lock(&follower->lock);
-    if (kind == SOURCE_KEY_PLAIN)
+    if (kind == SOURCE_KEY_VERBATIM)
         add_event(&follower->news, deleted ? DELETED : WRITTEN, name);
     follower->news.has_encoded_name |= kind == SOURCE_KEY_ENCODED;
     follower->news.has_impossible_key |= is_impossible && !deleted;
@@ -679,7 +679,7 @@ static bool accept_source(struct follower *follower, const struct extras *extras
 
 static void add_encoded_name(void *names, const char *name)
 {
-    if (rclone_classify(name) != RCLONE_NAME_PLAIN)
+    if (rclone_classify(name) != RCLONE_NAME_VERBATIM)
         buf_addf(names, "%s\n", name);
 }
 

@@ -28,7 +28,7 @@ enum source_key source_classify(const struct buf *prefix, const char *name, uint
     enum rclone_name kind = rclone_classify(name);
     if (kind == RCLONE_NAME_IMPOSSIBLE)
         return SOURCE_KEY_IMPOSSIBLE;
-    return kind == RCLONE_NAME_PLAIN ? SOURCE_KEY_PLAIN : SOURCE_KEY_ENCODED;
+    return kind == RCLONE_NAME_VERBATIM ? SOURCE_KEY_VERBATIM : SOURCE_KEY_ENCODED;
 }
 
 void source_log_skipped(const struct buf *prefix, const char *name, const char *why)
@@ -80,14 +80,14 @@ static bool survey_objects(struct client *client, const struct buf *prefix,
     while (!(st = object_list_next(&list, &object))) {
         const char *name = object.key.bytes + prefix->len;
         enum source_key kind = source_classify(prefix, name, object.size);
-        count += kind == SOURCE_KEY_PLAIN || kind == SOURCE_KEY_ENCODED;
+        count += kind == SOURCE_KEY_VERBATIM || kind == SOURCE_KEY_ENCODED;
         /* rclone spells an encoded name differently, so such a name is assumed to be listed. */
         common += kind == SOURCE_KEY_ENCODED || extras_source_has(listed, name);
         survey->outside_keys += kind == SOURCE_KEY_OUTSIDE;
 
-        if (kind == SOURCE_KEY_PLAIN)
+        if (kind == SOURCE_KEY_VERBATIM)
             find_clash(object.key, prefix->len, listed, &survey->clash);
-        if (kind == SOURCE_KEY_PLAIN && object.encrypted_size)
+        if (kind == SOURCE_KEY_VERBATIM && object.encrypted_size)
             buf_addf(survey->encrypted, "%s\n", name);
         survey->has_encoded_encrypted |= kind == SOURCE_KEY_ENCODED && object.encrypted_size;
         if (kind == SOURCE_KEY_IMPOSSIBLE) {

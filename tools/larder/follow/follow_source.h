@@ -15,7 +15,7 @@ struct extras;
 /* In these functions, `prefix` is that of the source's keys, and `name` is the rest of a key. */
 
 enum source_key {
-    SOURCE_KEY_PLAIN,
+    SOURCE_KEY_VERBATIM,
     SOURCE_KEY_ENCODED,    /* Only a comparison can copy or delete it. */
     SOURCE_KEY_IMPOSSIBLE, /* The copy is incomplete while this object exists. */
     SOURCE_KEY_FOLDER,     /* It ends with a slash and has no content, so it needs no copy. */

@@ -84,7 +84,7 @@ static bool is_s3_path(const struct json *remote)
     const char *root = string_member(remote, "Root");
     return json_bool(json_member(features, "BucketBased"), false) &&
            !json_bool(json_member(features, "UnWrap"), false) &&
-           (!*root || rclone_classify(root) == RCLONE_NAME_PLAIN);
+           (!*root || rclone_classify(root) == RCLONE_NAME_VERBATIM);
 }
 
 /* Returns whether rclone would overwrite the remote's files in place, although it can rename them.

@@ -78,7 +78,7 @@ bool rclone_settle(struct rclone_remotes *remotes);
 enum rclone_existing { RCLONE_OVERWRITE, RCLONE_KEEP };
 
 /* These functions copy objects to the target, and delete there those for which the source returns
- * 404. Each line of `names` is a plain name, or one from rclone_list(), and ends with a newline.
+ * 404. Each line of `names` is a verbatim name, or one from rclone_list(), and ends with a newline.
  * There may be none. An object that does not exist is skipped. */
 bool rclone_copy(struct rclone_remotes *remotes, const struct buf *names,
                  enum rclone_existing existing) MUST_CHECK;

@@ -52,7 +52,7 @@ enum rclone_name rclone_classify(const char *name)
     if (!rclone_has_valid_components(name) || has_stray_quote(name) || rclone_is_staging(name))
         return RCLONE_NAME_IMPOSSIBLE;
 
-    enum rclone_name kind = RCLONE_NAME_PLAIN;
+    enum rclone_name kind = RCLONE_NAME_VERBATIM;
     for (size_t len; name < end; name += len) {
         len = text_utf8(name, (size_t)(end - name));
         if (!len)

@@ -10,7 +10,7 @@
 
 /* What rclone can do with a name, which is a path relative to a remote. */
 enum rclone_name {
-    RCLONE_NAME_PLAIN,
+    RCLONE_NAME_VERBATIM,
     /* rclone spells the name differently, so in a list it could mean another object. Only a
      * comparison can copy it. */
     RCLONE_NAME_ENCODED,

@@ -92,7 +92,7 @@ static void print_weight_and_zone(const struct listed_volume *volume)
 static const char *shown_kind(const struct listed_volume *volume)
 {
     bool is_unseen = volume_offline(volume->now.state) || volume->now.state == VOLUME_UNKNOWN;
-    return is_unseen && volume->kind == VOLUME_PLAIN ? "-" : or_dash(volume->kind_text);
+    return is_unseen && volume->kind == VOLUME_WEBDAV ? "-" : or_dash(volume->kind_text);
 }
 
 static void print_volumes(const struct volume_list *volumes)

@@ -85,7 +85,7 @@ static const char *directory_of(const struct listed_volume *volume)
 {
     if (*volume->dir)
         return volume->dir;
-    bool webdav = volume->kind == VOLUME_PLAIN && volume_readable(volume->now.state) &&
+    bool webdav = volume->kind == VOLUME_WEBDAV && volume_readable(volume->now.state) &&
                   volume->now.state != VOLUME_UNKNOWN;
     return webdav ? "(WebDAV server)" : "(not reported)";
 }

@@ -114,7 +114,7 @@ START_TEST(only_a_readable_larder_volume_can_scrub)
         struct listed_volume volume = {.kind = VOLUME_LARDER, .now.state = state};
         ck_assert(volume_can_scrub(&volume) ==
                   (state != VOLUME_DOWN && state != VOLUME_LOST && state != VOLUME_FOREIGN));
-        volume.kind = VOLUME_PLAIN;
+        volume.kind = VOLUME_WEBDAV;
         ck_assert(!volume_can_scrub(&volume));
     }
 }

@@ -52,7 +52,7 @@ START_TEST(any_other_answer_is_a_plain_volume)
                                         "{\"server\":7}"};
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
         struct volume_report report = report_of(texts[i]);
-        ck_assert_int_eq(report.kind, VOLUME_PLAIN);
+        ck_assert_int_eq(report.kind, VOLUME_WEBDAV);
         ck_assert_str_eq(report.id, "");
         ck_assert_uint_eq(report.subvolume_count, 0);
     }

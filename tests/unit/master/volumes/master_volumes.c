@@ -25,7 +25,7 @@ START_TEST(locations_belong_to_volumes)
     ck_state("b:1/sv00", VOLUME_DOWN);
     ck_state("b:1/sub/sv00", VOLUME_UNKNOWN); /* This is another volume at that address. */
     ck_assert_int_eq(volumes_kind(volumes, "a:1/sv00"), VOLUME_LARDER);
-    ck_assert_int_eq(volumes_kind(volumes, "c:1/sv00"), VOLUME_PLAIN);
+    ck_assert_int_eq(volumes_kind(volumes, "c:1/sv00"), VOLUME_WEBDAV);
 }
 END_TEST
 
@@ -60,7 +60,7 @@ START_TEST(ranking_follows_placement)
     for (size_t i = 0; i < 3; i++) {
         ck_assert_str_eq(list[i].location, locations[i].name);
         ck_assert_int_eq(list[i].state, i == 1 ? VOLUME_UP : VOLUME_UNKNOWN);
-        ck_assert_int_eq(list[i].kind, i == 1 ? VOLUME_LARDER : VOLUME_PLAIN);
+        ck_assert_int_eq(list[i].kind, i == 1 ? VOLUME_LARDER : VOLUME_WEBDAV);
     }
     free(list);
 

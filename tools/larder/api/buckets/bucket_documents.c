@@ -80,7 +80,7 @@ static const struct xml *first_rule(const struct bucket_document *document)
 /* --- The origins in CORS rules --- */
 
 /*
- * Finds and changes a bucket's origins in its CORS rules. A rule is "plain" if it allows every
+ * Finds and changes a bucket's origins in its CORS rules. A rule is "simple" if it allows every
  * method and header. Its ID does not matter.
  *
  * `cors` may be NULL, and `origins` is a list with commas, or "" for off.
@@ -98,7 +98,7 @@ static bool has_item(const struct xml *rule, const char *name, const char *text)
     return item != NULL;
 }
 
-static bool is_plain(const struct xml *rule)
+static bool is_simple(const struct xml *rule)
 {
     for (size_t i = 0; i < sizeof methods / sizeof *methods; i++)
         if (!has_item(rule, "AllowedMethod", methods[i]))
@@ -109,7 +109,7 @@ static bool is_plain(const struct xml *rule)
 /* Returns whether add_own_rule() wrote the rule, and no client has added a setting to it. */
 static bool is_own(const struct xml *rule)
 {
-    return is_plain(rule) && xml_has_text(rule, "ID", OWN_ID) &&
+    return is_simple(rule) && xml_has_text(rule, "ID", OWN_ID) &&
            !xml_child(rule, "MaxAgeSeconds") && xml_count(rule, "ExposeHeader") == 1 &&
            xml_has_text(rule, "ExposeHeader", "ETag");
 }
@@ -132,11 +132,11 @@ static size_t count_listed(const struct xml *rule, const char *origins)
     return count;
 }
 
-/* Appends the origins of the plain rules to `origins`. Returns false if they do not all fit. */
+/* Appends the origins of the simple rules to `origins`. Returns false if they do not all fit. */
 static bool origin_rules_read(const struct xml *cors, char origins[BUCKET_ORIGINS_SIZE])
 {
     for (const struct xml *rule = xml_child(cors, "CORSRule"); rule; rule = xml_next(rule)) {
-        const struct xml *item = is_plain(rule) ? xml_child(rule, "AllowedOrigin") : NULL;
+        const struct xml *item = is_simple(rule) ? xml_child(rule, "AllowedOrigin") : NULL;
         for (; item; item = xml_next(item)) {
             if (is_listed(origins, item->text))
                 continue;
@@ -177,13 +177,13 @@ static void add_narrowed(struct buf *out, const struct xml *rule, const char *or
     buf_adds(out, "</CORSRule>");
 }
 
-/* Appends the rules, changed so that the plain ones allow exactly these origins.
+/* Appends the rules, changed so that the simple ones allow exactly these origins.
  * The new rule comes last, because the first rule that matches is used. An origin that stays
  * therefore keeps the other settings of its rule. */
 static void origin_rules_write(struct buf *out, const struct xml *cors, const char *origins)
 {
     for (const struct xml *rule = xml_child(cors, "CORSRule"); rule; rule = xml_next(rule)) {
-        if (!is_plain(rule))
+        if (!is_simple(rule))
             xml_add_element(out, rule);
         else if (!is_own(rule) && count_listed(rule, origins))
             add_narrowed(out, rule, origins);
@@ -206,10 +206,11 @@ static void origin_rules_describe(struct buf *out, const struct xml *cors,
     for (const struct xml *rule = xml_child(cors, "CORSRule"); rule; rule = xml_next(rule)) {
         position++;
 
-        /* A rule that is not plain is never changed. It is in the way only if CORS is to be off. */
-        bool is_described = selection != RULES_REPLACED && !is_plain(rule) &&
+        /* A rule that is not simple is never changed. It is in the way only if CORS is to be off.
+         */
+        bool is_described = selection != RULES_REPLACED && !is_simple(rule) &&
                             (selection == RULES_BESIDE || !*origins);
-        bool loses_origins = selection == RULES_REPLACED && is_plain(rule) && !is_own(rule) &&
+        bool loses_origins = selection == RULES_REPLACED && is_simple(rule) && !is_own(rule) &&
                              count_listed(rule, origins) < xml_count(rule, "AllowedOrigin");
         if (is_described) {
             rule_text_name(out, "The CORS rule ", xml_text(rule, "ID"), position);

@@ -51,7 +51,7 @@ static uint64_t versions_kept(const struct xml *rule, enum bucket_field field)
     return field == BUCKET_EXPIRE_OLD ? xml_number(action, "NewerNoncurrentVersions") : 0;
 }
 
-static bool is_plain(const struct xml *rule, enum bucket_field field)
+static bool is_simple(const struct xml *rule, enum bucket_field field)
 {
     return selects_all(rule) && days_of(rule, field) && !versions_kept(rule, field);
 }
@@ -60,14 +60,14 @@ unsigned expiry_rules_read(const struct xml *lifecycle, enum bucket_field field)
 {
     unsigned days = 0;
     for (const struct xml *rule = xml_child(lifecycle, "Rule"); rule; rule = xml_next(rule))
-        if (is_plain(rule, field) && (!days || days_of(rule, field) < days))
+        if (is_simple(rule, field) && (!days || days_of(rule, field) < days))
             days = days_of(rule, field);
     return days;
 }
 
 /* --- Writing --- */
 
-/* Returns whether an element of a plain rule belongs to the field. The removal of delete markers
+/* Returns whether an element of a simple rule belongs to the field. The removal of delete markers
  * does only if add_own_rule() has added it. */
 static bool is_replaced(const struct xml *rule, const struct xml *element, enum bucket_field field)
 {
@@ -88,7 +88,7 @@ static bool stays(const struct xml *rule, enum bucket_field field)
         if (action && !is_replaced(rule, action, field))
             return true;
     }
-    return !is_plain(rule, field);
+    return !is_simple(rule, field);
 }
 
 /* Returns whether a rule that stays has this ID. */
@@ -134,7 +134,7 @@ void expiry_rules_write(struct buf *out, const struct xml *lifecycle, enum bucke
 
         buf_adds(out, "<Rule>");
         for (const struct xml *element = rule->first; element; element = element->next)
-            if (!is_plain(rule, field) || !is_replaced(rule, element, field))
+            if (!is_simple(rule, field) || !is_replaced(rule, element, field))
                 xml_add_element(out, element);
         buf_adds(out, "</Rule>");
     }
@@ -179,11 +179,11 @@ static void describe_rule(struct buf *out, const struct xml *rule, enum bucket_f
     buf_adds(out, ".\n");
 }
 
-/* Returns whether an enabled rule that is not plain also removes what the field is about. */
+/* Returns whether an enabled rule that is not simple also removes what the field is about. */
 static bool is_beside(const struct xml *rule, enum bucket_field field)
 {
     const struct xml *expiration = xml_child(rule, "Expiration");
-    if (!xml_has_text(rule, "Status", "Enabled") || is_plain(rule, field))
+    if (!xml_has_text(rule, "Status", "Enabled") || is_simple(rule, field))
         return false;
     if (field == BUCKET_EXPIRE)
         return xml_child(expiration, "Days") || xml_child(expiration, "Date");
@@ -213,7 +213,7 @@ void expiry_rules_describe(struct buf *out, const struct xml *lifecycle, enum bu
                 (selection == RULES_IN_THE_WAY && is_in_the_way(rule, field, days)))
                 describe_rule(out, rule, field, position);
 
-            if (selection == RULES_REPLACED && is_plain(rule, field) &&
+            if (selection == RULES_REPLACED && is_simple(rule, field) &&
                 !text_after_prefix(xml_text(rule, "ID"), OWN_ID)) {
                 rule_text_name(out, "This replaces the period of the rule ", xml_text(rule, "ID"),
                                position);

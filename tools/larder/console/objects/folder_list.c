@@ -43,7 +43,7 @@ struct folder_order folder_order_named(const char *name)
     return (struct folder_order){COLUMN_NAME, false};
 }
 
-bool folder_view_is_plain(const struct folder_view *view)
+bool folder_view_is_unfiltered(const struct folder_view *view)
 {
     return !*view->filter && view->order.column == COLUMN_NAME && !view->order.descending;
 }
@@ -162,7 +162,7 @@ static struct json *fetch_batch(struct session *session, const struct folder_vie
     url_put_flag(&path, "list&sizes&nowait");
     if (!view->subfolders)
         url_put_flag(&path, "delimiter=/");
-    url_put_uint(&path, "limit", folder_view_is_plain(view) ? PAGE_ROWS : BATCH_ENTRIES);
+    url_put_uint(&path, "limit", folder_view_is_unfiltered(view) ? PAGE_ROWS : BATCH_ENTRIES);
     url_put_text(&path, "start", start);
 
     if (buf_ok(&path))
@@ -211,8 +211,8 @@ bool folder_list_read(struct session *session, const struct folder_view *view,
     (void)stpcpy(scan.after.key, view->after);
     name_filter_init(&scan.filter, view->filter);
 
-    bool is_plain = folder_view_is_plain(view);
-    size_t limit = PAGE_ROWS + (is_plain ? buckets->count : 0);
+    bool is_unfiltered = folder_view_is_unfiltered(view);
+    size_t limit = PAGE_ROWS + (is_unfiltered ? buckets->count : 0);
     *listing =
         (struct folder_list){.rows = {.limit = limit, .precedes = precedes, .arg = &view->order}};
     (void)stpcpy(listing->next, view->start);
@@ -221,7 +221,7 @@ bool folder_list_read(struct session *session, const struct folder_view *view,
     bool ok = read_batch(session, &scan, buckets);
 
     /* Keep reading until the window or the time ends, unless too many long scans are running. */
-    listing->is_long = ok && !is_plain && *listing->next;
+    listing->is_long = ok && !is_unfiltered && *listing->next;
     if (listing->is_long) {
         listing->is_crowded_out = atomic_fetch_add(scans, 1) >= SCANS_MAX;
         while (ok && !listing->is_crowded_out && strcmp(listing->next, view->end) != 0 &&

@@ -61,7 +61,7 @@ const char *folder_order_name(struct folder_order order);
 /* Returns the order with this name, or else the default order. */
 struct folder_order folder_order_named(const char *name);
 /* Returns whether the view has no filter and the default order. Its window is then one page. */
-bool folder_view_is_plain(const struct folder_view *view);
+bool folder_view_is_unfiltered(const struct folder_view *view);
 
 /* Fills in `listing`. `buckets` are listed as folders, because an empty bucket has no keys.
  * `scans` counts the long scans of all threads. On failure, session->why has the reason. The caller

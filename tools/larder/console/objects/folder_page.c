@@ -180,7 +180,7 @@ static bool covers_all(const struct folder *folder)
 static void add_coverage(struct buf *out, const struct folder *folder, size_t above)
 {
     const struct folder_view *view = &folder->view;
-    if (folder_view_is_plain(view) || covers_all(folder))
+    if (folder_view_is_unfiltered(view) || covers_all(folder))
         return;
 
     html(out, "<p id=coverage class=care>$t, so $t only $n name$p",
@@ -217,7 +217,7 @@ static void add_next(struct buf *out, const struct folder *folder)
              view->start, listing->next, last->key, last->value);
     } else {
         html(out, "&amp;start=$u'>$t</a></p>", listing->next,
-             folder_view_is_plain(view) ? "Next page" : "Continue with the next names");
+             folder_view_is_unfiltered(view) ? "Next page" : "Continue with the next names");
     }
 }
 

@@ -47,7 +47,7 @@ static void add_query(struct buf *url, const struct folder_view *view)
 /* Makes the page's deletions return to this view, if it is a search and its query fits. */
 static void set_back(struct page *page, const struct folder_view *view)
 {
-    if (folder_view_is_plain(view) && !view->subfolders)
+    if (folder_view_is_unfiltered(view) && !view->subfolders)
         return;
 
     SCOPED_BUF query = BUF_INIT;

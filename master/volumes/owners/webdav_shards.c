@@ -8,7 +8,7 @@
  * 3. PLAIN_OWNER reads the owner files of other shards. Shard 1 reads none, any other shard reads
  *    that of shard 1, and an index without shards reads those of all other listed shards.
  */
-#include "master/volumes/owners/plain_shards.h"
+#include "master/volumes/owners/webdav_shards.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -21,7 +21,7 @@
  * names, because names are numbers that are assigned in increasing order. */
 enum { NAMES_MAX = 4096 };
 
-void plain_shards_free(struct plain_shards *shards)
+void webdav_shards_free(struct webdav_shards *shards)
 {
     sharing_free(&shards->found);
     buf_free(&shards->new_list);
@@ -48,7 +48,7 @@ static unsigned next_listed(const struct buf *text, unsigned after)
  *   even those that the old list omits. A shard may have written its file once more after it left,
  *   and that file would mislead any later shard that got the same name.
  */
-static void remove_next(struct plain_shards *shards)
+static void remove_next(struct webdav_shards *shards)
 {
     struct owner_list list;
     (void)!owner_parse_list(&list, buf_text(&shards->new_list));
@@ -64,48 +64,48 @@ static void remove_next(struct plain_shards *shards)
         shards->current = 0;
     }
 
-    shards->step = shards->current ? PLAIN_REMOVE : PLAIN_WRITE_LIST;
+    shards->step = shards->current ? WEBDAV_REMOVE : WEBDAV_WRITE_LIST;
 }
 
 /* A new list is written only if the old one was read recently. Otherwise a master that was paused
  * could overwrite a later list. */
-void plain_shards_begin(struct plain_shards *shards, unsigned self)
+void webdav_shards_begin(struct webdav_shards *shards, unsigned self)
 {
     shards->self = self;
     shards->current = 1;
-    shards->step = PLAIN_LIST;
+    shards->step = WEBDAV_LIST;
 
     if (shards->new_list.len && buf_ok(&shards->new_list) &&
-        loop_now_ms() - shards->read_ms < PLAIN_INACTIVE_MS)
+        loop_now_ms() - shards->read_ms < WEBDAV_INACTIVE_MS)
         remove_next(shards);
 }
 
-const char *plain_shards_request(const struct plain_shards *shards, char file[OWNER_FILE_SIZE])
+const char *webdav_shards_request(const struct webdav_shards *shards, char file[OWNER_FILE_SIZE])
 {
-    if (shards->step == PLAIN_REMOVE || shards->step == PLAIN_OWNER)
+    if (shards->step == WEBDAV_REMOVE || shards->step == WEBDAV_OWNER)
         owner_file(shards->current, file);
     else
         (void)snprintf(file, OWNER_FILE_SIZE, OWNER_LIST_FILE);
 
-    if (shards->step == PLAIN_REMOVE)
+    if (shards->step == WEBDAV_REMOVE)
         return "DELETE";
-    if (shards->step == PLAIN_WRITE_LIST)
+    if (shards->step == WEBDAV_WRITE_LIST)
         return "PUT";
     return "GET";
 }
 
-void plain_shards_advance(struct plain_shards *shards, const char *text)
+void webdav_shards_advance(struct webdav_shards *shards, const char *text)
 {
     struct sharing *found = &shards->found;
     switch (shards->step) {
-    case PLAIN_REMOVE:
+    case WEBDAV_REMOVE:
         remove_next(shards);
         return;
-    case PLAIN_WRITE_LIST:
-        shards->step = PLAIN_LIST;
+    case WEBDAV_WRITE_LIST:
+        shards->step = WEBDAV_LIST;
         return;
-    case PLAIN_LIST:
-        plain_shards_free(shards);
+    case WEBDAV_LIST:
+        webdav_shards_free(shards);
         buf_adds(&found->list, text);
         shards->read_ms = loop_now_ms();
         shards->hash = 0;
@@ -120,7 +120,7 @@ void plain_shards_advance(struct plain_shards *shards, const char *text)
         shards->current = shards->self ? 0 : next_listed(&found->list, shards->current);
     }
 
-    shards->step = shards->current ? PLAIN_OWNER : PLAIN_DONE;
+    shards->step = shards->current ? WEBDAV_OWNER : WEBDAV_DONE;
 
     /* The other owners count as active while their files keep changing from round to round. */
     if (!shards->current && shards->hash != shards->hash_before) {
@@ -129,7 +129,7 @@ void plain_shards_advance(struct plain_shards *shards, const char *text)
     }
 }
 
-const struct owner *plain_shards_first(const struct plain_shards *shards)
+const struct owner *webdav_shards_first(const struct webdav_shards *shards)
 {
     return shards->found.other_count ? &shards->found.others->owner : NULL;
 }
@@ -137,12 +137,12 @@ const struct owner *plain_shards_first(const struct plain_shards *shards)
 /* For a shard N other than 1, the file `owner.N` counts only if the file `owner` names the same
  * store. Otherwise the line from `owner` is reported instead, or no owner if that file is
  * missing. */
-void plain_shards_report(const struct plain_shards *shards, struct volume_report *report)
+void webdav_shards_report(const struct webdav_shards *shards, struct volume_report *report)
 {
     const struct sharing *found = &shards->found;
-    const struct owner *first = plain_shards_first(shards);
+    const struct owner *first = webdav_shards_first(shards);
     struct sharing *sharing = report->sharing;
-    bool heard = loop_now_ms() - shards->changed_ms < PLAIN_INACTIVE_MS;
+    bool heard = loop_now_ms() - shards->changed_ms < WEBDAV_INACTIVE_MS;
 
     buf_adds(&sharing->list, buf_text(&found->list));
     sharing->failed = found->failed || !buf_ok(&found->list);

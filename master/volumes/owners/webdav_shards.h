@@ -1,10 +1,10 @@
 /*
  * This module handles the shard list and the owner files of other shards on a WebDAV volume. A
  * larder-volume manages these files itself, but on a WebDAV volume the master needs a series of
- * requests, called a round. This module chooses each request, and plain_owner.c sends it.
+ * requests, called a round. This module chooses each request, and webdav_owner.c sends it.
  */
-#ifndef LARDER_MASTER_PLAIN_SHARDS_H
-#define LARDER_MASTER_PLAIN_SHARDS_H
+#ifndef LARDER_MASTER_WEBDAV_SHARDS_H
+#define LARDER_MASTER_WEBDAV_SHARDS_H
 
 #include <stdint.h>
 
@@ -13,11 +13,11 @@
 #include "master/volumes/owners/sharing.h"
 
 /* An owner that has not written its file for this long is inactive. */
-enum { PLAIN_INACTIVE_MS = 2000 };
+enum { WEBDAV_INACTIVE_MS = 2000 };
 
 /* The state of a round. A zeroed struct is valid. */
-struct plain_shards {
-    enum { PLAIN_DONE, PLAIN_REMOVE, PLAIN_WRITE_LIST, PLAIN_LIST, PLAIN_OWNER } step;
+struct webdav_shards {
+    enum { WEBDAV_DONE, WEBDAV_REMOVE, WEBDAV_WRITE_LIST, WEBDAV_LIST, WEBDAV_OWNER } step;
     unsigned self;    /* This master's shard, or 0 for an index without shards. */
     unsigned current; /* The shard whose file is being deleted or read. */
     struct sharing found;
@@ -26,21 +26,21 @@ struct plain_shards {
     /* When the list was read, and when the owners last changed (loop_now_ms()). */
     uint64_t read_ms, changed_ms;
 };
-void plain_shards_free(struct plain_shards *shards);
+void webdav_shards_free(struct webdav_shards *shards);
 
-void plain_shards_begin(struct plain_shards *shards, unsigned self);
+void webdav_shards_begin(struct webdav_shards *shards, unsigned self);
 /* Returns the method of the next request, and sets `file` to the name of its file in .larder. The
  * body of a PUT is `new_list`. */
-const char *plain_shards_request(const struct plain_shards *shards, char file[OWNER_FILE_SIZE]);
+const char *webdav_shards_request(const struct webdav_shards *shards, char file[OWNER_FILE_SIZE]);
 /* Advances the round after a response. `text` is the file's content, or "" if there is none. The
  * round is over when `step` is PLAIN_DONE. */
-void plain_shards_advance(struct plain_shards *shards, const char *text);
+void webdav_shards_advance(struct webdav_shards *shards, const char *text);
 
 /* Returns the line that the last round read from shard 1's file, `owner`, or NULL if there was
  * none. That line says which store the volume belongs to. The result is meaningful only if `self`
  * is greater than 1. */
-const struct owner *plain_shards_first(const struct plain_shards *shards);
+const struct owner *webdav_shards_first(const struct webdav_shards *shards);
 /* Adds the results of the last round to a report that already contains this shard's own owner. */
-void plain_shards_report(const struct plain_shards *shards, struct volume_report *report);
+void webdav_shards_report(const struct webdav_shards *shards, struct volume_report *report);
 
 #endif

@@ -5,8 +5,8 @@
  * 1. HEALTH finds out what kind of server it is. A larder-volume stays at this step.
  * 2. IDENTITY reads the identity that a larder-volume may have left in the directory.
  * 3. READ reads the owner file. Before a claim, and always in a store with shards, it is preceded
- *    by a round of requests from plain_shards.c.
- * 4. WRITE writes the owner file, if claims_check() has called plain_owner_write(). READ and WRITE
+ *    by a round of requests from webdav_shards.c.
+ * 4. WRITE writes the owner file, if claims_check() has called webdav_owner_write(). READ and WRITE
  *    then alternate.
  *
  * WebDAV servers have no conditional PUT, so if two masters claim a volume at the same time, the
@@ -24,7 +24,7 @@
  * writes a placeholder line, which is marked as released and has a TURN of all zeros. The
  * placeholder keeps no index of that store from claiming the volume.
  */
-#include "master/volumes/owners/plain_owner.h"
+#include "master/volumes/owners/webdav_owner.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -39,7 +39,7 @@
 #include "master/context.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/checks/probe.h"
-#include "master/volumes/owners/plain_shards.h"
+#include "master/volumes/owners/webdav_shards.h"
 #include "master/volumes/volume_request.h"
 #include "master/volumes/volumes.h"
 
@@ -57,12 +57,12 @@ enum {
 
 enum step { HEALTH, IDENTITY, READ, WRITE };
 
-struct plain_owner {
+struct webdav_owner {
     struct worker *worker;
     char address[VOLUME_NAME_MAX + 1]; /* The address to which the state below applies. */
     enum step step;                    /* The step in progress, or the next one. */
     unsigned shard;                    /* The shard whose owner file is read and written. */
-    struct plain_shards shards;
+    struct webdav_shards shards;
     /* The server denies access to the shard list, and so presumably to the shards' owner files
      * too. */
     bool hides_list;
@@ -80,7 +80,7 @@ struct plain_owner {
      * without an owner. */
     int refused;
     bool refusal_logged;
-    bool fresh;    /* The owner was read, and plain_owner_write() has not acted on it yet. */
+    bool fresh;    /* The owner was read, and webdav_owner_write() has not acted on it yet. */
     bool claiming; /* The pending or last write is a claim that has not been read back. */
     bool ours;     /* The last read found this master's line, and it is being renewed. */
     bool written;  /* This master has written the file, and has not seen another owner since. */
@@ -99,24 +99,24 @@ struct plain_owner {
     struct http_call *release_call; /* The request that releases the volume, or NULL. */
 };
 
-struct plain_owner *plain_owner_new(struct worker *worker)
+struct webdav_owner *webdav_owner_new(struct worker *worker)
 {
-    struct plain_owner *plain = calloc(1, sizeof *plain);
-    if (plain)
-        plain->worker = worker;
-    return plain;
+    struct webdav_owner *webdav = calloc(1, sizeof *webdav);
+    if (webdav)
+        webdav->worker = worker;
+    return webdav;
 }
 
-void plain_owner_free(struct plain_owner *plain)
+void webdav_owner_free(struct webdav_owner *webdav)
 {
-    if (!plain)
+    if (!webdav)
         return;
-    if (plain->release_call)
-        http_call_cancel(plain->release_call);
-    plain_shards_free(&plain->shards);
-    buf_free(&plain->text);
-    buf_free(&plain->body);
-    free(plain);
+    if (webdav->release_call)
+        http_call_cancel(webdav->release_call);
+    webdav_shards_free(&webdav->shards);
+    buf_free(&webdav->text);
+    buf_free(&webdav->body);
+    free(webdav);
 }
 
 /* Returns true if this master may own volumes. In a cluster that is the leader, even before its
@@ -131,22 +131,22 @@ static bool may_own(const struct master *master)
 /* Builds the content of the owner file. A varying number of trailing spaces makes each write differ
  * from the last, which shows that the owner is active. A larder-volume that takes over the
  * directory ignores the spaces. */
-static void write_body(struct plain_owner *plain)
+static void write_body(struct webdav_owner *webdav)
 {
-    buf_clear(&plain->body);
-    owner_write(&plain->owner, &plain->body);
-    plain->count++;
-    buf_addf(&plain->body, "%*s\n", (int)(plain->count % COUNTS), "");
+    buf_clear(&webdav->body);
+    owner_write(&webdav->owner, &webdav->body);
+    webdav->count++;
+    buf_addf(&webdav->body, "%*s\n", (int)(webdav->count % COUNTS), "");
 }
 
 /* Starts a request for a file in the volume's /.larder/. A PUT writes the owner line if the file is
  * an owner file, and otherwise the new shard list. Returns NULL if memory runs out. */
-static struct http_call *start(struct plain_owner *plain, const char *method, const char *address,
+static struct http_call *start(struct webdav_owner *webdav, const char *method, const char *address,
                                const char *file,
                                void (*done)(void *arg, struct http_call *call, enum status st),
                                void *arg)
 {
-    unsigned timeout = plain->worker->master->config->voltimeout_ms;
+    unsigned timeout = webdav->worker->master->config->voltimeout_ms;
     char path[sizeof "/.larder/" + OWNER_FILE_SIZE];
     (void)snprintf(path, sizeof path, "/.larder/%s", file);
 
@@ -156,148 +156,149 @@ static struct http_call *start(struct plain_owner *plain, const char *method, co
                                   .connect_timeout_ms = timeout,
                                   .timeout_ms = timeout};
     if (strcmp(method, "PUT") == 0) {
-        const struct buf *body = owner_shard_of_file(file) ? &plain->body : &plain->shards.new_list;
-        write_body(plain);
+        const struct buf *body =
+            owner_shard_of_file(file) ? &webdav->body : &webdav->shards.new_list;
+        write_body(webdav);
         spec.has_body = true;
         spec.body = buf_text(body);
         spec.body_length = (int64_t)body->len;
     }
-    if (!buf_ok(&plain->body))
+    if (!buf_ok(&webdav->body))
         return NULL;
 
-    plain->sent_ms = loop_now_ms();
-    return volume_request_at(plain->worker, address, path, SEND_ANONYMOUSLY, &spec);
+    webdav->sent_ms = loop_now_ms();
+    return volume_request_at(webdav->worker, address, path, SEND_ANONYMOUSLY, &spec);
 }
 
 /* Forgets what is known about the server, so that the next request is a HEALTH. */
-static void reset(struct plain_owner *plain)
+static void reset(struct webdav_owner *webdav)
 {
-    plain->step = HEALTH;
-    plain->has_id = plain->supports_owner = plain->claiming = plain->ours = false;
-    plain->refused = 0;
-    plain->shards_read = plain->written = plain->hides_list = false;
-    plain->shards.step = PLAIN_DONE;
-    plain_shards_free(&plain->shards);
+    webdav->step = HEALTH;
+    webdav->has_id = webdav->supports_owner = webdav->claiming = webdav->ours = false;
+    webdav->refused = 0;
+    webdav->shards_read = webdav->written = webdav->hides_list = false;
+    webdav->shards.step = WEBDAV_DONE;
+    webdav_shards_free(&webdav->shards);
 }
 
-static void read_for_release(struct plain_owner *plain);
+static void read_for_release(struct webdav_owner *webdav);
 
 /* Deletes the owner file of this shard, which has left the store. The remaining shards delete it
  * too, but this shard may have written it once more before it learnt that it had left. */
-static void release_after_leaving(struct plain_owner *plain)
+static void release_after_leaving(struct webdav_owner *webdav)
 {
-    if (plain->shard <= 1 || !plain->written || plain->release_call)
+    if (webdav->shard <= 1 || !webdav->written || webdav->release_call)
         return;
 
-    plain->leftovers = 0;
-    plain->leaves = true;
-    plain->released_shard = plain->shard;
-    read_for_release(plain);
+    webdav->leftovers = 0;
+    webdav->leaves = true;
+    webdav->released_shard = webdav->shard;
+    read_for_release(webdav);
 }
 
 struct http_call *
-plain_owner_request(struct plain_owner *plain, const char *address, const char *id,
-                    void (*done)(void *arg, struct http_call *call, enum status st), void *arg)
+webdav_owner_request(struct webdav_owner *webdav, const char *address, const char *id,
+                     void (*done)(void *arg, struct http_call *call, enum status st), void *arg)
 {
     char file[OWNER_FILE_SIZE];
-    const struct master *master = plain->worker->master;
+    const struct master *master = webdav->worker->master;
     unsigned shard = shards_self(master->shards);
     bool sharded = shards_active(master->shards);
 
-    if (!shard && !strcmp(plain->address, address))
-        release_after_leaving(plain);
-    if (strcmp(plain->address, address) != 0 || plain->shard != shard) {
-        plain->shard = shard;
-        (void)snprintf(plain->address, sizeof plain->address, "%s", address);
-        reset(plain);
+    if (!shard && !strcmp(webdav->address, address))
+        release_after_leaving(webdav);
+    if (strcmp(webdav->address, address) != 0 || webdav->shard != shard) {
+        webdav->shard = shard;
+        (void)snprintf(webdav->address, sizeof webdav->address, "%s", address);
+        reset(webdav);
     }
 
-    if (plain->step >= READ && !may_own(plain->worker->master)) {
-        plain->step = HEALTH; /* Another master maintains the owner file now. */
-        plain->claiming = plain->ours = false;
+    if (webdav->step >= READ && !may_own(webdav->worker->master)) {
+        webdav->step = HEALTH; /* Another master maintains the owner file now. */
+        webdav->claiming = webdav->ours = false;
     }
 
     /* A write must follow a recent read, so read the file again if that was too long ago. */
-    if (plain->step == WRITE && loop_now_ms() - plain->read_ms > FRESH_MS) {
-        plain->step = READ;
-        plain->claiming = false;
+    if (webdav->step == WRITE && loop_now_ms() - webdav->read_ms > FRESH_MS) {
+        webdav->step = READ;
+        webdav->claiming = false;
     }
 
-    /* Begin the round of plain_shards.c if this READ needs one. */
-    if (plain->step != READ) {
-        plain->shards_read = false;
-        plain->shards.step = PLAIN_DONE;
-    } else if (!plain->shards_read && (sharded || !plain->ours)) {
-        plain->shards_read = true;
-        plain_shards_begin(&plain->shards, sharded ? shard : 0);
+    /* Begin the round of webdav_shards.c if this READ needs one. */
+    if (webdav->step != READ) {
+        webdav->shards_read = false;
+        webdav->shards.step = WEBDAV_DONE;
+    } else if (!webdav->shards_read && (sharded || !webdav->ours)) {
+        webdav->shards_read = true;
+        webdav_shards_begin(&webdav->shards, sharded ? shard : 0);
     }
 
-    if (plain->shards.step != PLAIN_DONE) {
-        const char *method = plain_shards_request(&plain->shards, file);
-        return start(plain, method, address, file, done, arg);
+    if (webdav->shards.step != WEBDAV_DONE) {
+        const char *method = webdav_shards_request(&webdav->shards, file);
+        return start(webdav, method, address, file, done, arg);
     }
-    if (plain->step == HEALTH)
-        return probe_start(plain->worker, address, id, done, arg);
-    if (plain->step == IDENTITY)
-        return start(plain, "GET", address, "id", done, arg);
-    owner_file(plain->step == WRITE && plain->store_marker ? 1 : shard, file);
-    return start(plain, plain->step == WRITE ? "PUT" : "GET", address, file, done, arg);
+    if (webdav->step == HEALTH)
+        return probe_start(webdav->worker, address, id, done, arg);
+    if (webdav->step == IDENTITY)
+        return start(webdav, "GET", address, "id", done, arg);
+    owner_file(webdav->step == WRITE && webdav->store_marker ? 1 : shard, file);
+    return start(webdav, webdav->step == WRITE ? "PUT" : "GET", address, file, done, arg);
 }
 
 /* --- Responses --- */
 
 /* Returns true if the status may mean that this server will never store the file, as opposed to a
  * temporary failure. */
-static bool may_be_final(const struct plain_owner *plain, int status)
+static bool may_be_final(const struct webdav_owner *webdav, int status)
 {
-    return !plain->supports_owner && status != 408 && status != 429 &&
+    return !webdav->supports_owner && status != 408 && status != 429 &&
            (status < 500 || status == 501);
 }
 
 /* Handles a server that did not store or return the owner file. If that may be final, the server is
  * used without an owner from now on. */
-static void refuse(struct plain_owner *plain, int status)
+static void refuse(struct webdav_owner *webdav, int status)
 {
-    plain->claiming = plain->ours = false;
-    if (!may_be_final(plain, status))
+    webdav->claiming = webdav->ours = false;
+    if (!may_be_final(webdav, status))
         return;
-    plain->refused = status;
-    plain->step = HEALTH;
+    webdav->refused = status;
+    webdav->step = HEALTH;
 }
 
 /* Logs, once, that the server rejects the owner file. Call this only for a server that is known to
  * be a WebDAV server, because a larder-volume rejects the file too. */
-static void log_refusal(struct plain_owner *plain, const char *name)
+static void log_refusal(struct webdav_owner *webdav, const char *name)
 {
-    if (!plain->refusal_logged)
+    if (!webdav->refusal_logged)
         log_event(LOG_WARN, "plain-owner",
                   "volume=%s event=no-owner status=%d error=\"this server does not store the file "
                   "/.larder/owner, so nothing stops another store, or an older copy of this index, "
                   "from using it\" advice=\"allow GET, PUT and DELETE of all files in /.larder/ "
                   "on it, then restart this master\"",
-                  name, plain->refused);
-    plain->refusal_logged = true;
+                  name, webdav->refused);
+    webdav->refusal_logged = true;
 }
 
 /* Chooses the step that follows HEALTH or IDENTITY on a WebDAV server. */
-static void step_from_health(struct plain_owner *plain, const char *name)
+static void step_from_health(struct webdav_owner *webdav, const char *name)
 {
-    if (!plain->has_id) {
-        plain->step = IDENTITY;
-    } else if (plain->refused) {
-        log_refusal(plain, name);
-    } else if (may_own(plain->worker->master)) {
-        plain->step = READ;
-        buf_clear(&plain->text);
+    if (!webdav->has_id) {
+        webdav->step = IDENTITY;
+    } else if (webdav->refused) {
+        log_refusal(webdav, name);
+    } else if (may_own(webdav->worker->master)) {
+        webdav->step = READ;
+        buf_clear(&webdav->text);
     }
 }
 
-static void read_id(struct plain_owner *plain, const char *text, size_t len)
+static void read_id(struct webdav_owner *webdav, const char *text, size_t len)
 {
     bool valid = len >= IDENTITY_SIZE && strspn(text, "0123456789abcdef") == IDENTITY_SIZE;
-    (void)snprintf(plain->id, sizeof plain->id, "%s", valid ? text : "");
-    plain->has_id = true;
-    plain->step = HEALTH;
+    (void)snprintf(webdav->id, sizeof webdav->id, "%s", valid ? text : "");
+    webdav->has_id = true;
+    webdav->step = HEALTH;
 }
 
 /*
@@ -307,42 +308,43 @@ static void read_id(struct plain_owner *plain, const char *text, size_t len)
  * A response that arrives late may have waited while this master was frozen. But the server may
  * also just be slow, so a second late response with the same content is trusted.
  */
-static bool note_content(struct plain_owner *plain, const char *text, size_t len)
+static bool note_content(struct webdav_owner *webdav, const char *text, size_t len)
 {
-    bool changed = len != plain->text.len || memcmp(text, buf_text(&plain->text), len) != 0;
-    bool confirms = plain->slow_read && !changed;
-    plain->read_ms = loop_now_ms();
-    plain->slow_read = plain->read_ms - plain->sent_ms > FRESH_MS;
+    bool changed = len != webdav->text.len || memcmp(text, buf_text(&webdav->text), len) != 0;
+    bool confirms = webdav->slow_read && !changed;
+    webdav->read_ms = loop_now_ms();
+    webdav->slow_read = webdav->read_ms - webdav->sent_ms > FRESH_MS;
 
     if (changed) {
-        plain->changed_ms = plain->read_ms;
-        buf_clear(&plain->text);
-        buf_add(&plain->text, text, len);
+        webdav->changed_ms = webdav->read_ms;
+        buf_clear(&webdav->text);
+        buf_add(&webdav->text, text, len);
     }
-    return confirms || !plain->slow_read;
+    return confirms || !webdav->slow_read;
 }
 
 /* Handles the response to READ. `ours` stays false until claims.c has judged the owner. If a claim
  * was written successfully but cannot be read back, the server does not store the file. */
-static void read_owner(struct plain_owner *plain, int status, const char *text, size_t len)
+static void read_owner(struct webdav_owner *webdav, int status, const char *text, size_t len)
 {
     struct owner owner;
-    bool claimed = plain->claiming;
-    plain->fresh = note_content(plain, text, len);
-    plain->claiming = plain->ours = false;
+    bool claimed = webdav->claiming;
+    webdav->fresh = note_content(webdav, text, len);
+    webdav->claiming = webdav->ours = false;
 
-    bool owned = owner_parse(&owner, buf_text(&plain->text));
-    plain->written = plain->written && (!owned || !strcmp(owner.epoch.id, plain->owner.epoch.id) ||
-                                        plain->store_marker);
+    bool owned = owner_parse(&owner, buf_text(&webdav->text));
+    webdav->written =
+        webdav->written &&
+        (!owned || !strcmp(owner.epoch.id, webdav->owner.epoch.id) || webdav->store_marker);
 
-    if (owned || (plain->shard > 1 && plain_shards_first(&plain->shards)))
-        plain->supports_owner = true;
+    if (owned || (webdav->shard > 1 && webdav_shards_first(&webdav->shards)))
+        webdav->supports_owner = true;
     else if (claimed || (status != 200 && status != 404))
-        refuse(plain, status);
+        refuse(webdav, status);
 }
 
 /* Reports the volume as one disk, with the owner that was last read. */
-static void report_owner(const struct plain_owner *plain, struct volume_report *report)
+static void report_owner(const struct webdav_owner *webdav, struct volume_report *report)
 {
     report->subvolumes = calloc(1, sizeof *report->subvolumes);
     report->owners = calloc(1, sizeof *report->owners);
@@ -351,136 +353,136 @@ static void report_owner(const struct plain_owner *plain, struct volume_report *
         return;
     }
 
-    report->recent = loop_now_ms() - plain->claimed_ms < CLEAN_MS;
+    report->recent = loop_now_ms() - webdav->claimed_ms < CLEAN_MS;
     report->subvolume_count = 1;
     report->subvolumes->state = VOLUME_UP;
     /* Without an owner, `store` stays "". */
-    (void)!owner_parse(&report->owners->owner, buf_text(&plain->text));
-    report->owners->active = loop_now_ms() - plain->changed_ms < PLAIN_INACTIVE_MS;
-    plain_shards_report(&plain->shards, report);
+    (void)!owner_parse(&report->owners->owner, buf_text(&webdav->text));
+    report->owners->active = loop_now_ms() - webdav->changed_ms < WEBDAV_INACTIVE_MS;
+    webdav_shards_report(&webdav->shards, report);
 }
 
-/* Handles a response in the round of plain_shards.c. Returns false if the server counts as
+/* Handles a response in the round of webdav_shards.c. Returns false if the server counts as
  * unresponsive. A write that fails, for example on a full disk, is ignored, because a later round
  * repeats it. */
-static bool read_shards(struct plain_owner *plain, int status, const char *text)
+static bool read_shards(struct webdav_owner *webdav, int status, const char *text)
 {
     bool transient = status == 408 || status == 429 || (status >= 500 && status != 501);
-    bool has_failed = !status || (transient && plain->shards.step >= PLAIN_LIST);
+    bool has_failed = !status || (transient && webdav->shards.step >= WEBDAV_LIST);
     if (!has_failed) {
-        if (plain->shards.step == PLAIN_LIST)
-            plain->hides_list = status != 200 && status != 404;
-        plain_shards_advance(&plain->shards, text);
+        if (webdav->shards.step == WEBDAV_LIST)
+            webdav->hides_list = status != 200 && status != 404;
+        webdav_shards_advance(&webdav->shards, text);
         return true;
     }
 
-    plain->shards_read = plain->claiming = false;
-    plain->shards.step = PLAIN_DONE;
+    webdav->shards_read = webdav->claiming = false;
+    webdav->shards.step = WEBDAV_DONE;
     return false;
 }
 
-bool plain_owner_read(struct plain_owner *plain, const char *name, struct volume_report *report,
-                      struct http_call *call, enum status st)
+bool webdav_owner_read(struct webdav_owner *webdav, const char *name, struct volume_report *report,
+                       struct http_call *call, enum status st)
 {
     int status = st ? 0 : http_call_status(call);
     size_t len = 0;
     const char *text = status == 200 ? http_call_body(call, &len) : "";
-    enum step step = plain->step;
-    plain->due_ms = 0;
+    enum step step = webdav->step;
+    webdav->due_ms = 0;
 
     if (!st && probe_is_master(call)) {
-        reset(plain);
+        reset(webdav);
         probe_read(report, call, st);
         return true;
     }
 
-    /* During a round of plain_shards.c, there is a report only if the server has failed. That
+    /* During a round of webdav_shards.c, there is a report only if the server has failed. That
      * report is empty, which means "no response". */
-    if (plain->shards.step != PLAIN_DONE)
-        return !read_shards(plain, status, text);
+    if (webdav->shards.step != WEBDAV_DONE)
+        return !read_shards(webdav, status, text);
 
-    plain->shards_read = false;
+    webdav->shards_read = false;
     if (step == HEALTH) {
         probe_read(report, call, st);
         if (report->kind == VOLUME_LARDER)
-            reset(plain);
+            reset(webdav);
         if (!report->responded || report->kind == VOLUME_LARDER)
             return true;
-        step_from_health(plain, name);
+        step_from_health(webdav, name);
     } else if (st ||
-               (step != WRITE && status != 200 && status != 404 && !may_be_final(plain, status))) {
+               (step != WRITE && status != 200 && status != 404 && !may_be_final(webdav, status))) {
         /* The check has failed. An error status for WRITE does not count, because a full disk is
          * still readable. */
-        plain->step = step == WRITE ? READ : step;
+        webdav->step = step == WRITE ? READ : step;
         if (status / 100 == 4) /* The server may have been replaced by a larder-volume. */
-            plain->step = HEALTH;
-        plain->claiming = false;
+            webdav->step = HEALTH;
+        webdav->claiming = false;
         return true;
     } else if (step == IDENTITY) {
-        read_id(plain, text, len);
-        step_from_health(plain, name);
+        read_id(webdav, text, len);
+        step_from_health(webdav, name);
     } else if (step == READ) {
-        read_owner(plain, status, text, len);
+        read_owner(webdav, status, text, len);
     } else {
-        plain->step = READ;
-        if (plain->claiming && status / 100 != 2)
-            refuse(plain, status);
+        webdav->step = READ;
+        if (webdav->claiming && status / 100 != 2)
+            refuse(webdav, status);
     }
 
     /* If a new step has begun, there is no report yet, and its request is sent at once. A WRITE is
      * followed by a pause instead. */
-    if (plain->step != step && step != WRITE)
+    if (webdav->step != step && step != WRITE)
         return false;
 
     report->responded = true;
-    report->kind = VOLUME_PLAIN;
-    report->lacks_shards = plain->hides_list || plain->refused;
-    report->sharing->shard = plain->shard;
-    memcpy(report->id, plain->id, sizeof report->id);
-    if (plain->step == READ) {
-        plain->due_ms = loop_now_ms() + (plain->claiming ? READ_BACK_MS : PERIOD_MS);
-        report_owner(plain, report);
+    report->kind = VOLUME_WEBDAV;
+    report->lacks_shards = webdav->hides_list || webdav->refused;
+    report->sharing->shard = webdav->shard;
+    memcpy(report->id, webdav->id, sizeof report->id);
+    if (webdav->step == READ) {
+        webdav->due_ms = loop_now_ms() + (webdav->claiming ? READ_BACK_MS : PERIOD_MS);
+        report_owner(webdav, report);
     }
     return true;
 }
 
 /* --- Decisions of claims.c --- */
 
-void plain_owner_write(struct plain_owner *plain, const struct owner *owner, bool claiming)
+void webdav_owner_write(struct webdav_owner *webdav, const struct owner *owner, bool claiming)
 {
-    if (!plain->fresh)
+    if (!webdav->fresh)
         return;
 
-    plain->fresh = false;
-    plain->written = true;
-    plain->owner = *owner;
-    plain->store_marker = plain->shard > 1 && !plain_shards_first(&plain->shards);
-    if (plain->store_marker) {
-        plain->owner.epoch = (struct epoch){.id = OWNER_NO_EPOCH};
-        (void)snprintf(plain->owner.master, sizeof plain->owner.master, OWNER_RELEASED);
+    webdav->fresh = false;
+    webdav->written = true;
+    webdav->owner = *owner;
+    webdav->store_marker = webdav->shard > 1 && !webdav_shards_first(&webdav->shards);
+    if (webdav->store_marker) {
+        webdav->owner.epoch = (struct epoch){.id = OWNER_NO_EPOCH};
+        (void)snprintf(webdav->owner.master, sizeof webdav->owner.master, OWNER_RELEASED);
     }
 
-    plain->claiming = claiming;
-    plain->ours = !claiming;
+    webdav->claiming = claiming;
+    webdav->ours = !claiming;
     if (claiming)
-        plain->claimed_ms = loop_now_ms();
-    plain->step = WRITE;
+        webdav->claimed_ms = loop_now_ms();
+    webdav->step = WRITE;
 }
 
-void plain_owner_set_list(struct plain_owner *plain, const char *list)
+void webdav_owner_set_list(struct webdav_owner *webdav, const char *list)
 {
-    buf_clear(&plain->shards.new_list);
-    buf_addf(&plain->shards.new_list, "%s\n", list);
+    buf_clear(&webdav->shards.new_list);
+    buf_addf(&webdav->shards.new_list, "%s\n", list);
 }
 
-bool plain_owner_is_due(const struct plain_owner *plain)
+bool webdav_owner_is_due(const struct webdav_owner *webdav)
 {
-    return loop_now_ms() >= plain->due_ms;
+    return loop_now_ms() >= webdav->due_ms;
 }
 
-bool plain_owner_has_claim(const struct plain_owner *plain)
+bool webdav_owner_has_claim(const struct webdav_owner *webdav)
 {
-    return plain->claiming && plain->step == WRITE;
+    return webdav->claiming && webdav->step == WRITE;
 }
 
 /* --- Releasing the volume --- */
@@ -488,21 +490,21 @@ bool plain_owner_has_claim(const struct plain_owner *plain)
 /* Handles the response to a release, and deletes the next of the `leftovers`, if any. */
 static void released(void *arg, struct http_call *call, enum status st)
 {
-    struct plain_owner *plain = arg;
+    struct webdav_owner *webdav = arg;
     int status = st ? 0 : http_call_status(call);
-    plain->release_call = NULL;
+    webdav->release_call = NULL;
 
-    if (plain->leftovers) {
-        plain->leftovers--;
-        const char *file = plain->leftovers ? OWNER_FILE : OWNER_LIST_FILE;
-        plain->release_call = start(plain, "DELETE", plain->address, file, released, plain);
+    if (webdav->leftovers) {
+        webdav->leftovers--;
+        const char *file = webdav->leftovers ? OWNER_FILE : OWNER_LIST_FILE;
+        webdav->release_call = start(webdav, "DELETE", webdav->address, file, released, webdav);
     }
 
     if (status / 100 != 2 && status != 404)
         log_event(LOG_WARN, "plain-owner",
                   "volume=%s event=not-let-go status=%d error=\"%s\" advice=\"the next master will "
                   "wait two seconds before it claims the volume\"",
-                  plain->owner.location, status,
+                  webdav->owner.location, status,
                   st == ST_UNAVAILABLE ? "no response" : status_text(st ? st : ST_PEER));
 }
 
@@ -510,68 +512,68 @@ static void released(void *arg, struct http_call *call, enum status st)
  * unless another master has claimed the volume since the previous read. */
 static void release_if_ours(void *arg, struct http_call *call, enum status st)
 {
-    struct plain_owner *plain = arg;
+    struct webdav_owner *webdav = arg;
     char file[OWNER_FILE_SIZE];
     struct owner found;
     size_t len = 0;
     int status = st ? 0 : http_call_status(call);
     const char *text = status == 200 ? http_call_body(call, &len) : "";
-    plain->release_call = NULL;
+    webdav->release_call = NULL;
 
     if (status != 200 && status != 404) {
-        plain->leftovers = 0;
-        released(plain, call, st);
+        webdav->leftovers = 0;
+        released(webdav, call, st);
         return;
     }
 
-    if (owner_parse(&found, text) && strcmp(found.epoch.id, plain->owner.epoch.id) != 0 &&
-        strcmp(text, buf_text(&plain->text)) != 0)
+    if (owner_parse(&found, text) && strcmp(found.epoch.id, webdav->owner.epoch.id) != 0 &&
+        strcmp(text, buf_text(&webdav->text)) != 0)
         return;
 
-    owner_file(plain->released_shard, file);
-    bool is_fresh = note_content(plain, text, len);
+    owner_file(webdav->released_shard, file);
+    bool is_fresh = note_content(webdav, text, len);
     if (!is_fresh)
-        read_for_release(plain);
-    else if (plain->leaves || status == 200)
-        plain->release_call =
-            start(plain, plain->leaves ? "DELETE" : "PUT", plain->address, file, released, plain);
+        read_for_release(webdav);
+    else if (webdav->leaves || status == 200)
+        webdav->release_call = start(webdav, webdav->leaves ? "DELETE" : "PUT", webdav->address,
+                                     file, released, webdav);
 }
 
-static void read_for_release(struct plain_owner *plain)
+static void read_for_release(struct webdav_owner *webdav)
 {
     char file[OWNER_FILE_SIZE];
-    owner_file(plain->released_shard, file);
-    plain->release_call = start(plain, "GET", plain->address, file, release_if_ours, plain);
+    owner_file(webdav->released_shard, file);
+    webdav->release_call = start(webdav, "GET", webdav->address, file, release_if_ours, webdav);
 }
 
-void plain_owner_end(struct plain_owner *plain, bool leaves)
+void webdav_owner_end(struct webdav_owner *webdav, bool leaves)
 {
     /* The shards' common files are deleted only if the volume leaves a store with shards, and does
      * not belong to another store by now. `written` is enough to release a volume that leaves, or
      * whose last read was too slow to confirm the owner. */
-    bool shared = leaves && shards_active(plain->worker->master->shards);
-    bool ours = plain->ours || (plain->written && (leaves || plain->slow_read));
-    const struct owner *first = plain_shards_first(&plain->shards);
-    shared = shared && (!first || strcmp(first->store, plain->owner.store) == 0);
-    if (!ours || plain->release_call || !may_own(plain->worker->master))
+    bool shared = leaves && shards_active(webdav->worker->master->shards);
+    bool ours = webdav->ours || (webdav->written && (leaves || webdav->slow_read));
+    const struct owner *first = webdav_shards_first(&webdav->shards);
+    shared = shared && (!first || strcmp(first->store, webdav->owner.store) == 0);
+    if (!ours || webdav->release_call || !may_own(webdav->worker->master))
         return;
 
-    plain->ours = plain->claiming = plain->written = false;
+    webdav->ours = webdav->claiming = webdav->written = false;
     if (!shared)
-        plain->leftovers = 0;
-    else if (plain->shard > 1)
-        plain->leftovers = 2; /* OWNER_FILE, then OWNER_LIST_FILE. */
+        webdav->leftovers = 0;
+    else if (webdav->shard > 1)
+        webdav->leftovers = 2; /* OWNER_FILE, then OWNER_LIST_FILE. */
     else
-        plain->leftovers = 1; /* Only OWNER_LIST_FILE. */
+        webdav->leftovers = 1; /* Only OWNER_LIST_FILE. */
 
-    plain->step = HEALTH;
-    plain->leaves = leaves;
-    plain->released_shard = plain->shard;
-    (void)snprintf(plain->owner.master, sizeof plain->owner.master, OWNER_RELEASED);
-    read_for_release(plain);
+    webdav->step = HEALTH;
+    webdav->leaves = leaves;
+    webdav->released_shard = webdav->shard;
+    (void)snprintf(webdav->owner.master, sizeof webdav->owner.master, OWNER_RELEASED);
+    read_for_release(webdav);
 }
 
-bool plain_owner_is_idle(const struct plain_owner *plain)
+bool webdav_owner_is_idle(const struct webdav_owner *webdav)
 {
-    return !plain->release_call;
+    return !webdav->release_call;
 }
