@@ -4,7 +4,7 @@
  * 1. try_lock() locks the key, and commits the announced files as garbage of the current version.
  *    A DELETE removes them from then on, whatever happens to their sender.
  * 2. committed() responds, and keeps the lock while the sender adds the files.
- * 3. hold_ended() leaves the key to the janitor, which takes the files back (copies/surplus.h).
+ * 3. hold_ended() leaves the key to the janitor, which takes the files back (replicas/surplus.h).
  */
 #include "master/admin/arrivals.h"
 

@@ -10,9 +10,9 @@
 #include "common/format/objects/meta.h"
 #include "common/format/objects/record.h"
 #include "master/context.h"
-#include "master/copies/evidence.h"
 #include "master/index/index.h"
 #include "master/repair/census/replica_counts.h"
+#include "master/replicas/evidence.h"
 #include "master/volumes/volumes_state.h"
 
 static bool is_leaving(const struct last_replicas *last, const char *location)

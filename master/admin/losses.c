@@ -19,13 +19,13 @@
 #include "common/format/objects/record.h"
 #include "common/http/server/http_server.h"
 #include "master/admin/admin.h"
-#include "master/copies/evidence.h"
-#include "master/copies/place_copies.h"
-#include "master/copies/purge.h"
 #include "master/http/request_log.h"
 #include "master/repair/census/census.h"
 #include "master/repair/janitor.h"
 #include "master/repair/locked_record.h"
+#include "master/replicas/evidence.h"
+#include "master/replicas/place_replicas.h"
+#include "master/replicas/purge.h"
 #include "master/shards/route.h"
 #include "master/volumes/volumes.h"
 
@@ -158,8 +158,8 @@ static void purged(void *arg)
 {
     struct loss *loss = arg;
     struct locked_record *entry = &loss->entry;
-    enum status st = place_copies_start(entry->worker, http_request_id(loss->req), &entry->key,
-                                        &entry->rec, repair_ended, loss);
+    enum status st = place_replicas_start(entry->worker, http_request_id(loss->req), &entry->key,
+                                          &entry->rec, repair_ended, loss);
     if (st)
         finish(loss, st);
 }

@@ -20,9 +20,9 @@
 #include "common/base/log.h"
 #include "master/config.h"
 #include "master/context.h"
-#include "master/copies/purge.h"
 #include "master/objects/failed_write.h"
 #include "master/objects/versions/history_change.h"
+#include "master/replicas/purge.h"
 
 static void delete_purged(struct edit *edit);
 static void delete_finished(void *arg, enum status st);

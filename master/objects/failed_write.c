@@ -12,9 +12,9 @@
 #include <stdlib.h>
 
 #include "master/context.h"
-#include "master/copies/purge.h"
 #include "master/objects/versions/history.h"
 #include "master/objects/versions/history_change.h"
+#include "master/replicas/purge.h"
 #include "master/volumes/volumes.h"
 
 #define OUTRANKED                                                                                  \

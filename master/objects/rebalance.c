@@ -2,7 +2,7 @@
  * The edit that moves an object's replicas to the locations that placement chooses for its key.
  * After edit.c has locked the key, it has these steps:
  *
- * 1. rebalance_begin() starts to copy the replicas (copies/place_copies.h).
+ * 1. rebalance_begin() starts to copy the replicas (replicas/place_replicas.h).
  * 2. rebalance_placed() commits the record, which lists the surplus replicas as garbage. The
  *    janitor removes them after the grace period.
  * 3. rebalance_committed() reports the result.
@@ -13,12 +13,12 @@
  */
 #include "master/config.h"
 #include "master/context.h"
-#include "master/copies/evidence.h"
-#include "master/copies/place_copies.h"
 #include "master/objects/edit.h"
 #include "master/objects/stored.h"
 #include "master/repair/erasure/conversion_need.h"
 #include "master/repair/erasure/convert_key.h"
+#include "master/replicas/evidence.h"
+#include "master/replicas/place_replicas.h"
 #include "master/volumes/forms.h"
 #include "master/volumes/volumes.h"
 
@@ -64,8 +64,8 @@ static void rebalance_begin(void *arg)
         return;
     }
 
-    enum status st = place_copies_start(edit->worker, edit->op.request_id, &edit->key, &edit->rec,
-                                        rebalance_placed, edit);
+    enum status st = place_replicas_start(edit->worker, edit->op.request_id, &edit->key, &edit->rec,
+                                          rebalance_placed, edit);
     if (st)
         edit_end(edit, st, NULL);
 }

@@ -14,8 +14,8 @@
  */
 #include "common/base/log.h"
 #include "master/context.h"
-#include "master/copies/fanout.h"
 #include "master/objects/failed_write.h"
+#include "master/replicas/fanout.h"
 #include "master/volumes/volumes.h"
 
 #define NOT_MARKED                                                                                 \

@@ -7,8 +7,8 @@
 #include "common/base/buf.h"
 #include "common/base/table.h"
 #include "common/format/objects/meta.h"
-#include "master/copies/evidence.h"
 #include "master/repair/locked_record.h"
+#include "master/replicas/evidence.h"
 
 static uint64_t add_number(uint64_t hash, uint64_t number)
 {

@@ -100,7 +100,7 @@ struct round {
     uint64_t swept;                    /* sweep_loss_count_done() when the round began. */
     bool outdated; /* The round is being cut short, because more urgent keys may be waiting. */
     bool repairs_reported; /* Also repair the replicas that `larder verify` has reported. */
-    uint64_t unrepairable; /* Keys for which place_copies_is_hopeless() was true. */
+    uint64_t unrepairable; /* Keys for which place_replicas_is_hopeless() was true. */
     uint64_t wall_ms;      /* The wall-clock time that decides which garbage is due. */
     unsigned md5_delay_ms; /* The age at which a pending MD5 is due. */
     unsigned first, pass;  /* The first and the current pass; see pass_of(). */

@@ -25,12 +25,12 @@
 #include "common/protocol/features.h"
 #include "common/protocol/headers.h"
 #include "master/config.h"
-#include "master/copies/evidence.h"
 #include "master/index/trust.h"
 #include "master/repair/census/census.h"
 #include "master/repair/janitor.h"
 #include "master/repair/locked_record.h"
 #include "master/repair/md5_retries.h"
+#include "master/replicas/evidence.h"
 #include "master/volumes/volume_request.h"
 #include "master/volumes/volumes.h"
 

@@ -23,16 +23,16 @@
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/format/objects/record.h"
-#include "master/copies/evidence.h"
-#include "master/copies/place_copies.h"
-#include "master/copies/purge.h"
-#include "master/copies/surplus.h"
 #include "master/index/index.h"
 #include "master/repair/attempts.h"
 #include "master/repair/census/census.h"
 #include "master/repair/circumstances.h"
 #include "master/repair/locked_record.h"
 #include "master/repair/rewrite.h"
+#include "master/replicas/evidence.h"
+#include "master/replicas/place_replicas.h"
+#include "master/replicas/purge.h"
+#include "master/replicas/surplus.h"
 
 /* A locked key is normally left for the next round. But a key that clients overwrite constantly is
  * unlocked only briefly, and its garbage would keep growing. Above MUCH_GARBAGE entries, its lock
@@ -88,7 +88,7 @@ static void notify_caller(void *arg)
 static void finish(struct repair *repair, enum repair_key_result end)
 {
     if (end == REPAIR_KEY_LATER && repair->fix_replicas && !repair->is_undecided &&
-        place_copies_is_hopeless(repair->entry.worker, &repair->entry.rec))
+        place_replicas_is_hopeless(repair->entry.worker, &repair->entry.rec))
         end = REPAIR_KEY_UNREPAIRABLE;
 
     locked_record_close(&repair->entry);
@@ -247,7 +247,7 @@ static void copy(struct repair *repair)
 {
     struct locked_record *entry = &repair->entry;
     enum status st =
-        place_copies_start(entry->worker, request, &entry->key, &entry->rec, copy_ended, repair);
+        place_replicas_start(entry->worker, request, &entry->key, &entry->rec, copy_ended, repair);
     if (st)
         placed(repair, st, 0, 0);
 }
@@ -311,7 +311,7 @@ static void cleared(void *arg)
     bool needs_repair =
         repair->fix_replicas && has_object &&
         (rec->suspect ||
-         (rec->under_replicated && place_copies_would_help(worker, &repair->entry.key, rec)));
+         (rec->under_replicated && place_replicas_would_help(worker, &repair->entry.key, rec)));
     repair->checked_replicas = false;
     if (needs_repair)
         repair->checked_replicas =

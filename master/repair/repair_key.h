@@ -20,7 +20,7 @@ enum repair_key_result {
     /* No progress was possible: a volume is offline, no replica is intact, or nothing is due
      * yet. */
     REPAIR_KEY_LATER,
-    REPAIR_KEY_UNREPAIRABLE, /* See place_copies_is_hopeless(). */
+    REPAIR_KEY_UNREPAIRABLE, /* See place_replicas_is_hopeless(). */
     REPAIR_KEY_BUSY          /* The key's lock was not available. */
 };
 

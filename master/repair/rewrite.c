@@ -17,8 +17,8 @@
 #include "master/buckets/table.h"
 #include "master/buckets/value.h"
 #include "master/context.h"
-#include "master/copies/replicate.h"
 #include "master/index/index.h"
+#include "master/replicas/replicate.h"
 #include "master/volumes/volumes.h"
 
 struct rewrite {

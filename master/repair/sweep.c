@@ -29,11 +29,11 @@
 #include "common/protocol/store_status.h"
 #include "master/config.h"
 #include "master/context.h"
-#include "master/copies/fragment_layout.h"
 #include "master/repair/flag.h"
 #include "master/repair/flush_loops.h"
 #include "master/repair/janitor.h"
 #include "master/repair/key_walk.h"
+#include "master/replicas/fragment_layout.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/volumes.h"
 

@@ -49,7 +49,7 @@ layers()
         }'
 }
 found=$(
-    layers master "s3,admin,api http objects health oidc accounts shards cluster webhooks repair copies volumes buckets shards/map buckets index access_log"
+    layers master "s3,admin,api http objects health oidc accounts shards cluster webhooks repair replicas volumes buckets shards/map buckets index access_log"
     layers volume "requests gather,scrub masters objects disk"
     layers tools/larder "commands offsite follow,service console,import,server,status diagnosis recovery bench api http terminal files"
     layers common "checkpoint,gather access,encryption http protocol format base"

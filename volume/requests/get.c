@@ -1004,7 +1004,7 @@ static void get_redirect_to_directory(struct get *get)
 /* --- Failure and cleanup --- */
 
 /* Tells another server what a corrupt multipart object should contain. The index may not know that
- * yet; see master/copies/joined_content.h. */
+ * yet; see master/replicas/joined_content.h. */
 static void identify_join(const struct get *get)
 {
     struct http_request *req = get->flow.req;

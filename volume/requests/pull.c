@@ -99,7 +99,7 @@ enum {
     CHECK_MS = 1000, /* How often a fetch checks its deadline, and whether it was cancelled. */
     /* The whole transfer may take DEADLINE_MS, plus the timeout for the source, plus one
      * millisecond per BYTES_PER_MS bytes, so that a very slow source cannot occupy a thread for
-     * long. The master waits a little longer (master/copies/copy.c). */
+     * long. The master waits a little longer (master/replicas/copy.c). */
     DEADLINE_MS = 27000,
     BYTES_PER_MS = 1024
 };

@@ -11,9 +11,9 @@
  * If neither is possible, the PUT still succeeds, because its object is stored, and the janitor
  * tries again. A null version needs none of this, because the higher generation wins.
  */
-#include "master/copies/purge.h"
 #include "master/objects/put/put_state.h"
 #include "master/objects/versions/history_change.h"
+#include "master/replicas/purge.h"
 
 /* Returns abandoned version number `i`. Its kind is VERSION_NONE if there is nothing to delete. */
 static struct version_id abandoned_id(const struct put *put, size_t i)

@@ -29,11 +29,11 @@
 #include <string.h>
 
 #include "master/context.h"
-#include "master/copies/purge.h"
 #include "master/objects/put/put_state.h"
 #include "master/objects/reader.h"
 #include "master/objects/stored.h"
 #include "master/objects/versions/sidecar.h"
+#include "master/replicas/purge.h"
 
 void put_keep_staged(struct put *put)
 {

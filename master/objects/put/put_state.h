@@ -4,10 +4,10 @@
 #define LARDER_MASTER_PUT_STATE_H
 
 #include "master/cluster/crowding.h"
-#include "master/copies/replicate.h"
 #include "master/objects/edit.h"
 #include "master/objects/put/put.h"
 #include "master/objects/versions/history.h"
+#include "master/replicas/replicate.h"
 #include "master/volumes/placement/spread.h"
 
 /* A write can abandon two versions: `op.abandoned` and `overtaken_id`. */

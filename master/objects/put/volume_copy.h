@@ -1,7 +1,7 @@
 /*
  * This module makes the volumes copy an object, or a range of it, to another key, so that the bytes
  * do not pass through the master (larder-protocol(7), 'Copies'). It chooses the replica that each
- * candidate reads, and sends the requests on behalf of copies/replicate.h.
+ * candidate reads, and sends the requests on behalf of replicas/replicate.h.
  */
 #ifndef LARDER_MASTER_VOLUME_COPY_H
 #define LARDER_MASTER_VOLUME_COPY_H

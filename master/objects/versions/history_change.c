@@ -23,10 +23,10 @@
 #include "common/format/objects/import_stamp.h"
 #include "master/config.h"
 #include "master/context.h"
-#include "master/copies/fragment_layout.h"
 #include "master/index/clock.h"
 #include "master/index/keylock.h"
 #include "master/objects/versions/history.h"
+#include "master/replicas/fragment_layout.h"
 #include "master/volumes/volumes.h"
 
 enum {

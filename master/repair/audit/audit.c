@@ -33,13 +33,13 @@
 #include "common/protocol/store_status.h"
 #include "master/config.h"
 #include "master/context.h"
-#include "master/copies/evidence.h"
 #include "master/index/index.h"
 #include "master/repair/audit/audit_position.h"
 #include "master/repair/audit/orphans.h"
 #include "master/repair/census/census.h"
 #include "master/repair/flag.h"
 #include "master/repair/key_walk.h"
+#include "master/replicas/evidence.h"
 #include "master/volumes/volumes.h"
 
 enum {

@@ -6,9 +6,9 @@
 #include <stdlib.h>
 
 #include "common/base/log.h"
-#include "master/copies/evidence.h"
-#include "master/copies/surplus.h"
 #include "master/repair/locked_record.h"
+#include "master/replicas/evidence.h"
+#include "master/replicas/surplus.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/volumes.h"
 

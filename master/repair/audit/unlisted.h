@@ -1,13 +1,13 @@
 /*
  * Deals with a file that the orphan scan has found, if it belongs to a live or unlinked version
- * whose record does not list it. The removal rule (copies/surplus.h) decides whether the file is
+ * whose record does not list it. The removal rule (replicas/surplus.h) decides whether the file is
  * removed, kept or taken back.
  */
 #ifndef LARDER_MASTER_UNLISTED_H
 #define LARDER_MASTER_UNLISTED_H
 
-#include "master/copies/surplus.h"
 #include "master/repair/locked_record.h"
+#include "master/replicas/surplus.h"
 
 enum unlisted_result {
     UNLISTED_KEPT,

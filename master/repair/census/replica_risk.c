@@ -11,10 +11,10 @@
 #include "common/format/objects/record.h"
 #include "master/config.h"
 #include "master/context.h"
-#include "master/copies/place_copies.h"
 #include "master/index/index.h"
 #include "master/repair/census/census.h"
 #include "master/repair/census/replica_counts.h"
+#include "master/replicas/place_replicas.h"
 #include "master/volumes/disks.h"
 #include "master/volumes/placement/machine_layout.h"
 #include "master/volumes/volumes_state.h"
@@ -265,7 +265,7 @@ static enum replica_risk risk_of(const struct risk_search *search, const struct 
      * lost, and so is one that repair cannot help. */
     if (!found.has_source && found.may_return)
         return RISK_ONE_MACHINE;
-    if (!found.has_source || place_copies_is_hopeless(search->walk.worker, rec))
+    if (!found.has_source || place_replicas_is_hopeless(search->walk.worker, rec))
         return RISK_NONE;
     if (search->scope == RISKS_ALL && found.space && size_of(master->index, key, rec) < found.space)
         return RISK_REFILLING;

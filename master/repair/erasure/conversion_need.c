@@ -6,8 +6,8 @@
 #include "common/format/objects/version.h"
 #include "master/config.h"
 #include "master/context.h"
-#include "master/copies/fragment_calls.h"
 #include "master/index/index.h"
+#include "master/replicas/fragment_calls.h"
 
 /* Returns true if the key holds a client's object, and not a sidecar or another internal object.
  * Noncurrent versions count as clients' objects, although their keys are internal. */

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "master/config.h"
-#include "master/copies/evidence.h"
 #include "master/repair/locked_record.h"
+#include "master/replicas/evidence.h"
 #include "master/volumes/forms.h"
 #include "master/volumes/placement/code_fit.h"
 #include "master/volumes/placement/spread.h"

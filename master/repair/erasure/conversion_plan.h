@@ -4,8 +4,8 @@
 #define LARDER_MASTER_CONVERSION_PLAN_H
 
 #include "common/format/objects/record.h"
-#include "master/copies/fragment_calls.h"
 #include "master/repair/erasure/conversion.h"
+#include "master/replicas/fragment_calls.h"
 #include "master/volumes/volumes.h"
 
 struct locked_record;

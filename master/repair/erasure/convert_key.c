@@ -28,12 +28,12 @@
 
 #include "common/format/objects/meta.h"
 #include "master/config.h"
-#include "master/copies/fragment_calls.h"
-#include "master/copies/place_result.h"
 #include "master/index/keylock.h"
 #include "master/repair/erasure/conversion_need.h"
 #include "master/repair/erasure/conversion_plan.h"
 #include "master/repair/locked_record.h"
+#include "master/replicas/fragment_calls.h"
+#include "master/replicas/place_result.h"
 
 enum {
     LOCK_TRIES = 200,

@@ -3,7 +3,7 @@
 #ifndef LARDER_TESTS_FLOW_FAKE_FANOUT_H
 #define LARDER_TESTS_FLOW_FAKE_FANOUT_H
 
-#include "master/copies/fanout.h"
+#include "master/replicas/fanout.h"
 #include "tests/flow/fakes/fake_base.h"
 
 enum { ASKED_MAX = 80 };

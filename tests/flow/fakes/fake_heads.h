@@ -3,7 +3,7 @@
 #ifndef LARDER_TESTS_FLOW_FAKE_HEADS_H
 #define LARDER_TESTS_FLOW_FAKE_HEADS_H
 
-#include "master/copies/fanout.h"
+#include "master/replicas/fanout.h"
 #include "tests/flow/fakes/fake_base.h"
 
 #define MD5 "0123456789abcdef0123456789abcdef" /* The MD5 of every object. */

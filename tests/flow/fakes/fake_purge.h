@@ -2,7 +2,7 @@
 #ifndef LARDER_TESTS_FAKE_PURGE_H
 #define LARDER_TESTS_FAKE_PURGE_H
 
-#include "master/copies/purge.h"
+#include "master/replicas/purge.h"
 #include "tests/flow/fakes/fake_base.h"
 
 static struct {

@@ -2,8 +2,8 @@
 #ifndef LARDER_TESTS_FLOW_FAKE_REPLICATE_H
 #define LARDER_TESTS_FLOW_FAKE_REPLICATE_H
 
-#include "master/copies/replicate.h"
 #include "master/repair/erasure/conversion.h"
+#include "master/replicas/replicate.h"
 #include "tests/flow/fakes/fake_base.h"
 
 struct replicate {

@@ -3,7 +3,7 @@
 #define LARDER_TESTS_FLOW_COPY_FIXTURE_H
 
 #include "common/base/hashes/md5.h"
-#include "master/copies/copy.h"
+#include "master/replicas/copy.h"
 #include "tests/flow/fakes/fake_client.h"
 #include "tests/flow/fakes/fake_loop.h"
 #include "tests/flow/fakes/fake_master.h"

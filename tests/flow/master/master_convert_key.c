@@ -1,7 +1,7 @@
 /* The conversion of one object, with a failure or an interruption at each step. */
-#include "master/copies/fragment_calls.h"
 #include "master/repair/erasure/conversion_need.h"
 #include "master/repair/erasure/convert_key.h"
+#include "master/replicas/fragment_calls.h"
 #include "tests/flow/fakes/fake_fanout.h"
 #include "tests/flow/fakes/fake_index.h"
 #include "tests/flow/fakes/fake_keylock.h"

@@ -8,11 +8,11 @@
 #include "master/admin/arrivals.h"
 #include "master/admin/last_replicas.h"
 #include "master/admin/revivals.h"
-#include "master/copies/place_copies.h"
 #include "master/index/trust.h"
 #include "master/repair/census/census.h"
 #include "master/repair/flag.h"
 #include "master/repair/janitor.h"
+#include "master/replicas/place_replicas.h"
 #include "master/shards/map/shards.h"
 #include "master/shards/route.h"
 #include "master/volumes/disks.h"
@@ -113,9 +113,9 @@ const struct subvolume_report *volumes_disk_report(const struct volume *volume U
     return &report;
 }
 
-enum status place_copies_start(struct worker *worker UNUSED, const char *request UNUSED,
-                               const struct key *key UNUSED, struct record *rec UNUSED,
-                               place_copies_done *done, void *arg)
+enum status place_replicas_start(struct worker *worker UNUSED, const char *request UNUSED,
+                                 const struct key *key UNUSED, struct record *rec UNUSED,
+                                 place_replicas_done *done, void *arg)
 {
     done(arg, repair_result, 0, 0);
     return ST_OK;

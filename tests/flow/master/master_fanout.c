@@ -1,5 +1,5 @@
 /* Tests small requests to several volumes at once, with a fake HTTP client. */
-#include "master/copies/fanout.h"
+#include "master/replicas/fanout.h"
 #include "tests/flow/fakes/fake_client.h"
 #include "tests/flow/fakes/fake_loop.h"
 #include "tests/flow/fakes/fake_master.h"

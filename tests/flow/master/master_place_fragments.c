@@ -1,7 +1,7 @@
 /* The repair of coded records, and the removal rule for their files. */
-#include "master/copies/fragment_calls.h"
-#include "master/copies/place_fragments.h"
-#include "master/copies/purge.h"
+#include "master/replicas/fragment_calls.h"
+#include "master/replicas/place_fragments.h"
+#include "master/replicas/purge.h"
 #include "tests/flow/fakes/fake_fanout.h"
 #include "tests/flow/fakes/fake_index.h"
 #include "tests/flow/fakes/fake_loop.h"

@@ -1,7 +1,7 @@
 /* Tests the removal of garbage and tombstones, with volumes that are offline, refuse, or are
  * foreign. */
 #include "common/format/objects/record.h"
-#include "master/copies/purge.h"
+#include "master/replicas/purge.h"
 #include "tests/flow/fakes/fake_fanout.h"
 #include "tests/flow/fakes/fake_index.h"
 #include "tests/flow/fakes/fake_loop.h"

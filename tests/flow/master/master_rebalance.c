@@ -4,13 +4,13 @@
  */
 #include "common/base/hashes/md5.h"
 #include "master/api/api.h"
-#include "master/copies/copy.h"
-#include "master/copies/fragment_calls.h"
-#include "master/copies/place_copies.h"
-#include "master/copies/place_fragments.h"
 #include "master/objects/edit.h"
 #include "master/repair/erasure/conversion_need.h"
 #include "master/repair/erasure/convert_key.h"
+#include "master/replicas/copy.h"
+#include "master/replicas/fragment_calls.h"
+#include "master/replicas/place_fragments.h"
+#include "master/replicas/place_replicas.h"
 #include "tests/flow/fakes/fake_fanout.h"
 #include "tests/flow/fakes/fake_health.h"
 #include "tests/flow/fakes/fake_history.h"
@@ -42,7 +42,7 @@ bool convert_key_start(struct worker *worker UNUSED, const char *request UNUSED,
 
 enum status place_fragments_start(struct worker *worker UNUSED, const char *request UNUSED,
                                   const struct key *key UNUSED, struct record *rec UNUSED,
-                                  place_copies_done *done UNUSED, void (*use_replicas)(void *arg),
+                                  place_replicas_done *done UNUSED, void (*use_replicas)(void *arg),
                                   void *arg)
 {
     use_replicas(arg);
@@ -431,14 +431,14 @@ START_TEST(a_corrupt_source_is_unavailable)
 }
 END_TEST
 
-/* --- place_copies_would_help --- */
+/* --- place_replicas_would_help --- */
 
 static bool would_help(const char *value)
 {
     struct record rec;
     record_init(&rec);
     ck_assert_int_eq(record_decode(&rec, value, strlen(value), NULL, 0), ST_OK);
-    bool helps = place_copies_would_help(&fake_worker, &fake_key, &rec);
+    bool helps = place_replicas_would_help(&fake_worker, &fake_key, &rec);
     record_free(&rec);
     return helps;
 }
@@ -485,13 +485,13 @@ END_TEST
 /* The caller may save the record after a failure. That record must list no replica as garbage too,
  * and must not forget any file that may exist. */
 static unsigned spreads;
-static enum status place_copies_status;
+static enum status place_replicas_status;
 
 static void has_spread(void *arg UNUSED, enum status st, size_t replicas UNUSED,
                        uint64_t bytes UNUSED)
 {
     spreads++;
-    place_copies_status = st;
+    place_replicas_status = st;
 }
 
 static void play_spread_without_memory(unsigned k)
@@ -502,7 +502,7 @@ static void play_spread_without_memory(unsigned k)
     ck_assert_int_eq(read_index(&rec, true), ST_OK);
     spreads = 0;
     memory_arm(k);
-    enum status st = place_copies_start(&fake_worker, "test", &fake_key, &rec, has_spread, NULL);
+    enum status st = place_replicas_start(&fake_worker, "test", &fake_key, &rec, has_spread, NULL);
     while (questions.pending || fake_index.pending || copying.pending) {
         if (questions.pending)
             volumes_all_answer("200");
@@ -516,8 +516,8 @@ static void play_spread_without_memory(unsigned k)
     for (size_t i = 0; i < rec.garbage.count; i++)
         ck_assert(!record_has_file(&rec, replica_at(rec.garbage.list[i].location)));
     ck_assert_uint_eq(rec.location_count, 3);
-    ck_assert(st || place_copies_status || record_has_file(&rec, replica_at("v1:1")));
-    if (copying.targets && place_copies_status)
+    ck_assert(st || place_replicas_status || record_has_file(&rec, replica_at("v1:1")));
+    if (copying.targets && place_replicas_status)
         ck_assert_uint_eq(rec.garbage.count, 2); /* These have been copied already. */
     record_free(&rec);
 }
@@ -587,7 +587,7 @@ static void play_move(const struct move *row)
     fake_index.meta = row->size ? &meta : NULL;
     spreads = 0;
     ck_assert(!read_index(&rec, true));
-    ck_assert(!place_copies_start(&fake_worker, "test", &fake_key, &rec, has_spread, NULL));
+    ck_assert(!place_replicas_start(&fake_worker, "test", &fake_key, &rec, has_spread, NULL));
     volumes_answer(row->responses);
     if (fake_index.pending)
         index_commits();
@@ -597,7 +597,7 @@ static void play_move(const struct move *row)
     }
     if (row->again)
         volumes_answer(row->again);
-    ck_assert_msg(spreads == 1 && !place_copies_status, "%s: %s", row->name, trace);
+    ck_assert_msg(spreads == 1 && !place_replicas_status, "%s: %s", row->name, trace);
     ck_assert(record_encode(&rec, &fake_key, &text));
     ck_assert_msg(!strcmp(text.data, row->after ? row->after : row->before), "%s: %s", row->name,
                   text.data);

@@ -1,9 +1,9 @@
 /* Tests what the janitor does for one key. */
-#include "master/copies/place_copies.h"
 #include "master/repair/attempts.h"
 #include "master/repair/census/census.h"
 #include "master/repair/repair_key.h"
 #include "master/repair/rewrite.h"
+#include "master/replicas/place_replicas.h"
 #include "tests/flow/fakes/fake_heads.h"
 #include "tests/flow/fakes/fake_index.h"
 #include "tests/flow/fakes/fake_keylock.h"
@@ -24,7 +24,7 @@ void census_invalidate(struct census *census UNUSED)
 {
 }
 
-bool place_copies_is_hopeless(struct worker *worker UNUSED, const struct record *rec UNUSED)
+bool place_replicas_is_hopeless(struct worker *worker UNUSED, const struct record *rec UNUSED)
 {
     return false;
 }
@@ -41,7 +41,7 @@ bool rewrite_start(struct worker *worker UNUSED, const char *request UNUSED,
 static struct {
     bool cannot_start, would_not_help;
     struct record *rec;
-    place_copies_done *spread;
+    place_replicas_done *spread;
     void *arg;
 } spreading;
 
@@ -51,9 +51,9 @@ static void burial_ends(void)
     burial_is_over();
 }
 
-enum status place_copies_start(struct worker *worker UNUSED, const char *request UNUSED,
-                               const struct key *key UNUSED, struct record *rec,
-                               place_copies_done *done, void *arg)
+enum status place_replicas_start(struct worker *worker UNUSED, const char *request UNUSED,
+                                 const struct key *key UNUSED, struct record *rec,
+                                 place_replicas_done *done, void *arg)
 {
     if (spreading.cannot_start || memory_is_short())
         return ST_NO_MEMORY;
@@ -64,8 +64,8 @@ enum status place_copies_start(struct worker *worker UNUSED, const char *request
     return ST_OK;
 }
 
-bool place_copies_would_help(struct worker *worker UNUSED, const struct key *key UNUSED,
-                             const struct record *rec UNUSED)
+bool place_replicas_would_help(struct worker *worker UNUSED, const struct key *key UNUSED,
+                               const struct record *rec UNUSED)
 {
     return !spreading.would_not_help;
 }

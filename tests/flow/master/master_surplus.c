@@ -1,5 +1,5 @@
 /* The removal rule, as the purge applies it to garbage of the current version. */
-#include "master/copies/purge.h"
+#include "master/replicas/purge.h"
 #include "tests/flow/fakes/fake_fanout.h"
 #include "tests/flow/fakes/fake_index.h"
 #include "tests/flow/fakes/fake_loop.h"

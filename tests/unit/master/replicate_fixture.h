@@ -3,7 +3,7 @@
 #define LARDER_TESTS_UNIT_REPLICATE_FIXTURE_H
 
 #include "common/base/hashes/md5.h"
-#include "master/copies/replicate.h"
+#include "master/replicas/replicate.h"
 #include "tests/flow/fakes/fake_client.h"
 #include "tests/flow/fakes/fake_loop.h"
 #include "tests/flow/fakes/fake_master.h"

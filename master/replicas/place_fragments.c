@@ -10,7 +10,7 @@
  *
  * In a set of files, bit N stands for the record's file N.
  */
-#include "master/copies/place_fragments.h"
+#include "master/replicas/place_fragments.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -22,11 +22,11 @@
 #include "common/format/objects/meta.h"
 #include "master/config.h"
 #include "master/context.h"
-#include "master/copies/evidence.h"
-#include "master/copies/fragment_calls.h"
-#include "master/copies/fragment_layout.h"
-#include "master/copies/place_result.h"
 #include "master/index/index.h"
+#include "master/replicas/evidence.h"
+#include "master/replicas/fragment_calls.h"
+#include "master/replicas/fragment_layout.h"
+#include "master/replicas/place_result.h"
 
 enum { TIMEOUT_MS = 5000 };
 
@@ -64,7 +64,7 @@ struct place_fragments {
     struct buf meta_text;
     bool has_meta;
     struct index_change change;
-    place_copies_done *done;
+    place_replicas_done *done;
     void (*use_replicas)(void *arg);
     void *arg;
 };
@@ -486,7 +486,7 @@ static void files_checked(void *arg, const struct fanout_response *responses, si
 /* --- Step 1 --- */
 
 enum status place_fragments_start(struct worker *worker, const char *request, const struct key *key,
-                                  struct record *rec, place_copies_done *done,
+                                  struct record *rec, place_replicas_done *done,
                                   void (*use_replicas)(void *arg), void *arg)
 {
     struct volumes *volumes = worker->master->volumes;

@@ -11,7 +11,7 @@
  * has lost its attributes. Nothing shows that such a fragment has the right bytes, and a rebuild
  * could not use it.
  */
-#include "master/copies/surplus.h"
+#include "master/replicas/surplus.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -24,8 +24,8 @@
 #include "common/format/objects/meta.h"
 #include "master/config.h"
 #include "master/context.h"
-#include "master/copies/evidence.h"
 #include "master/index/index.h"
+#include "master/replicas/evidence.h"
 #include "master/volumes/forms.h"
 #include "master/volumes/volumes.h"
 

@@ -1,5 +1,5 @@
 /* Asks the volumes about a record's files, and decides what each response proves. */
-#include "master/copies/evidence.h"
+#include "master/replicas/evidence.h"
 
 #include <string.h>
 

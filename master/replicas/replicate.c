@@ -24,7 +24,7 @@
  *   fails, and the master computes MD5s itself for the next OWN_MD5_MS.
  * - Otherwise, the master computes it on the event loop, and compares it with those of the volumes.
  */
-#include "master/copies/replicate.h"
+#include "master/replicas/replicate.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -43,7 +43,7 @@
 #include "common/protocol/headers.h"
 #include "common/protocol/trailer.h"
 #include "master/context.h"
-#include "master/copies/hasher.h"
+#include "master/replicas/hasher.h"
 #include "master/volumes/advice.h"
 #include "master/volumes/volume_request.h"
 #include "master/volumes/volumes.h"

@@ -15,7 +15,7 @@
  * again, its generations would start over, and a rebuild of the index could apply that old
  * tombstone to the new object.
  */
-#include "master/copies/purge.h"
+#include "master/replicas/purge.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -27,9 +27,9 @@
 #include "common/protocol/headers.h"
 #include "master/config.h"
 #include "master/context.h"
-#include "master/copies/fanout.h"
-#include "master/copies/surplus.h"
 #include "master/index/index.h"
+#include "master/replicas/fanout.h"
+#include "master/replicas/surplus.h"
 #include "master/volumes/placement/spread.h"
 #include "master/volumes/volumes.h"
 

@@ -7,7 +7,7 @@
  * The loop writes `end`, and the job writes `position`. Those two atomics order the accesses to the
  * ring. A loop delivers messages in order, so `progress` always arrives before the end of its job.
  */
-#include "master/copies/hasher.h"
+#include "master/replicas/hasher.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>

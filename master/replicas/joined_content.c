@@ -1,5 +1,5 @@
 /* Collects the hashes that the replicas of a multipart object report (joined_content.h). */
-#include "master/copies/joined_content.h"
+#include "master/replicas/joined_content.h"
 
 #include <string.h>
 

@@ -13,7 +13,7 @@
 #include "common/base/hashes/md5.h"
 #include "common/base/status.h"
 #include "common/format/objects/name.h"
-#include "master/copies/joined_content.h"
+#include "master/replicas/joined_content.h"
 
 struct key;
 struct worker;

@@ -6,7 +6,7 @@
 #define LARDER_MASTER_EVIDENCE_H
 
 #include "common/format/objects/record.h"
-#include "master/copies/fanout.h"
+#include "master/replicas/fanout.h"
 #include "master/volumes/volumes.h"
 
 static inline uint64_t file_bit(size_t i)

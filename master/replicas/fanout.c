@@ -7,7 +7,7 @@
  * The fanout is allocated before the first request starts. After that, a failure to start a request
  * is reported as that item's response.
  */
-#include "master/copies/fanout.h"
+#include "master/replicas/fanout.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* Enters the result of a repair in a key's record: its remaining files, and its flags. */
-#include "master/copies/place_result.h"
+#include "master/replicas/place_result.h"
 
 #include "common/base/loop.h"
 #include "master/volumes/volumes.h"

@@ -1,11 +1,11 @@
 /* Chooses the locations of fragments, and matches them with existing files. See the header. */
-#include "master/copies/fragment_layout.h"
+#include "master/replicas/fragment_layout.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "master/copies/evidence.h"
+#include "master/replicas/evidence.h"
 #include "master/volumes/placement/spread.h"
 
 /* --- Choosing locations --- */

@@ -15,7 +15,7 @@
  * copy_replicated() finishes the job. If a source fails or has the wrong MD5, copy_from_next()
  * tries the next one.
  */
-#include "master/copies/copy.h"
+#include "master/replicas/copy.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -38,9 +38,9 @@
 #include "common/protocol/encrypted_reads.h"
 #include "common/protocol/headers.h"
 #include "master/context.h"
-#include "master/copies/copy_timeout.h"
-#include "master/copies/fanout.h"
-#include "master/copies/replicate.h"
+#include "master/replicas/copy_timeout.h"
+#include "master/replicas/fanout.h"
+#include "master/replicas/replicate.h"
 #include "master/volumes/volume_request.h"
 #include "master/volumes/volumes.h"
 

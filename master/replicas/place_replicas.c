@@ -5,10 +5,10 @@
  * 1. check_replicas() sends a HEAD for each replica that counts towards --replicas
  *    (volumes_keeps()). If no good replica is found, it runs again for all replicas, including
  *    those on draining volumes.
- * 2. place_copies_checked() chooses the targets and commits the intent to write to them.
- * 3. place_copies_intent_saved() copies the object.
- * 4. If the key is unlinked, place_copies_copied() marks the new replicas as unlinked too.
- * 5. update_record() changes the record, and place_copies_finish() calls the caller back.
+ * 2. place_replicas_checked() chooses the targets and commits the intent to write to them.
+ * 3. place_replicas_intent_saved() copies the object.
+ * 4. If the key is unlinked, place_replicas_copied() marks the new replicas as unlinked too.
+ * 5. update_record() changes the record, and place_replicas_finish() calls the caller back.
  *
  * A drain of a small object omits the HEAD for its source, because a copy with the right MD5
  * confirms that replica too. If no copy is made, start_over() repeats the steps with every HEAD.
@@ -20,7 +20,7 @@
  * A record with fragments goes to place_fragments.c, and returns only if its best form is the
  * replicas. Its fragments are then kept, unchecked, until the replicas are complete.
  */
-#include "master/copies/place_copies.h"
+#include "master/replicas/place_replicas.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -35,13 +35,13 @@
 #include "common/http/http_batch_format.h"
 #include "master/config.h"
 #include "master/context.h"
-#include "master/copies/copy.h"
-#include "master/copies/evidence.h"
-#include "master/copies/fragment_calls.h"
-#include "master/copies/joined_content.h"
-#include "master/copies/place_fragments.h"
-#include "master/copies/place_result.h"
 #include "master/index/index.h"
+#include "master/replicas/copy.h"
+#include "master/replicas/evidence.h"
+#include "master/replicas/fragment_calls.h"
+#include "master/replicas/joined_content.h"
+#include "master/replicas/place_fragments.h"
+#include "master/replicas/place_result.h"
 #include "master/volumes/placement/spread.h"
 #include "master/volumes/volumes.h"
 
@@ -65,7 +65,7 @@ struct candidate {
 };
 
 /* The state of one job. It runs on the worker's event loop, and frees itself when it finishes. */
-struct place_copies {
+struct place_replicas {
     struct worker *worker;
     struct volumes *volumes;
     char request[32];
@@ -91,15 +91,17 @@ struct place_copies {
     bool has_meta;
     struct joined_content joined;
     struct index_change change;
-    place_copies_done *done;
+    place_replicas_done *done;
     void *arg;
 };
 
-static void place_copies_checked(void *arg, const struct fanout_response *responses, size_t count);
-static void place_copies_intent_saved(void *arg, enum status st);
-static void place_copies_copied(void *arg, enum status st, const bool *stored, uint64_t bytes);
-static void place_copies_unlinked(void *arg, const struct fanout_response *responses, size_t count);
-static void place_copies_finish(struct place_copies *job, enum status st);
+static void place_replicas_checked(void *arg, const struct fanout_response *responses,
+                                   size_t count);
+static void place_replicas_intent_saved(void *arg, enum status st);
+static void place_replicas_copied(void *arg, enum status st, const bool *stored, uint64_t bytes);
+static void place_replicas_unlinked(void *arg, const struct fanout_response *responses,
+                                    size_t count);
+static void place_replicas_finish(struct place_replicas *job, enum status st);
 
 /* --- Finding the wanted and the existing replicas --- */
 
@@ -108,7 +110,7 @@ static struct object_file file_of(const struct candidate *loc)
     return (struct object_file){loc->location, loc->label};
 }
 
-static void add_location(struct place_copies *job, struct object_file file, bool wanted)
+static void add_location(struct place_replicas *job, struct object_file file, bool wanted)
 {
     struct candidate *loc = &job->locations[job->count++];
     (void)snprintf(loc->location, sizeof loc->location, "%s", file.location);
@@ -122,7 +124,7 @@ static void add_location(struct place_copies *job, struct object_file file, bool
     loc->keeps = !label_is_fragment(file.label) && volumes_keeps(job->volumes, file.location);
 }
 
-static bool has_location(const struct place_copies *job, struct object_file file)
+static bool has_location(const struct place_replicas *job, struct object_file file)
 {
     for (size_t i = 0; i < job->count; i++)
         if (object_file_equal(file_of(&job->locations[i]), file))
@@ -130,7 +132,7 @@ static bool has_location(const struct place_copies *job, struct object_file file
     return false;
 }
 
-static bool is_readable_replica(const struct place_copies *job, const struct candidate *loc)
+static bool is_readable_replica(const struct place_replicas *job, const struct candidate *loc)
 {
     return loc->recorded && !label_is_fragment(loc->label) &&
            volume_readable(volumes_state(job->volumes, loc->location));
@@ -142,7 +144,7 @@ static bool lists_good_replica(const struct record *rec, const struct ranked *lo
 }
 
 /* Returns whether the location would need a new replica, but has too little free space for it. */
-static bool lacks_space(const struct place_copies *job, const struct ranked *location)
+static bool lacks_space(const struct place_replicas *job, const struct ranked *location)
 {
     return job->has_meta && !lists_good_replica(job->rec, location) &&
            volumes_lack_space(job->volumes, location->location, job->meta.stored_size);
@@ -152,7 +154,7 @@ static bool lacks_space(const struct place_copies *job, const struct ranked *loc
  * without space cannot replace a bad replica, so another location takes its place. */
 static enum spread_fit has_or_accepts_replica(const void *arg, const struct ranked *location)
 {
-    const struct place_copies *job = arg;
+    const struct place_replicas *job = arg;
     bool fits = (location->keeps && lists_good_replica(job->rec, location)) ||
                 (volume_writable(location->state) && !lacks_space(job, location));
     return fits ? SPREAD_FIT : SPREAD_UNFIT;
@@ -160,7 +162,7 @@ static enum spread_fit has_or_accepts_replica(const void *arg, const struct rank
 
 /* Fills `locations`. The --replicas wanted ones are chosen among the locations that have a replica
  * already or can accept one. */
-static enum status choose_locations(struct place_copies *job)
+static enum status choose_locations(struct place_replicas *job)
 {
     const struct record *rec = job->rec;
     size_t replicas = job->worker->master->config->replicas;
@@ -190,7 +192,7 @@ static enum status choose_locations(struct place_copies *job)
 
 /* Sets `presumed` and `length` if a small object is being moved off a draining volume, and none of
  * its replicas is in doubt. */
-static void presume_source(struct place_copies *job)
+static void presume_source(struct place_replicas *job)
 {
     struct candidate *source = NULL;
     bool draining = false;
@@ -217,7 +219,7 @@ static void presume_source(struct place_copies *job)
  * Correctly placed replicas are checked too. The record may be out of date, and a copy needs a
  * source that is known to respond.
  */
-static enum status check_replicas(struct place_copies *job)
+static enum status check_replicas(struct place_replicas *job)
 {
     struct fanout_item items[RECORD_REPLICAS_MAX];
     size_t count = 0, readable = 0;
@@ -238,11 +240,11 @@ static enum status check_replicas(struct place_copies *job)
 
     job->check_all = count == readable;
     return fanout_start(job->worker, job->request, "HEAD", job->key, items, count, TIMEOUT_MS,
-                        place_copies_checked, job);
+                        place_replicas_checked, job);
 }
 
 /* Rebuilds `rec->bad` from the locations. A replica that this job has just stored is not bad. */
-static void update_bad_replicas(struct place_copies *job)
+static void update_bad_replicas(struct place_replicas *job)
 {
     struct record *rec = job->rec;
     rec->bad = (struct bad_replicas){0};
@@ -256,7 +258,7 @@ static void update_bad_replicas(struct place_copies *job)
 
 /* Records the results of the HEAD requests, and returns true if a good replica was found. A replica
  * is not considered missing merely because its volume did not respond. */
-static bool apply_responses(struct place_copies *job, const struct fanout_response *response)
+static bool apply_responses(struct place_replicas *job, const struct fanout_response *response)
 {
     const char *md5 = job->rec->md5;
     bool found = false;
@@ -301,7 +303,7 @@ static bool has_replica(const struct candidate *loc)
 /* Chooses as targets the wanted locations that lack a replica and are writable, and returns their
  * number. A corrupt replica is overwritten only if `overwrites` is set, which requires that
  * the new file can be verified first. */
-static size_t choose_targets(struct place_copies *job, bool overwrites)
+static size_t choose_targets(struct place_replicas *job, bool overwrites)
 {
     for (size_t i = 0; i < job->count; i++) {
         struct candidate *loc = &job->locations[i];
@@ -316,7 +318,7 @@ static size_t choose_targets(struct place_copies *job, bool overwrites)
 /* Puts the targets on the garbage list and commits the record before any byte is sent. After a
  * crash, the janitor can then remove whatever was written. update_record() takes the successful
  * targets off the list again. */
-static enum status save_intent(struct place_copies *job)
+static enum status save_intent(struct place_replicas *job)
 {
     struct record *rec = job->rec;
     enum status st = ST_OK;
@@ -328,7 +330,7 @@ static enum status save_intent(struct place_copies *job)
     if (st)
         return st;
 
-    index_change_begin(&job->change, job->worker->loop, place_copies_intent_saved, job);
+    index_change_begin(&job->change, job->worker->loop, place_replicas_intent_saved, job);
     index_change_record(&job->change, job->key, rec);
     index_commit(job->worker->master->index, &job->change);
     return ST_OK;
@@ -339,14 +341,14 @@ static enum status save_intent(struct place_copies *job)
 /* Returns whether the location has a confirmed replica that allows other files to be dropped. If
  * the record has fragments, its volume must also accept deletes. Fragments give way only to
  * replicas that satisfy the removal rule (surplus.h), which would otherwise take them back. */
-static bool is_safe(const struct place_copies *job, const struct candidate *loc)
+static bool is_safe(const struct place_replicas *job, const struct candidate *loc)
 {
     return (loc->stored || loc->seen) &&
            (!record_has_fragments(job->rec) ||
             volume_erasable(volumes_state(job->volumes, loc->location)));
 }
 
-static uint64_t confirmed_files(const struct place_copies *job)
+static uint64_t confirmed_files(const struct place_replicas *job)
 {
     uint64_t files = 0;
     for (size_t i = 0; i < job->count; i++)
@@ -369,7 +371,7 @@ static uint64_t confirmed_files(const struct place_copies *job)
  * clear which ones to remove. If only a replica on an offline disk keeps the key suspect, the
  * suspicion starts again, so that the replicas on refilled disks count.
  */
-static enum status update_record(struct place_copies *job)
+static enum status update_record(struct place_replicas *job)
 {
     const struct config *config = job->worker->master->config;
     struct record *rec = job->rec;
@@ -428,7 +430,7 @@ static enum status update_record(struct place_copies *job)
 
 /* Returns true if a replica that was reported as corrupt can be tried as a source when there is no
  * other. The report may be out of date, and the MD5 keeps wrong bytes from spreading. */
-static bool has_last_resort(const struct place_copies *job)
+static bool has_last_resort(const struct place_replicas *job)
 {
     for (size_t i = 0; i < job->count; i++)
         if (job->locations[i].corrupt && job->locations[i].checked)
@@ -438,7 +440,7 @@ static bool has_last_resort(const struct place_copies *job)
 
 /* Lists the corrupt replicas whose intact blocks may add up to the object, and returns their
  * number. Returns 0 if there is an intact replica, or if salvaging cannot succeed. */
-static size_t list_salvage(const struct place_copies *job, struct fragment_source *sources,
+static size_t list_salvage(const struct place_replicas *job, struct fragment_source *sources,
                            struct manifest *manifest)
 {
     size_t count = 0;
@@ -458,14 +460,14 @@ static size_t list_salvage(const struct place_copies *job, struct fragment_sourc
     return count > 1 || job->meta.stored_size > CHECKSUMS_ABOVE ? count : 0;
 }
 
-static bool can_salvage(const struct place_copies *job)
+static bool can_salvage(const struct place_replicas *job)
 {
     struct fragment_source sources[RECORD_REPLICAS_MAX];
     struct manifest manifest;
     return list_salvage(job, sources, &manifest);
 }
 
-static bool has_quarantined(const struct place_copies *job)
+static bool has_quarantined(const struct place_replicas *job)
 {
     for (size_t i = 0; i < job->count; i++)
         if (job->locations[i].quarantined)
@@ -474,7 +476,7 @@ static bool has_quarantined(const struct place_copies *job)
 }
 
 /* Goes back to the first step, because no copy has confirmed the presumed replica. */
-static void start_over(struct place_copies *job)
+static void start_over(struct place_replicas *job)
 {
     job->presumed = NULL;
     job->target_count = 0;
@@ -483,16 +485,16 @@ static void start_over(struct place_copies *job)
 
     enum status st = check_replicas(job);
     if (st)
-        place_copies_finish(job, st);
+        place_replicas_finish(job, st);
 }
 
 /* Decides on the next step after the HEADs. If no good replica was found, the remaining replicas
  * are checked too. Otherwise the intent is saved if there are targets, or the record is updated if
  * there are none. */
-static void place_copies_checked(void *arg, const struct fanout_response *responses,
-                                 size_t count UNUSED)
+static void place_replicas_checked(void *arg, const struct fanout_response *responses,
+                                   size_t count UNUSED)
 {
-    struct place_copies *job = arg;
+    struct place_replicas *job = arg;
     bool found = apply_responses(job, responses);
     if (job->presumed)
         found = true;
@@ -524,14 +526,14 @@ static void place_copies_checked(void *arg, const struct fanout_response *respon
 
     bool continues = checks_again || targets;
     if (st || !continues)
-        place_copies_finish(job, st);
+        place_replicas_finish(job, st);
 }
 
 /* Fills `sources` and returns their number. A presumed replica is the only source, so that success
  * confirms it. Otherwise the sources are the confirmed replicas, followed by the readable ones that
  * were not checked. If none is confirmed, those that were reported as corrupt are tried; see
  * has_last_resort(). */
-static size_t choose_sources(struct place_copies *job)
+static size_t choose_sources(struct place_replicas *job)
 {
     if (job->presumed) {
         job->sources[0] = job->presumed->location;
@@ -556,7 +558,7 @@ static size_t choose_sources(struct place_copies *job)
     return sources;
 }
 
-static enum status start_copy(struct place_copies *job)
+static enum status start_copy(struct place_replicas *job)
 {
     size_t sources = choose_sources(job);
     job->last_source = job->sources[sources - 1];
@@ -572,25 +574,25 @@ static enum status start_copy(struct place_copies *job)
                                    .targets = job->targets,
                                    .target_count = job->target_count,
                                    .length = job->length,
-                                   .done = place_copies_copied,
+                                   .done = place_replicas_copied,
                                    .arg = job};
     return copy_start(&spec);
 }
 
 /* Falls back to copying a replica that was reported as corrupt, which needs no block checksums.
  * Returns `st` if there is none. */
-static enum status copy_instead(struct place_copies *job, enum status st)
+static enum status copy_instead(struct place_replicas *job, enum status st)
 {
     return has_last_resort(job) ? start_copy(job) : st;
 }
 
-static enum status salvage(struct place_copies *job);
+static enum status salvage(struct place_replicas *job);
 
 /* Continues after an attempt to salvage. After a failure, the next vote follows, or otherwise a
  * plain copy. */
 static void salvaged(void *arg, const struct fragment_result *result)
 {
-    struct place_copies *job = arg;
+    struct place_replicas *job = arg;
     const bool stored[PLACEMENT_BEST_MAX] = {true}; /* Only the first target is written. */
     enum status st = fragment_lacks_blocks(result) ? ST_CORRUPT : result->st;
     job->missed_source |= fragment_missed_source(result);
@@ -605,14 +607,14 @@ static void salvaged(void *arg, const struct fragment_result *result)
     if (st)
         st = job->vote ? salvage(job) : copy_instead(job, st);
     if (st)
-        place_copies_finish(job, st);
+        place_replicas_finish(job, st);
     else if (!result->st)
-        place_copies_copied(job, ST_OK, stored, job->meta.stored_size);
+        place_replicas_copied(job, ST_OK, stored, job->meta.stored_size);
 }
 
 /* Has the first target assemble the object from the intact blocks of the corrupt replicas. A vote
  * needs at least two of them. */
-static enum status salvage(struct place_copies *job)
+static enum status salvage(struct place_replicas *job)
 {
     struct fragment_source sources[RECORD_REPLICAS_MAX];
     struct manifest manifest;
@@ -641,22 +643,22 @@ static enum status salvage(struct place_copies *job)
 }
 
 /* Starts the first step that changes a volume. */
-static void place_copies_intent_saved(void *arg, enum status st)
+static void place_replicas_intent_saved(void *arg, enum status st)
 {
-    struct place_copies *job = arg;
+    struct place_replicas *job = arg;
     if (!st) {
         bool salvages = !job->presumed && can_salvage(job);
         st = salvages ? salvage(job) : start_copy(job);
     }
     if (st)
-        place_copies_finish(job, st);
+        place_replicas_finish(job, st);
 }
 
 /* Records the result of the copy. New replicas of an unlinked key are marked as unlinked on their
  * volumes, because `larder rebuild` would otherwise make the key visible again. */
-static void place_copies_copied(void *arg, enum status st, const bool *stored, uint64_t bytes)
+static void place_replicas_copied(void *arg, enum status st, const bool *stored, uint64_t bytes)
 {
-    struct place_copies *job = arg;
+    struct place_replicas *job = arg;
     struct fanout_item items[RECORD_REPLICAS_MAX];
     size_t count = 0;
 
@@ -685,26 +687,26 @@ static void place_copies_copied(void *arg, enum status st, const bool *stored, u
 
     if (!st && count) {
         st = fanout_start(job->worker, job->request, "UNLINK", job->key, items, count, TIMEOUT_MS,
-                          place_copies_unlinked, job);
+                          place_replicas_unlinked, job);
         if (!st)
             return;
     }
 
     if (!st)
         st = update_record(job);
-    place_copies_finish(job, st);
+    place_replicas_finish(job, st);
 }
 
 /* Finishes the job even if an UNLINK failed. `larder rebuild` treats a key as unlinked if any one
  * of its replicas is marked. */
-static void place_copies_unlinked(void *arg, const struct fanout_response *responses UNUSED,
-                                  size_t count UNUSED)
+static void place_replicas_unlinked(void *arg, const struct fanout_response *responses UNUSED,
+                                    size_t count UNUSED)
 {
-    struct place_copies *job = arg;
-    place_copies_finish(job, update_record(job));
+    struct place_replicas *job = arg;
+    place_replicas_finish(job, update_record(job));
 }
 
-static void place_copies_free(struct place_copies *job)
+static void place_replicas_free(struct place_replicas *job)
 {
     index_change_free(&job->change);
     buf_free(&job->meta_text);
@@ -716,7 +718,7 @@ static void place_copies_free(struct place_copies *job)
 }
 
 /* Calls the caller back and frees the job. Unlocking the key is up to the caller. */
-static void place_copies_finish(struct place_copies *job, enum status st)
+static void place_replicas_finish(struct place_replicas *job, enum status st)
 {
     /* A salvage that could not read all its sources does not prove that the object is corrupt. */
     if (st == ST_CORRUPT && job->missed_source)
@@ -724,10 +726,10 @@ static void place_copies_finish(struct place_copies *job, enum status st)
     if (st && !record_is_acknowledged_loss(job->rec))
         log_event(LOG_WARN, "spread", "request=%s error=\"%s\"", job->request, status_text(st));
     job->done(job->arg, st, job->copied, job->moved);
-    place_copies_free(job);
+    place_replicas_free(job);
 }
 
-static enum status place_replicas(struct place_copies *job)
+static enum status place_replicas(struct place_replicas *job)
 {
     const struct record *rec = job->rec;
     /* If the key is suspect or has a bad replica, all its replicas are in doubt. */
@@ -746,21 +748,21 @@ static void use_replicas(void *arg)
 {
     enum status st = place_replicas(arg);
     if (st)
-        place_copies_finish(arg, st);
+        place_replicas_finish(arg, st);
 }
 
 static void fragments_placed(void *arg, enum status st, size_t files, uint64_t bytes)
 {
-    struct place_copies *job = arg;
+    struct place_replicas *job = arg;
     job->copied = files;
     job->moved = bytes;
-    place_copies_finish(job, st);
+    place_replicas_finish(job, st);
 }
 
-enum status place_copies_start(struct worker *worker, const char *request, const struct key *key,
-                               struct record *rec, place_copies_done *done, void *arg)
+enum status place_replicas_start(struct worker *worker, const char *request, const struct key *key,
+                                 struct record *rec, place_replicas_done *done, void *arg)
 {
-    struct place_copies *job = calloc(1, sizeof *job);
+    struct place_replicas *job = calloc(1, sizeof *job);
     if (!job)
         return ST_NO_MEMORY;
 
@@ -779,11 +781,11 @@ enum status place_copies_start(struct worker *worker, const char *request, const
     else
         st = place_replicas(job);
     if (st)
-        place_copies_free(job);
+        place_replicas_free(job);
     return st;
 }
 
-bool place_copies_is_hopeless(struct worker *worker, const struct record *rec)
+bool place_replicas_is_hopeless(struct worker *worker, const struct record *rec)
 {
     struct volumes *volumes = worker->master->volumes;
     uint64_t left = 0;
@@ -796,7 +798,8 @@ bool place_copies_is_hopeless(struct worker *worker, const struct record *rec)
            (rec->bad.corrupt && !rec->md5[0] && !rec->md5_pending);
 }
 
-bool place_copies_would_help(struct worker *worker, const struct key *key, const struct record *rec)
+bool place_replicas_would_help(struct worker *worker, const struct key *key,
+                               const struct record *rec)
 {
     if (record_has_fragments(rec))
         return place_fragments_would_help(worker, key, rec);

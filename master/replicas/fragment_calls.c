@@ -3,7 +3,7 @@
  * a file by pulling it from a URL (volume/requests/pull.c). If the file must be
  * computed, the URL names that same server, so that the bytes cross the network only once.
  */
-#include "master/copies/fragment_calls.h"
+#include "master/replicas/fragment_calls.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -21,7 +21,7 @@
 #include "common/http/client/http_client.h"
 #include "common/protocol/features.h"
 #include "common/protocol/headers.h"
-#include "master/copies/copy_timeout.h"
+#include "master/replicas/copy_timeout.h"
 #include "master/volumes/volume_request.h"
 
 enum {

@@ -3,8 +3,8 @@
  * REBALANCE uses it, and so does the janitor for under-replicated keys. It does the same for
  * fragments. If a record has several forms (forms.h), it completes the best and drops the others.
  */
-#ifndef LARDER_MASTER_PLACE_COPIES_H
-#define LARDER_MASTER_PLACE_COPIES_H
+#ifndef LARDER_MASTER_PLACE_REPLICAS_H
+#define LARDER_MASTER_PLACE_REPLICAS_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -18,7 +18,7 @@ struct record;
 struct worker;
 
 /* Receives the number of files that were written, and their total size. */
-typedef void place_copies_done(void *arg, enum status st, size_t replicas, uint64_t bytes);
+typedef void place_replicas_done(void *arg, enum status st, size_t replicas, uint64_t bytes);
 
 /*
  * Checks which replicas exist, copies the object to the wanted locations that lack one, and updates
@@ -33,11 +33,12 @@ typedef void place_copies_done(void *arg, enum status st, size_t replicas, uint6
  * job. In every case, `rec->bad` is updated to match the volumes' responses. If this function
  * returns an error, `done` is not called.
  */
-enum status place_copies_start(struct worker *worker, const char *request, const struct key *key,
-                               struct record *rec, place_copies_done *done, void *arg) MUST_CHECK;
+enum status place_replicas_start(struct worker *worker, const char *request, const struct key *key,
+                                 struct record *rec, place_replicas_done *done,
+                                 void *arg) MUST_CHECK;
 
 /*
- * Returns true if place_copies_start() is worth calling for a key that is flagged as
+ * Returns true if place_replicas_start() is worth calling for a key that is flagged as
  * under-replicated. Sends no requests. The call is worthwhile in any of these cases:
  *
  * - Some location can accept another replica now.
@@ -45,8 +46,8 @@ enum status place_copies_start(struct worker *worker, const char *request, const
  *   need to be cleared. That does not apply while the key is SPREADING_BLOCKED.
  * - None of them counts, so the object may have to be written from the index (rewrite.h).
  */
-bool place_copies_would_help(struct worker *worker, const struct key *key,
-                             const struct record *rec) MUST_CHECK;
+bool place_replicas_would_help(struct worker *worker, const struct key *key,
+                               const struct record *rec) MUST_CHECK;
 
 /*
  * Returns true if only an operator can help. Sends no requests. There are two such cases:
@@ -54,6 +55,6 @@ bool place_copies_would_help(struct worker *worker, const struct key *key,
  * - The object cannot be read without files that are bad or on volumes that are gone.
  * - One replica is corrupt, and the record has no MD5 with which to check the others.
  */
-bool place_copies_is_hopeless(struct worker *worker, const struct record *rec) MUST_CHECK;
+bool place_replicas_is_hopeless(struct worker *worker, const struct record *rec) MUST_CHECK;
 
 #endif
