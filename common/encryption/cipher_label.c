@@ -28,11 +28,11 @@ static bool derive_layout_key(struct cipher_label *label, const struct client_ke
     return client_key_derive(key->bytes, &how, label->layout_key, CLIENT_KEY_SIZE);
 }
 
-static bool derive_seal(struct cipher_label *label)
+static bool derive_layout_seal(struct cipher_label *label)
 {
     const struct derivation how = {"larder seal 1", label->id, OBJECT_ID_SIZE, label->layout,
                                    strcspn(label->layout, "\n")};
-    return client_key_derive(label->layout_key, &how, label->seal, CLIENT_KEY_SIZE);
+    return client_key_derive(label->layout_key, &how, label->layout_seal, CLIENT_KEY_SIZE);
 }
 
 static bool digest_name(const struct key *name, unsigned char out[NAME_DIGEST_SIZE])
@@ -95,7 +95,7 @@ static void add_line(struct buf *lines, const char *header, const struct cipher_
     if (label->kind == CIPHER_UPLOAD)
         add_word(lines, label->layout_key, sizeof label->layout_key);
     if (label->kind == CIPHER_JOINED) {
-        add_word(lines, label->seal, sizeof label->seal);
+        add_word(lines, label->layout_seal, sizeof label->layout_seal);
         buf_addf(lines, " %s", label->layout);
     }
     buf_addc(lines, '\n');
@@ -113,7 +113,7 @@ static bool add_joined(struct buf *lines, const char *header, struct cipher_labe
 {
     label.kind = CIPHER_JOINED;
     label.layout = buf_text(layout);
-    if (!buf_ok(layout) || !derive_seal(&label))
+    if (!buf_ok(layout) || !derive_layout_seal(&label))
         return false;
     add_line(lines, header, &label);
     return buf_ok(lines);
@@ -157,7 +157,8 @@ bool cipher_label_parse(struct cipher_label *label, const char *text)
         !read_word(&text, label->name, sizeof label->name))
         return false;
 
-    /* A fourth word is the layout key if it ends the line, and the seal if a layout follows it. */
+    /* A fourth word is the layout key if it ends the line, and the layout seal if a layout follows
+     * it. */
     if (*text != ' ')
         return true;
     if (!read_word(&text, word, sizeof word))
@@ -165,7 +166,7 @@ bool cipher_label_parse(struct cipher_label *label, const char *text)
 
     label->kind = *text == ' ' ? CIPHER_JOINED : CIPHER_UPLOAD;
     label->layout = label->kind == CIPHER_JOINED ? text + 1 : NULL;
-    memcpy(label->layout ? label->seal : label->layout_key, word, sizeof word);
+    memcpy(label->layout ? label->layout_seal : label->layout_key, word, sizeof word);
     return true;
 }
 
@@ -236,7 +237,8 @@ enum cipher_verdict cipher_label_verify(const struct cipher_label *label,
     if (is_valid && label->kind == CIPHER_UPLOAD)
         is_valid = crypto_equal(own.layout_key, label->layout_key, sizeof own.layout_key);
     else if (is_valid)
-        is_valid = derive_seal(&own) && crypto_equal(own.seal, label->seal, sizeof own.seal);
+        is_valid = derive_layout_seal(&own) &&
+                   crypto_equal(own.layout_seal, label->layout_seal, sizeof own.layout_seal);
     explicit_bzero(own.layout_key, sizeof own.layout_key);
     return is_valid ? CIPHER_VALID : CIPHER_ALTERED;
 }

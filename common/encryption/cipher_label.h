@@ -28,7 +28,7 @@ enum { CIPHER_LABEL_USUAL = 512, NAME_DIGEST_SIZE = 8 };
 struct cipher_label {
     enum { CIPHER_SINGLE, CIPHER_UPLOAD, CIPHER_JOINED } kind;
     unsigned char id[OBJECT_ID_SIZE], check[CLIENT_KEY_SIZE], name[NAME_DIGEST_SIZE];
-    unsigned char layout_key[CLIENT_KEY_SIZE], seal[CLIENT_KEY_SIZE];
+    unsigned char layout_key[CLIENT_KEY_SIZE], layout_seal[CLIENT_KEY_SIZE];
     const char *layout; /* This points into the parsed text. */
 };
 

@@ -23,7 +23,8 @@ static uint64_t uses;
 
 static bool is_same(const struct layout_id *a, const struct layout_id *b)
 {
-    return a->stored == b->stored && !memcmp(a->seal, b->seal, sizeof a->seal) &&
+    return a->stored == b->stored &&
+           !memcmp(a->layout_seal, b->layout_seal, sizeof a->layout_seal) &&
            !strcmp(a->md5, b->md5);
 }
 

@@ -19,8 +19,8 @@ enum { LAYOUT_CACHE_OBJECTS = 256 };
 
 /* Identifies an object and its stored bytes. */
 struct layout_id {
-    unsigned char seal[CLIENT_KEY_SIZE]; /* The caller must have verified it. */
-    char md5[MD5_HEX + 1];               /* This is "" if it is unknown. */
+    unsigned char layout_seal[CLIENT_KEY_SIZE]; /* The caller must have verified it. */
+    char md5[MD5_HEX + 1];                      /* This is "" if it is unknown. */
     uint64_t stored;
 };
 

@@ -29,12 +29,12 @@ enum status evidence_ask(struct worker *worker, const char *request, const char 
 
 /* Returns whether a fragment is sealed, which means that it has its manifest. The manifest must
  * match the file's code, MD5 and length, and the record's manifest if there is one. */
-static bool has_valid_seal(const struct record *rec, struct label label,
-                           const struct fanout_response *response)
+static bool has_valid_fragment_seal(const struct record *rec, struct label label,
+                                    const struct fanout_response *response)
 {
     const struct manifest *seal = &response->manifest;
     const struct manifest *recorded = record_manifest(rec, label.code);
-    return response->is_sealed && code_equal(seal->code, label.code) &&
+    return response->is_sealed_fragment && code_equal(seal->code, label.code) &&
            strcmp(seal->fragments[label.number - 1], response->md5) == 0 &&
            response->length == (int64_t)label_file_size(label, seal->size) &&
            (!recorded || manifest_equal(recorded, seal));
@@ -47,7 +47,7 @@ enum evidence evidence_of(const struct record *rec, struct label label,
         return EVIDENCE_NONE;
     if (response->http == 404)
         return EVIDENCE_ABSENT;
-    if (label_is_fragment(label) && !has_valid_seal(rec, label, response))
+    if (label_is_fragment(label) && !has_valid_fragment_seal(rec, label, response))
         return EVIDENCE_DIFFERENT;
 
     const char *md5 = label_is_fragment(label) ? response->manifest.md5 : response->md5;

@@ -76,9 +76,10 @@ static void read_response(struct fanout_response *response, const struct http_ca
                              http_call_header(call, "ETag"), http_call_header(call, HEADER_DIGEST));
 
     const char *seal = http_call_header(call, HEADER_MANIFEST);
-    response->is_sealed = seal && manifest_parse(seal, strlen(seal), &response->manifest);
-    response->is_unverified = response->is_sealed && http_call_header(call, HEADER_UNVERIFIED);
-    if (response->is_sealed)
+    response->is_sealed_fragment = seal && manifest_parse(seal, strlen(seal), &response->manifest);
+    response->is_unverified =
+        response->is_sealed_fragment && http_call_header(call, HEADER_UNVERIFIED);
+    if (response->is_sealed_fragment)
         response->time_ms = last_modified_ms(call);
 }
 

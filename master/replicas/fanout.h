@@ -37,7 +37,7 @@ struct fanout_response {
     bool keeps_labels;   /* The file has an encryption label, or a pull's target can store it. */
     struct joined_content joined;
     /* Only the response for a sealed fragment has the last three members. */
-    bool is_sealed;
+    bool is_sealed_fragment;
     bool is_unverified; /* The file has lost its attributes, and the manifest is the index's. */
     struct manifest manifest;
     uint64_t time_ms; /* The Last-Modified header, or 0. */

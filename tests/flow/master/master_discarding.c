@@ -288,7 +288,7 @@ static void respond_to_heads(const char *heads)
     struct fanout_response responses[3];
     for (unsigned i = 0; i < 3; i++) {
         responses[i] = (struct fanout_response){i < sealed ? ST_OK : ST_PEER_TIMEOUT, 200, 50, MD5,
-                                                .is_sealed = true};
+                                                .is_sealed_fragment = true};
         ck_assert(manifest_parse(manifest, strlen(manifest), &responses[i].manifest));
     }
     questions.pending = false;

@@ -72,7 +72,7 @@ static void respond(const char *files)
                                              .time_ms = files[i] == 't' ? 6000 : 5000,
                                              .is_unverified = files[i] == 'a',
                                              .md5 = MD5(3),
-                                             .is_sealed = strchr("123oasmct", files[i])};
+                                             .is_sealed_fragment = strchr("123oasmct", files[i])};
         ck_assert(manifest_parse(MANIFEST, strlen(MANIFEST), &response->manifest));
         if (strchr("12r", files[i]))
             response->md5[MD5_HEX - 1] = (char)(files[i] == 'r' ? '0' : files[i]);

@@ -878,7 +878,7 @@ static bool end_round(const struct follower *follower)
     const struct follow_round round = {.complete_at = is_complete ? follower->unstamped.tv_sec : 0,
                                        .outside_keys = follower->outside_keys,
                                        .has_impossible_key = follower->has_impossible_key,
-                                       .seal = buf_text(&follower->history.saved)};
+                                       .target_seal = buf_text(&follower->history.saved)};
     return follower->job->end_round(follower->job->arg, &round);
 }
 
@@ -1013,7 +1013,7 @@ static int watch_and_keep_up(struct follower *follower)
     struct watch_stream *stream = &follower->stream;
 
     if (follower->job)
-        history_apply_seal(&follower->history, follower->job->seal);
+        history_apply_target_seal(&follower->history, follower->job->target_seal);
     (void)rclone_settle(&follower->remotes); /* The source may be gone for good. */
 
     key_encode(&stream->prefix, follower->prefix.data, follower->prefix.len);

@@ -265,9 +265,10 @@ bool history_open(struct history *history, const char *masters, const struct buf
     return history->client != NULL;
 }
 
-void history_apply_seal(struct history *history, const char *seal)
+void history_apply_target_seal(struct history *history, const char *target_seal)
 {
-    if (!*seal || !history->has_rebooted || strcmp(seal, buf_text(&history->saved)) != 0)
+    if (!*target_seal || !history->has_rebooted ||
+        strcmp(target_seal, buf_text(&history->saved)) != 0)
         return;
 
     history->has_rebooted = false;

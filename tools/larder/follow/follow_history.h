@@ -56,10 +56,10 @@ struct history {
 bool history_open(struct history *history, const char *masters, const struct buf *prefix,
                   const char *target, const char *target_id) MUST_CHECK;
 void history_close(struct history *history);
-/* A *seal* is the text `saved`, which the target has kept only for as long as it was unchanged. If
- * the loaded file has that text, no snapshot can have hidden a change of the target, so a reboot is
- * no reason for doubt. Call this before the first check. */
-void history_apply_seal(struct history *history, const char *seal);
+/* A *target seal* is the text `saved`, which the target has kept only for as long as it was
+ * unchanged. If the loaded file has that text, no snapshot can have hidden a change of the target,
+ * so a reboot is no reason for doubt. Call this before the first check. */
+void history_apply_target_seal(struct history *history, const char *target_seal);
 
 /* Updates the verdict. Returns false if the master cannot be asked, or its index awaits
  * reconciliation, and prints why unless `is_quiet`. */

@@ -1,8 +1,8 @@
 /*
  * Reads the configuration, chooses a machine of the store, and runs follow's copy.
  *
- * The *seal* is a file in TARGET that proves that TARGET is unchanged since the last round; see
- * history_apply_seal(). follow_job.h says when the copy calls this file's functions.
+ * The *target seal* is a file in TARGET that proves that TARGET is unchanged since the last round;
+ * see history_apply_target_seal(). follow_job.h says when the copy calls this file's functions.
  */
 #include "tools/larder/offsite/copy.h"
 
@@ -33,10 +33,10 @@ struct copy {
     struct offsite_config config;
     struct offsite_store store;
     struct offsite_target target;
-    dev_t device;    /* The file system of a local TARGET, when its marker was last seen. */
-    bool once;       /* The attempt makes one copy, instead of following the store. */
-    bool is_sealed;  /* TARGET may have a seal, which must go before any object changes. */
-    struct buf seal; /* The seal that TARGET had when the attempt began. */
+    dev_t device;           /* The file system of a local TARGET, when its marker was last seen. */
+    bool once;              /* The attempt makes one copy, instead of following the store. */
+    bool has_target_seal;   /* TARGET may have a seal, which must go before any object changes. */
+    struct buf target_seal; /* The seal that TARGET had when the attempt began. */
     struct rclone_counts counts;
     struct list_keeper keeper;
     struct night_linker linker;
@@ -55,11 +55,11 @@ static dev_t find_device(const struct copy *copy)
 
 /* --- The copy's steps --- */
 
-static bool write_seal(const struct copy *copy, const char *seal)
+static bool write_target_seal(const struct copy *copy, const char *target_seal)
 {
     SCOPED_BUF text = BUF_INIT;
-    buf_adds(&text, seal);
-    return offsite_target_overwrite(&copy->target, OFFSITE_SEAL, &text);
+    buf_adds(&text, target_seal);
+    return offsite_target_overwrite(&copy->target, OFFSITE_TARGET_SEAL, &text);
 }
 
 /*
@@ -78,9 +78,9 @@ static bool may_begin(void *arg)
     copy->device = find_device(copy);
     if (!offsite_target_check_same(&copy->target))
         return false;
-    if (copy->is_sealed && !write_seal(copy, ""))
+    if (copy->has_target_seal && !write_target_seal(copy, ""))
         return false;
-    copy->is_sealed = false;
+    copy->has_target_seal = false;
     return true;
 }
 
@@ -211,8 +211,8 @@ static bool end_round(void *arg, const struct follow_round *round)
     /* Seal TARGET, so that the next copy knows that TARGET is unchanged. Without the seal, that
      * copy would doubt TARGET after a reboot, and withhold the deletions since this copy. */
     if (copy->once) {
-        copy->is_sealed = true;
-        (void)!write_seal(copy, round->seal);
+        copy->has_target_seal = true;
+        (void)!write_target_seal(copy, round->target_seal);
     }
 
     if (!reports)
@@ -275,9 +275,9 @@ static bool prepare(struct copy *copy)
     if (!offsite_target_mark(&copy->target, store, needs_keys))
         return false;
 
-    if (!offsite_target_read(path, OFFSITE_SEAL, &copy->seal))
+    if (!offsite_target_read(path, OFFSITE_TARGET_SEAL, &copy->target_seal))
         return false;
-    copy->is_sealed = copy->seal.len > 0;
+    copy->has_target_seal = copy->target_seal.len > 0;
 
     copy->keeper = (struct list_keeper){.target = &copy->target, .client = copy->store.client};
     copy->linker =
@@ -316,7 +316,7 @@ int offsite_copy(const struct offsite_options *options, bool once)
                                                 .allow_deletions = options->allow_deletions,
                                                 .counts = &copy.counts,
                                                 .list = &list,
-                                                .seal = buf_text(&copy.seal),
+                                                .target_seal = buf_text(&copy.target_seal),
                                                 .may_begin = may_begin,
                                                 .may_continue = may_continue,
                                                 .before_copy = before_copy,
@@ -336,7 +336,7 @@ int offsite_copy(const struct offsite_options *options, bool once)
 
     list_free(&copy.keeper.list);
     buf_free(&copy.counts.misfits);
-    buf_free(&copy.seal);
+    buf_free(&copy.target_seal);
     json_free(copy.settings);
     offsite_target_free(&copy.target);
     offsite_store_close(&copy.store);

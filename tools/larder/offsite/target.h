@@ -10,10 +10,10 @@
 #include "common/base/durable.h"
 #include "tools/larder/follow/rclone_run.h"
 
-#define OFFSITE_RESERVED RCLONE_RESERVED
-#define OFFSITE_MARKER   OFFSITE_RESERVED "/copy.json"
-#define OFFSITE_SEAL     OFFSITE_RESERVED "/seal"  /* See history_apply_seal(). */
-#define OFFSITE_PROBE    OFFSITE_RESERVED "/probe" /* `setup` briefly has this file in the base. */
+#define OFFSITE_RESERVED    RCLONE_RESERVED
+#define OFFSITE_MARKER      OFFSITE_RESERVED "/copy.json"
+#define OFFSITE_TARGET_SEAL OFFSITE_RESERVED "/seal" /* See history_apply_target_seal(). */
+#define OFFSITE_PROBE       OFFSITE_RESERVED "/probe" /* `setup` briefly has this file in the base. */
 
 struct offsite_target {
     struct buf path; /* A directory's path is absolute. */

@@ -284,7 +284,7 @@ START_TEST(no_frame_is_skipped_twice)
 {
     struct unsized object = draw_unsized();
     for (unsigned char round = 0; round < 8; round++) {
-        const struct layout_id layout_id = {.seal = {1, round}, .stored = object.stored.len};
+        const struct layout_id layout_id = {.layout_seal = {1, round}, .stored = object.stored.len};
         size_t reached = 0;
         for (int i = 0; i < 20; i++) {
             size_t offset = below(object.plain.len);

@@ -191,7 +191,8 @@ static int link_entry(const char *path, const struct stat *info, int type, struc
     name += *name == '/';
     if (!place->level)
         return FTW_CONTINUE;
-    if (text_is_one_of(OFFSITE_NIGHTS "|" OFFSITE_SEAL "|" RCLONE_STAGING "|lost+found", name))
+    if (text_is_one_of(OFFSITE_NIGHTS "|" OFFSITE_TARGET_SEAL "|" RCLONE_STAGING "|lost+found",
+                       name))
         return FTW_SKIP_SUBTREE;
 
     /* Skip a path that would be too long in the night, where it could be neither listed nor
