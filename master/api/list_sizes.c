@@ -32,7 +32,7 @@ struct list {
     struct http_request *req;
     bool rows; /* Another master wants the page as rows instead of JSON. */
     struct catalog page;
-    struct window acls;              /* The lookups for ?acls. */
+    struct parallel acls;            /* The lookups for ?acls. */
     bool has_default_acl[LIMIT_MAX]; /* One flag for each of the page's entries. */
 };
 
@@ -126,7 +126,7 @@ static bool find_acl(void *arg, size_t i)
     if (entry->kind != CATALOG_OBJECT || entry->marker ||
         key_from_bytes(&key, entry->key, entry->len))
         return false;
-    return window_find_version(&list->acls, i, &key, entry->version);
+    return parallel_find_version(&list->acls, i, &key, entry->version);
 }
 
 static void acl_found(void *arg, size_t i, const struct stored *object)
@@ -152,15 +152,15 @@ static void examine_acls(void *arg, enum status st)
         return;
     }
 
-    list->acls = (struct window){.worker = list->worker,
-                                 .count = list->page.count,
-                                 .width = LOOKUPS_AT_ONCE,
-                                 .is_for_listing = true,
-                                 .start = find_acl,
-                                 .found = acl_found,
-                                 .done = acls_examined,
-                                 .arg = list};
-    window_start(&list->acls);
+    list->acls = (struct parallel){.worker = list->worker,
+                                   .count = list->page.count,
+                                   .width = LOOKUPS_AT_ONCE,
+                                   .is_for_listing = true,
+                                   .start = find_acl,
+                                   .found = acl_found,
+                                   .done = acls_examined,
+                                   .arg = list};
+    parallel_start(&list->acls);
 }
 
 /* Parses the parameters that only the routes for other shards accept. */

@@ -172,7 +172,7 @@ static bool find_object(void *arg, size_t i)
     struct key key;
     if (entry->kind != CATALOG_NAME || key_from_bytes(&key, entry->key, entry->len))
         return false;
-    return window_find_version(&page->lookups, i, &key, entry->version);
+    return parallel_find_version(&page->lookups, i, &key, entry->version);
 }
 
 static void object_found(void *arg, size_t i, const struct stored *object)
@@ -191,7 +191,7 @@ static bool find_md5(void *arg, size_t i)
     struct key key;
     if (!may_be_pending || key_from_bytes(&key, entry->key, entry->len))
         return false;
-    return window_find_version(&page->lookups, i, &key, entry->version);
+    return parallel_find_version(&page->lookups, i, &key, entry->version);
 }
 
 static void md5s_done(void *arg, enum status st)
@@ -211,15 +211,15 @@ static void page_complete(void *arg, enum status st)
         return;
     }
 
-    page->lookups = (struct window){.worker = page->pager.merge.worker,
-                                    .count = page->count,
-                                    .width = LOOKUPS_AT_ONCE,
-                                    .needs_md5 = true,
-                                    .start = find_md5,
-                                    .found = object_found,
-                                    .done = md5s_done,
-                                    .arg = page};
-    window_start(&page->lookups);
+    page->lookups = (struct parallel){.worker = page->pager.merge.worker,
+                                      .count = page->count,
+                                      .width = LOOKUPS_AT_ONCE,
+                                      .needs_md5 = true,
+                                      .start = find_md5,
+                                      .found = object_found,
+                                      .done = md5s_done,
+                                      .arg = page};
+    parallel_start(&page->lookups);
 }
 
 static void lookups_done(void *arg, enum status st)
@@ -260,22 +260,22 @@ static void page_read(void *arg, enum status st, const char *why)
         name += page->entries[i].len + 1;
     }
 
-    /* The lookups run in a window (window.h). If there is nothing to look up, start an empty window
+    /* The lookups run in parallel (parallel.h). If there is nothing to look up, start an empty run
      * anyway, so that `done` is called later from the event loop, and not from within this call. */
     struct worker *worker = page->pager.merge.worker;
     if (st || page->names_only || page->pager.merged)
         page->lookups =
-            (struct window){.worker = worker, .done = page_complete, .arg = page, .st = st};
+            (struct parallel){.worker = worker, .done = page_complete, .arg = page, .st = st};
     else
-        page->lookups = (struct window){.worker = worker,
-                                        .count = page->count,
-                                        .width = LOOKUPS_AT_ONCE,
-                                        .is_for_listing = true,
-                                        .start = find_object,
-                                        .found = object_found,
-                                        .done = lookups_done,
-                                        .arg = page};
-    window_start(&page->lookups);
+        page->lookups = (struct parallel){.worker = worker,
+                                          .count = page->count,
+                                          .width = LOOKUPS_AT_ONCE,
+                                          .is_for_listing = true,
+                                          .start = find_object,
+                                          .found = object_found,
+                                          .done = lookups_done,
+                                          .arg = page};
+    parallel_start(&page->lookups);
 }
 
 void catalog_start(struct catalog *page, struct worker *worker,

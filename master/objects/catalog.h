@@ -16,7 +16,7 @@
 #include "common/base/buf.h"
 #include "common/base/hashes/md5.h"
 #include "common/format/objects/meta.h"
-#include "master/objects/window.h"
+#include "master/objects/parallel.h"
 #include "master/shards/pager.h"
 
 enum catalog_kind {
@@ -74,7 +74,7 @@ struct catalog {
     struct buf next; /* The start of the next page, or empty if this page is the last. */
     /* These members are private. */
     struct pager pager;
-    struct window lookups;
+    struct parallel lookups;
     struct buf names; /* The keys of the entries, each followed by a NUL. */
     struct buf why;   /* The text that catalog_why() returns. */
     void (*done)(void *arg, enum status st);

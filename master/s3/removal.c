@@ -68,7 +68,7 @@ static void report(void *arg, const struct batch_item *item, enum status st, con
 static void end_run(void *arg)
 {
     struct run *run = arg;
-    window_finish(&run->removal->window);
+    parallel_finish(&run->removal->parallel);
     free(run);
 }
 
@@ -86,7 +86,7 @@ static size_t count_entries(const struct removal *removal, const char *key)
 }
 
 /*
- * Starts a batch for the next key's entries, and returns false if it starts none. The window counts
+ * Starts a batch for the next key's entries, and returns false if it starts none. parallel.h counts
  * entries, so this may be called after the runs have taken all of them.
  */
 static bool start_run(void *arg, size_t i UNUSED)
@@ -100,7 +100,7 @@ static bool start_run(void *arg, size_t i UNUSED)
     size_t count = count_entries(removal, entry.key);
     struct run *run = calloc(1, sizeof *run + count * sizeof *run->items);
     if (!run) {
-        removal->window.st = ST_NO_MEMORY;
+        removal->parallel.st = ST_NO_MEMORY;
         return false;
     }
 
@@ -152,13 +152,13 @@ void removal_add_version(struct removal *removal, const char *key, const char *m
 
 void removal_start(struct removal *removal)
 {
-    removal->window =
-        (struct window){.worker = removal->worker,
-                        .count = removal->count,
-                        .width = removal->background ? AT_ONCE_IN_BACKGROUND : AT_ONCE,
-                        .start = start_run,
-                        .done = all_deleted,
-                        .arg = removal,
-                        .st = buf_ok(&removal->list) ? ST_OK : ST_NO_MEMORY};
-    window_start(&removal->window);
+    removal->parallel =
+        (struct parallel){.worker = removal->worker,
+                          .count = removal->count,
+                          .width = removal->background ? AT_ONCE_IN_BACKGROUND : AT_ONCE,
+                          .start = start_run,
+                          .done = all_deleted,
+                          .arg = removal,
+                          .st = buf_ok(&removal->list) ? ST_OK : ST_NO_MEMORY};
+    parallel_start(&removal->parallel);
 }

@@ -7,7 +7,7 @@
 
 #include "common/base/buf.h"
 #include "master/objects/edit.h"
-#include "master/objects/window.h"
+#include "master/objects/parallel.h"
 
 /* The caller owns this struct, and sets the members up to `arg`. The others must start as zero. */
 struct removal {
@@ -27,7 +27,7 @@ struct removal {
     struct buf list;
     size_t count;  /* The number of keys in `list`. */
     size_t offset; /* The position in `list` of the next key to delete. */
-    struct window window;
+    struct parallel parallel;
 };
 
 /* Adds a key to delete. `match` is the ETag that the object must have, or "" for no condition. */

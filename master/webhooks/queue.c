@@ -1,13 +1,13 @@
 /*
  * Delivers the events of one webhook target. An event takes these steps:
  *
- * 1. begin_scan() has the thread pool load it into the window (window.h).
+ * 1. begin_scan() has the thread pool load it into the pending set (pending_events.h).
  * 2. send_due() posts it, until the target accepts it or a limit drops it.
  * 3. begin_removal() removes it from the index, together with others and without a sync. If that
  *    commit is lost, the event is sent again.
  *
- * The position in the index and the window are valid for one term, and until the index is reopened.
- * After that, the queue discards both, and starts again at its first entry.
+ * The position in the index and the pending set are valid for one term, and until the index is
+ * reopened. After that, the queue discards both, and starts again at its first entry.
  */
 #include "master/webhooks/queue.h"
 
@@ -28,7 +28,7 @@
 #include "master/webhooks/scan.h"
 
 enum {
-    BATCH = WINDOW_EVENTS / 4, /* Between ticks, fewer are not worth a scan or a commit. */
+    BATCH = PENDING_EVENTS / 4, /* Between ticks, fewer are not worth a scan or a commit. */
     INDEX_RETRY_MS = 1000,
     DROP_LOG_MS = 1000,     /* Drops are summed up for this long. */
     FAILURE_LOG_MS = 60000, /* the least time between two log lines about failures */
@@ -50,7 +50,7 @@ struct scan {
     bool running;
     struct scan_position position;
     size_t room;
-    struct window_events loaded;
+    struct pending_event_list loaded;
     enum status st;
 };
 
@@ -63,15 +63,15 @@ struct queue {
     struct http_client *client;
     struct webhook_target target; /* Its URL is "" if it is not configured. */
     char name[WEBHOOK_NAME_MAX + 1];
-    bool is_active;            /* `position`, `window` and `finished` are valid. */
+    bool is_active;            /* `position`, `pending` and `finished` are valid. */
     bool stopped, drops_all;   /* `drops_all` is set if it is stuck after webhooks_give_up(). */
     uint64_t term, reopenings; /* The index's values when the queue became active. */
     struct scan_position position;
     struct scan scan;
-    struct window window;
+    struct pending_events pending;
     /* The numbers of the events that were delivered or dropped, but are still in the index. The
      * commit in progress removes the first `removing` of them. */
-    uint64_t finished[WINDOW_EVENTS_MAX];
+    uint64_t finished[PENDING_EVENTS_MAX];
     size_t finished_count, removing;
     struct index_change change;
     uint64_t index_retry_ms; /* After an error, the index is left alone until this time. */
@@ -87,22 +87,22 @@ static void advance(struct queue *queue, size_t batch);
 /* --- Ending events --- */
 
 /* Removes an event from memory, but not from the index. */
-static void forget(struct queue *queue, struct window_event *event)
+static void forget(struct queue *queue, struct pending_event *event)
 {
     if (event->call)
         http_call_cancel(event->call);
-    window_remove(&queue->window, event);
+    pending_events_remove(&queue->pending, event);
 }
 
 /* Schedules the event's removal from the index. begin_scan() has left space for its number. */
-static void mark_finished(struct queue *queue, const struct window_event *event)
+static void mark_finished(struct queue *queue, const struct pending_event *event)
 {
     assert(queue->is_active);
-    assert(queue->finished_count < WINDOW_EVENTS_MAX);
+    assert(queue->finished_count < PENDING_EVENTS_MAX);
     queue->finished[queue->finished_count++] = event->number;
 }
 
-static void drop(struct queue *queue, struct window_event *event, enum drop cause)
+static void drop(struct queue *queue, struct pending_event *event, enum drop cause)
 {
     mark_finished(queue, event);
     queue->dropped++;
@@ -125,7 +125,7 @@ static void log_drops(struct queue *queue)
 static bool is_stuck(const struct queue *queue)
 {
     return !*queue->target.url ||
-           (queue->window.failing && loop_now_ms() - queue->accepted_ms >= STUCK_MS);
+           (queue->pending.failing && loop_now_ms() - queue->accepted_ms >= STUCK_MS);
 }
 
 /* Drops the oldest events while the backlog is too long or they are too old. Events that are being
@@ -133,12 +133,12 @@ static bool is_stuck(const struct queue *queue)
 static void apply_limits(struct queue *queue)
 {
     const struct master *master = queue->worker->master;
-    struct window *window = &queue->window;
+    struct pending_events *pending = &queue->pending;
     uint64_t now = clock_earliest_ms(master);
     queue->drops_all |= webhooks_has_given_up(master->webhooks) && is_stuck(queue);
 
-    for (struct window_event *event = TAILQ_FIRST(&window->events), *next; event; event = next) {
-        uint64_t waiting = queue->position.unloaded + window->count - window->sending;
+    for (struct pending_event *event = TAILQ_FIRST(&pending->events), *next; event; event = next) {
+        uint64_t waiting = queue->position.unloaded + pending->count - pending->sending;
         next = TAILQ_NEXT(event, entry);
         if (queue->drops_all)
             drop(queue, event, DROP_FORCED);
@@ -169,19 +169,19 @@ static void log_failure(struct queue *queue)
 
 static void posted(void *arg, struct http_call *call, enum status st)
 {
-    struct window_event *event = arg;
+    struct pending_event *event = arg;
     struct queue *queue = event->owner;
     event->call = NULL;
 
     if (post_succeeded(call, st, queue->error)) {
         mark_finished(queue, event);
         queue->accepted_ms = loop_now_ms();
-        window_accepted(&queue->window, event, queue->accepted_ms);
+        pending_events_accepted(&queue->pending, event, queue->accepted_ms);
     } else {
         log_failure(queue);
         if (st == ST_PEER_TIMEOUT)
             queue->closes_until_ms = loop_now_ms() + CLOSING_MS;
-        if (!window_failed(&queue->window, event, post_found_busy(call), loop_now_ms()))
+        if (!pending_events_failed(&queue->pending, event, post_found_busy(call), loop_now_ms()))
             drop(queue, event, DROP_REFUSED);
     }
 
@@ -192,7 +192,7 @@ static void send_due(struct queue *queue)
 {
     uint64_t now = loop_now_ms();
     while (*queue->target.url) {
-        struct window_event *event = window_take(&queue->window, now);
+        struct pending_event *event = pending_events_take(&queue->pending, now);
         if (!event)
             break;
 
@@ -204,7 +204,7 @@ static void send_due(struct queue *queue)
             continue;
 
         (void)snprintf(queue->error, sizeof queue->error, "%s", status_text(ST_NO_MEMORY));
-        (void)!window_failed(&queue->window, event, false, now);
+        (void)!pending_events_failed(&queue->pending, event, false, now);
     }
 }
 
@@ -224,14 +224,14 @@ static void run_scan(void *arg)
                           &scan->loaded);
 }
 
-/* Moves the events of the last scan into the window. An inactive queue only frees them. */
+/* Moves the events of the last scan into the pending set. An inactive queue only frees them. */
 static void take_loaded(struct queue *queue)
 {
-    struct window_event *event;
+    struct pending_event *event;
     while ((event = TAILQ_FIRST(&queue->scan.loaded))) {
         TAILQ_REMOVE(&queue->scan.loaded, event, entry);
         event->owner = queue;
-        window_add(&queue->window, event);
+        pending_events_add(&queue->pending, event);
         if (!queue->is_active)
             forget(queue, event);
         else if (!event->what.key)
@@ -252,14 +252,14 @@ static void scanned(void *arg)
 }
 
 /* Starts a scan if at least `batch` events can be loaded, or if a tick (`batch` is 1) finds that
- * the index may have new events. New events are counted even if the window is full, so that the
- * limit on the backlog applies. */
+ * the index may have new events. New events are counted even if the pending set is full, so that
+ * the limit on the backlog applies. */
 static void begin_scan(struct queue *queue, size_t batch)
 {
     struct master *master = queue->worker->master;
     struct scan *scan = &queue->scan;
-    assert(queue->window.count + queue->finished_count <= WINDOW_EVENTS_MAX);
-    size_t room = window_room(&queue->window);
+    assert(queue->pending.count + queue->finished_count <= PENDING_EVENTS_MAX);
+    size_t room = pending_events_room(&queue->pending);
     room -= room < queue->finished_count ? room : queue->finished_count;
 
     bool loads = queue->position.unloaded && room >= batch;
@@ -303,7 +303,7 @@ static void begin_removal(struct queue *queue, size_t batch)
         return;
 
     index_change_begin(&queue->change, queue->worker->loop, removed, queue);
-    for (; queue->removing < queue->finished_count && queue->removing < WINDOW_EVENTS;
+    for (; queue->removing < queue->finished_count && queue->removing < PENDING_EVENTS;
          queue->removing++)
         index_change_remove_notification(&queue->change, queue->name,
                                          queue->finished[queue->removing]);
@@ -318,8 +318,8 @@ static void begin_removal(struct queue *queue, size_t batch)
 static void deactivate(struct queue *queue)
 {
     queue->is_active = false;
-    while (queue->window.count)
-        forget(queue, TAILQ_FIRST(&queue->window.events));
+    while (queue->pending.count)
+        forget(queue, TAILQ_FIRST(&queue->pending.events));
 }
 
 /* Returns true if this master is to send the events now. It first deactivates the queue if its
@@ -337,7 +337,7 @@ static bool activate(struct queue *queue)
     if (queue->is_active || !may_send || !queue_idle(queue))
         return queue->is_active;
 
-    assert(queue->window.count == 0); /* Otherwise its events would be loaded twice. */
+    assert(queue->pending.count == 0); /* Otherwise its events would be loaded twice. */
     queue->term = term;
     queue->reopenings = reopenings;
     queue->position = (struct scan_position){0};
@@ -373,7 +373,7 @@ struct queue *queue_new(struct worker *worker, struct http_client *client, const
     queue->worker = worker;
     queue->client = client;
     (void)snprintf(queue->name, sizeof queue->name, "%s", name);
-    window_init(&queue->window);
+    pending_events_init(&queue->pending);
     TAILQ_INIT(&queue->scan.loaded);
     return queue;
 }
@@ -394,7 +394,7 @@ void queue_set_target(struct queue *queue, const struct webhook_target *target)
         !strcmp(target->token, queue->target.token))
         return;
     queue->target = target ? *target : (struct webhook_target){0};
-    window_retry_now(&queue->window);
+    pending_events_retry_now(&queue->pending);
 }
 
 void queue_tick(struct queue *queue)
@@ -419,19 +419,19 @@ bool queue_idle(const struct queue *queue)
 
 void queue_report(const struct queue *queue, struct webhook_report *report)
 {
-    const struct window_event *oldest = TAILQ_FIRST(&queue->window.events);
+    const struct pending_event *oldest = TAILQ_FIRST(&queue->pending.events);
     uint64_t now = clock_latest_ms(queue->worker->master);
     *report = (struct webhook_report){.is_configured = *queue->target.url != '\0',
                                       .is_sender = queue->is_active,
-                                      .delivered = queue->window.accepted,
+                                      .delivered = queue->pending.accepted,
                                       .dropped = queue->dropped};
     memcpy(report->name, queue->name, sizeof report->name);
     if (!queue->is_active)
         return;
 
-    report->backlog = queue->position.unloaded + queue->window.count;
+    report->backlog = queue->position.unloaded + queue->pending.count;
     if (oldest && now > oldest->what.time_ms)
         report->oldest_age_ms = now - oldest->what.time_ms;
-    if (queue->window.failing || loop_now_ms() < queue->index_retry_ms)
+    if (queue->pending.failing || loop_now_ms() < queue->index_retry_ms)
         memcpy(report->error, queue->error, sizeof report->error);
 }

@@ -10,7 +10,7 @@
 #include "master/index/index_cursor.h"
 #include "master/index/index_notifications.h"
 
-enum { COUNT_MAX = 16 * WINDOW_EVENTS }; /* per scan, so that sending begins early */
+enum { COUNT_MAX = 16 * PENDING_EVENTS }; /* per scan, so that sending begins early */
 
 /* Begins a cursor over one target's events, from `number` on. */
 static void begin_at(struct index_cursor *cursor, struct index *index, const char *target,
@@ -58,10 +58,10 @@ static enum status count(struct index *index, const char *target, struct scan_po
 }
 
 /* Returns NULL if memory runs out. */
-static struct window_event *decode_event(const char *text, uint64_t number)
+static struct pending_event *decode_event(const char *text, uint64_t number)
 {
     size_t size = strlen(text) + 1;
-    struct window_event *event = calloc(1, sizeof *event + size);
+    struct pending_event *event = calloc(1, sizeof *event + size);
     if (!event)
         return NULL;
 
@@ -76,7 +76,7 @@ static struct window_event *decode_event(const char *text, uint64_t number)
 }
 
 static enum status load(struct index *index, const char *target, struct scan_position *position,
-                        size_t room, struct window_events *loaded)
+                        size_t room, struct pending_event_list *loaded)
 {
     uint64_t wanted = room < position->unloaded ? room : position->unloaded, number;
     struct index_cursor cursor;
@@ -87,7 +87,7 @@ static enum status load(struct index *index, const char *target, struct scan_pos
     begin_at(&cursor, index, target, position->load_from);
     index_cursor_expect(&cursor, wanted);
     while (wanted && has_memory && next_entry(&cursor, &number)) {
-        struct window_event *event = decode_event(cursor.value, number);
+        struct pending_event *event = decode_event(cursor.value, number);
         has_memory = event != NULL;
         if (event) {
             TAILQ_INSERT_TAIL(loaded, event, entry);
@@ -105,7 +105,7 @@ static enum status load(struct index *index, const char *target, struct scan_pos
 }
 
 enum status scan_queue(struct index *index, const char *target, struct scan_position *position,
-                       size_t room, struct window_events *loaded)
+                       size_t room, struct pending_event_list *loaded)
 {
     enum status counted = count(index, target, position);
     enum status st = load(index, target, position, room, loaded);

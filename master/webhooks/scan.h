@@ -5,7 +5,7 @@
 
 #include "common/base/status.h"
 #include "common/format/webhook_targets.h"
-#include "master/webhooks/window.h"
+#include "master/webhooks/pending_events.h"
 
 struct index;
 
@@ -21,7 +21,7 @@ struct scan_position {
 /* Counts some more events, and appends at most `room` to `loaded`. After an error, the position is
  * still consistent with what was loaded. */
 enum status scan_queue(struct index *index, const char *target, struct scan_position *position,
-                       size_t room, struct window_events *loaded) MUST_CHECK;
+                       size_t room, struct pending_event_list *loaded) MUST_CHECK;
 
 /* A queue that is not empty. */
 struct scan_head {

@@ -3,13 +3,13 @@
  * the main thread loads, and the state of their queues, which the sender publishes. The other
  * modules of this directory are:
  *
- *   enqueue.c  adds events to the commit of a change
- *   sender.c   the background job, which keeps one struct queue for each target
- *   queue.c    delivers one target's events, and removes them from the index
- *   window.c   decides which event is sent next
- *   pace.c     decides how many are sent at once
- *   scan.c     reads events from the index
- *   post.c     sends one event
+ *   enqueue.c         adds events to the commit of a change
+ *   sender.c          the background job, which keeps one struct queue for each target
+ *   queue.c           delivers one target's events, and removes them from the index
+ *   pending_events.c  decides which event is sent next
+ *   pace.c            decides how many are sent at once
+ *   scan.c            reads events from the index
+ *   post.c            sends one event
  *
  * All functions here are thread-safe.
  */

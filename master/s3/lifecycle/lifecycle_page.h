@@ -37,7 +37,7 @@ struct lifecycle_page {
     void *arg;
     struct lifecycle_counts counts;
     struct lifecycle_history after; /* The state at the end of this page. */
-    struct window keys;             /* This member is private. */
+    struct parallel keys;           /* This member is private. */
 };
 
 /* Returns whether this master may act on lifecycle rules now. */

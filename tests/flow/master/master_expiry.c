@@ -194,23 +194,23 @@ void catalog_free(struct catalog *page)
     buf_free(&page->next);
 }
 
-void window_start(struct window *window)
+void parallel_start(struct parallel *parallel)
 {
-    const struct lifecycle_page *page = window->arg;
-    for (size_t i = 0; i < window->count; i++) {
-        window->pending = 1;
-        bool started = window->start(window->arg, i);
+    const struct lifecycle_page *page = parallel->arg;
+    for (size_t i = 0; i < parallel->count; i++) {
+        parallel->pending = 1;
+        bool started = parallel->start(parallel->arg, i);
         deliver_posts();
-        ck_assert(!started || !window->pending);
+        ck_assert(!started || !parallel->pending);
     }
     ck_assert(page->catalog.local);
     counts = page->counts;
-    window->done(window->arg, ST_OK);
+    parallel->done(parallel->arg, ST_OK);
 }
 
-void window_finish(struct window *window)
+void parallel_finish(struct parallel *parallel)
 {
-    window->pending--;
+    parallel->pending--;
 }
 
 void stored_find_eager(struct worker *worker UNUSED, struct stored *object,

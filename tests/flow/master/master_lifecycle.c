@@ -34,14 +34,14 @@ void expiry_upload_ended(struct expiry *expiry UNUSED, const struct key *upload 
 }
 
 /* The page has only one key. */
-void window_start(struct window *window)
+void parallel_start(struct parallel *parallel)
 {
-    ck_assert(window->start(window->arg, 0));
+    ck_assert(parallel->start(parallel->arg, 0));
 }
 
-void window_finish(struct window *window)
+void parallel_finish(struct parallel *parallel)
 {
-    window->done(window->arg, ST_OK);
+    parallel->done(parallel->arg, ST_OK);
 }
 
 void catalog_start(struct catalog *page, struct worker *worker UNUSED,

@@ -1,45 +1,45 @@
 /* The order in which a webhook's events are sent, their retries, and when one is given up. */
 #include <stdlib.h>
 
-#include "master/webhooks/window.h"
+#include "master/webhooks/pending_events.h"
 #include "tests/unit/suite.h"
 
 enum { MINUTE = 60000, KEYS = 24, REFUSED_KEY = 0 };
 
-static struct window window;
+static struct pending_events pending;
 static uint64_t now, added;
 
 static void begin(void)
 {
-    window_init(&window);
+    pending_events_init(&pending);
     now = added = 0;
 }
 
 static void end(void)
 {
-    while (window.count)
-        window_remove(&window, TAILQ_FIRST(&window.events));
-    ck_assert_uint_eq(window.sending, 0);
-    ck_assert_uint_eq(window.failing, 0);
+    while (pending.count)
+        pending_events_remove(&pending, TAILQ_FIRST(&pending.events));
+    ck_assert_uint_eq(pending.sending, 0);
+    ck_assert_uint_eq(pending.failing, 0);
 }
 
 static void add(uint64_t key)
 {
-    struct window_event *event = calloc(1, sizeof *event);
+    struct pending_event *event = calloc(1, sizeof *event);
     event->number = ++added;
     event->key_hash = key;
-    window_add(&window, event);
+    pending_events_add(&pending, event);
 }
 
 /* Sends all that is due to a target that refuses one key, or all. Returns the number of drops. */
 static unsigned send_due(bool is_down)
 {
     unsigned dropped = 0;
-    for (struct window_event *event; (event = window_take(&window, now));) {
+    for (struct pending_event *event; (event = pending_events_take(&pending, now));) {
         if (!is_down && event->key_hash != REFUSED_KEY) {
-            window_accepted(&window, event, now);
-        } else if (!window_failed(&window, event, false, now)) {
-            window_remove(&window, event);
+            pending_events_accepted(&pending, event, now);
+        } else if (!pending_events_failed(&pending, event, false, now)) {
+            pending_events_remove(&pending, event);
             dropped++;
         }
     }
@@ -51,14 +51,14 @@ START_TEST(retries_back_off_from_a_second_to_a_minute)
     static const unsigned seconds[] = {1, 2, 4, 8, 16, 32, 60, 60};
     add(1);
     for (size_t i = 0; i < sizeof seconds / sizeof *seconds; i++) {
-        struct window_event *event = window_take(&window, now);
+        struct pending_event *event = pending_events_take(&pending, now);
         ck_assert_ptr_nonnull(event);
-        ck_assert(window_failed(&window, event, false, now));
+        ck_assert(pending_events_failed(&pending, event, false, now));
         now += 1000ULL * seconds[i];
-        ck_assert_ptr_null(window_take(&window, now - 1));
+        ck_assert_ptr_null(pending_events_take(&pending, now - 1));
     }
-    window_retry_now(&window);
-    ck_assert_ptr_nonnull(window_take(&window, now - 1));
+    pending_events_retry_now(&pending);
+    ck_assert_ptr_nonnull(pending_events_take(&pending, now - 1));
 }
 END_TEST
 
@@ -70,12 +70,12 @@ START_TEST(a_refused_key_is_dropped_after_an_hour_and_delays_no_other)
 
     /* The other key's events are delivered while the refused key waits. */
     for (; !dropped; now += 1000) {
-        ck_assert_uint_eq(window.count, 5);
-        ck_assert_uint_le(now, WINDOW_REFUSED_MS + 2 * MINUTE);
+        ck_assert_uint_eq(pending.count, 5);
+        ck_assert_uint_le(now, PENDING_REFUSED_MS + 2 * MINUTE);
         add(1);
         dropped = send_due(false);
     }
-    ck_assert_uint_ge(now, WINDOW_REFUSED_MS);
+    ck_assert_uint_ge(now, PENDING_REFUSED_MS);
     ck_assert_uint_eq(dropped, 1);
 
     /* The key's later events need only one refusal each, but an outage counts for none. */
@@ -97,10 +97,10 @@ START_TEST(retries_that_hang_leave_room_for_new_events)
         add(key);
     ck_assert_uint_eq(send_due(true), 0);
     now += MINUTE;
-    while (window_take(&window, now))
+    while (pending_events_take(&pending, now))
         continue;
     add(101);
-    const struct window_event *event = window_take(&window, now);
+    const struct pending_event *event = pending_events_take(&pending, now);
     ck_assert(event && event->number == added);
 }
 END_TEST
@@ -111,79 +111,79 @@ START_TEST(an_outage_drops_nothing_even_between_two_successes)
     add(1);
     ck_assert_uint_eq(send_due(false), 0);
     add(2);
-    for (; now < 24ULL * WINDOW_REFUSED_MS; now += MINUTE)
+    for (; now < 24ULL * PENDING_REFUSED_MS; now += MINUTE)
         ck_assert_uint_eq(send_due(true), 0);
     for (int i = 0; i < 3; i++, now += MINUTE)
         ck_assert_uint_eq(send_due(false), 0);
-    ck_assert_uint_eq(window.count, 1);
+    ck_assert_uint_eq(pending.count, 1);
 }
 END_TEST
 
 /* POSTs end in random order, some fail, and a limit sometimes drops any event. */
 START_TEST(each_key_is_sent_in_order_and_one_event_at_a_time)
 {
-    struct window_event *sending[KEYS] = {0};
+    struct pending_event *sending[KEYS] = {0};
     uint64_t last[KEYS] = {0}, dropped = 0;
     size_t most = 0;
     unsigned seed = 1;
 
-    for (int step = 0; step < 100000 || window.count; step++, now += 10) {
+    for (int step = 0; step < 100000 || pending.count; step++, now += 10) {
         size_t key = (size_t)rand_r(&seed) % KEYS;
-        struct window_event *event = sending[key];
+        struct pending_event *event = sending[key];
         sending[key] = NULL;
         if (event && rand_r(&seed) % 50 == 0) {
-            ck_assert(window_failed(&window, event, false, now));
+            ck_assert(pending_events_failed(&pending, event, false, now));
         } else if (event) {
             last[key] = event->number;
-            window_accepted(&window, event, now);
+            pending_events_accepted(&pending, event, now);
         }
 
-        if (step < 100000 && window.count < 200)
+        if (step < 100000 && pending.count < 200)
             add((uint64_t)rand_r(&seed) % KEYS);
 
-        event = TAILQ_FIRST(&window.events);
+        event = TAILQ_FIRST(&pending.events);
         for (int skip = step % 50 ? 200 : rand_r(&seed) % 200; event && skip; skip--)
             event = TAILQ_NEXT(event, entry);
         if (event && !event->is_sending) {
-            window_remove(&window, event);
+            pending_events_remove(&pending, event);
             dropped++;
         }
 
-        while ((event = window_take(&window, now))) {
+        while ((event = pending_events_take(&pending, now))) {
             ck_assert_ptr_null(sending[event->key_hash]);
             ck_assert_uint_gt(event->number, last[event->key_hash]);
             sending[event->key_hash] = event;
         }
 
-        most = window.sending > most ? window.sending : most;
+        most = pending.sending > most ? pending.sending : most;
     }
 
     /* The run has reached the full pace, and every event was delivered or dropped. */
     ck_assert_uint_eq(most, PACE_MAX);
     ck_assert_uint_gt(dropped, 0);
-    ck_assert_uint_eq(window.accepted + dropped, added);
+    ck_assert_uint_eq(pending.accepted + dropped, added);
 }
 END_TEST
 
 START_TEST(refused_events_delay_others_only_in_the_largest_window)
 {
-    /* The window grows to its limit while the receiver is down. */
-    for (size_t room; (room = window_room(&window));) {
+    /* The pending set grows to its limit while the receiver is down. */
+    for (size_t room; (room = pending_events_room(&pending));) {
         while (room--)
             add(added % 2 ? added : REFUSED_KEY);
-        ck_assert_uint_eq(window_room(&window), 0);
+        ck_assert_uint_eq(pending_events_room(&pending), 0);
         send_due(true);
     }
-    ck_assert_uint_eq(window.count, WINDOW_EVENTS_MAX);
+    ck_assert_uint_eq(pending.count, PENDING_EVENTS_MAX);
 
     now += MINUTE;
-    ck_assert(window_failed(&window, window_take(&window, now), false, now));
-    ck_assert_ptr_null(window_take(&window, now));
+    ck_assert(pending_events_failed(&pending, pending_events_take(&pending, now), false, now));
+    ck_assert_ptr_null(pending_events_take(&pending, now));
 
     /* When the receiver returns, it accepts the events of all other keys. */
     now += 1000;
     send_due(false);
-    ck_assert_uint_eq(window.accepted, WINDOW_EVENTS_MAX / 2);
+    ck_assert_uint_eq(pending.accepted, PENDING_EVENTS_MAX / 2);
 }
 END_TEST
 
@@ -192,30 +192,30 @@ END_TEST
 static void expect_drain(size_t workers, uint64_t each_ms, uint64_t seconds, size_t repeats)
 {
     enum { EVENTS = 150 };
-    struct window_event *sending[EVENTS] = {0};
+    struct pending_event *sending[EVENTS] = {0};
     uint64_t free_ms[PACE_MAX] = {0}, done_ms[EVENTS] = {0}, until = now + 1000 * seconds;
     size_t posts = 0;
     for (uint64_t key = 0; key < EVENTS; key++)
         add(key);
-    for (; window.count && now <= until; now += 100) {
+    for (; pending.count && now <= until; now += 100) {
         for (size_t key = 0; key < EVENTS; key++) {
             if (sending[key] && now - sending[key]->post.began_ms >= PACE_TIMEOUT_MS)
-                ck_assert(window_failed(&window, sending[key], false, now));
+                ck_assert(pending_events_failed(&pending, sending[key], false, now));
             else if (sending[key] && now >= done_ms[key])
-                window_accepted(&window, sending[key], now);
+                pending_events_accepted(&pending, sending[key], now);
             else
                 continue;
             sending[key] = NULL;
         }
-        for (struct window_event *event; (event = window_take(&window, now));) {
+        for (struct pending_event *event; (event = pending_events_take(&pending, now));) {
             uint64_t *worker = &free_ms[posts++ % workers];
             done_ms[event->key_hash] = *worker = (*worker > now ? *worker : now) + each_ms;
             sending[event->key_hash] = event;
         }
     }
-    ck_assert_msg(!window.count && posts <= EVENTS + repeats,
+    ck_assert_msg(!pending.count && posts <= EVENTS + repeats,
                   "%zu workers, %d ms: %zu are left after %zu POSTs", workers, (int)each_ms,
-                  window.count, posts);
+                  pending.count, posts);
 }
 
 START_TEST(a_slow_receiver_is_kept_busy_with_few_repeats)
@@ -236,7 +236,7 @@ END_TEST
 
 START_TEST(only_overload_lowers_the_pace)
 {
-    struct pace *pace = &window.pace;
+    struct pace *pace = &pending.pace;
 
     /* Failures that are no sign of overload leave the limit alone. */
     pace_failed(pace, (struct pace_post){0, 1}, false, 10);
@@ -248,7 +248,7 @@ START_TEST(only_overload_lowers_the_pace)
     add(1);
     for (int i = 0; i < 5; i++) {
         now += MINUTE;
-        ck_assert(window_failed(&window, window_take(&window, now), true, now));
+        ck_assert(pending_events_failed(&pending, pending_events_take(&pending, now), true, now));
         ck_assert_uint_eq(pace->limit, 3);
     }
 

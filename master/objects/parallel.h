@@ -1,28 +1,28 @@
 /*
  * Runs an operation on each of many objects, with a limited number of operations in progress at
- * a time. The operation is either a lookup (window_find()) or one that the caller provides.
+ * a time. The operation is either a lookup (parallel_find()) or one that the caller provides.
  */
-#ifndef LARDER_MASTER_WINDOW_H
-#define LARDER_MASTER_WINDOW_H
+#ifndef LARDER_MASTER_PARALLEL_H
+#define LARDER_MASTER_PARALLEL_H
 
 #include "common/base/loop.h"
 #include "master/objects/stored.h"
 
 /* The caller owns this struct, and sets the members from `worker` to `arg`. It may also set `st`.
  * The other members must start as zero. */
-struct window {
+struct parallel {
     struct worker *worker;
     size_t count;        /* The number of objects. */
     size_t width;        /* The maximum number of operations in progress. */
-    bool needs_md5;      /* window_find() waits for pending MD5s. */
+    bool needs_md5;      /* parallel_find() waits for pending MD5s. */
     bool is_for_listing; /* See struct stored. */
     /* Starts the operation on object `i`, or returns false if it starts none. An operation that was
-     * started must end by calling window_finish(). Objects are passed in ascending order. */
+     * started must end by calling parallel_finish(). Objects are passed in ascending order. */
     bool (*start)(void *arg, size_t i);
-    /* Receives each object that window_find() finds, in any order. `object` is valid only during
+    /* Receives each object that parallel_find() finds, in any order. `object` is valid only during
      * the call. */
     void (*found)(void *arg, size_t i, const struct stored *object);
-    /* Called once, after all operations have ended. It may free or restart the window. */
+    /* Called once, after all operations have ended. It may free or restart this struct. */
     void (*done)(void *arg, enum status st);
     void *arg;
     enum status st; /* The first error. No operation is started once it is set. */
@@ -34,14 +34,15 @@ struct window {
 };
 
 /* Starts the operations. `done` is called even if `count` is 0 or `st` is already set. */
-void window_start(struct window *window);
+void parallel_start(struct parallel *parallel);
 /* Reports that one operation has ended. May be called from within `start`. */
-void window_finish(struct window *window);
-/* Looks up object `i` by its key, on any shard, and then calls window_finish(). A missing object is
- * not an error. Call this function from `start`, and return its result. */
-bool window_find(struct window *window, size_t i, const struct key *key) MUST_CHECK;
-/* Works like window_find() for one version, or for the current one if `version` is VERSION_NONE. */
-bool window_find_version(struct window *window, size_t i, const struct key *key,
-                         struct version_id version) MUST_CHECK;
+void parallel_finish(struct parallel *parallel);
+/* Looks up object `i` by its key, on any shard, and then calls parallel_finish(). A missing object
+ * is not an error. Call this function from `start`, and return its result. */
+bool parallel_find(struct parallel *parallel, size_t i, const struct key *key) MUST_CHECK;
+/* Works like parallel_find() for one version, or for the current one if `version` is VERSION_NONE.
+ */
+bool parallel_find_version(struct parallel *parallel, size_t i, const struct key *key,
+                           struct version_id version) MUST_CHECK;
 
 #endif
