@@ -5,11 +5,11 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct page page;
-    struct page_entry entry;
+    struct import_page page;
+    struct import_page_entry entry;
     size_t count = 0;
-    bool is_valid = page_parse(&page, (const char *)bytes, len);
-    for (; page_next(&page, &entry); count++) {
+    bool is_valid = import_page_parse(&page, (const char *)bytes, len);
+    for (; import_page_next(&page, &entry); count++) {
         check(strlen(entry.key) <= KEY_MAX && (*entry.key || !entry.is_storable), "a valid key");
         check(!strpbrk(entry.etag, "\"\r\n"), "the ETag fits into a header");
     }
@@ -17,6 +17,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
                          ? xml_count(page.root, "Version") + xml_count(page.root, "DeleteMarker")
                          : xml_count(page.root, "Contents");
     check(count == (is_valid ? entries : 0), "no entry is skipped");
-    page_free(&page);
+    import_page_free(&page);
     return 0;
 }

@@ -5,7 +5,7 @@
 #include "tools/larder/recovery/history.h"
 
 static struct inventory *inventory;
-static struct history history;
+static struct recovery_history history;
 static struct key object;
 static struct buf stored; /* The entries, as "WHERE=WHAT" with a '+' if the next one is linked. */
 
@@ -30,7 +30,7 @@ static void begin(const char *excluded)
     const struct option_list without = {(char **)(void *)&excluded, excluded != NULL};
     ck_assert_int_eq(inventory_new(&inventory, &all, &without), ST_OK);
     const struct resolve_options options = {inventory, 1, 1, BACKUP_MS, false};
-    history = (struct history){.resolver = resolver_new(&options), .store = store};
+    history = (struct recovery_history){.resolver = resolver_new(&options), .store = store};
     ck_assert_ptr_nonnull(history.resolver);
     begin_key("/bucket/k");
     object = group.key;

@@ -12,8 +12,8 @@ START_TEST(a_key_is_read_exactly_or_marked)
         char key[KEY_MAX + 8] = "";
         size_t len = (size_t)rand_r(&seed) % 8 + (round % 2 ? 0 : KEY_MAX - 4);
         struct buf text = BUF_INIT;
-        struct page page;
-        struct page_entry entry;
+        struct import_page page;
+        struct import_page_entry entry;
 
         for (size_t i = 0; i < len; i++)
             key[i] = (char)(rand_r(&seed) % 255 + (round % 5 != 0));
@@ -24,14 +24,14 @@ START_TEST(a_key_is_read_exactly_or_marked)
             "</Key><Size>7</Size></Contents><EncodingType>url</EncodingType></ListBucketResult>");
 
         /* A key is marked if it is empty, too long, or has a NUL. */
-        ck_assert(page_parse(&page, text.data, text.len) && page_next(&page, &entry));
+        ck_assert(import_page_parse(&page, text.data, text.len) && import_page_next(&page, &entry));
         ck_assert(entry.is_storable == (len && len <= KEY_MAX && strlen(key) == len));
         ck_assert(!entry.is_storable || !strcmp(entry.key, key));
-        page_free(&page);
+        import_page_free(&page);
 
         /* A truncated page is refused. */
-        ck_assert(!page_parse(&page, text.data, (size_t)rand_r(&seed) % text.len));
-        page_free(&page);
+        ck_assert(!import_page_parse(&page, text.data, (size_t)rand_r(&seed) % text.len));
+        import_page_free(&page);
         buf_free(&text);
     }
 }
@@ -43,9 +43,9 @@ START_TEST(a_page_must_end_the_listing_or_continue_it)
         "<html/>", "<ListBucketResult/>",
         "<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>"};
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
-        struct page page;
-        ck_assert(!page_parse(&page, texts[i], strlen(texts[i])));
-        page_free(&page);
+        struct import_page page;
+        ck_assert(!import_page_parse(&page, texts[i], strlen(texts[i])));
+        import_page_free(&page);
     }
 }
 END_TEST

@@ -110,7 +110,7 @@ struct follower {
     bool needs_comparison;
     bool has_impossible_key; /* The source has an object that rclone cannot copy. */
     bool is_starting;        /* The options may still allow a loss. */
-    struct history history;
+    struct follow_history history;
     struct withheld withheld;
     bool listings_disagree;    /* As found by the last survey. */
     bool is_accepted;          /* The source was accepted after that survey. */
@@ -255,11 +255,11 @@ static bool follows_others(const struct follower *follower)
            follower->withheld.is_known;
 }
 
-/* Keeps --allow-deletions and --allow-empty from applying again; see history_spend(). */
+/* Keeps --allow-deletions and --allow-empty from applying again; see follow_history_spend(). */
 static void spend_options(struct follower *follower)
 {
     follower->is_starting = false;
-    history_spend(&follower->history);
+    follow_history_spend(&follower->history);
 }
 
 /* Ends the pause that the source's failure has caused. Until a comparison has accepted a restored
@@ -277,7 +277,7 @@ static void resume(struct follower *follower)
  * doubt counts as a gap, both now and when the watch resumes. */
 static bool update_history(struct follower *follower)
 {
-    bool is_checked = history_check(&follower->history, false);
+    bool is_checked = follow_history_check(&follower->history, false);
     if (follower->history.has_changed) {
         follower->history.has_changed = false;
         withheld_forget(&follower->withheld);
@@ -302,15 +302,15 @@ static bool may_change(void *arg, bool is_running)
     if (follower->job && !follower->job->may_continue(follower->job->arg))
         return false;
 
-    struct history *history = &follower->history;
+    struct follow_history *history = &follower->history;
     struct buf epochs = BUF_INIT;
 
-    bool is_checked = history_check(history, is_running);
+    bool is_checked = follow_history_check(history, is_running);
     bool may = (is_checked || is_running) && !history->has_changed;
 
     /* Set the epochs for the next run of rclone. A run in progress must end if they differ. */
     if (!follower->listings_disagree)
-        history_add_epochs(history, &epochs);
+        follow_history_add_epochs(history, &epochs);
     bool is_same = !strcmp(buf_text(&epochs), buf_text(&follower->remotes.epochs));
     buf_free(&follower->remotes.epochs);
     follower->remotes.epochs = epochs;
@@ -530,7 +530,7 @@ static bool saw_write(void *arg, const char *name)
 static size_t count_allowed(const struct follower *follower, bool is_empty)
 {
     enum history_verdict verdict = current_verdict(follower);
-    const struct history *history = &follower->history;
+    const struct follow_history *history = &follower->history;
     if (verdict == HISTORY_UNBROKEN && (!is_empty || history->allow_empty))
         return SIZE_MAX;
 
@@ -539,7 +539,7 @@ static size_t count_allowed(const struct follower *follower, bool is_empty)
     if (verdict == HISTORY_UNKNOWN && is_empty && history->allow_empty && !history->is_empty_spent)
         return SIZE_MAX;
 
-    if (!history_has_spent(history, history->allow_deletions))
+    if (!follow_history_has_spent(history, history->allow_deletions))
         return history->allow_deletions;
     log_event(LOG_WARN, "follow",
               "event=option_ignored why=\"an earlier run has used up --allow-deletions %u\"",
@@ -550,7 +550,7 @@ static size_t count_allowed(const struct follower *follower, bool is_empty)
 /* Returns a value for --allow-deletions that covers `count` objects, and is not used up. */
 static size_t advised_count(const struct follower *follower, size_t count)
 {
-    while (history_has_spent(&follower->history, count))
+    while (follow_history_has_spent(&follower->history, count))
         count++;
     return count;
 }
@@ -671,7 +671,7 @@ static bool accept_source(struct follower *follower, const struct extras *extras
     if (has_withheld_news(follower, extras) || !may_change(follower, false))
         return false;
 
-    history_accept(&follower->history);
+    follow_history_accept(&follower->history);
     withheld_forget(&follower->withheld);
     follower->is_accepted = true;
     return true;
@@ -704,8 +704,8 @@ static bool examine_source(struct follower *follower, struct extras *extras,
     follower->outside_keys = survey->outside_keys;
     follower->listings_disagree = survey->disagrees;
     follower->is_accepted = false;
-    if (!history_is_reported(&follower->history))
-        history_doubt(&follower->history);
+    if (!follow_history_is_reported(&follower->history))
+        follow_history_doubt(&follower->history);
     return true;
 }
 
@@ -725,20 +725,20 @@ static enum comparison make_equal(struct follower *follower, struct extras *extr
 
     bool has_too_many = extras->unseen_count > extras->allowed;
     if (has_too_many)
-        history_withhold(&follower->history);
+        follow_history_withhold(&follower->history);
     if (is_empty && has_too_many)
         return refuse_empty(follower, extras->unseen_count);
 
     /* Trust a source of unknown history if it has every key of a target that is merely stale. */
-    const struct age_evidence evidence = {history_may_be_stranger(&follower->history), saw_write,
-                                          is_withheld_key, extras->arg};
+    const struct age_evidence evidence = {follow_history_may_be_stranger(&follower->history),
+                                          saw_write, is_withheld_key, extras->arg};
     size_t suspects = 0;
     bool must_check_ages = current_verdict(follower) == HISTORY_UNKNOWN && !has_too_many &&
                            !extras->allowed && extras->common_count;
     if (must_check_ages && !ages_count_suspects(&follower->remotes, &evidence, &suspects))
         return COMPARISON_FAILED;
     if (suspects)
-        history_withhold(&follower->history);
+        follow_history_withhold(&follower->history);
 
     /* Only add objects if the target could otherwise lose some without permission. */
     bool only_adds = has_too_many || suspects ||
@@ -890,8 +890,8 @@ static struct news apply_news(struct follower *follower)
     follower->news = (struct news){0};
     pthread_mutex_unlock(&follower->lock);
 
-    if (news.has_gap && !history_is_reported(&follower->history))
-        history_doubt(&follower->history);
+    if (news.has_gap && !follow_history_is_reported(&follower->history))
+        follow_history_doubt(&follower->history);
 
     if (news.count && !job_may_begin(follower))
         news.has_ended = true;
@@ -1013,7 +1013,7 @@ static int watch_and_keep_up(struct follower *follower)
     struct watch_stream *stream = &follower->stream;
 
     if (follower->job)
-        history_apply_target_seal(&follower->history, follower->job->target_seal);
+        follow_history_apply_target_seal(&follower->history, follower->job->target_seal);
     (void)rclone_settle(&follower->remotes); /* The source may be gone for good. */
 
     key_encode(&stream->prefix, follower->prefix.data, follower->prefix.len);
@@ -1098,14 +1098,14 @@ static int follow(void *arg, char *const *args, int count UNUSED)
     bool is_ready = buf_ok(&source) && rclone_check_version(&follower->remotes) &&
                     rclone_find_prefix(&follower->remotes, &follower->prefix);
     if (is_ready)
-        is_ready = history_open(&follower->history, follower->master, &follower->prefix, target,
-                                follower->job ? follower->job->target_id : "");
+        is_ready = follow_history_open(&follower->history, follower->master, &follower->prefix,
+                                       target, follower->job ? follower->job->target_id : "");
     if (is_ready)
         result = watch_and_keep_up(follower);
     else if (interrupt_seen() && !follower->once)
         result = EXIT_OK;
 
-    history_close(&follower->history);
+    follow_history_close(&follower->history);
     withheld_forget(&follower->withheld);
     client_free(follower->stream.client);
     watch_stream_free(&follower->stream);

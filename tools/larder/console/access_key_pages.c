@@ -44,7 +44,7 @@ static void add_scope(struct buf *out, const struct json *prefixes, unsigned rig
         html(out, "all");
 }
 
-static void add_row(struct page *page, const struct json *entry, struct credentials *linked)
+static void add_row(struct console_page *page, const struct json *entry, struct credentials *linked)
 {
     struct buf *out = &page->out;
     SCOPED_BUF words = BUF_INIT;
@@ -186,7 +186,8 @@ static void add_access_fields(struct buf *out, const struct json *list,
          values[FIELD_EXPIRES], has_parent ? "with its parent" : "never");
 }
 
-static void add_form(struct page *page, const struct json *list, const struct access_key_form *form)
+static void add_form(struct console_page *page, const struct json *list,
+                     const struct access_key_form *form)
 {
     struct buf *out = &page->out;
     html(out,
@@ -208,7 +209,7 @@ static void add_form(struct page *page, const struct json *list, const struct ac
               "key</button></p></form></section>\n");
 }
 
-void page_access_keys(struct page *page, const struct json *list,
+void page_access_keys(struct console_page *page, const struct json *list,
                       const struct access_key_form *form)
 {
     struct buf *out = &page->out;
@@ -269,7 +270,8 @@ static void add_stored_fields(struct buf *out, const struct json *list,
     out->failed |= !buf_ok(&words) || !buf_ok(&buckets);
 }
 
-void page_edit_access_key(struct page *page, const struct json *list, const struct json *account)
+void page_edit_access_key(struct console_page *page, const struct json *list,
+                          const struct json *account)
 {
     struct buf *out = &page->out;
     SCOPED_ACCOUNT_TEXT text = {0};
@@ -294,7 +296,7 @@ void page_edit_access_key(struct page *page, const struct json *list, const stru
               "busy'>Save</button></p></form></section></main>\n");
 }
 
-void page_open_store(struct page *page)
+void page_open_store(struct console_page *page)
 {
     page_begin(page, "Access keys");
     html(&page->out,
@@ -305,7 +307,7 @@ void page_open_store(struct page *page)
          "in with that access key, and create the others here.");
 }
 
-void page_confirm_access_key(struct page *page, const char *name, bool rotates)
+void page_confirm_access_key(struct console_page *page, const char *name, bool rotates)
 {
     const char *verb = rotates ? "Rotate" : "Remove";
     page_begin(page, verb);
@@ -328,8 +330,8 @@ void page_confirm_access_key(struct page *page, const char *name, bool rotates)
          rotates ? "rotate" : "remove", name, page->token, verb);
 }
 
-void page_secret_key(struct page *page, const char *name, const char *secret, const char *endpoint,
-                     const char *missing)
+void page_secret_key(struct console_page *page, const char *name, const char *secret,
+                     const char *endpoint, const char *missing)
 {
     page_begin(page, "Secret key");
     html(&page->out,

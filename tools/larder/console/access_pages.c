@@ -36,7 +36,7 @@ static void add_table(struct buf *out, const struct access_report *report)
     html(out, "\n</table></section><footer>$t</footer>", PARTLY_MEANS);
 }
 
-void page_access(struct page *page, const struct access_report *report)
+void page_access(struct console_page *page, const struct access_report *report)
 {
     struct buf *out = &page->out;
     SCOPED_BUF state = BUF_INIT;

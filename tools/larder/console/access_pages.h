@@ -4,7 +4,7 @@
 
 #include "tools/larder/api/access.h"
 
-struct page;
+struct console_page;
 struct visit;
 
 /* The fields that the forms for a new and for an existing access key share. The latter also sends
@@ -21,7 +21,7 @@ enum access_field {
 };
 extern const char *const access_field_names[ACCESS_FIELDS];
 
-void page_access(struct page *page, const struct access_report *report);
+void page_access(struct console_page *page, const struct access_report *report);
 
 /* Returns a preview that withholds an edit which drops a limit, unless the user has confirmed it.
  * `drops_limit` says that the caller already knows that. */

@@ -109,8 +109,8 @@ static void add_row(struct buf *out, const struct bucket_summary *bucket,
     html(out, "\n");
 }
 
-void page_buckets(struct page *page, const struct bucket_list *list, const struct permissions *may,
-                  const char *typed)
+void page_buckets(struct console_page *page, const struct bucket_list *list,
+                  const struct permissions *may, const char *typed)
 {
     struct buf *out = &page->out;
     SCOPED_BUF caveat = BUF_INIT;
@@ -385,7 +385,7 @@ static void add_documents(struct buf *out, const struct shown_settings *document
     html(out, "</div></section>");
 }
 
-void page_bucket(struct page *page, const struct bucket_page *bucket)
+void page_bucket(struct console_page *page, const struct bucket_page *bucket)
 {
     struct buf *out = &page->out;
     page_begin_place(page, "Bucket settings", bucket->folder);

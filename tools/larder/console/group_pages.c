@@ -208,7 +208,7 @@ static void add_ineligible(struct buf *out, const struct json *accounts)
              "allow</i>. It loses its permissions as soon as you save that.</small></div>");
 }
 
-void page_group(struct page *page, const struct json *list, const struct group *group,
+void page_group(struct console_page *page, const struct json *list, const struct group *group,
                 const struct group *was)
 {
     struct buf *out = &page->out;
@@ -244,7 +244,7 @@ void page_group(struct page *page, const struct json *list, const struct group *
          was ? "Save" : "Create group");
 }
 
-void page_confirm_group(struct page *page, const struct group *group)
+void page_confirm_group(struct console_page *page, const struct group *group)
 {
     struct buf *out = &page->out;
     page_begin(page, "Remove");

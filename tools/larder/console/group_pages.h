@@ -18,9 +18,9 @@ void page_add_memberships(struct buf *out, const struct json *list, const struct
 void page_add_groups_field(struct buf *out, const struct json *list, const char *chosen);
 /* Shows a form with the values of `group`. `was` is the group before the user's edits, or NULL for
  * a new group. */
-void page_group(struct page *page, const struct json *list, const struct group *group,
+void page_group(struct console_page *page, const struct json *list, const struct group *group,
                 const struct group *was);
 /* Asks whether to remove a group. */
-void page_confirm_group(struct page *page, const struct group *group);
+void page_confirm_group(struct console_page *page, const struct group *group);
 
 #endif

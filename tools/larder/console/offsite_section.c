@@ -5,7 +5,7 @@
 #include "tools/larder/console/html.h"
 #include "tools/larder/console/pages.h"
 
-bool offsite_section_begin_warning(struct page *page, const struct offsite_copies *copies)
+bool offsite_section_begin_warning(struct console_page *page, const struct offsite_copies *copies)
 {
     for (size_t i = 0; i < copies->count; i++) {
         if (copies->list[i].overdue) {

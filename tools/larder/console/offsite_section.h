@@ -4,10 +4,10 @@
 
 #include "common/protocol/offsite_copies.h"
 
-struct page;
+struct console_page;
 
 /* Starts the page with a warning, and returns true, if a copy is overdue. */
-bool offsite_section_begin_warning(struct page *page,
+bool offsite_section_begin_warning(struct console_page *page,
                                    const struct offsite_copies *copies) MUST_CHECK;
 /* Appends a paragraph for each copy. */
 void offsite_section_add(struct buf *out, const struct offsite_copies *copies);

@@ -11,7 +11,8 @@
 #include "tools/larder/diagnosis/outage.h"
 #include "tools/larder/diagnosis/story.h"
 
-static void add_button(struct page *page, const char *action, const char *volume, const char *label)
+static void add_button(struct console_page *page, const char *action, const char *volume,
+                       const char *label)
 {
     html(&page->out,
          "<form id='$t:$u' method=post action='/$t'><input type=hidden name=token value=$t>"
@@ -71,7 +72,7 @@ static void add_if_any(struct buf *out, const char *markup, struct buf *text)
 /* Starts the page with its heading. That says "Your data is safe" only if all keys have been
  * counted and have more than one replica, and no single disk is known to hold all the replicas of
  * a key, and no offsite copy can be overdue. */
-static void add_heading(struct page *page, const struct store_status *status)
+static void add_heading(struct console_page *page, const struct store_status *status)
 {
     struct buf *out = &page->out;
     const struct status_problems *problems = &status->problems;
@@ -150,7 +151,7 @@ static void add_story(struct buf *out, const struct story *story)
                     buf_text(&story->others[i].advice));
 }
 
-static void add_health(struct page *page, const struct store_status *status,
+static void add_health(struct console_page *page, const struct store_status *status,
                        const struct volume_list *volumes)
 {
     struct buf *out = &page->out, text = BUF_INIT;
@@ -263,7 +264,7 @@ static void add_progress(struct buf *out, uint64_t done, uint64_t total)
          done, total);
 }
 
-static void add_repair(struct page *page, const struct store_status *status)
+static void add_repair(struct console_page *page, const struct store_status *status)
 {
     struct buf *out = &page->out;
     const struct status_sweep *sweep = &status->sweep;
@@ -297,7 +298,7 @@ static void add_repair(struct page *page, const struct store_status *status)
 
 /* Appends the state of the volumes' scrubs and the master's audit. Both also run slowly in the
  * background, but only a run that an operator requested gets a progress bar. */
-static void add_scrub(struct page *page, const struct survey *survey)
+static void add_scrub(struct console_page *page, const struct survey *survey)
 {
     struct buf *out = &page->out;
     const struct status_audit *audit = &survey->status.audit;
@@ -359,7 +360,7 @@ static void add_erasure(struct buf *out, const struct store_status *status)
     add_if_any(out, "<div id=erasure class=work><h3>Erasure coding</h3><p>$s.</p></div>\n", &text);
 }
 
-static void add_drain(struct page *page, const char *name, struct drain_count count)
+static void add_drain(struct console_page *page, const char *name, struct drain_count count)
 {
     struct buf *out = &page->out;
     html(out, "<div id='draining:$u' class=work><h3>Drain</h3><p>", name);
@@ -438,7 +439,7 @@ static void add_volume_summary(struct buf *out, const struct listed_volume *volu
 static void add_volume(void *arg, const char *machine, bool first,
                        const struct listed_volume *volume)
 {
-    struct page *page = arg;
+    struct console_page *page = arg;
     struct buf *out = &page->out, text = BUF_INIT;
     const char *name = volume->name;
 
@@ -494,7 +495,7 @@ static void add_shards(struct buf *out, const struct store_status *status)
     }
 }
 
-void page_overview(struct page *page, const struct survey *survey)
+void page_overview(struct console_page *page, const struct survey *survey)
 {
     struct buf *out = &page->out;
     const struct volume_list *volumes = &survey->list;

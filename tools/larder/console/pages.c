@@ -16,7 +16,7 @@
 #include "tools/larder/console/html.h"
 
 /* `next_url` is where the browser continues automatically, or NULL. */
-static void begin_document(struct page *page, const char *title, const char *next_url)
+static void begin_document(struct console_page *page, const char *title, const char *next_url)
 {
     html(&page->out,
          "<!doctype html>\n<html lang=en><meta charset=utf-8>"
@@ -31,13 +31,14 @@ static void begin_document(struct page *page, const char *title, const char *nex
     html(&page->out, "<header><b><img src=/icon.svg alt=''>larder</b>");
 }
 
-static void add_tab(struct page *page, enum page_tab tab, const char *path, const char *label)
+static void add_tab(struct console_page *page, enum page_tab tab, const char *path,
+                    const char *label)
 {
     html(&page->out, "<a href='$t' aria-current=$t>$t</a> ", path,
          page->tab == tab ? "page" : "false", label);
 }
 
-void page_begin(struct page *page, const char *title)
+void page_begin(struct console_page *page, const char *title)
 {
     static const char *const refresh_ms[] = {
         [PAGE_ONCE] = "0", [PAGE_OVERVIEW] = "2000", [PAGE_LIST] = "10000"};
@@ -71,7 +72,8 @@ void page_begin(struct page *page, const char *title)
         html(out, "<p id=problem class=bad role=alert>$s</p>", page->problem);
 }
 
-void page_sign_in(struct page *page, const char *problem, const char *next, bool offers_sign_on)
+void page_sign_in(struct console_page *page, const char *problem, const char *next,
+                  bool offers_sign_on)
 {
     begin_document(page, "Sign in", NULL);
     html(&page->out, "</header>\n<main data-refresh=0>"
@@ -96,7 +98,7 @@ void page_sign_in(struct page *page, const char *problem, const char *next, bool
     html(&page->out, "</form></main>\n");
 }
 
-void page_forward(struct page *page, const char *url)
+void page_forward(struct console_page *page, const char *url)
 {
     begin_document(page, "Signing in", url);
     html(&page->out,
@@ -105,19 +107,19 @@ void page_forward(struct page *page, const char *url)
          url);
 }
 
-void page_begin_health(struct page *page, const char *tone, const char *title)
+void page_begin_health(struct console_page *page, const char *tone, const char *title)
 {
     page_begin(page, title);
     html(&page->out, "<section id=verdict class=$t><h1 aria-live=polite>$t</h1>", tone, title);
 }
 
-void page_error(struct page *page, const char *title, const char *text)
+void page_error(struct console_page *page, const char *title, const char *text)
 {
     page_begin_health(page, "bad", title);
     html(&page->out, "<p>$s</p></section></main>\n", text);
 }
 
-size_t page_begin_place(struct page *page, const char *title, const char *path)
+size_t page_begin_place(struct console_page *page, const char *title, const char *path)
 {
     page_begin(page, title ? title : path);
     html(&page->out, "<section id=place><h1>");
@@ -161,13 +163,13 @@ void page_add_copyable(struct buf *out, const char *label, const char *text)
          label, text, label);
 }
 
-void page_add_back(struct page *page)
+void page_add_back(struct console_page *page)
 {
     if (*page->back)
         html(&page->out, "&amp;back=$u", page->back);
 }
 
-void page_add_selection(struct page *page, const char *action, const char *folder,
+void page_add_selection(struct console_page *page, const char *action, const char *folder,
                         const char *label, bool offers_zip)
 {
     html(&page->out,

@@ -36,7 +36,7 @@ enum page_tab {
     TAB_MY_KEY
 };
 
-struct page {
+struct console_page {
     struct buf out;
     /* The kind of page. console.js refreshes a page periodically, unless its kind is PAGE_ONCE. */
     enum { PAGE_ONCE, PAGE_OVERVIEW, PAGE_LIST } kind;
@@ -55,12 +55,12 @@ struct page {
 };
 
 /* Starts a page, up to and including the start tag of <main>. */
-void page_begin(struct page *page, const char *title);
+void page_begin(struct console_page *page, const char *title);
 /* Starts a page and its first section, whose heading is `title` and whose class is `tone`. */
-void page_begin_health(struct page *page, const char *tone, const char *title);
+void page_begin_health(struct console_page *page, const char *tone, const char *title);
 /* Starts a page whose heading is `path`, with links to its folders. `title` may be NULL. Returns
  * the length of `path` through its last slash. */
-size_t page_begin_place(struct page *page, const char *title, const char *path);
+size_t page_begin_place(struct console_page *page, const char *title, const char *path);
 
 struct choice {
     const char *value, *label;
@@ -76,19 +76,20 @@ void page_add_checkbox(struct buf *out, const char *name, const char *value, con
 /* Appends a read-only field with a button that copies it. */
 void page_add_copyable(struct buf *out, const char *label, const char *text);
 /* Appends the parameter "back" to a URL that has a query, if the page belongs to a search. */
-void page_add_back(struct page *page);
+void page_add_back(struct console_page *page);
 /* Appends the form for the ticked rows of a folder. It is shown only while there are any. It has a
  * button for `action` unless that is NULL. */
-void page_add_selection(struct page *page, const char *action, const char *folder,
+void page_add_selection(struct console_page *page, const char *action, const char *folder,
                         const char *label, bool offers_zip);
 
-void page_overview(struct page *page, const struct survey *survey);
-void page_error(struct page *page, const char *title, const char *text);
+void page_overview(struct console_page *page, const struct survey *survey);
+void page_error(struct console_page *page, const char *title, const char *text);
 /* `problem` says why the user is asked to sign in again, and may be NULL. `next` is the page to
  * show afterwards, or "". */
-void page_sign_in(struct page *page, const char *problem, const char *next, bool offers_sign_on);
+void page_sign_in(struct console_page *page, const char *problem, const char *next,
+                  bool offers_sign_on);
 /* Renders a page from which the browser continues to `url` at once, during a single sign-on. */
-void page_forward(struct page *page, const char *url);
+void page_forward(struct console_page *page, const char *url);
 
 /* --- A folder (folder_page.c) --- */
 
@@ -110,9 +111,9 @@ struct folder {
     enum bucket_versioning versioning;
 };
 
-void page_folder(struct page *page, const struct folder *folder);
+void page_folder(struct console_page *page, const struct folder *folder);
 /* Asks for the name of a new folder in `parent`. `typed` is that field's content. */
-void page_new_folder(struct page *page, const char *parent, const char *typed);
+void page_new_folder(struct console_page *page, const char *parent, const char *typed);
 
 /* --- Deleting (deletion_pages.c) --- */
 
@@ -130,13 +131,13 @@ struct deletion {
 
 /* Writes the prefix of the folder that contains what is to be deleted. */
 void deletion_parent(const struct deletion *deletion, char parent[KEY_CAPACITY + 1]);
-void page_confirm_delete(struct page *page, const struct deletion *deletion);
+void page_confirm_delete(struct console_page *page, const struct deletion *deletion);
 /* Renders the progress of a folder's deletion, with a form that continues it. */
-void page_deleting(struct page *page, const struct deletion *deletion);
-void page_confirm_selection(struct page *page, struct selection selection,
+void page_deleting(struct console_page *page, const struct deletion *deletion);
+void page_confirm_selection(struct console_page *page, struct selection selection,
                             enum bucket_versioning versioning);
 /* Like page_deleting(), for the rows of a selection that are left. */
-void page_deleting_selection(struct page *page, struct selection left, uint64_t deleted);
+void page_deleting_selection(struct console_page *page, struct selection left, uint64_t deleted);
 
 /* --- Versions (version_pages.c) --- */
 
@@ -147,14 +148,15 @@ struct version_page {
     struct json *live; /* A listing of current objects, from the first folder in `list`, or NULL. */
 };
 
-void page_add_versions(struct page *page, const struct version_page *versions);
-void page_versions(struct page *page, const struct version_page *versions);
-void page_deleted(struct page *page, const struct version_page *versions);
+void page_add_versions(struct console_page *page, const struct version_page *versions);
+void page_versions(struct console_page *page, const struct version_page *versions);
+void page_deleted(struct console_page *page, const struct version_page *versions);
 /* Asks whether to restore a folder, and to which time. `typed` is that field's content. */
-void page_confirm_restore(struct page *page, const char *folder, const char *typed);
+void page_confirm_restore(struct console_page *page, const char *folder, const char *typed);
 /* Renders the result of a restore, or its progress with a form that continues it. `first_refusal`
  * is the `why` of the first round that has refused an object. */
-void page_restoring(struct page *page, const struct restore *restore, const char *first_refusal);
+void page_restoring(struct console_page *page, const struct restore *restore,
+                    const char *first_refusal);
 
 /* --- One object (object_page.c) --- */
 
@@ -178,10 +180,10 @@ struct object_page {
     struct buf text;
 };
 
-void page_object(struct page *page, const struct object_page *object);
+void page_object(struct console_page *page, const struct object_page *object);
 /* Says that there is no such object, below the links to its folders. */
-void page_missing_object(struct page *page, const char *key);
-void page_share(struct page *page, const struct share *share);
+void page_missing_object(struct console_page *page, const char *key);
+void page_share(struct console_page *page, const struct share *share);
 
 /* --- Buckets (bucket_pages.c) --- */
 
@@ -200,9 +202,9 @@ struct bucket_page {
 };
 
 /* `typed` is the name in the form that creates a bucket. */
-void page_buckets(struct page *page, const struct bucket_list *list, const struct permissions *may,
-                  const char *typed);
-void page_bucket(struct page *page, const struct bucket_page *bucket);
+void page_buckets(struct console_page *page, const struct bucket_list *list,
+                  const struct permissions *may, const char *typed);
+void page_bucket(struct console_page *page, const struct bucket_page *bucket);
 /* Returns the name of a setting's form field. */
 const char *page_setting_name(enum bucket_field field);
 
@@ -215,18 +217,19 @@ struct access_key_form {
 };
 
 /* `list` is the master's list of accounts. */
-void page_access_keys(struct page *page, const struct json *list,
+void page_access_keys(struct console_page *page, const struct json *list,
                       const struct access_key_form *form);
 /* Shows the form for the policies and the status of one of that list's accounts. */
-void page_edit_access_key(struct page *page, const struct json *list, const struct json *account);
+void page_edit_access_key(struct console_page *page, const struct json *list,
+                          const struct json *account);
 /* Explains how a store without credentials gets its first access key. */
-void page_open_store(struct page *page);
+void page_open_store(struct console_page *page);
 /* Asks whether to rotate, or else to remove, an access key. */
-void page_confirm_access_key(struct page *page, const char *name, bool rotates);
+void page_confirm_access_key(struct console_page *page, const char *name, bool rotates);
 /* `endpoint` is the S3 endpoint, or "" if it is not known. `missing` names the access key's
  * buckets that do not exist. */
-void page_secret_key(struct page *page, const char *name, const char *secret, const char *endpoint,
-                     const char *missing);
+void page_secret_key(struct console_page *page, const char *name, const char *secret,
+                     const char *endpoint, const char *missing);
 
 /* --- Policies (policy_pages.c) --- */
 
@@ -246,12 +249,12 @@ struct bucket_policy {
 
 /* Shows the form for a policy of access keys. `stored` is its entry in the master's list of
  * accounts, or NULL for a new policy. */
-void page_policy(struct page *page, const struct json *stored, const char *name,
+void page_policy(struct console_page *page, const struct json *stored, const char *name,
                  const struct policy_draft *draft);
-void page_bucket_policy(struct page *page, const struct bucket_policy *policy,
+void page_bucket_policy(struct console_page *page, const struct bucket_policy *policy,
                         const struct policy_draft *draft);
 /* Asks whether to remove a bucket's policy. */
-void page_confirm_bucket_policy(struct page *page, const struct bucket_policy *policy);
+void page_confirm_bucket_policy(struct console_page *page, const struct bucket_policy *policy);
 /* Returns false, and appends the reason to `why`, if a template's placeholder is left. */
 bool page_policy_is_complete(const char *document, struct buf *why) MUST_CHECK;
 

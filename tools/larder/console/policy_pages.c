@@ -126,7 +126,7 @@ static void add_document(struct buf *out, const char *document, const char *buck
 
 /* --- The editors --- */
 
-void page_policy(struct page *page, const struct json *stored, const char *name,
+void page_policy(struct console_page *page, const struct json *stored, const char *name,
                  const struct policy_draft *draft)
 {
     struct buf *out = &page->out;
@@ -163,7 +163,7 @@ void page_policy(struct page *page, const struct json *stored, const char *name,
     html(out, "</p></form></main>\n");
 }
 
-void page_bucket_policy(struct page *page, const struct bucket_policy *policy,
+void page_bucket_policy(struct console_page *page, const struct bucket_policy *policy,
                         const struct policy_draft *draft)
 {
     struct buf *out = &page->out;
@@ -200,7 +200,7 @@ void page_bucket_policy(struct page *page, const struct bucket_policy *policy,
          bucket);
 }
 
-void page_confirm_bucket_policy(struct page *page, const struct bucket_policy *policy)
+void page_confirm_bucket_policy(struct console_page *page, const struct bucket_policy *policy)
 {
     page_begin(page, "Remove");
     html(&page->out,

@@ -76,7 +76,7 @@ static void add_settings(struct buf *out, const struct user_key *key, const char
                   "for rclone.</p>");
 }
 
-static void show_key(struct page *page, const struct user_key *key, const char *endpoint)
+static void show_key(struct console_page *page, const struct user_key *key, const char *endpoint)
 {
     struct buf *out = &page->out;
     char expiry[32] = "";

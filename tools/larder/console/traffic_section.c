@@ -100,7 +100,7 @@ static bool begin_section(struct buf *out, const struct survey *survey)
     return true;
 }
 
-void page_traffic(struct page *page, const struct survey *survey)
+void page_traffic(struct console_page *page, const struct survey *survey)
 {
     struct buf *out = &page->out;
     const struct traffic_report *report = &survey->traffic;

@@ -4,7 +4,7 @@
 
 #include "tools/larder/console/pages.h"
 
-void page_traffic(struct page *page, const struct survey *survey);
+void page_traffic(struct console_page *page, const struct survey *survey);
 void traffic_section_add(struct buf *out, const struct survey *survey);
 
 #endif

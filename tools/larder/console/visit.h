@@ -44,7 +44,7 @@ struct visit {
     struct web_request *request;
     struct login login; /* With --login, the user's login. */
     struct session session;
-    struct page page;           /* The page to send, unless its output is empty. */
+    struct console_page page;   /* The page to send, unless its output is empty. */
     char key[KEY_CAPACITY + 1]; /* The requested key or prefix. */
     struct buf path;            /* The path and query to request from the master. */
     bool streaming;             /* The response headers have been sent. */

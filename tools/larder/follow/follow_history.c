@@ -34,7 +34,7 @@ static const struct json *shards_of(const struct json *response)
     return json_member(response, "lineage");
 }
 
-bool history_is_reported(const struct history *history)
+bool follow_history_is_reported(const struct follow_history *history)
 {
     return json_count(shards_of(history->last)) > 0;
 }
@@ -44,7 +44,7 @@ static const char *store_of(const struct json *response)
     return string_member(json_item(shards_of(response), 0), "store");
 }
 
-void history_add_epochs(const struct history *history, struct buf *out)
+void follow_history_add_epochs(const struct follow_history *history, struct buf *out)
 {
     const struct json *shard;
     for (size_t i = 0; (shard = json_item(shards_of(history->last), i)); i++) {
@@ -56,23 +56,23 @@ void history_add_epochs(const struct history *history, struct buf *out)
     }
 }
 
-bool history_may_be_stranger(const struct history *history)
+bool follow_history_may_be_stranger(const struct follow_history *history)
 {
-    return !history->store.len || !history_is_reported(history);
+    return !history->store.len || !follow_history_is_reported(history);
 }
 
-bool history_has_spent(const struct history *history, size_t deletions)
+bool follow_history_has_spent(const struct follow_history *history, size_t deletions)
 {
     char word[32];
     (void)snprintf(word, sizeof word, " %zu ", deletions);
     return strstr(buf_text(&history->spent_deletions), word) != NULL;
 }
 
-/* Marks this run's --allow-empty and --allow-deletions as used; see history_spend(). */
-static void mark_spent(struct history *history)
+/* Marks this run's --allow-empty and --allow-deletions as used; see follow_history_spend(). */
+static void mark_spent(struct follow_history *history)
 {
     history->is_empty_spent |= history->allow_empty;
-    if (history->allow_deletions && !history_has_spent(history, history->allow_deletions))
+    if (history->allow_deletions && !follow_history_has_spent(history, history->allow_deletions))
         buf_addf(&history->spent_deletions, " %u ", history->allow_deletions);
 }
 
@@ -126,7 +126,7 @@ static void add_canonical_target(struct buf *out, const char *target)
 
 /* Loads the saved lineage and verdict. If the file cannot be parsed, it assumes the worst that the
  * file could have recorded: the history is broken, and this run's options are spent. */
-static void load(struct history *history)
+static void load(struct follow_history *history)
 {
     int directory = open_directory(history->directory.data);
     history->verdict = HISTORY_UNKNOWN;
@@ -163,7 +163,7 @@ static void load(struct history *history)
 
 /* Replaces the file. If that fails, it empties the file, because outdated content could hide a
  * rollback. */
-static bool write_file(const struct history *history, const struct buf *text)
+static bool write_file(const struct follow_history *history, const struct buf *text)
 {
     int directory = open_directory(history->directory.data);
     if (directory < 0)
@@ -182,7 +182,7 @@ static bool write_file(const struct history *history, const struct buf *text)
     return good;
 }
 
-static void save(struct history *history)
+static void save(struct follow_history *history)
 {
     struct buf text = BUF_INIT;
     buf_addf(&text, "{\"history\":\"%s\",\"boot\":\"%s\"", verdicts[history->verdict],
@@ -194,7 +194,7 @@ static void save(struct history *history)
     json_put_text(&text, "store", buf_text(&history->store));
     json_put_bool(&text, "allow_empty", history->is_empty_spent);
     json_put_text(&text, "allow_deletions", buf_text(&history->spent_deletions));
-    if (history_is_reported(history)) {
+    if (follow_history_is_reported(history)) {
         buf_adds(&text, ",\"lineage\":");
         json_add_value(&text, shards_of(history->last));
     }
@@ -217,7 +217,7 @@ static void save(struct history *history)
 
 /* Appends the ID to the file's name. If that file is missing, it begins as a copy of the file
  * without an ID, which has the history from before the target got its ID. */
-static void select_id(struct history *history, const char *id)
+static void select_id(struct follow_history *history, const char *id)
 {
     SCOPED_BUF inherited = BUF_INIT;
     int directory = open_directory(history->directory.data);
@@ -232,8 +232,8 @@ static void select_id(struct history *history, const char *id)
     (void)close(directory);
 }
 
-bool history_open(struct history *history, const char *masters, const struct buf *prefix,
-                  const char *target, const char *target_id)
+bool follow_history_open(struct follow_history *history, const char *masters,
+                         const struct buf *prefix, const char *target, const char *target_id)
 {
     /* The file is named after a digest of the prefix and the target. */
     unsigned char digest[MD5_SIZE] = {0};
@@ -265,7 +265,7 @@ bool history_open(struct history *history, const char *masters, const struct buf
     return history->client != NULL;
 }
 
-void history_apply_target_seal(struct history *history, const char *target_seal)
+void follow_history_apply_target_seal(struct follow_history *history, const char *target_seal)
 {
     if (!*target_seal || !history->has_rebooted ||
         strcmp(target_seal, buf_text(&history->saved)) != 0)
@@ -275,7 +275,7 @@ void history_apply_target_seal(struct history *history, const char *target_seal)
     save(history);
 }
 
-void history_close(struct history *history)
+void follow_history_close(struct follow_history *history)
 {
     client_free(history->client);
     json_free(history->last);
@@ -294,7 +294,7 @@ void history_close(struct history *history)
  * Returns the source's lineage, or NULL. With an `epoch`, each shard also reports how far it had
  * come in that earlier epoch.
  */
-static struct json *fetch(const struct history *history, const char *epoch, bool is_quiet)
+static struct json *fetch(const struct follow_history *history, const char *epoch, bool is_quiet)
 {
     SCOPED_BUF path = BUF_INIT;
     buf_adds(&path, history->request.data);
@@ -331,7 +331,7 @@ static const struct json *find_same_shard(const struct json *response, const str
 
 /* Sets *is_broken unless a shard still has all the changes that it had `before`. Returns false if
  * the master cannot be asked. */
-static bool judge_shard(const struct history *history, const struct json *before,
+static bool judge_shard(const struct follow_history *history, const struct json *before,
                         const struct json *now, bool is_quiet, bool *is_broken)
 {
     const char *epoch = string_member(before, "epoch");
@@ -364,7 +364,7 @@ static bool is_restored(const struct json *response)
  * cannot be asked. Sets *continues if the new lineage continues the last one. The verdict can be
  * HISTORY_UNKNOWN even then: if this machine and the master have both restarted, they may have
  * returned from one snapshot, and the file with them. */
-static bool judge(const struct history *history, const struct json *response, bool is_quiet,
+static bool judge(const struct follow_history *history, const struct json *response, bool is_quiet,
                   enum history_verdict *verdict, bool *continues)
 {
     const struct json *old = shards_of(history->last), *new = shards_of(response);
@@ -393,7 +393,7 @@ static bool judge(const struct history *history, const struct json *response, bo
     return true;
 }
 
-bool history_check(struct history *history, bool is_quiet)
+bool follow_history_check(struct follow_history *history, bool is_quiet)
 {
     enum history_verdict step;
     bool continues;
@@ -432,7 +432,7 @@ bool history_check(struct history *history, bool is_quiet)
     return !is_restored(response);
 }
 
-void history_doubt(struct history *history)
+void follow_history_doubt(struct follow_history *history)
 {
     if (history->verdict == HISTORY_UNBROKEN)
         history->verdict = HISTORY_UNKNOWN;
@@ -440,21 +440,21 @@ void history_doubt(struct history *history)
     save(history);
 }
 
-void history_withhold(struct history *history)
+void follow_history_withhold(struct follow_history *history)
 {
     history->is_withholding |= history->verdict == HISTORY_UNKNOWN;
     save(history);
 }
 
-void history_spend(struct history *history)
+void follow_history_spend(struct follow_history *history)
 {
     mark_spent(history);
     save(history);
 }
 
-void history_accept(struct history *history)
+void follow_history_accept(struct follow_history *history)
 {
-    if (history_is_reported(history)) {
+    if (follow_history_is_reported(history)) {
         buf_clear(&history->store);
         buf_adds(&history->store, store_of(history->last));
     }

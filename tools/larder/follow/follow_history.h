@@ -16,14 +16,14 @@
 #include "common/base/attr.h"
 #include "common/base/buf.h"
 
-/* The verdict only moves down this list, until history_accept(). */
+/* The verdict only moves down this list, until follow_history_accept(). */
 enum history_verdict {
     HISTORY_UNBROKEN,
     HISTORY_UNKNOWN, /* Nothing is remembered, or the master cannot tell. */
     HISTORY_BROKEN   /* The source was replaced, restored, rebuilt, taken over or rolled back. */
 };
 
-struct history {
+struct follow_history {
     enum history_verdict verdict;
     /* The verdict is HISTORY_UNKNOWN only because the source and the file may have returned from
      * one snapshot. The source's lineage has continued the saved one ever since. */
@@ -35,7 +35,7 @@ struct history {
     bool has_changed;
     bool allow_empty; /* The caller sets this run's options. */
     unsigned allow_deletions;
-    bool is_empty_spent;        /* See history_spend(). */
+    bool is_empty_spent;        /* See follow_history_spend(). */
     struct buf spent_deletions; /* Each value is between spaces. */
     struct buf store;           /* The ID of the store that was copied, if it was ever known. */
 
@@ -53,36 +53,37 @@ struct history {
 /* Loads what is remembered about the copy of `prefix` in `target`. `history` must be zeroed, except
  * for the options. Each `target_id` other than "" has a history of its own. Prints an error and
  * returns false on failure. */
-bool history_open(struct history *history, const char *masters, const struct buf *prefix,
-                  const char *target, const char *target_id) MUST_CHECK;
-void history_close(struct history *history);
+bool follow_history_open(struct follow_history *history, const char *masters,
+                         const struct buf *prefix, const char *target,
+                         const char *target_id) MUST_CHECK;
+void follow_history_close(struct follow_history *history);
 /* A *target seal* is the text `saved`, which the target has kept only for as long as it was
  * unchanged. If the loaded file has that text, no snapshot can have hidden a change of the target,
  * so a reboot is no reason for doubt. Call this before the first check. */
-void history_apply_target_seal(struct history *history, const char *target_seal);
+void follow_history_apply_target_seal(struct follow_history *history, const char *target_seal);
 
 /* Updates the verdict. Returns false if the master cannot be asked, or its index awaits
  * reconciliation, and prints why unless `is_quiet`. */
-bool history_check(struct history *history, bool is_quiet) MUST_CHECK;
+bool follow_history_check(struct follow_history *history, bool is_quiet) MUST_CHECK;
 /* Returns false if the master is too old to report its lineage. */
-bool history_is_reported(const struct history *history) MUST_CHECK;
+bool follow_history_is_reported(const struct follow_history *history) MUST_CHECK;
 
 /* Fills `out` with the epochs of the last check, each after a space, unless a shard has none. */
-void history_add_epochs(const struct history *history, struct buf *out);
+void follow_history_add_epochs(const struct follow_history *history, struct buf *out);
 /* Returns whether the source may be another store than the one that was copied. */
-bool history_may_be_stranger(const struct history *history) MUST_CHECK;
+bool follow_history_may_be_stranger(const struct follow_history *history) MUST_CHECK;
 
 /* Records that this run's options have been used, so that they allow nothing more if they are left
  * in a service's command line. They become usable again once a run with neither option has called
- * history_accept(). */
-void history_spend(struct history *history);
-bool history_has_spent(const struct history *history, size_t deletions) MUST_CHECK;
+ * follow_history_accept(). */
+void follow_history_spend(struct follow_history *history);
+bool follow_history_has_spent(const struct follow_history *history, size_t deletions) MUST_CHECK;
 
 /* Lowers the verdict to HISTORY_UNKNOWN. */
-void history_doubt(struct history *history);
-/* Sets `is_withholding` until history_accept(), if the verdict is HISTORY_UNKNOWN. */
-void history_withhold(struct history *history);
+void follow_history_doubt(struct follow_history *history);
+/* Sets `is_withholding` until follow_history_accept(), if the verdict is HISTORY_UNKNOWN. */
+void follow_history_withhold(struct follow_history *history);
 /* Makes the source, as it was at the last check, the start of an unbroken history. */
-void history_accept(struct history *history);
+void follow_history_accept(struct follow_history *history);
 
 #endif

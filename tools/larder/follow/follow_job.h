@@ -13,7 +13,7 @@ struct follow_round {
     time_t complete_at;      /* Unless this is 0, the target has every change up to that time. */
     size_t outside_keys;     /* The last comparison has left out this many objects in no bucket. */
     bool has_impossible_key; /* The source has an object that rclone cannot copy. */
-    const char *target_seal; /* See history_apply_target_seal(). */
+    const char *target_seal; /* See follow_history_apply_target_seal(). */
 };
 
 struct follow_job {
@@ -24,7 +24,7 @@ struct follow_job {
     unsigned allow_deletions;
     struct rclone_counts *counts;
     const struct rclone_target_list *list;
-    const char *target_id;   /* See history_open(). */
+    const char *target_id;   /* See follow_history_open(). */
     const char *target_seal; /* That of the last round, if the target is unchanged since, or "". */
 
     /* Each function prints why if it returns false. The first precedes each comparison and each set

@@ -18,11 +18,11 @@
 #include "tools/larder/import/settings.h"
 #include "tools/larder/terminal/workers.h"
 
-typedef void entry_handler(struct import_job *job, const struct page_entry *entry);
+typedef void entry_handler(struct import_job *job, const struct import_page_entry *entry);
 
 struct task {
     entry_handler *handle;
-    struct page_entry entry;
+    struct import_page_entry entry;
 };
 
 /* --- Workers --- */
@@ -69,7 +69,7 @@ static void give_up(struct import_job *job)
 }
 
 static void submit(struct import_job *job, struct workers *workers, entry_handler *handle,
-                   const struct page_entry *entry)
+                   const struct import_page_entry *entry)
 {
     const struct task task = {handle, *entry};
     if (workers_submit_copy(workers, &task, sizeof task))
@@ -96,14 +96,14 @@ struct s3_listing {
     struct remote *remote; /* It may be used for other requests during the listing. */
     const char *bucket;
     const char *versions_prefix; /* If not NULL, the versions with this prefix are listed. */
-    struct page page;
-    struct page_entry entry;
+    struct import_page page;
+    struct import_page_entry entry;
     bool has_failed; /* The remote has the reason. */
 };
 
 static void add_versions_query(struct buf *query, const struct s3_listing *listing)
 {
-    const struct page *page = &listing->page;
+    const struct import_page *page = &listing->page;
     buf_adds(query, "?versions=&encoding-type=url");
     if (*listing->versions_prefix)
         url_put_text(query, "prefix", listing->versions_prefix);
@@ -129,7 +129,7 @@ static bool fetch_page(struct s3_listing *listing)
 {
     struct remote *remote = listing->remote;
     SCOPED_BUF query = BUF_INIT;
-    struct page page = {0};
+    struct import_page page = {0};
     const char *token = listing->page.token;
     bool lists_versions = listing->versions_prefix != NULL;
 
@@ -145,7 +145,7 @@ static bool fetch_page(struct s3_listing *listing)
         ok = remote_get(remote, listing->bucket, NULL, query.data + 1);
     else
         ok = remote_reject(remote, status_text(ST_NO_MEMORY));
-    if (ok && (!page_parse(&page, buf_text(&remote->body), remote->body.len) ||
+    if (ok && (!import_page_parse(&page, buf_text(&remote->body), remote->body.len) ||
                page.has_versions != lists_versions))
         ok = remote_reject(remote, lists_versions
                                        ? "its list of versions is invalid"
@@ -155,7 +155,7 @@ static bool fetch_page(struct s3_listing *listing)
         is_same_text(listing->page.version_token, page.version_token))
         ok = remote_reject(remote, "its listing does not advance");
 
-    page_free(&listing->page);
+    import_page_free(&listing->page);
     listing->page = page;
     return ok;
 }
@@ -163,7 +163,7 @@ static bool fetch_page(struct s3_listing *listing)
 /* Reads the next `entry`. Returns false at the end, or after a failure. */
 static bool s3_listing_next(struct s3_listing *listing)
 {
-    while (!listing->has_failed && !page_next(&listing->page, &listing->entry)) {
+    while (!listing->has_failed && !import_page_next(&listing->page, &listing->entry)) {
         if (listing->page.root && !listing->page.token)
             return false;
         listing->has_failed = !fetch_page(listing);
@@ -173,7 +173,7 @@ static bool s3_listing_next(struct s3_listing *listing)
 
 static void s3_listing_free(struct s3_listing *listing)
 {
-    page_free(&listing->page);
+    import_page_free(&listing->page);
 }
 
 /* Returns false at the end of the listing, and reports a failure. */
@@ -242,7 +242,7 @@ static void count_versions_of(struct import_job *job, struct workers *workers, c
 {
     struct s3_listing listing = {
         .remote = &job->source, .bucket = job->bucket, .versions_prefix = key};
-    const struct page_entry *entry = &listing.entry;
+    const struct import_page_entry *entry = &listing.entry;
     bool has_entry = false;
 
     while (job->has_versions && !import_is_stopping(job->import) && s3_listing_next(&listing)) {
@@ -284,7 +284,7 @@ static bool submit_hidden(void *arg, const char *key)
 {
     const struct hidden_pass *pass = arg;
     struct import_job *job = pass->job;
-    struct page_entry entry = {.size = SIZE_UNLISTED};
+    struct import_page_entry entry = {.size = SIZE_UNLISTED};
     entry.is_storable = snprintf(entry.key, sizeof entry.key, "%s", key) <= KEY_MAX;
 
     if (!job->has_checked_permissions && entry.is_storable && !check_permissions(job, key))
@@ -384,7 +384,7 @@ static void compare_listings(struct import_job *job, struct workers *workers)
 {
     struct s3_listing originals = {.remote = &job->source, .bucket = job->bucket};
     struct s3_listing copies = {.remote = &job->larder, .bucket = job->bucket};
-    const struct page_entry *original = &originals.entry, *copy = &copies.entry;
+    const struct import_page_entry *original = &originals.entry, *copy = &copies.entry;
 
     bool has_original = advance(job, &originals);
     bool has_copy = advance(job, &copies);

@@ -248,7 +248,7 @@ void description_free(struct description *object)
     }
 }
 
-void description_refine_time(struct description *object, const struct page_entry *entry)
+void description_refine_time(struct description *object, const struct import_page_entry *entry)
 {
     if (entry->modified_ms / 1000 == object->modified_ms / 1000)
         object->modified_ms = entry->modified_ms;

@@ -39,7 +39,7 @@ bool description_fetch(struct description *object, struct remote *remote, const 
 void description_free(struct description *object);
 
 /* Adds the milliseconds, which only a listing has, unless the object has changed since then. */
-void description_refine_time(struct description *object, const struct page_entry *entry);
+void description_refine_time(struct description *object, const struct import_page_entry *entry);
 
 /* Fills a zeroed description with only the lock in the remote's last response. */
 bool description_read_lock(struct description *object, struct remote *remote) MUST_CHECK;

@@ -24,7 +24,7 @@ void history_begin(struct import_job *job)
     job->left = (struct left_behind){.locked_before = job->import->counts[COUNT_LOCKED]};
 }
 
-bool history_count(struct import_job *job, const struct page_entry *entry)
+bool history_count(struct import_job *job, const struct import_page_entry *entry)
 {
     job->left.markers += entry->is_marker;
     if (entry->is_marker || entry->is_latest)
@@ -35,7 +35,7 @@ bool history_count(struct import_job *job, const struct page_entry *entry)
     return job->has_locks;
 }
 
-void history_check_lock(struct import_job *job, const struct page_entry *entry)
+void history_check_lock(struct import_job *job, const struct import_page_entry *entry)
 {
     struct remote *source = &job->source;
     struct description version = {0};

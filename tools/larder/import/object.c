@@ -31,7 +31,7 @@ enum relation {
 
 struct pair {
     struct transfer_order order;
-    const struct page_entry *entry;
+    const struct import_page_entry *entry;
     bool is_retry;
     struct description original, copy;
     enum relation relation;
@@ -469,7 +469,7 @@ static struct remote *try_check_copy(struct import_job *job, struct pair *pair)
 
 /* Runs `step`, retries it after a lost race or a temporary failure, and reports a final failure.
  * Each attempt examines both objects again, because a failed request may have taken effect. */
-static void persist(struct import_job *job, const struct page_entry *entry, attempt *step,
+static void persist(struct import_job *job, const struct import_page_entry *entry, attempt *step,
                     const char *action)
 {
     uint64_t since_ms = 0;
@@ -504,7 +504,7 @@ static void persist(struct import_job *job, const struct page_entry *entry, atte
     }
 }
 
-void import_object(struct import_job *job, const struct page_entry *entry)
+void import_object(struct import_job *job, const struct import_page_entry *entry)
 {
     job->share = (struct progress_share){job->import->progress, 0};
     if (entry->is_storable) {
@@ -517,12 +517,12 @@ void import_object(struct import_job *job, const struct page_entry *entry)
     progress_share_update(&job->share, entry->size);
 }
 
-void import_check_original(struct import_job *job, const struct page_entry *entry)
+void import_check_original(struct import_job *job, const struct import_page_entry *entry)
 {
     persist(job, entry, try_check_original, "compare");
 }
 
-void import_check_copy(struct import_job *job, const struct page_entry *entry)
+void import_check_copy(struct import_job *job, const struct import_page_entry *entry)
 {
     persist(job, entry, try_check_copy, job->import->deletes ? "compare or delete" : "compare");
 }

@@ -8,13 +8,13 @@
 #define SIZE_UNLISTED UINT64_MAX
 
 struct import_job;
-struct page_entry;
+struct import_page_entry;
 
 /* Copies an object of the source, unless larder has it already or has changed its own. */
-void import_object(struct import_job *job, const struct page_entry *entry);
+void import_object(struct import_job *job, const struct import_page_entry *entry);
 /* These two functions examine a key on which the listings disagree. The first takes an entry of the
  * source's listing, and the second an entry that only larder's listing has. */
-void import_check_original(struct import_job *job, const struct page_entry *entry);
-void import_check_copy(struct import_job *job, const struct page_entry *entry);
+void import_check_original(struct import_job *job, const struct import_page_entry *entry);
+void import_check_copy(struct import_job *job, const struct import_page_entry *entry);
 
 #endif

@@ -23,7 +23,7 @@ static bool is_marker(const struct xml *item)
 }
 
 /* Returns the first entry from `item` on, or NULL. */
-static const struct xml *find_entry(const struct page *page, const struct xml *item)
+static const struct xml *find_entry(const struct import_page *page, const struct xml *item)
 {
     while (item && (page->has_versions ? strcmp(item->name, "Version") != 0 && !is_marker(item)
                                        : strcmp(item->name, "Contents") != 0))
@@ -31,16 +31,16 @@ static const struct xml *find_entry(const struct page *page, const struct xml *i
     return item;
 }
 
-bool page_parse(struct page *page, const char *text, size_t len)
+bool import_page_parse(struct import_page *page, const char *text, size_t len)
 {
-    *page = (struct page){0};
+    *page = (struct import_page){0};
     if (xml_parse(&page->root, text, len))
         return false;
     page->has_versions = !strcmp(page->root->name, "ListVersionsResult");
     if (!page->has_versions && strcmp(page->root->name, "ListBucketResult") != 0)
         return false;
 
-    /* Validate every entry now, so that page_next() cannot fail. */
+    /* Validate every entry now, so that import_page_next() cannot fail. */
     const struct xml *first = find_entry(page, page->root->first);
     uint64_t size;
     for (const struct xml *item = first; item; item = find_entry(page, item->next))
@@ -77,14 +77,14 @@ static bool read_key(char key[KEY_MAX + 1], const char *text, bool is_encoded)
     return *key && !*text;
 }
 
-bool page_next(struct page *page, struct page_entry *entry)
+bool import_page_next(struct import_page *page, struct import_page_entry *entry)
 {
     const struct xml *item = page->next;
     if (!item)
         return false;
     page->next = find_entry(page, item->next);
 
-    *entry = (struct page_entry){0};
+    *entry = (struct import_page_entry){0};
     const char *etag = xml_text(item, "ETag");
     etag_unquote(entry->etag, etag ? etag : "");
     entry->is_storable = read_key(entry->key, xml_text(item, "Key"), page->is_encoded);
@@ -98,8 +98,8 @@ bool page_next(struct page *page, struct page_entry *entry)
     return entry->is_marker || decimal_parse(xml_text(item, "Size"), &entry->size);
 }
 
-void page_free(struct page *page)
+void import_page_free(struct import_page *page)
 {
     xml_free(page->root);
-    *page = (struct page){0};
+    *page = (struct import_page){0};
 }

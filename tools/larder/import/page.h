@@ -8,7 +8,7 @@
 
 enum { ETAG_SIZE = 128, VERSION_SIZE = 256 };
 
-struct page_entry {
+struct import_page_entry {
     char key[KEY_MAX + 1];
     char etag[ETAG_SIZE]; /* It has no quotes. */
     uint64_t size;
@@ -18,7 +18,7 @@ struct page_entry {
     bool is_storable; /* If false, the key is too long or has a NUL, and `key` is its beginning. */
 };
 
-struct page {
+struct import_page {
     struct xml *root;
     const struct xml *next;    /* The next entry, or NULL. */
     const char *token;         /* Continues the listing, or is NULL on the last page. */
@@ -27,11 +27,11 @@ struct page {
     bool is_encoded, has_versions;
 };
 
-/* Returns false unless the text is a valid listing. Call page_free() in either case. */
-bool page_parse(struct page *page, const char *text, size_t len) MUST_CHECK;
+/* Returns false unless the text is a valid listing. Call import_page_free() in either case. */
+bool import_page_parse(struct import_page *page, const char *text, size_t len) MUST_CHECK;
 /* Returns false after the last entry. */
-bool page_next(struct page *page, struct page_entry *entry) MUST_CHECK;
-void page_free(struct page *page);
+bool import_page_next(struct import_page *page, struct import_page_entry *entry) MUST_CHECK;
+void import_page_free(struct import_page *page);
 
 /* Copies an ETag without its quotes. The result is "" if it is too long or unfit for a header. */
 void etag_unquote(char etag[ETAG_SIZE], const char *text);

@@ -2,7 +2,8 @@
  * Reads the configuration, chooses a machine of the store, and runs follow's copy.
  *
  * The *target seal* is a file in TARGET that proves that TARGET is unchanged since the last round;
- * see history_apply_target_seal(). follow_job.h says when the copy calls this file's functions.
+ * see follow_history_apply_target_seal(). follow_job.h says when the copy calls this file's
+ * functions.
  */
 #include "tools/larder/offsite/copy.h"
 

@@ -73,14 +73,14 @@ static bool claim_target(struct setup *setup)
     struct offsite_target *target = &setup->target;
 
     if (*target->store && strcmp(target->store, token->store) != 0) {
-        struct history history = {0};
+        struct follow_history history = {0};
         SCOPED_BUF prefix = BUF_INIT;
         buf_addc(&prefix, '/');
-        bool is_open =
-            history_open(&history, token->masters.data, &prefix, target->path.data, target->id);
+        bool is_open = follow_history_open(&history, token->masters.data, &prefix,
+                                           target->path.data, target->id);
         if (is_open)
-            history_doubt(&history);
-        history_close(&history);
+            follow_history_doubt(&history);
+        follow_history_close(&history);
         if (!is_open)
             return false;
     }

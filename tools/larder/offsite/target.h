@@ -12,7 +12,7 @@
 
 #define OFFSITE_RESERVED    RCLONE_RESERVED
 #define OFFSITE_MARKER      OFFSITE_RESERVED "/copy.json"
-#define OFFSITE_TARGET_SEAL OFFSITE_RESERVED "/seal" /* See history_apply_target_seal(). */
+#define OFFSITE_TARGET_SEAL OFFSITE_RESERVED "/seal" /* See follow_history_apply_target_seal(). */
 #define OFFSITE_PROBE       OFFSITE_RESERVED "/probe" /* `setup` briefly has this file in the base. */
 
 struct offsite_target {

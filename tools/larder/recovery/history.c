@@ -7,9 +7,9 @@
  * object. An interrupted reconciliation may thus leave a version under two keys, but never under
  * none.
  *
- * Until then, struct history holds back two entries: `own` for the object's key, and `null` for the
- * null version's version key. The null version starts out in `own`, and displace_null() moves it.
- * An entry is stored only if its flag `changed` is set.
+ * Until then, struct recovery_history holds back two entries: `own` for the object's key, and
+ * `null` for the null version's version key. The null version starts out in `own`, and
+ * displace_null() moves it. An entry is stored only if its flag `changed` is set.
  */
 #include "tools/larder/recovery/history.h"
 
@@ -146,7 +146,7 @@ static enum status move_version(struct record *to, struct record *from)
 }
 
 /* Passes an entry to the caller, unless its key belongs to another shard. */
-static enum status store(const struct history *history, struct history_entry entry)
+static enum status store(const struct recovery_history *history, struct history_entry entry)
 {
     if (history->map && !shard_map_holds(history->map, entry.key->bytes, entry.key->len))
         return ST_OK;
@@ -155,7 +155,7 @@ static enum status store(const struct history *history, struct history_entry ent
 
 /* Moves the null version, if there is one, from the object's key to its version key. An unlinked
  * object is deleted instead, as the master does when it writes a newer version. */
-static enum status displace_null(struct history *history)
+static enum status displace_null(struct recovery_history *history)
 {
     if (!info_is_visible(&history->own.record))
         return ST_OK;
@@ -175,7 +175,7 @@ static enum status displace_null(struct history *history)
 }
 
 /* Stores the entries that were held back for the current object. */
-static enum status store_held(struct history *history)
+static enum status store_held(struct recovery_history *history)
 {
     struct held_record *own = &history->own;
     struct held_record *null = &history->null;
@@ -229,7 +229,7 @@ static uint64_t first_written(const struct scan_list *files)
 
 /* Generation 0 is used again after a deletion. A sidecar that was in quarantine before the present
  * object was written belongs to an earlier one, and is dropped from the group. */
-static void drop_earlier_sidecars(const struct history *history, struct scan_group *group,
+static void drop_earlier_sidecars(const struct recovery_history *history, struct scan_group *group,
                                   const struct version_parts *parts)
 {
     struct scan_list *list = &group->quarantined;
@@ -246,7 +246,7 @@ static void drop_earlier_sidecars(const struct history *history, struct scan_gro
 
 /* Stores the sidecar that was held back, if there is one. It is deleted unless its version exists.
  * `next` is the version that follows it in the scan, or NULL. */
-static enum status store_sidecar(struct history *history, const struct record *next)
+static enum status store_sidecar(struct recovery_history *history, const struct record *next)
 {
     const struct key *key = &history->sidecar_key;
     struct record *record = &history->sidecar.record;
@@ -273,7 +273,7 @@ static enum status store_sidecar(struct history *history, const struct record *n
     return st;
 }
 
-enum status history_finish(struct history *history, enum status st)
+enum status history_finish(struct recovery_history *history, enum status st)
 {
     if (!st)
         st = store_sidecar(history, NULL);
@@ -292,7 +292,7 @@ enum status history_finish(struct history *history, enum status st)
 
 /* Stores a sidecar or a version other than the null version, or holds the version back for the
  * object's key. `stored` are its records in the earlier index. */
-static enum status place_version(struct history *history, const struct key *home,
+static enum status place_version(struct recovery_history *history, const struct key *home,
                                  struct version_records stored, struct held_record *version)
 {
     struct held_record *own = &history->own;
@@ -363,7 +363,7 @@ static void name_unreadable(const struct key *home, bool lacks_manifest)
                        "larder-recovery(7), 'Recover objects from an old disk'");
 }
 
-enum status history_add(struct history *history, struct scan_group *group,
+enum status history_add(struct recovery_history *history, struct scan_group *group,
                         const struct version_records *earlier, struct resolution *resolution)
 {
     const struct version_records stored = earlier ? *earlier : (struct version_records){0};

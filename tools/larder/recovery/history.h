@@ -65,7 +65,7 @@ struct held_record {
 
 /* Turns the versions of a scan into the entries of an index, in constant memory. The caller zeroes
  * the struct and sets the first six members. */
-struct history {
+struct recovery_history {
     struct resolver *resolver;
     const struct shard_map *map; /* Entries of other shards are dropped. It may be NULL. */
     /* Receives each entry that differs from the earlier index, or every entry if there is none. */
@@ -95,10 +95,10 @@ struct history {
  * records of the earlier index, and is NULL for a rebuild. `resolution` gets the result of
  * resolve(), but without the record. Prints the key if it `may_hide_newer`, or is among the first
  * that lack fragments. */
-enum status history_add(struct history *history, struct scan_group *group,
+enum status history_add(struct recovery_history *history, struct scan_group *group,
                         const struct version_records *earlier,
                         struct resolution *resolution) MUST_CHECK;
 /* Stores the remaining entries if `st` is ST_OK, and frees them. Returns the first error. */
-enum status history_finish(struct history *history, enum status st) MUST_CHECK;
+enum status history_finish(struct recovery_history *history, enum status st) MUST_CHECK;
 
 #endif

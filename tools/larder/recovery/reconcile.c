@@ -72,7 +72,7 @@ struct reconciler {
     struct thread thread;
     /* The remaining members are used by reconcile_run(). */
     struct client *client; /* The current target's client. */
-    struct history history;
+    struct recovery_history history;
     struct metadata *metadata;
     struct http_fetcher *fetcher;
     struct progress *progress;
@@ -673,7 +673,7 @@ static enum status repair(struct reconciler *reconciler, const struct target *ta
                           struct scan *scan)
 {
     reconciler->client = target->client;
-    reconciler->history = (struct history){
+    reconciler->history = (struct recovery_history){
         .store = add_record, .report_uncertain = count_uncertain, .arg = reconciler};
     reconciler->history.has_exclusions = inventory_has_exclusions(reconciler->options.inventory);
     reconciler->history.map =

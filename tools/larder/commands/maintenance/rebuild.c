@@ -354,7 +354,7 @@ static enum status rebuild_write(struct rebuild *rebuild)
                                             rebuild->replicas, 0, false};
     struct resolver *resolver = resolver_new(&options);
     struct scan_reader *reader = scan_reader_new(rebuild->scan);
-    struct history history = {
+    struct recovery_history history = {
         .resolver = resolver, .map = rebuild->topology.map, .store = store_record, .arg = rebuild};
     struct progress *progress =
         progress_new("writing the index", "files", rebuild->found.files + 1);

@@ -17,7 +17,7 @@ void deletion_parent(const struct deletion *deletion, char parent[KEY_CAPACITY +
 }
 
 /* Ends the URL in a form's action, and that form's start tag. */
-static void end_action(struct page *page, uint64_t deleted)
+static void end_action(struct console_page *page, uint64_t deleted)
 {
     html(&page->out, "&amp;deleted=$i", deleted);
     page_add_back(page);
@@ -25,7 +25,8 @@ static void end_action(struct page *page, uint64_t deleted)
 }
 
 /* Ends a form and its page. `go` labels the button, and `stop` the link that leads back. */
-static void end_form(struct page *page, const char *parent, const char *go, const char *stop)
+static void end_form(struct console_page *page, const char *parent, const char *go,
+                     const char *stop)
 {
     struct buf *out = &page->out;
     html(out, "<input type=hidden name=token value=$t>", page->token);
@@ -38,8 +39,8 @@ static void end_form(struct page *page, const char *parent, const char *go, cons
 
 /* Ends the panel with the form that deletes. The key goes into the form's URL, because a browser
  * would alter line breaks and invalid UTF-8 in a field. */
-static void end_with_buttons(struct page *page, const struct deletion *deletion, uint64_t deleted,
-                             const char *go, const char *stop)
+static void end_with_buttons(struct console_page *page, const struct deletion *deletion,
+                             uint64_t deleted, const char *go, const char *stop)
 {
     char parent[KEY_CAPACITY + 1];
     deletion_parent(deletion, parent);
@@ -76,7 +77,7 @@ static const char *consequence(const struct deletion *deletion)
            "deleted objects.";
 }
 
-void page_confirm_delete(struct page *page, const struct deletion *deletion)
+void page_confirm_delete(struct console_page *page, const struct deletion *deletion)
 {
     struct buf *out = &page->out;
     const char *kind = deletion->folder ? "folder" : "object";
@@ -100,7 +101,7 @@ void page_confirm_delete(struct page *page, const struct deletion *deletion)
     end_with_buttons(page, deletion, 0, "Delete", "Cancel");
 }
 
-static void begin_progress(struct page *page, const char *what, uint64_t deleted)
+static void begin_progress(struct console_page *page, const char *what, uint64_t deleted)
 {
     page_begin(page, "Deleting");
     html(&page->out,
@@ -110,7 +111,7 @@ static void begin_progress(struct page *page, const char *what, uint64_t deleted
          what, deleted);
 }
 
-void page_deleting(struct page *page, const struct deletion *deletion)
+void page_deleting(struct console_page *page, const struct deletion *deletion)
 {
     begin_progress(page, deletion->key, deletion->objects);
     end_with_buttons(page, deletion, deletion->objects, "Continue", "Stop");
@@ -118,7 +119,7 @@ void page_deleting(struct page *page, const struct deletion *deletion)
 
 /* --- A selection --- */
 
-static void end_selection(struct page *page, struct selection rows, uint64_t deleted,
+static void end_selection(struct console_page *page, struct selection rows, uint64_t deleted,
                           const char *go, const char *stop)
 {
     html(&page->out, "<form class=buttons method=post action='/delete-selected?prefix=$u",
@@ -128,7 +129,7 @@ static void end_selection(struct page *page, struct selection rows, uint64_t del
     end_form(page, rows.folder, go, stop);
 }
 
-void page_confirm_selection(struct page *page, struct selection selection,
+void page_confirm_selection(struct console_page *page, struct selection selection,
                             enum bucket_versioning versioning)
 {
     struct buf *out = &page->out;
@@ -158,7 +159,7 @@ void page_confirm_selection(struct page *page, struct selection selection,
     end_selection(page, selection, 0, "Delete", "Cancel");
 }
 
-void page_deleting_selection(struct page *page, struct selection left, uint64_t deleted)
+void page_deleting_selection(struct console_page *page, struct selection left, uint64_t deleted)
 {
     begin_progress(page, "the selection", deleted);
     end_selection(page, left, deleted, "Continue", "Stop");

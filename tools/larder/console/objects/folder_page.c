@@ -49,7 +49,7 @@ static bool is_selectable(const struct folder *folder)
 }
 
 /* `parent` is the prefix through its last slash. */
-static void add_actions(struct page *page, const struct folder *folder, const char *parent)
+static void add_actions(struct console_page *page, const struct folder *folder, const char *parent)
 {
     struct buf *out = &page->out;
     if (!is_selectable(folder) && folder->versioning == BUCKET_ABSENT)
@@ -79,7 +79,7 @@ static void add_actions(struct page *page, const struct folder *folder, const ch
 }
 
 /* Ends a row with a link that deletes it. `parameter` is "key" or "prefix". */
-static void end_row(struct page *page, const struct folder *folder, const char *parameter,
+static void end_row(struct console_page *page, const struct folder *folder, const char *parameter,
                     const char *key)
 {
     if (folder->may.write) {
@@ -92,8 +92,8 @@ static void end_row(struct page *page, const struct folder *folder, const char *
 
 /* Appends the row of a subfolder. At the top level the row has no checkbox, because the folder may
  * be a bucket, whose deletion needs its own confirmation. */
-static void add_folder_row(struct page *page, const struct folder *folder, const char *prefix,
-                           size_t above)
+static void add_folder_row(struct console_page *page, const struct folder *folder,
+                           const char *prefix, size_t above)
 {
     struct buf *out = &page->out;
     html(out, "<tr id='folder:$u'><td>", prefix);
@@ -109,7 +109,7 @@ static void add_folder_row(struct page *page, const struct folder *folder, const
     end_row(page, folder, "prefix", prefix);
 }
 
-static void add_object_row(struct page *page, const struct folder *folder,
+static void add_object_row(struct console_page *page, const struct folder *folder,
                            const struct folder_row *row, size_t above)
 {
     struct buf *out = &page->out;
@@ -157,7 +157,7 @@ static void add_heading(struct buf *out, const struct folder_view *view, enum fo
 /* Appends the filter's form. The form uses POST so that the prefix can stay in its URL, because a
  * field cannot carry every byte that a prefix may have. The fragment returns the focus to the
  * field. */
-static void add_filter(struct page *page, const struct folder_view *view)
+static void add_filter(struct console_page *page, const struct folder_view *view)
 {
     html(&page->out,
          "<form id=filter method=post action='/keys?prefix=$u&amp;sort=$t#search'>"
@@ -237,7 +237,7 @@ static void add_no_match(struct buf *out, const struct folder *folder)
     html(out, "</p>");
 }
 
-static void add_listing(struct page *page, const struct folder *folder, size_t above)
+static void add_listing(struct console_page *page, const struct folder *folder, size_t above)
 {
     struct buf *out = &page->out;
     const struct folder_view *view = &folder->view;
@@ -348,7 +348,7 @@ static void add_unlisted(struct buf *out, const struct folder *folder, size_t ab
     html(out, "</section>");
 }
 
-void page_folder(struct page *page, const struct folder *folder)
+void page_folder(struct console_page *page, const struct folder *folder)
 {
     struct buf *out = &page->out;
 
@@ -376,7 +376,7 @@ void page_folder(struct page *page, const struct folder *folder)
     html(out, "<footer>$t</footer></main>\n", page->master);
 }
 
-void page_new_folder(struct page *page, const char *parent, const char *typed)
+void page_new_folder(struct console_page *page, const char *parent, const char *typed)
 {
     page_begin(page, "New folder");
     html(&page->out,

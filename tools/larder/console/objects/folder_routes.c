@@ -45,7 +45,7 @@ static void add_query(struct buf *url, const struct folder_view *view)
 }
 
 /* Makes the page's deletions return to this view, if it is a search and its query fits. */
-static void set_back(struct page *page, const struct folder_view *view)
+static void set_back(struct console_page *page, const struct folder_view *view)
 {
     if (folder_view_is_unfiltered(view) && !view->subfolders)
         return;

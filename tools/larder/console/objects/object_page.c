@@ -24,7 +24,7 @@ static bool is_in_bucket(const struct object_page *object)
     return object->versioning != BUCKET_ABSENT && strchr(object->versions.key + 1, '/')[1];
 }
 
-static void add_actions(struct page *page, const struct object_page *object)
+static void add_actions(struct console_page *page, const struct object_page *object)
 {
     struct buf *out = &page->out;
     const char *key = object->versions.key;
@@ -128,7 +128,7 @@ static void add_tag_row(struct buf *out, uint64_t row, const char *name, const c
          row, name, row + 1, row, value, row + 1);
 }
 
-static void add_tag_form(struct page *page, const struct object_page *object)
+static void add_tag_form(struct console_page *page, const struct object_page *object)
 {
     struct buf *out = &page->out;
     const struct tag_form *typed = object->typed;
@@ -152,7 +152,7 @@ static void add_tag_form(struct page *page, const struct object_page *object)
          rows ? "Empty a row to remove its tag." : "");
 }
 
-static void add_tags(struct page *page, const struct object_page *object)
+static void add_tags(struct console_page *page, const struct object_page *object)
 {
     struct buf *out = &page->out;
     const struct xml *tag = object_properties_first_tag(&object->properties);
@@ -175,7 +175,7 @@ static void add_tags(struct page *page, const struct object_page *object)
     html(out, "</section>\n");
 }
 
-void page_object(struct page *page, const struct object_page *object)
+void page_object(struct console_page *page, const struct object_page *object)
 {
     struct buf *out = &page->out;
     page_begin_place(page, NULL, object->versions.key);
@@ -196,7 +196,7 @@ void page_object(struct page *page, const struct object_page *object)
     html(out, "</main>\n");
 }
 
-void page_share(struct page *page, const struct share *share)
+void page_share(struct console_page *page, const struct share *share)
 {
     struct buf *out = &page->out;
 
@@ -229,7 +229,7 @@ void page_share(struct page *page, const struct share *share)
          share->key->bytes);
 }
 
-void page_missing_object(struct page *page, const char *key)
+void page_missing_object(struct console_page *page, const char *key)
 {
     page_begin_place(page, NULL, key);
     html(&page->out, "<p class='card empty'>There is no object with this name. It may have been "

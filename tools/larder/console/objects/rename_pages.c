@@ -4,14 +4,14 @@
 #include "tools/larder/console/html.h"
 
 /* Begins a form, and leaves the URL of its action open for more parameters. */
-static void begin_form(struct page *page, const struct rename *rename)
+static void begin_form(struct console_page *page, const struct rename *rename)
 {
     html(&page->out, "<form id=rename class=panel method=post action='/rename?$t=$u",
          rename->is_folder ? "prefix" : "key", rename->from);
 }
 
 /* Ends a form and its page. `go` labels the button, and `stop` the link that leads back. */
-static void end_form(struct page *page, const struct rename *rename, const char *tone,
+static void end_form(struct console_page *page, const struct rename *rename, const char *tone,
                      const char *go, const char *stop)
 {
     html(&page->out,
@@ -20,7 +20,7 @@ static void end_form(struct page *page, const struct rename *rename, const char 
          page->token, rename->parent, stop, tone, go);
 }
 
-void page_rename(struct page *page, const struct rename *rename)
+void page_rename(struct console_page *page, const struct rename *rename)
 {
     page_begin(page, "Rename");
     begin_form(page, rename);
@@ -34,7 +34,7 @@ void page_rename(struct page *page, const struct rename *rename)
     end_form(page, rename, "busy", "Rename", "Cancel");
 }
 
-void page_confirm_replace(struct page *page, const struct rename *rename, const char *etag,
+void page_confirm_replace(struct console_page *page, const struct rename *rename, const char *etag,
                           bool keeps_versions)
 {
     page_begin(page, "Rename");
@@ -48,7 +48,7 @@ void page_confirm_replace(struct page *page, const struct rename *rename, const 
     end_form(page, rename, "bad", "Replace", "Cancel");
 }
 
-void page_confirm_merge(struct page *page, const struct rename *rename)
+void page_confirm_merge(struct console_page *page, const struct rename *rename)
 {
     page_begin(page, "Rename");
     begin_form(page, rename);
@@ -59,7 +59,7 @@ void page_confirm_merge(struct page *page, const struct rename *rename)
     end_form(page, rename, "busy", "Merge", "Cancel");
 }
 
-void page_renaming(struct page *page, const struct rename *rename, const char *next)
+void page_renaming(struct console_page *page, const struct rename *rename, const char *next)
 {
     page_begin(page, "Renaming");
     begin_form(page, rename);
@@ -71,7 +71,7 @@ void page_renaming(struct page *page, const struct rename *rename, const char *n
     end_form(page, rename, "busy", "Continue", "Stop");
 }
 
-void page_partly_renamed(struct page *page, const struct rename *rename)
+void page_partly_renamed(struct console_page *page, const struct rename *rename)
 {
     page_begin_health(page, "care", "Some objects were not renamed");
     html(&page->out,

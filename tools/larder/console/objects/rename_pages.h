@@ -16,14 +16,14 @@ struct rename {
 };
 
 /* Asks for the new name. */
-void page_rename(struct page *page, const struct rename *rename);
+void page_rename(struct console_page *page, const struct rename *rename);
 /* Asks whether to replace the object that has the new name and this ETag. */
-void page_confirm_replace(struct page *page, const struct rename *rename, const char *etag,
+void page_confirm_replace(struct console_page *page, const struct rename *rename, const char *etag,
                           bool keeps_versions);
 /* Asks whether to add the objects to the folder that has the new name. */
-void page_confirm_merge(struct page *page, const struct rename *rename);
+void page_confirm_merge(struct console_page *page, const struct rename *rename);
 /* Renders a folder's progress, with a form that continues at the key `next`. */
-void page_renaming(struct page *page, const struct rename *rename, const char *next);
-void page_partly_renamed(struct page *page, const struct rename *rename);
+void page_renaming(struct console_page *page, const struct rename *rename, const char *next);
+void page_partly_renamed(struct console_page *page, const struct rename *rename);
 
 #endif

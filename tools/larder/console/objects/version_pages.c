@@ -11,8 +11,8 @@
 
 /* Appends a Restore button. The key goes into the form's URL, because a browser would alter line
  * breaks and invalid UTF-8 in a field. */
-static void add_restore(struct page *page, const char *key, const char *version, const char *newest,
-                        const char *label)
+static void add_restore(struct console_page *page, const char *key, const char *version,
+                        const char *newest, const char *label)
 {
     html(&page->out,
          "<form method=post action='/restore?key=$u&amp;version=$u&amp;newest=$u'>"
@@ -22,7 +22,7 @@ static void add_restore(struct page *page, const char *key, const char *version,
 }
 
 /* `newest` is "" unless the page includes the object's newest version. */
-static void add_version_row(struct page *page, const struct version_page *versions,
+static void add_version_row(struct console_page *page, const struct version_page *versions,
                             const struct listed_object *object, const char *newest)
 {
     struct buf *out = &page->out;
@@ -46,7 +46,7 @@ static void add_version_row(struct page *page, const struct version_page *versio
     html(out, "\n");
 }
 
-void page_add_versions(struct page *page, const struct version_page *versions)
+void page_add_versions(struct console_page *page, const struct version_page *versions)
 {
     struct buf *out = &page->out;
     const struct json *entries = json_member(versions->list, "versions");
@@ -86,7 +86,7 @@ void page_add_versions(struct page *page, const struct version_page *versions)
               "content current, and keeps the data of all other versions.</footer>");
 }
 
-void page_versions(struct page *page, const struct version_page *versions)
+void page_versions(struct console_page *page, const struct version_page *versions)
 {
     page_begin_place(page, "Versions", versions->key);
     page_add_versions(page, versions);
@@ -108,7 +108,7 @@ static bool has_objects(const struct version_page *versions, const char *folder)
 
 /* Appends the row of a subfolder. If it still has objects, the row says "open to check", because
  * only the subfolder's own page can tell whether some are deleted. */
-static void add_folder_row(struct page *page, const struct version_page *versions,
+static void add_folder_row(struct console_page *page, const struct version_page *versions,
                            const char *folder, size_t above)
 {
     html(&page->out, "<tr><td><a class=folder href='/deleted?prefix=$u'>$t</a><td class=wide><td>",
@@ -123,7 +123,7 @@ static void add_folder_row(struct page *page, const struct version_page *version
     html(&page->out, "\n");
 }
 
-static void add_deleted_row(struct page *page, const struct version_page *versions,
+static void add_deleted_row(struct console_page *page, const struct version_page *versions,
                             const struct listed_object *marker, size_t above)
 {
     const char *key = marker->key.bytes;
@@ -140,7 +140,7 @@ static void add_deleted_row(struct page *page, const struct version_page *versio
     html(&page->out, "\n");
 }
 
-void page_deleted(struct page *page, const struct version_page *versions)
+void page_deleted(struct console_page *page, const struct version_page *versions)
 {
     struct buf *out = &page->out;
     const struct json *entries = json_member(versions->list, "versions");
@@ -190,7 +190,7 @@ void page_deleted(struct page *page, const struct version_page *versions)
 
 /* --- Restoring a folder --- */
 
-void page_confirm_restore(struct page *page, const char *folder, const char *typed)
+void page_confirm_restore(struct console_page *page, const char *folder, const char *typed)
 {
     char now[64] = "";
     struct tm parts;
@@ -211,7 +211,8 @@ void page_confirm_restore(struct page *page, const char *folder, const char *typ
          folder, folder, typed, now, page->token, folder);
 }
 
-void page_restoring(struct page *page, const struct restore *restore, const char *first_refusal)
+void page_restoring(struct console_page *page, const struct restore *restore,
+                    const char *first_refusal)
 {
     struct buf *out = &page->out;
     const char *folder = buf_text(restore->prefix);

@@ -33,7 +33,8 @@ static void read_live_folders(struct visit *visit, struct version_page *versions
 /* Fetches one page of the versions below the parameter `name`, and renders it with `render`. A
  * position among a key's versions may contain any byte, so `start` stays percent-encoded. */
 static void show_listing(struct visit *visit, const char *name, const char *query, int limit,
-                         void (*render)(struct page *page, const struct version_page *versions))
+                         void (*render)(struct console_page *page,
+                                        const struct version_page *versions))
 {
     char start[3 * KEY_CAPACITY + 128];
     struct version_page versions = {.key = visit->key};
