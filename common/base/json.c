@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 #include "common/base/buf.h"
-#include "common/base/controls.h"
+#include "common/base/control_characters.h"
 #include "common/base/text.h"
 
 /* Returns the number of leading bytes that are printable ASCII and need no escaping. */

@@ -26,7 +26,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/base/controls.h"
+#include "common/base/control_characters.h"
 #include "common/base/log_notice.h"
 #include "common/base/log_observer.h"
 #include "common/base/text.h"

@@ -99,8 +99,8 @@
 #define HEADER_CERTIFICATE "Larder-Certificate" /* The responder's http_tls_generation(). */
 #define HEADER_CHECKER     "Larder-Checker"     /* The master that sends the check. */
 #define HEADER_PADDING     "Larder-Padding" /* This marks a check, and the response repeats it. */
-/* In a response, the leader warns the checking master (master/cluster/crowding.h). In the checks of
- * a warned master, this has crowding_failing_ms(). */
+/* In a response, the leader warns the checking master (master/cluster/one_machine_uploads.h). In
+ * the checks of a warned master, this has one_machine_failing_ms(). */
 #define HEADER_CROWDING "Larder-Crowding"
 
 /* `larder server` marks its periodic requests with the first header, so that they do not count as

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "common/base/controls.h"
+#include "common/base/control_characters.h"
 #include "common/base/table.h"
 #include "common/base/text.h"
 #include "common/format/objects/key.h"

@@ -31,7 +31,7 @@
 #include "common/http/server/http_text.h"
 #include "common/protocol/headers.h"
 #include "common/protocol/routes.h"
-#include "master/cluster/crowding.h"
+#include "master/cluster/one_machine_uploads.h"
 #include "master/cluster/peer_check.h"
 #include "master/context.h"
 #include "master/http/input.h"
@@ -59,15 +59,15 @@ static bool is_authentic(struct http_request *req)
 }
 
 /*
- * Tells a checking master that it must fail its readiness probe (crowding.h). If it has been warned
- * before, its check says for how long it has been failing.
+ * Tells a checking master that it must fail its readiness probe (one_machine_uploads.h). If it has
+ * been warned before, its check says for how long it has been failing.
  */
-static void warn_of_crowding(struct http_request *req)
+static void warn_of_one_machine_upload(struct http_request *req)
 {
     const char *reply = http_request_header(req, HEADER_CROWDING);
     uint64_t failing_ms;
     if (reply && decimal_parse(reply, &failing_ms))
-        crowding_note_reply(failing_ms);
+        one_machine_note_reply(failing_ms);
     http_reply_header(req, HEADER_CROWDING, "1");
 }
 
@@ -82,8 +82,8 @@ void admin_health(struct worker *worker, struct http_request *req)
     const char *checker = padding ? http_request_header(req, HEADER_CHECKER) : NULL;
     if (checker && worker->master->cluster && is_authentic(req)) {
         peer_check_note(worker->master->cluster, checker);
-        if (crowding_warns(worker->master, checker))
-            warn_of_crowding(req);
+        if (one_machine_warns(worker->master, checker))
+            warn_of_one_machine_upload(req);
     }
 
     if (padding) {

@@ -34,8 +34,8 @@
 #include "common/http/http_tls.h"
 #include "common/protocol/headers.h"
 #include "common/protocol/routes.h"
-#include "master/cluster/crowding.h"
 #include "master/cluster/member.h"
+#include "master/cluster/one_machine_uploads.h"
 #include "master/timed_job.h"
 
 enum {
@@ -292,7 +292,7 @@ static void check_done(void *arg, struct http_call *call, enum status st)
     if (!text || !decimal_parse(text, &peer->generation))
         peer->generation = 0;
     if (!st && http_call_header(call, HEADER_CROWDING))
-        crowding_note_warning();
+        one_machine_note_warning();
     record(peer, st, http_call_why(call));
 
     if (st || peer->generation == before)
@@ -309,10 +309,10 @@ static void send_request(struct peer *peer, bool is_full)
     (void)snprintf(checker, sizeof checker, HEADER_CHECKER ": %s",
                    cluster_address(peer->check->cluster));
     char failing[sizeof HEADER_CROWDING ": " + 20];
-    (void)snprintf(failing, sizeof failing, HEADER_CROWDING ": %" PRIu64, crowding_failing_ms());
+    (void)snprintf(failing, sizeof failing, HEADER_CROWDING ": %" PRIu64, one_machine_failing_ms());
     const char *headers[5] = {checker, peer->check->padding};
     size_t count = 2;
-    if (crowding_is_warned())
+    if (one_machine_is_warned())
         headers[count++] = failing;
     if (is_full)
         headers[count] = "Connection: close";

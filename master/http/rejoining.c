@@ -13,7 +13,7 @@
 #include "common/http/client/http_client.h"
 #include "common/protocol/routes.h"
 #include "master/cluster/cluster.h"
-#include "master/cluster/crowding.h"
+#include "master/cluster/one_machine_uploads.h"
 #include "master/cluster/peer_check.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -78,14 +78,15 @@ static const char *const risk_texts[] = {
          "disk that is down, free space or add a disk on each machine that is full, and run "
          "'larder repair --wait'. If that fails, follow the advice of 'larder status'")};
 
-static const char crowding_text[] =
+static const char one_machine_text[] =
     "rejoining: recent uploads could be stored on only one machine. Free space or add a disk on "
     "each machine that is full. The probe passes some seconds after the last such upload";
 
-/* Returns whether the leader warns that an upload is about to be at risk (crowding.h). */
+/* Returns whether the leader warns that an upload is about to be at risk (one_machine_uploads.h).
+ */
 static bool is_warned(const struct master *master)
 {
-    return crowding_is_warned() || crowding_warns(master, cluster_address(master->cluster));
+    return one_machine_is_warned() || one_machine_warns(master, cluster_address(master->cluster));
 }
 
 /* --- The machine's parts --- */
@@ -374,8 +375,8 @@ static void track_absence(struct rejoining *job, bool serves)
     is_absent = !serves && absence_ms >= STAND_IN_MS;
 }
 
-/* Restarts the search when a warning (crowding.h) ends. A search that began during the warning may
- * have missed the uploads that caused the warning. */
+/* Restarts the search when a warning (one_machine_uploads.h) ends. A search that began during the
+ * warning may have missed the uploads that caused the warning. */
 static void track_warning(struct rejoining *job)
 {
     const struct master *master = job->timed.worker->master;
@@ -388,14 +389,14 @@ static void track_warning(struct rejoining *job)
     was_warned = warned;
 }
 
-/* Tells crowding.h whether this master passes the probe. `passed` is the probe's result at the
- * start of this tick. It also counts, because a search can finish and let the probe pass between
- * two ticks. */
+/* Tells one_machine_uploads.h whether this master passes the probe. `passed` is the probe's result
+ * at the start of this tick. It also counts, because a search can finish and let the probe pass
+ * between two ticks. */
 static void track_failing(const struct master *master, bool passed)
 {
-    crowding_note_probe(passed || !rejoining_obstacle(master));
-    if (crowding_warns(master, cluster_address(master->cluster)))
-        crowding_note_reply(crowding_failing_ms());
+    one_machine_note_probe(passed || !rejoining_obstacle(master));
+    if (one_machine_warns(master, cluster_address(master->cluster)))
+        one_machine_note_reply(one_machine_failing_ms());
 }
 
 /* --- The job --- */
@@ -439,7 +440,7 @@ const char *rejoining_obstacle(const struct master *master)
     const char *why = missing_part(master);
     if (!why)
         why = risk_texts[is_absent ? RISK_UNKNOWN : last_risk];
-    return !why && warned ? crowding_text : why;
+    return !why && warned ? one_machine_text : why;
 }
 
 struct rejoining *rejoining_new(struct worker *worker, bool (*can_serve)(struct master *master))

@@ -7,7 +7,7 @@
  * have reached it, and no object may be at risk (replica_risk.h). After it has passed, the machine
  * searches only for RISKS_OWN. If it finds such a risk, it must rejoin again, but only the replicas
  * are checked this time. It also fails the probe while the leader warns that an upload is about to
- * be at risk (crowding.h).
+ * be at risk (one_machine_uploads.h).
  *
  * An orchestrator does not probe the machines that it has removed by scaling down. So while two
  * machines are gone, the followers search for RISKS_ALL on their behalf. The leader does not, and

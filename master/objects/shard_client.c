@@ -21,7 +21,8 @@
 
 enum {
     READ_MS = 8000,
-    CHANGE_MS = 80000 /* An edit may wait for its key, and then for a warning (crowding.h). */
+    CHANGE_MS =
+        80000 /* An edit may wait for its key, and then for a warning (one_machine_uploads.h). */
 };
 
 static const char *const status_names[] = {

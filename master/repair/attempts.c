@@ -24,7 +24,7 @@ struct attempts {
     pthread_mutex_t lock;  /* Protects the members below. */
     struct attempt *slots; /* A free slot has the ID 0. */
     size_t capacity, count;
-    uint32_t successes; /* The number of successful probes. It is part of all circumstances. */
+    uint32_t successes; /* The number of successful probes. It is part of all fingerprints. */
 
     /* There is one element for each enum attempt_result before ATTEMPT_PROGRESS, which are the
      * failures. */
@@ -105,20 +105,20 @@ static bool takes_turn(struct probes *probes)
 }
 
 bool attempts_begin(struct attempts *attempts, const struct key *key, enum attempt_kind kind,
-                    uint64_t circumstances, struct attempt *attempt)
+                    uint64_t fingerprint, struct attempt *attempt)
 {
     uint64_t id = id_of(attempts, key, kind);
 
     (void)pthread_mutex_lock(&attempts->lock);
     *attempt = (struct attempt){.id = id,
-                                .circumstances = (uint32_t)circumstances + attempts->successes,
+                                .fingerprint = (uint32_t)fingerprint + attempts->successes,
                                 .successes = (uint8_t)attempts->successes,
                                 .is_current = true};
 
     struct attempt *last = find(attempts, id);
     if (last) {
         last->is_current = true;
-        attempt->failures = last->circumstances == attempt->circumstances ? last->failures : 0;
+        attempt->failures = last->fingerprint == attempt->fingerprint ? last->failures : 0;
         if (attempt->failures == ATTEMPTS_MAX)
             attempt->is_probe = takes_turn(&attempts->probes[last->result]);
 
@@ -140,7 +140,7 @@ void attempts_end(struct attempts *attempts, struct attempt *attempt, enum attem
 
     (void)pthread_mutex_lock(&attempts->lock);
 
-    /* A successful probe changes the circumstances of all attempts, which ends every wait. */
+    /* A successful probe changes the fingerprints of all attempts, which ends every wait. */
     attempts->successes += attempt->is_probe && !failed;
     struct attempt *slot = find(attempts, attempt->id);
     if (failed && attempt->failures == ATTEMPTS_MAX) {

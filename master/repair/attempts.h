@@ -1,11 +1,11 @@
 /*
  * Remembers the janitor's failed attempts, so that work that cannot succeed waits for a change.
  *
- * An *attempt* is a purge or a repair of one key that sends requests. Its *circumstances* are a
+ * An *attempt* is a purge or a repair of one key that sends requests. Its *retry fingerprint* is a
  * hash of the parts of the record and of the volume table on which its result depends. After
- * ATTEMPTS_MAX failures in the same circumstances, the work *waits* until one of these happens:
+ * ATTEMPTS_MAX failures with the same fingerprint, the work *waits* until one of these happens:
  *
- * - The circumstances change.
+ * - The fingerprint changes.
  * - Someone reports a bad file of the key, or an operator requests a repair or a scrub.
  * - A *probe* succeeds. Some causes end without a sign, such as a disk's errors or a broken route
  *   between two volumes. The waiting keys therefore take turns to be tried, one at a time, with a
@@ -39,12 +39,12 @@ enum attempt_result {
 
 struct attempt {
     uint64_t id;
-    uint32_t circumstances;
+    uint32_t fingerprint;
     /* A hash of the files that a repair has read in vain, or 0. The caller maintains it. It
-     * outlives a change of circumstances, but not an operator's request or a successful probe. */
+     * outlives a change of the fingerprint, but not an operator's request or a successful probe. */
     uint32_t corrupt_files;
     uint8_t successes; /* The low bits of the number of successful probes. */
-    uint8_t failures;  /* The number of failures in these circumstances, up to ATTEMPTS_MAX. */
+    uint8_t failures;  /* The number of failures with this fingerprint, up to ATTEMPTS_MAX. */
     uint8_t result;    /* The last enum attempt_result. */
     bool is_probe;
     bool is_current; /* The current round has asked for this attempt. */
@@ -57,7 +57,7 @@ void attempts_free(struct attempts *attempts);
 /* Fills in `attempt`, and returns false if the work must wait. Otherwise, call attempts_end() when
  * the work has ended. The caller holds the key's lock during both calls. */
 bool attempts_begin(struct attempts *attempts, const struct key *key, enum attempt_kind kind,
-                    uint64_t circumstances, struct attempt *attempt) MUST_CHECK;
+                    uint64_t fingerprint, struct attempt *attempt) MUST_CHECK;
 void attempts_end(struct attempts *attempts, struct attempt *attempt, enum attempt_result result,
                   uint64_t now);
 

@@ -26,8 +26,8 @@
 #include "master/index/index.h"
 #include "master/repair/attempts.h"
 #include "master/repair/census/census.h"
-#include "master/repair/circumstances.h"
 #include "master/repair/locked_record.h"
+#include "master/repair/retry_fingerprint.h"
 #include "master/repair/rewrite.h"
 #include "master/replicas/evidence.h"
 #include "master/replicas/place_replicas.h"
@@ -178,9 +178,9 @@ static bool has_changed(const struct repair *repair)
 }
 
 /* Begins an attempt. Returns false if the work must wait for a change (attempts.h). */
-static bool begin_attempt(struct repair *repair, enum attempt_kind kind, uint64_t circumstances)
+static bool begin_attempt(struct repair *repair, enum attempt_kind kind, uint64_t fingerprint)
 {
-    if (attempts_begin(repair->attempts, &repair->entry.key, kind, circumstances, &repair->attempt))
+    if (attempts_begin(repair->attempts, &repair->entry.key, kind, fingerprint, &repair->attempt))
         return true;
     repair->attempt.id = 0;
     return false;
@@ -214,10 +214,10 @@ static void purged(void *arg)
 static void purge(struct repair *repair)
 {
     struct locked_record *entry = &repair->entry;
-    uint64_t circumstances = circumstances_of_purge(entry);
+    uint64_t fingerprint = retry_fingerprint_of_purge(entry);
     bool may_purge = true;
-    if (circumstances)
-        may_purge = begin_attempt(repair, ATTEMPT_PURGE, circumstances);
+    if (fingerprint)
+        may_purge = begin_attempt(repair, ATTEMPT_PURGE, fingerprint);
     if (!may_purge) {
         cleared(repair);
         return;
@@ -257,7 +257,7 @@ static void copy(struct repair *repair)
 static void surveyed(void *arg, const struct fanout_response *responses, size_t count UNUSED)
 {
     struct repair *repair = arg;
-    uint32_t files = circumstances_of_files(&repair->entry.rec, repair->asked, responses);
+    uint32_t files = retry_fingerprint_of_files(&repair->entry.rec, repair->asked, responses);
     bool is_unchanged = files == repair->attempt.corrupt_files;
     if (!is_unchanged)
         repair->surveys++;
@@ -315,7 +315,7 @@ static void cleared(void *arg)
     repair->checked_replicas = false;
     if (needs_repair)
         repair->checked_replicas =
-            begin_attempt(repair, ATTEMPT_REPAIR, circumstances_of_repair(&repair->entry));
+            begin_attempt(repair, ATTEMPT_REPAIR, retry_fingerprint_of_repair(&repair->entry));
 
     if (!repair->checked_replicas)
         placed(repair, ST_OK, 0, 0);

@@ -9,7 +9,8 @@
  *    dropped. While the source pauses, put_yield.c may unlock the key.
  * 4. If the key was unlinked, put_hidden.c replaces the hidden object.
  * 5. put_publish.c commits the new record, which makes the object visible. If only one machine
- *    has stored the object, it first waits until the others have been warned (crowding.h).
+ *    has stored the object, it first waits until the others have been warned
+ * (one_machine_uploads.h).
  * 6. If the write had to start over, put_abandoned.c deletes the files of its earlier version ID.
  * 7. put_end() reports the result.
  *
@@ -219,9 +220,9 @@ void put_free(void *arg)
     buf_free(&put->part);
     record_free(&put->part_at);
     loop_timer_free(put->pause);
-    loop_timer_free(put->crowding);
-    if (put->crowded.keeps_warning)
-        crowding_release();
+    loop_timer_free(put->one_machine_timer);
+    if (put->one_machine.keeps_warning)
+        one_machine_release();
     free(put->ranked);
 }
 

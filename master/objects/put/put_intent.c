@@ -77,9 +77,9 @@ static void mark_full_for_object(struct put *put, size_t count)
             put->ranked[i].state = VOLUME_FULL;
 }
 
-/* An upload to one machine would have to wait (crowding.h). So if all chosen locations are in one
- * zone, this replaces the last with one in another zone, even if that is a last resort. Returns
- * false if another zone is writable, but cannot be used because it lacks the parts. */
+/* An upload to one machine would have to wait (one_machine_uploads.h). So if all chosen locations
+ * are in one zone, this replaces the last with one in another zone, even if that is a last resort.
+ * Returns false if another zone is writable, but cannot be used because it lacks the parts. */
 static bool use_second_zone(struct spread *spread)
 {
     bool is_open = false;

@@ -10,7 +10,7 @@
 #include "common/base/log.h"
 #include "common/format/objects/properties.h"
 #include "master/buckets/deletion_mark.h"
-#include "master/cluster/crowding.h"
+#include "master/cluster/one_machine_uploads.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/objects/put/put_state.h"
@@ -19,7 +19,7 @@
 #include "master/objects/versions/sidecar.h"
 #include "master/volumes/volumes.h"
 
-enum { CROWDING_POLL_MS = 500 };
+enum { ONE_MACHINE_POLL_MS = 500 };
 
 static void put_committed(void *arg, enum status st);
 
@@ -215,45 +215,46 @@ static void put_history_locked(void *arg, enum status st)
 }
 
 /* Decides whether the object may be published, or must wait because only one machine has stored it
- * (crowding.h). With --min-replicas 1, the operator has accepted uploads that depend on one
- * machine. */
-static enum crowding_verdict judge_crowding(struct put *put)
+ * (one_machine_uploads.h). With --min-replicas 1, the operator has accepted uploads that depend on
+ * one machine. */
+static enum one_machine_verdict judge_one_machine(struct put *put)
 {
     const struct master *master = put->edit.worker->master;
     const char *stored[SPREAD_MAX];
     if (!master->cluster || master->config->min_replicas < 2 || put->stores != OBJECT ||
         !put->edit.adds_data)
-        return CROWDING_PUBLISH;
-    return crowding_judge(master, &put->crowded, stored, list_stored(put, stored));
+        return ONE_MACHINE_PUBLISH;
+    return one_machine_judge(master, &put->one_machine, stored, list_stored(put, stored));
 }
 
 /* Locks the history keys for the final commit. If the object must wait, a timer calls this function
  * again. */
-static void publish_unless_crowded(void *arg)
+static void publish_after_warning(void *arg)
 {
     struct put *put = arg;
     enum status st = ST_OK;
-    if (put->crowding && !master_may_write(put->edit.worker->master)) {
+    if (put->one_machine_timer && !master_may_write(put->edit.worker->master)) {
         put_end(put, ST_NOT_LEADER);
         return;
     }
 
-    switch (judge_crowding(put)) {
-    case CROWDING_WAIT:
-        if (!put->crowding)
-            put->crowding = loop_timer_new(put->edit.worker->loop, publish_unless_crowded, put);
-        if (put->crowding) {
-            loop_timer_set(put->crowding, CROWDING_POLL_MS);
+    switch (judge_one_machine(put)) {
+    case ONE_MACHINE_WAIT:
+        if (!put->one_machine_timer)
+            put->one_machine_timer =
+                loop_timer_new(put->edit.worker->loop, publish_after_warning, put);
+        if (put->one_machine_timer) {
+            loop_timer_set(put->one_machine_timer, ONE_MACHINE_POLL_MS);
             return;
         }
         st = ST_NO_MEMORY;
         break;
-    case CROWDING_FAIL:
+    case ONE_MACHINE_FAIL:
         buf_adds(&put->why, "only one machine could store the object, and it may be about to stop. "
                             "Try again, and see 'larder status'");
         st = ST_UNAVAILABLE;
         break;
-    case CROWDING_PUBLISH:
+    case ONE_MACHINE_PUBLISH:
         st = put_want_abandoned(put);
         break;
     }
@@ -270,7 +271,7 @@ void put_replicated(void *arg, enum status st)
     struct put *put = arg;
     if (put->state == PUT_COPYING_STAGED) {
         if (st || put_count_stored(put) < put->staged->rec.location_count ||
-            judge_crowding(put) != CROWDING_PUBLISH)
+            judge_one_machine(put) != ONE_MACHINE_PUBLISH)
             put_keep_staged(put);
         else
             put_publish(put);
@@ -280,7 +281,7 @@ void put_replicated(void *arg, enum status st)
     } else if (put->state == PUT_OVERTAKEN) {
         put_to_next_generation(put);
     } else {
-        publish_unless_crowded(put);
+        publish_after_warning(put);
     }
 }
 

@@ -3,7 +3,7 @@
 #ifndef LARDER_MASTER_PUT_STATE_H
 #define LARDER_MASTER_PUT_STATE_H
 
-#include "master/cluster/crowding.h"
+#include "master/cluster/one_machine_uploads.h"
 #include "master/objects/edit.h"
 #include "master/objects/put/put.h"
 #include "master/objects/versions/history.h"
@@ -55,8 +55,8 @@ struct put {
     bool is_counted;   /* The PUT has called large_uploads_begin(). */
     bool large_tags;   /* `op.tags` did not fit into `op.headers`. */
     /* These two are used if only one machine has stored the object. */
-    struct crowded_upload crowded;
-    struct loop_timer *crowding;
+    struct one_machine_upload one_machine;
+    struct loop_timer *one_machine_timer;
     /* The following members are used for yielding the key while the source pauses (put_yield.c). */
     struct loop_timer *pause;
     uint64_t received_before; /* the progress of the body when `pause` was set */

@@ -3,7 +3,7 @@
 #define LARDER_TESTS_FLOW_FAKE_MASTER_H
 
 #include "common/format/objects/key.h"
-#include "master/cluster/crowding.h"
+#include "master/cluster/one_machine_uploads.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/index.h"
@@ -22,14 +22,14 @@ bool index_epoch(struct index *index UNUSED, struct epoch *turn UNUSED)
 }
 
 /* Every volume is on another machine. */
-enum crowding_verdict crowding_judge(const struct master *master UNUSED,
-                                     struct crowded_upload *upload UNUSED,
-                                     const char *const *locations UNUSED, size_t count UNUSED)
+enum one_machine_verdict one_machine_judge(const struct master *master UNUSED,
+                                           struct one_machine_upload *upload UNUSED,
+                                           const char *const *locations UNUSED, size_t count UNUSED)
 {
-    return CROWDING_PUBLISH;
+    return ONE_MACHINE_PUBLISH;
 }
 
-void crowding_release(void)
+void one_machine_release(void)
 {
     ck_abort();
 }

@@ -13,8 +13,8 @@
 #include "common/base/json.h"
 #include "common/checkpoint/checkpoint_load.h"
 #include "common/http/client/http_fetch.h"
-#include "master/cluster/crowding.h"
 #include "master/cluster/member.h"
+#include "master/cluster/one_machine_uploads.h"
 #include "master/cluster/self_check.h"
 #include "master/index/clock.h"
 #include "master/index/lineage.h"
@@ -295,16 +295,16 @@ enum status checkpoint_load_swap(const char *dir UNUSED, struct buf *why UNUSED)
     return ST_OK;
 }
 
-void crowding_note_warning(void)
+void one_machine_note_warning(void)
 {
 }
 
-bool crowding_is_warned(void)
+bool one_machine_is_warned(void)
 {
     return false;
 }
 
-uint64_t crowding_failing_ms(void)
+uint64_t one_machine_failing_ms(void)
 {
     return 0;
 }

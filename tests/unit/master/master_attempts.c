@@ -8,7 +8,7 @@
 enum { KEYS = 1000, ROUND_MS = 1000, MINUTE = 60 };
 
 static struct attempts *attempts;
-static uint64_t now, circumstances;
+static uint64_t now, fingerprint;
 static enum attempt_result results[KEYS];
 static unsigned tries[KEYS];
 
@@ -28,7 +28,7 @@ static unsigned run_rounds(unsigned rounds, unsigned keys)
         for (unsigned i = 0; i < keys; i++) {
             const struct key key = key_numbered(i);
             struct attempt attempt;
-            if (!attempts_begin(attempts, &key, ATTEMPT_REPAIR, circumstances, &attempt))
+            if (!attempts_begin(attempts, &key, ATTEMPT_REPAIR, fingerprint, &attempt))
                 continue;
             attempts_end(attempts, &attempt, results[i], now);
             tries[i]++;
@@ -77,11 +77,11 @@ START_TEST(a_change_ends_the_wait)
     const struct key key = key_numbered(7);
     settle();
 
-    /* Change nothing, retry one key, change the circumstances, clear all, or remove keys. */
+    /* Change nothing, retry one key, change the retry fingerprint, clear all, or remove keys. */
     if (_i == 1)
         attempts_retry(attempts, &key);
     else if (_i == 2)
-        circumstances++;
+        fingerprint++;
     else if (_i == 3)
         attempts_clear(attempts);
     else if (_i == 4)
@@ -100,7 +100,7 @@ static unsigned count_reads(unsigned rounds)
     for (; rounds--; now += ROUND_MS) {
         struct attempt attempt;
         attempts_begin_round(attempts, now);
-        if (attempts_begin(attempts, &key, ATTEMPT_REPAIR, circumstances, &attempt)) {
+        if (attempts_begin(attempts, &key, ATTEMPT_REPAIR, fingerprint, &attempt)) {
             reads += !attempt.corrupt_files;
             attempt.corrupt_files = 1;
             attempts_end(attempts, &attempt, ATTEMPT_BLOCKED, now);

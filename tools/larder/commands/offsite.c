@@ -25,7 +25,7 @@ struct action {
 };
 
 static const struct action actions[] = {
-    {"token", offsite_issue_token, 0, 0, "master|store|restore|without-tags"},
+    {"token", offsite_token_command, 0, 0, "master|store|restore|without-tags"},
     {"setup", offsite_setup, 1, 1, "master|store|local|nightly|keep|name|take-over"},
     {"status", offsite_status, 0, 0, "master|store|local"},
     {"check", offsite_check, 0, 1, "from|at"},

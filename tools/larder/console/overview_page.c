@@ -9,7 +9,7 @@
 #include "tools/larder/console/store.h"
 #include "tools/larder/console/traffic_section.h"
 #include "tools/larder/diagnosis/outage.h"
-#include "tools/larder/diagnosis/story.h"
+#include "tools/larder/diagnosis/outage_text.h"
 
 static void add_button(struct console_page *page, const char *action, const char *volume,
                        const char *label)
@@ -138,29 +138,30 @@ static void add_problems(struct buf *out, const struct store_status *status)
     for (size_t i = 0; i < problems->count; i++) {
         const struct status_problem *problem = &problems->list[i];
         if (!problems_is_repetition(problems, i))
-            add_problem(out, "<p><b>$s.</b>", problem->problem, story_advice(status, problem));
+            add_problem(out, "<p><b>$s.</b>", problem->problem,
+                        outage_text_advice(status, problem));
     }
 }
 
-static void add_story(struct buf *out, const struct story *story)
+static void add_outage_text(struct buf *out, const struct outage_text *outage_text)
 {
-    html(out, "<p><b>$t</b><br>$t</p><p>$t</p>", buf_text(&story->cause),
-         buf_text(&story->consequences), buf_text(&story->step));
-    for (size_t i = 0; i < story->other_count; i++)
-        add_problem(out, "<p><b>Also: $t.</b>", buf_text(&story->others[i].problem),
-                    buf_text(&story->others[i].advice));
+    html(out, "<p><b>$t</b><br>$t</p><p>$t</p>", buf_text(&outage_text->cause),
+         buf_text(&outage_text->consequences), buf_text(&outage_text->step));
+    for (size_t i = 0; i < outage_text->other_count; i++)
+        add_problem(out, "<p><b>Also: $t.</b>", buf_text(&outage_text->others[i].problem),
+                    buf_text(&outage_text->others[i].advice));
 }
 
 static void add_health(struct console_page *page, const struct store_status *status,
                        const struct volume_list *volumes)
 {
     struct buf *out = &page->out, text = BUF_INIT;
-    struct story story;
-    bool has_story = story_compose(&story, status, volumes, time(NULL));
+    struct outage_text outage_text;
+    bool has_outage_text = outage_text_compose(&outage_text, status, volumes, time(NULL));
 
     add_heading(page, status);
-    if (has_story)
-        add_story(out, &story);
+    if (has_outage_text)
+        add_outage_text(out, &outage_text);
     else
         add_problems(out, status);
 
@@ -170,7 +171,7 @@ static void add_health(struct console_page *page, const struct store_status *sta
     offsite_section_add(out, &status->offsite);
     report_describe_low_space(&text, status, volumes);
     add_if_any(out, "<p id=low-space class='problem care'><b>$s.</b></p>", &text);
-    if (!has_story && status->has_survives)
+    if (!has_outage_text && status->has_survives)
         add_with_notes(out, "<p id=survives><b>Survives: $t.</b><br>", &status->survives.statement);
 
     buf_adds(&text, status->erasure.warning);
@@ -181,8 +182,8 @@ static void add_health(struct console_page *page, const struct store_status *sta
 
     if (status->has_availability)
         add_availability(out, &status->availability, volumes,
-                         !has_story || story.needs_availability);
-    story_free(&story);
+                         !has_outage_text || outage_text.needs_availability);
+    outage_text_free(&outage_text);
 }
 
 /* Appends a bar that shows the used space of the store, a volume or a disk. */

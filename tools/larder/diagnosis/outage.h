@@ -1,6 +1,6 @@
 /*
  * Finds the causes behind the problems in the master's status, such as a machine that is down, and
- * decides which problems only follow from them. story.h puts the result into words.
+ * decides which problems only follow from them. outage_text.h puts the result into words.
  */
 #ifndef LARDER_TOOLS_OUTAGE_H
 #define LARDER_TOOLS_OUTAGE_H
@@ -17,7 +17,7 @@ struct status_problem;
 struct store_status;
 struct volume_list;
 
-/* If there are several causes, the first in this order leads the story. */
+/* If there are several causes, the first in this order leads the text. */
 enum cause_kind {
     CAUSE_NO_INDEX,
     CAUSE_NO_QUORUM,

@@ -25,7 +25,7 @@ struct offsite_options {
     bool without_tags; /* This is also for `token`. */
 };
 
-int offsite_issue_token(const struct offsite_options *options);
+int offsite_token_command(const struct offsite_options *options);
 int offsite_setup(const struct offsite_options *options);
 int offsite_run_copy(const struct offsite_options *options);
 int offsite_status(const struct offsite_options *options);

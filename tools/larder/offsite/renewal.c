@@ -14,8 +14,8 @@
 #include "tools/larder/api/accounts.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/offsite/config.h"
-#include "tools/larder/offsite/issue.h"
 #include "tools/larder/offsite/store.h"
+#include "tools/larder/offsite/token_command.h"
 #include "tools/larder/terminal/output.h"
 
 /* --- The steps, each of which gets the saved configuration --- */
@@ -38,7 +38,7 @@ static struct client *connect_to_own_store(struct offsite_config *config)
     memcpy(wanted, config->token.store, sizeof wanted);
 
     struct client *admin = offsite_local_admin_client(buf_text(&config->store_dir));
-    if (admin && offsite_issue_addresses(admin, &config->token) &&
+    if (admin && token_command_set_addresses(admin, &config->token) &&
         !strcmp(config->token.store, wanted))
         return admin;
     client_free(admin);
@@ -102,7 +102,7 @@ static bool renew_key(struct offsite_config *config)
 
     /* A token lacks an access key if its store was open to everyone. */
     bool is_renewed =
-        *token->access_key ? rotate_reader(admin, token) : offsite_issue_reader(admin, token);
+        *token->access_key ? rotate_reader(admin, token) : token_command_add_reader(admin, token);
     if (!is_renewed)
         return false;
     return offsite_config_save(config, token);

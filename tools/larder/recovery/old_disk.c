@@ -26,8 +26,8 @@
 #include "tools/larder/recovery/old_quarantine.h"
 #include "tools/larder/recovery/old_settings.h"
 #include "tools/larder/recovery/old_sidecar.h"
+#include "tools/larder/recovery/rescue/known_files.h"
 #include "tools/larder/recovery/rescue/rescued_file.h"
-#include "tools/larder/recovery/rescue/unbroken.h"
 #include "tools/larder/recovery/scan.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
@@ -45,12 +45,12 @@ struct comparison {
     struct scan *unknown;    /* The old files that the store lacks. */
     struct location locations[LOCATIONS_MAX]; /* The directories that contain "aa/bb/NAME". */
     uint32_t location_count;
-    const char *span_location; /* The location to which `span` belongs. */
-    struct unbroken_span span; /* The cached result of unbroken_find(). */
-    size_t dir_len;            /* The length of the current argument, without trailing slashes. */
-    bool has_objects;          /* Whether that directory has any. */
-    bool has_volume;           /* Whether that directory has a volume that is not running. */
-    bool is_incomplete;        /* Whether some path could not be compared. */
+    const char *span_location;    /* The location to which `span` belongs. */
+    struct known_files_span span; /* The cached result of known_files_find(). */
+    size_t dir_len;     /* The length of the current argument, without trailing slashes. */
+    bool has_objects;   /* Whether that directory has any. */
+    bool has_volume;    /* Whether that directory has a volume that is not running. */
+    bool is_incomplete; /* Whether some path could not be compared. */
 };
 
 /* Reports a path that cannot be compared, and marks the comparison as incomplete. Returns ST_OK,
@@ -232,17 +232,17 @@ static enum status enter_location(struct comparison *comparison, const char *pat
     return ST_OK;
 }
 
-/* Returns true if today's index has certainly known the file (unbroken.h). Any difference from the
- * store was then made by a client, and is no loss. The span of the last location is cached. */
+/* Returns true if today's index has certainly known the file (known_files.h). Any difference from
+ * the store was then made by a client, and is no loss. The span of the last location is cached. */
 static bool index_has_known(struct comparison *comparison, const struct scan_file *file)
 {
     if (!file->created)
         return false;
     if (comparison->span_location != file->location) {
         comparison->span_location = file->location;
-        comparison->span = unbroken_find(comparison->client, file->location);
+        comparison->span = known_files_find(comparison->client, file->location);
     }
-    return unbroken_covers(comparison->span, file);
+    return known_files_include(comparison->span, file);
 }
 
 /* Adds a file of the last location to `unknown` if the store lacks its object, or some of its

@@ -12,7 +12,7 @@
 #include "common/protocol/store_status.h"
 #include "tools/larder/api/offsite_reports.h"
 #include "tools/larder/api/report.h"
-#include "tools/larder/diagnosis/story.h"
+#include "tools/larder/diagnosis/outage_text.h"
 #include "tools/larder/status/leader.h"
 #include "tools/larder/terminal/output.h"
 
@@ -104,7 +104,7 @@ void section_health(const struct store_status *status, unsigned columns, bool ve
     section_line(columns, "%s", status->verdict);
     for (size_t i = 0; i < problems->count; i++) {
         const struct status_problem *problem = &problems->list[i];
-        const char *advice = columns ? story_advice(status, problem) : problem->advice;
+        const char *advice = columns ? outage_text_advice(status, problem) : problem->advice;
         if (columns && problems_is_repetition(problems, i))
             continue;
         if (i) /* The summary sentence already contains the first problem. */
@@ -140,19 +140,20 @@ void section_health(const struct store_status *status, unsigned columns, bool ve
                  "  To add a disk to the service larder-server, run 'larder disk add DIR'.");
 }
 
-void section_story(const struct store_status *status, const struct story *story, unsigned columns)
+void section_outage_text(const struct store_status *status, const struct outage_text *outage_text,
+                         unsigned columns)
 {
-    section_line(columns, "%s", buf_text(&story->cause));
-    section_line(columns, "%s", buf_text(&story->consequences));
-    section_line(columns, "%s", buf_text(&story->step));
+    section_line(columns, "%s", buf_text(&outage_text->cause));
+    section_line(columns, "%s", buf_text(&outage_text->consequences));
+    section_line(columns, "%s", buf_text(&outage_text->step));
 
-    for (size_t i = 0; i < story->other_count; i++) {
-        section_line(columns, "also: %s", buf_text(&story->others[i].problem));
-        if (story->others[i].advice.len)
-            section_line(columns, "  %s.", buf_text(&story->others[i].advice));
+    for (size_t i = 0; i < outage_text->other_count; i++) {
+        section_line(columns, "also: %s", buf_text(&outage_text->others[i].problem));
+        if (outage_text->others[i].advice.len)
+            section_line(columns, "  %s.", buf_text(&outage_text->others[i].advice));
     }
 
-    if (story->needs_availability)
+    if (outage_text->needs_availability)
         print_statement(&status->availability.statement, "availability", columns, false);
     print_offsite(status, columns);
     say("\n");

@@ -8,7 +8,7 @@
 
 struct buf;
 struct store_status;
-struct story;
+struct outage_text;
 struct volume_list;
 
 /* Prints a line. If `columns` is not 0, the line is wrapped between words, but not within a
@@ -21,8 +21,9 @@ void section_remark(unsigned columns, const char *prefix, struct buf *text);
  * `columns` is 0 for a pipe. Disclaimers need `verbose`. Prints nothing if the master is too old to
  * send a summary. */
 void section_health(const struct store_status *status, unsigned columns, bool verbose);
-/* Prints the story of an outage, which replaces that summary on a terminal. */
-void section_story(const struct store_status *status, const struct story *story, unsigned columns);
+/* Prints the text of an outage, which replaces that summary on a terminal. */
+void section_outage_text(const struct store_status *status, const struct outage_text *outage_text,
+                         unsigned columns);
 
 /* Prints the tables of machines, shards, buckets and webhook targets, if the store has any.
  * Unless `volumes` is NULL, the machines get their names as well as their addresses. */

@@ -8,7 +8,7 @@
 #include "common/base/text.h"
 #include "common/format/placement/zoning.h"
 #include "tools/larder/api/report.h"
-#include "tools/larder/diagnosis/story.h"
+#include "tools/larder/diagnosis/outage_text.h"
 #include "tools/larder/status/figures.h"
 #include "tools/larder/status/layouts.h"
 #include "tools/larder/status/leader.h"
@@ -215,13 +215,13 @@ void layout_for_terminal(const struct store_status *status, const struct volume_
                          unsigned columns, bool verbose)
 {
     struct table table = {.columns = columns, .verbose = verbose, .problems = &status->problems};
-    struct story story;
-    bool has_story = story_compose(&story, status, volumes, time(NULL));
-    if (has_story)
-        section_story(status, &story, columns);
-    story_free(&story);
+    struct outage_text outage_text;
+    bool has_outage_text = outage_text_compose(&outage_text, status, volumes, time(NULL));
+    if (has_outage_text)
+        section_outage_text(status, &outage_text, columns);
+    outage_text_free(&outage_text);
 
-    bool summary_first = !has_story || verbose;
+    bool summary_first = !has_outage_text || verbose;
     if (summary_first) {
         section_health(status, columns, verbose);
         print_summary(status, volumes, columns);

@@ -6,7 +6,7 @@
 #include "tools/larder/terminal/control_filter.h"
 
 #include "common/base/buf.h"
-#include "common/base/controls.h"
+#include "common/base/control_characters.h"
 #include "common/base/text.h"
 
 enum { ESC = 0x1b, DEL = 0x7f, C1_LEAD = 0xc2, BIDI_LEAD = 0xe2, UTF8_MAX = 4 };

@@ -1,5 +1,5 @@
 /* Implements `larder offsite token`. Standard output gets only the token. */
-#include "tools/larder/offsite/issue.h"
+#include "tools/larder/offsite/token_command.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -84,12 +84,12 @@ static bool add_access_key(struct client *admin, const struct offsite_options *o
     return false;
 }
 
-bool offsite_issue_reader(struct client *admin, struct offsite_token *token)
+bool token_command_add_reader(struct client *admin, struct offsite_token *token)
 {
     return add_access_key(admin, &(struct offsite_options){0}, token);
 }
 
-bool offsite_issue_addresses(struct client *admin, struct offsite_token *token)
+bool token_command_set_addresses(struct client *admin, struct offsite_token *token)
 {
     if (!offsite_fetch_store_id(admin, token->store))
         return false;
@@ -104,7 +104,7 @@ bool offsite_issue_addresses(struct client *admin, struct offsite_token *token)
 static bool fill(struct offsite_token *token, const struct offsite_options *options)
 {
     SCOPED_CLIENT *admin = offsite_admin_client();
-    if (!admin || !offsite_issue_addresses(admin, token))
+    if (!admin || !token_command_set_addresses(admin, token))
         return false;
 
     /* A store that has accepted an unsigned listing needs no access key. */
@@ -113,7 +113,7 @@ static bool fill(struct offsite_token *token, const struct offsite_options *opti
     return add_access_key(admin, options, token);
 }
 
-int offsite_issue_token(const struct offsite_options *options)
+int offsite_token_command(const struct offsite_options *options)
 {
     struct offsite_token token = {.restores = options->restore};
     SCOPED_BUF text = BUF_INIT;

@@ -4,8 +4,8 @@
  * history. The proof compares the volume's owners (common/format/owner.h) with the lineage of each
  * shard (master/api/lineage_route.c).
  */
-#ifndef LARDER_TOOLS_UNBROKEN_H
-#define LARDER_TOOLS_UNBROKEN_H
+#ifndef LARDER_TOOLS_KNOWN_FILES_H
+#define LARDER_TOOLS_KNOWN_FILES_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -16,19 +16,19 @@ struct owner;
 struct scan_file;
 
 /* The index has known every file that was written between these Unix times. */
-struct unbroken_span {
+struct known_files_span {
     uint64_t from_ms, until_ms;
 };
 
 /* Returns the time since which one shard's history is unbroken, or UINT64_MAX if that history does
  * not include everything that the owner did. `lineage` is the shard's item for the owner's epoch.
  */
-uint64_t unbroken_since(const struct json *lineage, const struct owner *owner);
+uint64_t known_files_since(const struct json *lineage, const struct owner *owner);
 
 /* Returns an empty span if anything is missing or fails. */
-struct unbroken_span unbroken_find(struct client *client, const char *volume);
+struct known_files_span known_files_find(struct client *client, const char *volume);
 
 /* Returns whether a master wrote the file within the span. */
-bool unbroken_covers(struct unbroken_span span, const struct scan_file *file);
+bool known_files_include(struct known_files_span span, const struct scan_file *file);
 
 #endif

@@ -1,5 +1,5 @@
-/* Puts the causes that outage.c has found into words; see story.h. */
-#include "tools/larder/diagnosis/story.h"
+/* Puts the causes that outage.c has found into words; see outage_text.h. */
+#include "tools/larder/diagnosis/outage_text.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -111,7 +111,7 @@ static void add_since(struct buf *out, const struct writer *writer, enum cause_k
 
 /* --- The causes, each with its next step --- */
 
-static void tell_no_index(struct story_item *item, const struct writer *writer)
+static void tell_no_index(struct outage_text_item *item, const struct writer *writer)
 {
     const struct status_cluster *cluster = &writer->outage.status->cluster;
     const char *leader = cluster->leader;
@@ -159,7 +159,8 @@ static const struct {
                          "has no space for its index"},
 };
 
-static void tell_disks(struct story_item *item, const struct writer *writer, enum cause_kind kind)
+static void tell_disks(struct outage_text_item *item, const struct writer *writer,
+                       enum cause_kind kind)
 {
     const struct cause *cause, *with_master = NULL;
     size_t count = 0;
@@ -189,7 +190,7 @@ static void tell_disks(struct story_item *item, const struct writer *writer, enu
     }
 
     buf_adds(&item->advice, disk_texts[kind].step[several]);
-    /* Warn against discarding the disks. Their fragments still count as available, so the story may
+    /* Warn against discarding the disks. Their fragments still count as available, so the text may
      * call the data safe although it depends on them. */
     if (several && kind == CAUSE_DISK_READ_ONLY && report_is_coded(writer->outage.status))
         buf_adds(&item->advice,
@@ -222,7 +223,7 @@ static bool has_emptied_volume(const struct outage *outage)
 
 /* Describes a lost quorum. The advice also mentions the network, because a machine cannot tell
  * whether it is cut off or its peers are down. */
-static void tell_no_quorum(struct story_item *item, const struct writer *writer)
+static void tell_no_quorum(struct outage_text_item *item, const struct writer *writer)
 {
     const struct cause *cause = outage_get(&writer->outage, CAUSE_NO_QUORUM, 0);
     size_t down = outage_count(&writer->outage, CAUSE_MACHINE_DOWN);
@@ -262,7 +263,7 @@ static void tell_no_quorum(struct story_item *item, const struct writer *writer)
     }
 }
 
-static void tell_machine_down(struct story_item *item, const struct writer *writer)
+static void tell_machine_down(struct outage_text_item *item, const struct writer *writer)
 {
     add_machines_down(&item->problem, writer);
     if (writer->outage.status->takeover)
@@ -295,7 +296,7 @@ static void tell_machine_down(struct story_item *item, const struct writer *writ
                  ". To do without them for good, see 'Give up a dead machine' there");
 }
 
-static void tell_server_down(struct story_item *item, const struct writer *writer)
+static void tell_server_down(struct outage_text_item *item, const struct writer *writer)
 {
     bool several = outage_count(&writer->outage, CAUSE_SERVER_DOWN) > 1;
     buf_adds(&item->problem, several ? "the servers of " : "the server of ");
@@ -308,7 +309,7 @@ static void tell_server_down(struct story_item *item, const struct writer *write
              several ? "s" : "");
 }
 
-static void tell_sick_master(struct story_item *item, const struct writer *writer,
+static void tell_sick_master(struct outage_text_item *item, const struct writer *writer,
                              const struct cause *cause)
 {
     add_master(&item->problem, writer, cause);
@@ -316,7 +317,7 @@ static void tell_sick_master(struct story_item *item, const struct writer *write
     buf_adds(&item->advice, cause->problem->advice);
 }
 
-static void tell_full_index(struct story_item *item, const struct writer *writer,
+static void tell_full_index(struct outage_text_item *item, const struct writer *writer,
                             const struct cause *cause)
 {
     buf_adds(&item->problem, "the index disk of ");
@@ -327,7 +328,7 @@ static void tell_full_index(struct story_item *item, const struct writer *writer
 
 /* Adds one item for all causes of this kind. Sick masters and full index disks get one item per
  * master instead. */
-static void tell(struct story *story, const struct writer *writer, enum cause_kind kind)
+static void tell(struct outage_text *outage_text, const struct writer *writer, enum cause_kind kind)
 {
     const struct cause *cause = outage_get(&writer->outage, kind, 0);
     if (!cause)
@@ -341,7 +342,7 @@ static void tell(struct story *story, const struct writer *writer, enum cause_ki
 
     if (kind == CAUSE_MASTER_SICK || kind == CAUSE_INDEX_FULL) {
         for (size_t i = 0; (cause = outage_get(&writer->outage, kind, i)); i++) {
-            struct story_item *item = &story->others[story->other_count++];
+            struct outage_text_item *item = &outage_text->others[outage_text->other_count++];
             if (kind == CAUSE_MASTER_SICK)
                 tell_sick_master(item, writer, cause);
             else
@@ -350,7 +351,7 @@ static void tell(struct story *story, const struct writer *writer, enum cause_ki
         return;
     }
 
-    struct story_item *item = &story->others[story->other_count++];
+    struct outage_text_item *item = &outage_text->others[outage_text->other_count++];
     if (kind == CAUSE_NO_INDEX)
         tell_no_index(item, writer);
     else if (kind == CAUSE_NO_QUORUM)
@@ -537,9 +538,10 @@ static void add_consequences(struct buf *out, const struct outage *outage)
     }
 }
 
-/* --- The story --- */
+/* --- The text --- */
 
-const char *story_advice(const struct store_status *status, const struct status_problem *problem)
+const char *outage_text_advice(const struct store_status *status,
+                               const struct status_problem *problem)
 {
     if (status->survives.supervised && !report_is_coded(status) &&
         (problem->code == PROBLEM_CODE_REPLICAS_MISSING ||
@@ -549,7 +551,7 @@ const char *story_advice(const struct store_status *status, const struct status_
     return problem->advice;
 }
 
-static void add_independent_problems(struct story *story, const struct outage *outage)
+static void add_independent_problems(struct outage_text *outage_text, const struct outage *outage)
 {
     const struct status_problems *problems = &outage->status->problems;
     for (size_t i = 0; i < problems->count; i++) {
@@ -557,70 +559,73 @@ static void add_independent_problems(struct story *story, const struct outage *o
         if (outage_explains(outage, problem))
             continue;
 
-        struct story_item *item = &story->others[story->other_count++];
+        struct outage_text_item *item = &outage_text->others[outage_text->other_count++];
         buf_adds(&item->problem, problem->problem);
-        /* Omit the advice for unavailable volumes, because it may concern volumes that the story
+        /* Omit the advice for unavailable volumes, because it may concern volumes that the text
          * has already covered. */
         if (problem->code != PROBLEM_CODE_VOLUMES_UNAVAILABLE)
-            buf_adds(&item->advice, story_advice(outage->status, problem));
+            buf_adds(&item->advice, outage_text_advice(outage->status, problem));
     }
 }
 
-/* Turns the first item into the story's cause and step. */
-static void promote_first(struct story *story, const struct outage *outage)
+/* Turns the first item into the text's cause and step. */
+static void promote_first(struct outage_text *outage_text, const struct outage *outage)
 {
-    story->cause = story->others[0].problem;
-    story->step = story->others[0].advice;
-    story->other_count--;
-    memmove(story->others, story->others + 1, story->other_count * sizeof *story->others);
-    story->others[story->other_count] = (struct story_item){0};
+    outage_text->cause = outage_text->others[0].problem;
+    outage_text->step = outage_text->others[0].advice;
+    outage_text->other_count--;
+    memmove(outage_text->others, outage_text->others + 1,
+            outage_text->other_count * sizeof *outage_text->others);
+    outage_text->others[outage_text->other_count] = (struct outage_text_item){0};
 
     bool starts_with_name =
         outage_count(outage, CAUSE_MACHINE_DOWN) && !outage_count(outage, CAUSE_NO_INDEX);
-    if (story->cause.len && !starts_with_name)
-        story->cause.data[0] = (char)toupper((unsigned char)story->cause.data[0]);
-    buf_addc(&story->cause, '.');
-    buf_addc(&story->step, '.');
+    if (outage_text->cause.len && !starts_with_name)
+        outage_text->cause.data[0] = (char)toupper((unsigned char)outage_text->cause.data[0]);
+    buf_addc(&outage_text->cause, '.');
+    buf_addc(&outage_text->step, '.');
 }
 
-static bool is_complete(const struct story *story)
+static bool is_complete(const struct outage_text *outage_text)
 {
-    bool complete = buf_ok(&story->cause) && buf_ok(&story->consequences) && buf_ok(&story->step);
-    for (size_t i = 0; i < story->other_count; i++)
-        complete =
-            complete && buf_ok(&story->others[i].problem) && buf_ok(&story->others[i].advice);
+    bool complete = buf_ok(&outage_text->cause) && buf_ok(&outage_text->consequences) &&
+                    buf_ok(&outage_text->step);
+    for (size_t i = 0; i < outage_text->other_count; i++)
+        complete = complete && buf_ok(&outage_text->others[i].problem) &&
+                   buf_ok(&outage_text->others[i].advice);
     return complete;
 }
 
-bool story_compose(struct story *story, const struct store_status *status,
-                   const struct volume_list *volumes, time_t now)
+bool outage_text_compose(struct outage_text *outage_text, const struct store_status *status,
+                         const struct volume_list *volumes, time_t now)
 {
     struct writer writer = {.now = now, .supervised = status->survives.supervised};
-    *story = (struct story){0};
+    *outage_text = (struct outage_text){0};
 
     if (outage_find(&writer.outage, status, volumes))
-        story->others = calloc(CAUSE_KINDS + status->problems.count, sizeof *story->others);
-    if (story->others) {
+        outage_text->others =
+            calloc(CAUSE_KINDS + status->problems.count, sizeof *outage_text->others);
+    if (outage_text->others) {
         for (enum cause_kind kind = 0; kind < CAUSE_KINDS; kind++)
-            tell(story, &writer, kind);
-        promote_first(story, &writer.outage);
-        add_consequences(&story->consequences, &writer.outage);
-        add_independent_problems(story, &writer.outage);
-        story->needs_availability = !outage_explains_availability(&writer.outage);
+            tell(outage_text, &writer, kind);
+        promote_first(outage_text, &writer.outage);
+        add_consequences(&outage_text->consequences, &writer.outage);
+        add_independent_problems(outage_text, &writer.outage);
+        outage_text->needs_availability = !outage_explains_availability(&writer.outage);
     }
 
     outage_free(&writer.outage);
-    return story->others && is_complete(story);
+    return outage_text->others && is_complete(outage_text);
 }
 
-void story_free(struct story *story)
+void outage_text_free(struct outage_text *outage_text)
 {
-    buf_free(&story->cause);
-    buf_free(&story->consequences);
-    buf_free(&story->step);
-    for (size_t i = 0; i < story->other_count; i++) {
-        buf_free(&story->others[i].problem);
-        buf_free(&story->others[i].advice);
+    buf_free(&outage_text->cause);
+    buf_free(&outage_text->consequences);
+    buf_free(&outage_text->step);
+    for (size_t i = 0; i < outage_text->other_count; i++) {
+        buf_free(&outage_text->others[i].problem);
+        buf_free(&outage_text->others[i].advice);
     }
-    free(story->others);
+    free(outage_text->others);
 }

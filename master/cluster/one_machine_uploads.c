@@ -1,6 +1,7 @@
-/* Holds back uploads that only one machine has stored; see crowding.h. In this file, the *holder*
- * is the address of a volume on that machine, and a *reporter* is a master that must be warned. */
-#include "master/cluster/crowding.h"
+/* Holds back uploads that only one machine has stored; see one_machine_uploads.h. In this file, the
+ * *holder* is the address of a volume on that machine, and a *reporter* is a master that must be
+ * warned. */
+#include "master/cluster/one_machine_uploads.h"
 
 #include <stdatomic.h>
 #include <string.h>
@@ -153,14 +154,15 @@ static bool is_noticed(const char *holder)
     return noticed;
 }
 
-enum crowding_verdict crowding_judge(const struct master *master, struct crowded_upload *upload,
-                                     const char *const *locations, size_t count)
+enum one_machine_verdict one_machine_judge(const struct master *master,
+                                           struct one_machine_upload *upload,
+                                           const char *const *locations, size_t count)
 {
     char holder[HOLDER_MAX];
     bool is_readable = false;
     if (!find_holder(master->volumes, locations, count, holder) ||
         !machine_layout_get(master->volumes, master->config->replicas).spreads)
-        return CROWDING_PUBLISH;
+        return ONE_MACHINE_PUBLISH;
 
     for (size_t i = 0; i < count; i++)
         is_readable |= volume_readable(volumes_state(master->volumes, locations[i]));
@@ -169,12 +171,12 @@ enum crowding_verdict crowding_judge(const struct master *master, struct crowded
      * restarted. */
     uint64_t fingerprint = fingerprint_of(master->volumes, locations, count);
     if (!is_readable || (upload->keeps_warning && fingerprint != upload->fingerprint))
-        return CROWDING_FAIL;
+        return ONE_MACHINE_FAIL;
 
     /* Publish at once if there is no master to warn. A machine without a running master already
      * blocks the orchestrator, and it searches its index before it passes the probe again. */
     if (!has_reporter(master, holder))
-        return CROWDING_PUBLISH;
+        return ONE_MACHINE_PUBLISH;
 
     if (!upload->keeps_warning) {
         upload->keeps_warning = keep_warning(holder);
@@ -182,14 +184,14 @@ enum crowding_verdict crowding_judge(const struct master *master, struct crowded
         upload->fingerprint = fingerprint;
     }
     if (!upload->keeps_warning)
-        return CROWDING_FAIL;
+        return ONE_MACHINE_FAIL;
 
     if (is_noticed(holder))
-        return CROWDING_PUBLISH;
-    return loop_now_ms() - upload->since_ms < WAIT_MAX_MS ? CROWDING_WAIT : CROWDING_FAIL;
+        return ONE_MACHINE_PUBLISH;
+    return loop_now_ms() - upload->since_ms < WAIT_MAX_MS ? ONE_MACHINE_WAIT : ONE_MACHINE_FAIL;
 }
 
-void crowding_release(void)
+void one_machine_release(void)
 {
     (void)pthread_mutex_lock(&warning.lock);
     warning.uploads--;
@@ -197,7 +199,7 @@ void crowding_release(void)
     (void)pthread_mutex_unlock(&warning.lock);
 }
 
-bool crowding_warns(const struct master *master, const char *address)
+bool one_machine_warns(const struct master *master, const char *address)
 {
     char holder[HOLDER_MAX];
     (void)pthread_mutex_lock(&warning.lock);
@@ -207,7 +209,7 @@ bool crowding_warns(const struct master *master, const char *address)
     return warns && is_reporter(master, address, holder);
 }
 
-void crowding_note_reply(uint64_t failing_ms)
+void one_machine_note_reply(uint64_t failing_ms)
 {
     (void)pthread_mutex_lock(&warning.lock);
     warning.has_reply = true;
@@ -216,17 +218,17 @@ void crowding_note_reply(uint64_t failing_ms)
     (void)pthread_mutex_unlock(&warning.lock);
 }
 
-void crowding_note_warning(void)
+void one_machine_note_warning(void)
 {
     warned_until_ms = loop_now_ms() + WARNED_MS;
 }
 
-bool crowding_is_warned(void)
+bool one_machine_is_warned(void)
 {
     return loop_now_ms() < warned_until_ms;
 }
 
-void crowding_note_probe(bool passes)
+void one_machine_note_probe(bool passes)
 {
     if (passes)
         failing_since_ms = 0;
@@ -234,7 +236,7 @@ void crowding_note_probe(bool passes)
         failing_since_ms = loop_now_ms();
 }
 
-uint64_t crowding_failing_ms(void)
+uint64_t one_machine_failing_ms(void)
 {
     uint64_t since_ms = failing_since_ms;
     return since_ms ? loop_now_ms() - since_ms : 0;

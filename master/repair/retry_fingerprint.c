@@ -1,5 +1,6 @@
-/* Computes the circumstances of an attempt, without sending requests. See circumstances.h. */
-#include "master/repair/circumstances.h"
+/* Computes the retry fingerprint of an attempt, without sending requests. See retry_fingerprint.h.
+ */
+#include "master/repair/retry_fingerprint.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -58,7 +59,7 @@ static void add_target(uint64_t *hash, struct volumes *volumes, const char *loca
         *hash = add_number(add_text(*hash, location), volumes_settled(volumes, location));
 }
 
-uint64_t circumstances_of_purge(const struct locked_record *entry)
+uint64_t retry_fingerprint_of_purge(const struct locked_record *entry)
 {
     struct volumes *volumes = entry->worker->master->volumes;
     const struct record *rec = &entry->rec;
@@ -78,7 +79,7 @@ uint64_t circumstances_of_purge(const struct locked_record *entry)
     return hash ? add_number(hash, hash_record(volumes, rec)) : 0;
 }
 
-uint64_t circumstances_of_repair(const struct locked_record *entry)
+uint64_t retry_fingerprint_of_repair(const struct locked_record *entry)
 {
     const struct master *master = entry->worker->master;
     const struct record *rec = &entry->rec;
@@ -108,8 +109,8 @@ uint64_t circumstances_of_repair(const struct locked_record *entry)
     return hash;
 }
 
-uint32_t circumstances_of_files(const struct record *rec, uint64_t asked,
-                                const struct fanout_response *response)
+uint32_t retry_fingerprint_of_files(const struct record *rec, uint64_t asked,
+                                    const struct fanout_response *response)
 {
     uint64_t hash = add_number(hash_files(rec), asked);
     for (size_t i = 0; i < rec->location_count; i++) {

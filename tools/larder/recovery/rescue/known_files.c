@@ -1,5 +1,5 @@
-/* Compares an old volume's owners with the store's lineage. See unbroken.h. */
-#include "tools/larder/recovery/rescue/unbroken.h"
+/* Compares an old volume's owners with the store's lineage. See known_files.h. */
+#include "tools/larder/recovery/rescue/known_files.h"
 
 #include <dirent.h>
 #include <stdio.h>
@@ -18,7 +18,7 @@
 /* A file and a break may have been dated by different clocks. The master warns of a larger skew. */
 enum { SKEW_MS = 3600 * 1000 };
 
-uint64_t unbroken_since(const struct json *lineage, const struct owner *owner)
+uint64_t known_files_since(const struct json *lineage, const struct owner *owner)
 {
     uint64_t sequence = json_unsigned(lineage, "sequence");
     uint64_t created = json_unsigned(lineage, "created");
@@ -53,7 +53,7 @@ uint64_t unbroken_since(const struct json *lineage, const struct owner *owner)
 }
 
 /* Adds the evidence of one owner file. Returns the store's number of shards, or 0 on failure. */
-static size_t add_owner(struct unbroken_span *span, struct client *client, int dir,
+static size_t add_owner(struct known_files_span *span, struct client *client, int dir,
                         const char *name)
 {
     SCOPED_BUF text = BUF_INIT;
@@ -75,7 +75,7 @@ static size_t add_owner(struct unbroken_span *span, struct client *client, int d
     for (size_t i = 0; i < json_count(shards); i++) {
         if (json_unsigned(json_item(shards, i), "shard") != owner_shard_of_file(name))
             continue;
-        uint64_t since = unbroken_since(json_item(shards, i), &owner);
+        uint64_t since = known_files_since(json_item(shards, i), &owner);
         if (since > span->from_ms)
             span->from_ms = since;
         return json_count(shards);
@@ -95,9 +95,9 @@ static bool has_every_shard(struct client *client)
 }
 
 /* Keys move between shards, so the store must have exactly the shards that owned the volume. */
-struct unbroken_span unbroken_find(struct client *client, const char *volume)
+struct known_files_span known_files_find(struct client *client, const char *volume)
 {
-    struct unbroken_span span = {0};
+    struct known_files_span span = {0};
     SCOPED_BUF path = BUF_INIT;
     buf_addf(&path, "%s/.larder", volume);
     DIR *dir = opendir(buf_text(&path));
@@ -115,11 +115,11 @@ struct unbroken_span unbroken_find(struct client *client, const char *volume)
     (void)closedir(dir);
 
     if (owners != shards || !has_every_shard(client))
-        return (struct unbroken_span){0};
+        return (struct known_files_span){0};
     return span;
 }
 
-bool unbroken_covers(struct unbroken_span span, const struct scan_file *file)
+bool known_files_include(struct known_files_span span, const struct scan_file *file)
 {
     return file->created && file->created >= span.from_ms && file->created <= span.until_ms &&
            file->modified >= span.from_ms;

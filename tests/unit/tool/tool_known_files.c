@@ -5,7 +5,7 @@
 #include "common/base/json.h"
 #include "common/format/owner.h"
 #include "tests/unit/rows.h"
-#include "tools/larder/recovery/rescue/unbroken.h"
+#include "tools/larder/recovery/rescue/known_files.h"
 #include "tools/larder/recovery/scan.h"
 
 #define NEVER   UINT64_MAX
@@ -42,7 +42,7 @@ START_TEST(every_break_ends_the_proof)
                  row->store, row->epoch, row->sequence, row->reached, row->created, row->reconciled,
                  row->is_restored ? "true" : "false");
         SCOPED_JSON *lineage = json_parse(buf_text(&text), text.len, NULL);
-        ck_row(unbroken_since(lineage, &owner) == row->since);
+        ck_row(known_files_since(lineage, &owner) == row->since);
     }
 }
 
@@ -50,7 +50,7 @@ START_TEST(the_file_must_be_inside_the_span)
 {
     static const struct {
         const char *name;
-        struct unbroken_span span;
+        struct known_files_span span;
         uint64_t created, modified;
         bool is_covered;
     } rows[] = {
@@ -63,7 +63,7 @@ START_TEST(the_file_must_be_inside_the_span)
 
     FOR_EACH (row, rows) {
         const struct scan_file file = {.created = row->created, .modified = row->modified};
-        ck_row(unbroken_covers(row->span, &file) == row->is_covered);
+        ck_row(known_files_include(row->span, &file) == row->is_covered);
     }
 }
 

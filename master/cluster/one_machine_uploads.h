@@ -15,8 +15,8 @@
  *
  * A process has one warning, for one machine. All functions may be called from any thread.
  */
-#ifndef LARDER_MASTER_CROWDING_H
-#define LARDER_MASTER_CROWDING_H
+#ifndef LARDER_MASTER_ONE_MACHINE_UPLOADS_H
+#define LARDER_MASTER_ONE_MACHINE_UPLOADS_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -26,43 +26,44 @@ struct master;
 
 /* --- On the leader --- */
 
-enum crowding_verdict {
-    CROWDING_PUBLISH, /* The upload may become visible now. */
-    CROWDING_WAIT,    /* Ask again within a second. */
+enum one_machine_verdict {
+    ONE_MACHINE_PUBLISH, /* The upload may become visible now. */
+    ONE_MACHINE_WAIT,    /* Ask again within a second. */
     /* The machine with the replicas has gone offline or lost a disk, the wait was too long, or
      * uploads on another machine are waiting. */
-    CROWDING_FAIL
+    ONE_MACHINE_FAIL
 };
 
 /* The state of one upload that may have to wait. It must be zeroed at first. */
-struct crowded_upload {
-    bool keeps_warning; /* The upload keeps the warning active until crowding_release(). */
+struct one_machine_upload {
+    bool keeps_warning; /* The upload keeps the warning active until one_machine_release(). */
     uint64_t since_ms;
     uint64_t fingerprint; /* Identifies the disks that had the replicas at `since_ms`. */
 };
 
 /* Decides whether an upload whose replicas are at these locations may be published. The master must
  * be in a cluster. */
-enum crowding_verdict crowding_judge(const struct master *master, struct crowded_upload *upload,
-                                     const char *const *locations, size_t count);
+enum one_machine_verdict one_machine_judge(const struct master *master,
+                                           struct one_machine_upload *upload,
+                                           const char *const *locations, size_t count);
 /* Call this when an upload with `keeps_warning` has ended. */
-void crowding_release(void);
+void one_machine_release(void);
 
 /* Returns true if this master is warning the master with this address, which may be its own. */
-bool crowding_warns(const struct master *master, const char *address);
+bool one_machine_warns(const struct master *master, const char *address);
 /* Records that a warned master has been failing the probe for this long. */
-void crowding_note_reply(uint64_t failing_ms);
+void one_machine_note_reply(uint64_t failing_ms);
 
 /* --- On a warned master --- */
 
 /* Records that another master has warned this one. */
-void crowding_note_warning(void);
+void one_machine_note_warning(void);
 /* Returns true if another master has warned this one within the last few seconds. */
-bool crowding_is_warned(void);
+bool one_machine_is_warned(void);
 
 /* Records whether this master passes the probe. Call it at least once a second. */
-void crowding_note_probe(bool passes);
+void one_machine_note_probe(bool passes);
 /* Returns for how long this master has been failing the probe without a break. */
-uint64_t crowding_failing_ms(void);
+uint64_t one_machine_failing_ms(void);
 
 #endif

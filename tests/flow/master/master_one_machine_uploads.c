@@ -3,7 +3,7 @@
  * "a" and "b" have two volumes each, "c" has one, and all three run a master.
  */
 #include "master/cluster/cluster.h"
-#include "master/cluster/crowding.h"
+#include "master/cluster/one_machine_uploads.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "tests/unit/master/volumes/volumes_fixture.h"
@@ -35,64 +35,65 @@ static void setup(void)
     }
 }
 
-static enum crowding_verdict judge(struct crowded_upload *upload, const char *const locations[2])
+static enum one_machine_verdict judge(struct one_machine_upload *upload,
+                                      const char *const locations[2])
 {
-    return crowding_judge(&master, upload, locations, 2);
+    return one_machine_judge(&master, upload, locations, 2);
 }
 
 START_TEST(an_upload_waits_until_a_probe_has_failed_long_enough)
 {
-    struct crowded_upload upload = {0};
+    struct one_machine_upload upload = {0};
 
     /* An upload that two machines have stored is published at once. */
-    ck_assert_int_eq(judge(&upload, (const char *[]){"a:1", "c:1"}), CROWDING_PUBLISH);
-    ck_assert(!crowding_warns(&master, "b:3000"));
+    ck_assert_int_eq(judge(&upload, (const char *[]){"a:1", "c:1"}), ONE_MACHINE_PUBLISH);
+    ck_assert(!one_machine_warns(&master, "b:3000"));
 
     /* An upload that only "a" has stored waits, and only the other machines are warned. */
-    ck_assert_int_eq(judge(&upload, on_a), CROWDING_WAIT);
-    ck_assert(crowding_warns(&master, "b:3000") && !crowding_warns(&master, "a:3000"));
+    ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_WAIT);
+    ck_assert(one_machine_warns(&master, "b:3000") && !one_machine_warns(&master, "a:3000"));
 
     /* It is published once a reply reports an outage of 40 seconds, but not of 30 seconds. */
     fake_now += 45000;
-    crowding_note_reply(30000);
-    ck_assert_int_eq(judge(&upload, on_a), CROWDING_WAIT);
-    crowding_note_reply(40000);
-    ck_assert_int_eq(judge(&upload, on_a), CROWDING_PUBLISH);
+    one_machine_note_reply(30000);
+    ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_WAIT);
+    one_machine_note_reply(40000);
+    ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_PUBLISH);
 
     fake_now += 15000; /* The reply is out of date. */
-    ck_assert_int_eq(judge(&upload, on_a), CROWDING_FAIL);
+    ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_FAIL);
 
     /* The warning ends some time after the last upload. */
-    crowding_release();
+    one_machine_release();
     fake_now += 15000;
-    ck_assert(!crowding_warns(&master, "b:3000"));
+    ck_assert(!one_machine_warns(&master, "b:3000"));
 }
 END_TEST
 
 /* The reply may have come from "b", whose own failing probe does not keep it from being wiped. */
 START_TEST(a_reply_counts_only_for_the_machine_of_its_warning)
 {
-    struct crowded_upload first = {0}, second = {0};
-    ck_assert_int_eq(judge(&first, on_a), CROWDING_WAIT);
-    crowding_note_reply(40000);
-    ck_assert_int_eq(judge(&second, on_b), CROWDING_FAIL);
-    ck_assert(!second.keeps_warning && crowding_warns(&master, "b:3000"));
-    ck_assert_int_eq(judge(&first, on_a), CROWDING_PUBLISH);
-    crowding_release();
+    struct one_machine_upload first = {0}, second = {0};
+    ck_assert_int_eq(judge(&first, on_a), ONE_MACHINE_WAIT);
+    one_machine_note_reply(40000);
+    ck_assert_int_eq(judge(&second, on_b), ONE_MACHINE_FAIL);
+    ck_assert(!second.keeps_warning && one_machine_warns(&master, "b:3000"));
+    ck_assert_int_eq(judge(&first, on_a), ONE_MACHINE_PUBLISH);
+    one_machine_release();
 
-    ck_assert_int_eq(judge(&second, on_b), CROWDING_WAIT);
-    ck_assert(crowding_warns(&master, "a:3000") && !crowding_warns(&master, "b:3000"));
-    crowding_note_reply(0);
-    ck_assert_int_eq(judge(&second, on_b), CROWDING_WAIT);
-    crowding_release();
+    ck_assert_int_eq(judge(&second, on_b), ONE_MACHINE_WAIT);
+    ck_assert(one_machine_warns(&master, "a:3000") && !one_machine_warns(&master, "b:3000"));
+    one_machine_note_reply(0);
+    ck_assert_int_eq(judge(&second, on_b), ONE_MACHINE_WAIT);
+    one_machine_release();
 }
 END_TEST
 
 /* The machine is back before the upload is judged again, so it is never seen offline. */
 START_TEST(an_upload_fails_if_its_machine_was_wiped_meanwhile)
 {
-    struct crowded_upload upload = {0};
-    ck_assert_int_eq(judge(&upload, on_a), CROWDING_WAIT);
+    struct one_machine_upload upload = {0};
+    ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_WAIT);
 
     for (size_t i = 0; i < 2; i++) {
         struct volume_facts facts;
@@ -102,36 +103,36 @@ START_TEST(an_upload_fails_if_its_machine_was_wiped_meanwhile)
         ck_state(on_a[i], VOLUME_UP);
     }
 
-    crowding_note_reply(40000);
-    ck_assert_int_eq(judge(&upload, on_a), CROWDING_FAIL);
-    crowding_release();
+    one_machine_note_reply(40000);
+    ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_FAIL);
+    one_machine_release();
 }
 END_TEST
 
 START_TEST(a_warning_without_a_reply_counts_after_38_seconds)
 {
-    struct crowded_upload upload = {0};
-    ck_assert_int_eq(judge(&upload, on_a), CROWDING_WAIT);
+    struct one_machine_upload upload = {0};
+    ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_WAIT);
     fake_now += 37999;
-    ck_assert_int_eq(judge(&upload, on_a), CROWDING_WAIT);
+    ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_WAIT);
     fake_now++;
-    ck_assert_int_eq(judge(&upload, on_a), CROWDING_PUBLISH);
-    crowding_release();
+    ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_PUBLISH);
+    one_machine_release();
     fake_now += 9999;
-    ck_assert(crowding_warns(&master, "b:3000") && !crowding_warns(&master, "d:3000"));
+    ck_assert(one_machine_warns(&master, "b:3000") && !one_machine_warns(&master, "d:3000"));
 }
 END_TEST
 
 START_TEST(a_warned_master_reports_only_an_unbroken_failure)
 {
-    crowding_note_warning();
-    crowding_note_probe(false);
+    one_machine_note_warning();
+    one_machine_note_probe(false);
     fake_now += 5999;
-    crowding_note_probe(false);
-    ck_assert(crowding_is_warned() && crowding_failing_ms() == 5999);
-    crowding_note_probe(true);
+    one_machine_note_probe(false);
+    ck_assert(one_machine_is_warned() && one_machine_failing_ms() == 5999);
+    one_machine_note_probe(true);
     fake_now++;
-    ck_assert(!crowding_is_warned() && !crowding_failing_ms());
+    ck_assert(!one_machine_is_warned() && !one_machine_failing_ms());
 }
 END_TEST
 
@@ -143,5 +144,5 @@ int main(void)
                                    {a_warning_without_a_reply_counts_after_38_seconds, 1},
                                    {a_warned_master_reports_only_an_unbroken_failure, 1},
                                    {NULL, 0}};
-    return play_all("master_crowding", tests, setup, no_volumes);
+    return play_all("master_one_machine_uploads", tests, setup, no_volumes);
 }

@@ -1,5 +1,5 @@
-/* The story of an outage, from status documents of three machines with two directories each. */
-#include "tools/larder/diagnosis/story.h"
+/* The text of an outage, from status documents of three machines with two directories each. */
+#include "tools/larder/diagnosis/outage_text.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -101,25 +101,25 @@ static struct json *volumes_of(const struct store *store)
     return parse(&text);
 }
 
-/* `expected` has the story's parts, separated by '|'. */
+/* `expected` has the text's parts, separated by '|'. */
 static void check(struct store store, const char *expected)
 {
     SCOPED_STATUS status = {0};
     SCOPED_VOLUME_LIST volumes = {0};
     ck_assert(store_status_take(&status, status_of(&store)));
     ck_assert(volume_list_read(&volumes, volumes_of(&store)));
-    struct story story;
+    struct outage_text outage_text;
     struct buf text = BUF_INIT;
-    if (story_compose(&story, &status, &volumes, NOW))
-        buf_addf(&text, "%s|%s|%s", buf_text(&story.cause), buf_text(&story.consequences),
-                 buf_text(&story.step));
-    for (size_t i = 0; i < story.other_count; i++)
-        buf_addf(&text, "|%s: %s", buf_text(&story.others[i].problem),
-                 buf_text(&story.others[i].advice));
-    buf_adds(&text, story.needs_availability ? "|availability" : "");
+    if (outage_text_compose(&outage_text, &status, &volumes, NOW))
+        buf_addf(&text, "%s|%s|%s", buf_text(&outage_text.cause),
+                 buf_text(&outage_text.consequences), buf_text(&outage_text.step));
+    for (size_t i = 0; i < outage_text.other_count; i++)
+        buf_addf(&text, "|%s: %s", buf_text(&outage_text.others[i].problem),
+                 buf_text(&outage_text.others[i].advice));
+    buf_adds(&text, outage_text.needs_availability ? "|availability" : "");
     ck_assert_str_eq(buf_text(&text), expected);
     buf_free(&text);
-    story_free(&story);
+    outage_text_free(&outage_text);
 }
 
 #define DEAD_2 "|" SAFE ", but it cannot lose another machine.|" START_2 "."
@@ -346,7 +346,7 @@ int main(void)
                                   NULL};
     if (setenv("TZ", "UTC", 1))
         return 1;
-    Suite *suite = suite_create("tool/story");
-    (void)suite_case(suite, "story", tests);
+    Suite *suite = suite_create("tool/outage_text");
+    (void)suite_case(suite, "outage_text", tests);
     return suite_run(suite);
 }

@@ -1,6 +1,6 @@
 /* Recognizes the characters that a terminal obeys instead of showing them. */
-#ifndef LARDER_COMMON_CONTROLS_H
-#define LARDER_COMMON_CONTROLS_H
+#ifndef LARDER_COMMON_CONTROL_CHARACTERS_H
+#define LARDER_COMMON_CONTROL_CHARACTERS_H
 
 /* Returns the code point of a valid UTF-8 character if it is a control character, or overrides the
  * direction of text. Otherwise returns -1. */
