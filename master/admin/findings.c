@@ -15,7 +15,8 @@
  * The query key=K&extra=LOCATION&generation=N&written=MS does the same for a file in larder's
  * naming that may be superseded (superseded.h). For a fragment, it also has label=LABEL.
  *
- * arrivals.c handles the query with arrival=LOCATION, and revivals.c the query with revival.
+ * recover_files.c handles the query with arrival=LOCATION, and recover_records.c the query with
+ * revival.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,8 +26,8 @@
 #include "common/http/server/http_server.h"
 #include "common/protocol/headers.h"
 #include "master/admin/admin.h"
-#include "master/admin/arrivals.h"
-#include "master/admin/revivals.h"
+#include "master/admin/recover_files.h"
+#include "master/admin/recover_records.h"
 #include "master/context.h"
 #include "master/http/input.h"
 #include "master/index/index.h"
@@ -217,9 +218,9 @@ void findings_start(struct worker *worker, struct http_request *req)
         return;
 
     if (http_request_has(req, "arrival"))
-        route_by_key(worker, req, &key, arrivals_start);
+        route_by_key(worker, req, &key, recover_files_start);
     else if (http_request_has(req, "revival"))
-        route_by_key(worker, req, &key, revivals_start);
+        route_by_key(worker, req, &key, recover_records_start);
     else if (http_request_has(req, "extra"))
         route_by_key(worker, req, &key, findings_remove);
     else if (http_request_has(req, "tombstone"))

@@ -5,9 +5,9 @@
 #include "common/base/hashes/block_digest.h"
 #include "common/format/index_keys.h"
 #include "master/admin/admin.h"
-#include "master/admin/arrivals.h"
 #include "master/admin/last_replicas.h"
-#include "master/admin/revivals.h"
+#include "master/admin/recover_files.h"
+#include "master/admin/recover_records.h"
 #include "master/index/trust.h"
 #include "master/repair/census/census.h"
 #include "master/repair/flag.h"
@@ -46,8 +46,8 @@ static struct scene scene;
 static struct volumes volume_table = {.lock = PTHREAD_RWLOCK_INITIALIZER};
 static enum status repair_result;
 
-void revivals_start(struct worker *worker UNUSED, struct http_request *req UNUSED,
-                    const struct key *key UNUSED)
+void recover_records_start(struct worker *worker UNUSED, struct http_request *req UNUSED,
+                           const struct key *key UNUSED)
 {
     ck_abort_msg("no case asks for a revival");
 }
@@ -129,8 +129,8 @@ void janitor_wake(struct janitor *janitor UNUSED)
 {
 }
 
-void arrivals_start(struct worker *worker UNUSED, struct http_request *req UNUSED,
-                    const struct key *key UNUSED)
+void recover_files_start(struct worker *worker UNUSED, struct http_request *req UNUSED,
+                         const struct key *key UNUSED)
 {
     ck_abort_msg("no case reports an arrival");
 }

@@ -5,7 +5,7 @@
 #include "common/base/json.h"
 #include "common/format/owner.h"
 #include "tests/unit/rows.h"
-#include "tools/larder/recovery/rescue/known_files.h"
+#include "tools/larder/recovery/recover/known_files.h"
 #include "tools/larder/recovery/scan.h"
 
 #define NEVER   UINT64_MAX

@@ -26,8 +26,8 @@
 #include "tools/larder/recovery/old_quarantine.h"
 #include "tools/larder/recovery/old_settings.h"
 #include "tools/larder/recovery/old_sidecar.h"
-#include "tools/larder/recovery/rescue/known_files.h"
-#include "tools/larder/recovery/rescue/rescued_file.h"
+#include "tools/larder/recovery/recover/known_files.h"
+#include "tools/larder/recovery/recover/recovered_file.h"
 #include "tools/larder/recovery/scan.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
@@ -117,12 +117,12 @@ static bool has_content(const struct key *home, const struct scan_file *old, con
     if (dir < 0)
         return false;
 
-    struct rescued_file file = RESCUED_FILE_INIT;
+    struct recovered_file file = RECOVERED_FILE_INIT;
     bool matches = false;
     if (name_path(&file.path, home, old->generation, old->naming, old->label) == ST_OK)
-        matches = rescued_file_read(&file, dir) == 0 && !strcmp(file.md5, md5);
+        matches = recovered_file_read(&file, dir) == 0 && !strcmp(file.md5, md5);
 
-    rescued_file_close(&file);
+    recovered_file_close(&file);
     (void)close(dir);
     return matches;
 }
@@ -563,7 +563,7 @@ static enum status report_settings(const struct old_disks *disks, struct compari
 }
 
 /*
- * Returns whether a revival (revive.h) could bring this file's version back. That excludes
+ * Returns whether a revival (recover_records.h) could bring this file's version back. That excludes
  * settings, a sidecar that the store has, and a version whose old files are all in quarantine.
  */
 static bool may_return(const struct scan_group *store, const struct scan_group *old,

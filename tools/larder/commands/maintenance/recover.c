@@ -2,9 +2,9 @@
  * Implements `larder recover`:
  *
  * 1. prepare() finds the store's disks and the old volumes. If the user wants unknown objects back,
- *    revive_unknown() gives them records, which makes them unreadable objects.
+ *    recover_unknown() gives them records, which makes them unreadable objects.
  * 2. copy_files() searches for unreadable objects as `larder verify --missing-files` does, and
- *    rescues their files (recovery/rescue/rescue.h).
+ *    recovers their files (recovery/recover/recover_files.h).
  * 3. restore_replicas() waits until the master has taken those files back, and runs a repair.
  * 4. The check of `larder verify --old-disk` decides whether the old disks are still needed.
  *
@@ -25,8 +25,8 @@
 #include "tools/larder/commands/maintenance/repair.h"
 #include "tools/larder/commands/maintenance/verify.h"
 #include "tools/larder/recovery/old_disk.h"
-#include "tools/larder/recovery/rescue/rescue.h"
-#include "tools/larder/recovery/rescue/revive.h"
+#include "tools/larder/recovery/recover/recover_files.h"
+#include "tools/larder/recovery/recover/recover_records.h"
 #include "tools/larder/recovery/scan.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
@@ -43,12 +43,12 @@ struct tally {
 struct recover {
     struct verify_plan plan;
     struct client *client;
-    struct rescue rescue;
-    struct option_list unknown;  /* The values of --unknown. */
-    struct revive_choice choice; /* The unknown objects to bring back. */
-    struct tally unreadable;     /* What the last run of copy_files() has found. */
-    struct buf names;            /* The names of the old volumes, for the verdict. */
-    struct buf stray;            /* The first file in an old volume that is no object. */
+    struct file_recovery recovery;
+    struct option_list unknown;           /* The values of --unknown. */
+    struct recover_records_choice choice; /* The unknown objects to bring back. */
+    struct tally unreadable;              /* What the last run of copy_files() has found. */
+    struct buf names;                     /* The names of the old volumes, for the verdict. */
+    struct buf stray;                     /* The first file in an old volume that is no object. */
     /* The remaining members belong to the current comparison of the old disks with the store. */
     uint64_t deleted;       /* The number of old files whose objects have been deleted. */
     uint64_t cannot_return; /* How many of the unknown files no option brings back. */
@@ -66,7 +66,7 @@ static bool parse_key(const char *text, struct key *key)
 
 static bool parse_choice(struct recover *recover)
 {
-    struct revive_choice *choice = &recover->choice;
+    struct recover_records_choice *choice = &recover->choice;
     choice->named = calloc(recover->unknown.count + 1, sizeof *choice->named);
     if (!choice->named) {
         output_error("%s", status_text(ST_NO_MEMORY));
@@ -80,18 +80,18 @@ static bool parse_choice(struct recover *recover)
 
 static bool prepare(struct recover *recover, char *const *dirs, int count)
 {
-    struct rescue *rescue = &recover->rescue;
-    enum status st = live_disks_find(&rescue->live, recover->client);
+    struct file_recovery *recovery = &recover->recovery;
+    enum status st = live_disks_find(&recovery->live, recover->client);
     for (int i = 0; i < count && !st; i++)
-        if (!old_volumes_add(&rescue->old, dirs[i], &rescue->live))
+        if (!old_volumes_add(&recovery->old, dirs[i], &recovery->live))
             st = ST_BAD_REQUEST;
 
-    old_volumes_name(&rescue->old, &recover->names);
-    if (!buf_ok(&rescue->old.paths) || !buf_ok(&recover->names))
+    old_volumes_name(&recovery->old, &recover->names);
+    if (!buf_ok(&recovery->old.paths) || !buf_ok(&recover->names))
         st = ST_NO_MEMORY;
     if (st == ST_NO_MEMORY)
         output_error("%s", status_text(st));
-    recover->plan.without = rescue->live.skipped;
+    recover->plan.without = recovery->live.skipped;
     return !st;
 }
 
@@ -132,7 +132,7 @@ static bool is_obsolete(void *arg, const struct key *home, const struct scan_fil
 static void note_stray(void *arg, const char *path)
 {
     struct recover *recover = arg;
-    if (!recover->stray.len && old_volumes_contain(&recover->rescue.old, path))
+    if (!recover->stray.len && old_volumes_contain(&recover->recovery.old, path))
         buf_adds(&recover->stray, path);
 }
 
@@ -158,12 +158,12 @@ static struct verify_result compare(struct recover *recover, char *const *dirs, 
 static enum status take_unknown(void *arg, const struct scan *unknown)
 {
     struct recover *recover = arg;
-    return revive_run(&recover->rescue, recover->client, &recover->choice, unknown);
+    return recover_records_run(&recover->recovery, recover->client, &recover->choice, unknown);
 }
 
 /* Gives records to the unknown objects that the options select. Returns false if that was asked
  * for, and is not complete. */
-static bool revive_unknown(struct recover *recover, char *const *dirs, int count)
+static bool recover_unknown(struct recover *recover, char *const *dirs, int count)
 {
     if (!recover->choice.all && !recover->choice.count)
         return true;
@@ -204,16 +204,16 @@ static void copy_version(void *arg, struct client *client, const struct key *hom
 {
     struct recover *recover = arg;
     tally_add(&recover->unreadable, home);
-    rescue_version(&recover->rescue, client, home, findings);
+    recover_files_of_version(&recover->recovery, client, home, findings);
 }
 
 static void say_copied(const struct recover *recover)
 {
-    const struct rescue *rescue = &recover->rescue;
+    const struct file_recovery *recovery = &recover->recovery;
     SCOPED_BUF text = BUF_INIT;
     add_difference(&text, "# unreadable object~", &recover->unreadable, &(struct tally){0});
-    buf_adds(&text, rescue->dry_run ? "; would copy" : "; copied");
-    progress_counts(&text, " # file~ with # byte~", (uint64_t[]){rescue->files, rescue->bytes});
+    buf_adds(&text, recovery->dry_run ? "; would copy" : "; copied");
+    progress_counts(&text, " # file~ with # byte~", (uint64_t[]){recovery->files, recovery->bytes});
     say_step(buf_text(&text));
 }
 
@@ -226,8 +226,8 @@ static void say_recovered(const struct tally *before, const struct tally *after)
 
 static struct verify_result copy_files(struct recover *recover)
 {
-    struct rescue *rescue = &recover->rescue;
-    rescue->files = rescue->bytes = 0;
+    struct file_recovery *recovery = &recover->recovery;
+    recovery->files = recovery->bytes = 0;
     recover->unreadable = (struct tally){0};
 
     say_step("Searching the old disk for the objects that the store cannot read.");
@@ -249,7 +249,7 @@ static void restore_replicas(const struct recover *recover, bool expects_files)
         interrupt_sleep(ARRIVAL_MS);
         (void)!wait_for_round(recover->client);
     }
-    if (!recover->rescue.live.unavailable && !interrupt_seen())
+    if (!recover->recovery.live.unavailable && !interrupt_seen())
         (void)repair_and_wait(recover->client);
 }
 
@@ -270,8 +270,8 @@ static struct verify_result run_steps(struct recover *recover, char *const *dirs
     struct verify_result result = copy_files(recover);
     uint64_t before = result.unreadable;
     *again = false;
-    result.is_complete &= !recover->rescue.is_refused;
-    if (!result.is_complete || recover->rescue.dry_run)
+    result.is_complete &= !recover->recovery.is_refused;
+    if (!result.is_complete || recover->recovery.dry_run)
         return result;
     restore_replicas(recover, before);
 
@@ -280,7 +280,7 @@ static struct verify_result run_steps(struct recover *recover, char *const *dirs
         result = verify_unreadable(&recover->plan, name_lost, &lost);
     if (result.is_complete && result.unreadable < before)
         say_recovered(&recover->unreadable, &lost);
-    if (!result.is_complete || recover->rescue.live.unavailable)
+    if (!result.is_complete || recover->recovery.live.unavailable)
         return result;
 
     say_step("Reading every replica, and comparing the old disk with the store.");
@@ -328,8 +328,8 @@ static void add_unknown_advice(struct buf *out, uint64_t unknown, const struct r
 static void add_objection(struct buf *out, const struct verify_result *result,
                           const struct recover *recover)
 {
-    const struct rescue *rescue = &recover->rescue;
-    const char *unavailable = rescue->live.unavailable;
+    const struct file_recovery *recovery = &recover->recovery;
+    const char *unavailable = recovery->live.unavailable;
 
     if (!result->is_complete)
         buf_adds(out, "the check is not complete.\nRemove the cause, and run this command again.");
@@ -347,11 +347,11 @@ static void add_objection(struct buf *out, const struct verify_result *result,
     else if (result->problems > result->unknown)
         buf_adds(out, "the store has the problems that are listed above.\nSee larder-recovery(7), "
                       "'Before you erase an old disk'.");
-    else if (result->unknown && rescue->old.doubt)
+    else if (result->unknown && recovery->old.doubt)
         buf_adds(out, "the store lacks the objects that are listed as 'unknown',\nand may still be "
                       "using that directory.");
-    else if (rescue->old.doubt)
-        buf_adds(out, rescue->old.doubt);
+    else if (recovery->old.doubt)
+        buf_adds(out, recovery->old.doubt);
     else if (result->unknown)
         add_unknown_advice(out, result->unknown, recover);
     else if (recover->stray.len || !buf_ok(&recover->stray))
@@ -364,10 +364,10 @@ static void add_objection(struct buf *out, const struct verify_result *result,
 
 static int give_verdict(const struct recover *recover, const struct verify_result *result)
 {
-    const struct rescue *rescue = &recover->rescue;
+    const struct file_recovery *recovery = &recover->recovery;
     const char *names = buf_text(&recover->names);
     SCOPED_BUF why = BUF_INIT;
-    if (rescue->dry_run && result->is_complete) {
+    if (recovery->dry_run && result->is_complete) {
         say("Nothing was changed. Keep %s until you have run this command without --dry-run.\n",
             names);
         return EXIT_OK;
@@ -393,20 +393,20 @@ static int run(void *arg, char *const *dirs, int count)
         recover->client = client_new(recover->plan.master);
     if (recover->client && prepare(recover, dirs, count)) {
         /* Even after a failure, the objects that have got records need their files. */
-        bool is_revived = revive_unknown(recover, dirs, count);
+        bool is_recovered = recover_unknown(recover, dirs, count);
         bool again;
         struct verify_result result = run_steps(recover, dirs, count, &again);
         if (again && !interrupt_seen())
             result = run_steps(recover, dirs, count, &again);
-        result.is_complete &= is_revived;
+        result.is_complete &= is_recovered;
         status = give_verdict(recover, &result);
     }
 
-    buf_free(&recover->rescue.old.paths);
+    buf_free(&recover->recovery.old.paths);
     buf_free(&recover->names);
     buf_free(&recover->stray);
     free(recover->choice.named);
-    live_disks_free(&recover->rescue.live);
+    live_disks_free(&recover->recovery.live);
     client_free(recover->client);
     return output_flush() ? status : EXIT_TROUBLE;
 }
@@ -437,7 +437,7 @@ int recover_run(int argc, char **argv)
     struct recover recover = {0};
     const struct option_spec options[] = {
         MASTER_OPTION(recover.plan.master),
-        {"dry-run", 'n', OPTION_FLAG, &recover.rescue.dry_run, 0, 0, NULL, NULL,
+        {"dry-run", 'n', OPTION_FLAG, &recover.recovery.dry_run, 0, 0, NULL, NULL,
          "list the objects that would be copied, and change nothing"},
         {"unknown", 0, OPTION_REPEATED, &recover.unknown, 0, 0, NULL, "KEY",
          "bring back this unknown object with all its versions; write KEY as it is listed, or as "

@@ -1,5 +1,5 @@
 /* Compares the master's list of volumes with this machine's directories. See live_disks.h. */
-#include "tools/larder/recovery/rescue/live_disks.h"
+#include "tools/larder/recovery/recover/live_disks.h"
 
 #include <fcntl.h>
 #include <stdio.h>

@@ -5,8 +5,8 @@
  *
  * The functions that return an int return 0 or an errno.
  */
-#ifndef LARDER_TOOLS_RESCUED_FILE_H
-#define LARDER_TOOLS_RESCUED_FILE_H
+#ifndef LARDER_TOOLS_RECOVERED_FILE_H
+#define LARDER_TOOLS_RECOVERED_FILE_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -17,7 +17,7 @@
 
 struct live_disk;
 
-struct rescued_file {
+struct recovered_file {
     struct buf path;          /* The caller sets this to the result of name_path(). */
     int source, copy, parent; /* `parent` is the directory that receives the copy. */
     struct stat stat;         /* This and `md5` describe the source. */
@@ -26,19 +26,19 @@ struct rescued_file {
     uint64_t base;
     bool replaces; /* The caller sets this if an existing file must give way to the copy. */
 };
-#define RESCUED_FILE_INIT                                                                          \
-    ((struct rescued_file){.source = -1, .copy = -1, .parent = -1, .shared = -1})
+#define RECOVERED_FILE_INIT                                                                        \
+    ((struct recovered_file){.source = -1, .copy = -1, .parent = -1, .shared = -1})
 
 /* Opens the source below `dir`, and reads all of it. */
-int rescued_file_read(struct rescued_file *file, int dir) MUST_CHECK;
+int recovered_file_read(struct recovered_file *file, int dir) MUST_CHECK;
 /* Makes a durable copy with the source's time and attributes, but without a name. */
-int rescued_file_copy(struct rescued_file *file, const struct live_disk *disk,
-                      bool is_unlinked) MUST_CHECK;
+int recovered_file_copy(struct recovered_file *file, const struct live_disk *disk,
+                        bool is_unlinked) MUST_CHECK;
 /* Gives the copy its name, and does not sync. */
-int rescued_file_link(struct rescued_file *file) MUST_CHECK;
+int recovered_file_link(struct recovered_file *file) MUST_CHECK;
 /* Removes that name durably, if it refers to the copy. */
-int rescued_file_withdraw(struct rescued_file *file) MUST_CHECK;
-/* Frees everything, and resets the struct to RESCUED_FILE_INIT. */
-void rescued_file_close(struct rescued_file *file);
+int recovered_file_withdraw(struct recovered_file *file) MUST_CHECK;
+/* Frees everything, and resets the struct to RECOVERED_FILE_INIT. */
+void recovered_file_close(struct recovered_file *file);
 
 #endif

@@ -1,14 +1,14 @@
 /* Brings the files of one unreadable version from the old volumes back into the store. */
-#ifndef LARDER_TOOLS_RESCUE_H
-#define LARDER_TOOLS_RESCUE_H
+#ifndef LARDER_TOOLS_RECOVER_FILES_H
+#define LARDER_TOOLS_RECOVER_FILES_H
 
 #include <stdatomic.h>
 
 #include "tools/larder/recovery/examine.h"
-#include "tools/larder/recovery/rescue/live_disks.h"
-#include "tools/larder/recovery/rescue/old_volumes.h"
+#include "tools/larder/recovery/recover/live_disks.h"
+#include "tools/larder/recovery/recover/old_volumes.h"
 
-struct rescue {
+struct file_recovery {
     struct live_disks live;
     struct old_volumes old;
     bool dry_run;
@@ -17,8 +17,8 @@ struct rescue {
 };
 
 /* Copies an intact replica, or else the lacking fragments, and prints the outcome. `arg` is the
- * struct rescue. Several threads may call this at once, each with its own client. */
-void rescue_version(void *arg, struct client *client, const struct key *home,
-                    const struct findings *findings);
+ * struct file_recovery. Several threads may call this at once, each with its own client. */
+void recover_files_of_version(void *arg, struct client *client, const struct key *home,
+                              const struct findings *findings);
 
 #endif

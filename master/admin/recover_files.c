@@ -6,7 +6,7 @@
  * 2. committed() responds, and keeps the lock while the sender adds the files.
  * 3. hold_ended() leaves the key to the janitor, which takes the files back (replicas/surplus.h).
  */
-#include "master/admin/arrivals.h"
+#include "master/admin/recover_files.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -129,7 +129,7 @@ static bool read_arrival(struct volumes *volumes, struct http_request *req, stru
            input_number(req, "time", &arrival->time_ms) && arrival_is_valid(arrival);
 }
 
-void arrivals_start(struct worker *worker, struct http_request *req, const struct key *key)
+void recover_files_start(struct worker *worker, struct http_request *req, const struct key *key)
 {
     struct job *job = malloc(sizeof *job);
     if (!job) {
@@ -151,7 +151,7 @@ void arrivals_start(struct worker *worker, struct http_request *req, const struc
         try_lock(job);
 }
 
-bool arrivals_idle(void)
+bool recover_files_idle(void)
 {
     return !job_count;
 }

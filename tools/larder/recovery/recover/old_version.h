@@ -3,7 +3,7 @@
 #define LARDER_TOOLS_OLD_VERSION_H
 
 #include "common/protocol/revival.h"
-#include "tools/larder/recovery/rescue/live_disks.h"
+#include "tools/larder/recovery/recover/live_disks.h"
 #include "tools/larder/recovery/scan.h"
 
 /* Fills in an empty `part` for the newest object among the group's files. Its record lists a disk

@@ -3,10 +3,10 @@
  *
  * 1. body_read() parses the request.
  * 2. try_locks() locks the object's own key, and then the history keys that matter.
- * 3. decide() applies the rule (revival_rule.h).
+ * 3. decide() applies the rule (recover_records_rule.h).
  * 4. commit() stores the version and its sidecar together, so no version appears without its lock.
  */
-#include "master/admin/revivals.h"
+#include "master/admin/recover_records.h"
 
 #include <stdlib.h>
 
@@ -15,7 +15,7 @@
 #include "common/format/objects/stored_headers.h"
 #include "common/http/server/http_server.h"
 #include "master/admin/admin.h"
-#include "master/admin/revival_rule.h"
+#include "master/admin/recover_records_rule.h"
 #include "master/buckets/acl.h"
 #include "master/buckets/deletion_mark.h"
 #include "master/http/input.h"
@@ -43,7 +43,7 @@ struct job {
 
 static void try_locks(void *arg);
 static void decide(struct job *job);
-static void commit(struct job *job, const struct revival_facts *facts);
+static void commit(struct job *job, const struct recover_records_facts *facts);
 
 static void job_free(struct job *job)
 {
@@ -134,7 +134,8 @@ static void body_read(struct worker *worker, struct http_request *req, enum stat
         try_locks(job);
 }
 
-void revivals_start(struct worker *worker, struct http_request *req, const struct key *key UNUSED)
+void recover_records_start(struct worker *worker, struct http_request *req,
+                           const struct key *key UNUSED)
 {
     input_body(worker, req, REVIVAL_BODY_MAX, body_read, 0, "send a revival as the body");
 }
@@ -177,7 +178,7 @@ static bool is_removing(const struct record *rec)
     return rec->has_tombstone;
 }
 
-static void note_generation(struct revival_facts *facts, uint64_t generation)
+static void note_generation(struct recover_records_facts *facts, uint64_t generation)
 {
     facts->has_versions = true;
     if (generation > facts->newest)
@@ -189,7 +190,7 @@ static void note_generation(struct revival_facts *facts, uint64_t generation)
  * the offered version or, if only a sidecar is offered, that sidecar's generation.
  */
 static void note_version(const struct job *job, const struct locked_record *slot,
-                         struct revival_facts *facts)
+                         struct recover_records_facts *facts)
 {
     const struct record *rec = &slot->rec, *offered = &job->revival.version.rec;
     bool matches = rec->generation == job->revival.generation;
@@ -217,7 +218,7 @@ static void note_version(const struct job *job, const struct locked_record *slot
  * Collects what the store has for the key. Returns ST_LAGGING if the bucket's settings are unknown,
  * and ST_BUSY if the bucket is being deleted.
  */
-static enum status gather_facts(const struct job *job, struct revival_facts *facts)
+static enum status gather_facts(const struct job *job, struct recover_records_facts *facts)
 {
     const struct key *key = &job->slots[OWN].key;
     facts->is_settings = key_is_settings(key);
@@ -262,7 +263,7 @@ static enum status gather_facts(const struct job *job, struct revival_facts *fac
 
 /* Sets a response header if the version is or may be public. A sidecar overrides the version's ACL,
  * even if that sidecar has never left the store. */
-static void report_public_acl(const struct job *job, const struct revival_facts *facts)
+static void report_public_acl(const struct job *job, const struct recover_records_facts *facts)
 {
     SCOPED_BUF text = BUF_INIT;
     const struct revival *revival = &job->revival;
@@ -287,9 +288,9 @@ static void report_public_acl(const struct job *job, const struct revival_facts 
 
 static void decide(struct job *job)
 {
-    struct revival_facts facts = {.now_ms = clock_earliest_ms(job->master)};
+    struct recover_records_facts facts = {.now_ms = clock_earliest_ms(job->master)};
     enum status st = gather_facts(job, &facts);
-    const char *why = st ? NULL : revival_refusal(&job->revival, &facts);
+    const char *why = st ? NULL : recover_records_refusal(&job->revival, &facts);
     if (st || why) {
         fail(job, st ? st : ST_CONDITION, why);
         return;
@@ -309,7 +310,7 @@ static void decide(struct job *job)
 
 /*
  * Adds the part's record to the change, under the key of `slot`. All its files are marked as
- * missing until an arrival brings them (arrivals.c).
+ * missing until an arrival brings them (recover_files.c).
  */
 static void add_part(struct job *job, enum slot slot, struct revival_part *part)
 {
@@ -336,7 +337,7 @@ static void committed(void *arg, enum status st)
  * Stores the parts that the store lacks. The version goes to the object's own key, unless the key
  * has other versions or the version is a delete marker. It then goes to its history key.
  */
-static void commit(struct job *job, const struct revival_facts *facts)
+static void commit(struct job *job, const struct recover_records_facts *facts)
 {
     struct locked_record *own = &job->slots[OWN];
     enum naming naming = job->revival.version.rec.naming;

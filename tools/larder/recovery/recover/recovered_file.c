@@ -1,5 +1,5 @@
-/* The system calls that bring a file from an old disk into a volume. See rescued_file.h. */
-#include "tools/larder/recovery/rescue/rescued_file.h"
+/* The system calls that bring a file from an old disk into a volume. See recovered_file.h. */
+#include "tools/larder/recovery/recover/recovered_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "common/format/objects/part_stub.h"
-#include "tools/larder/recovery/rescue/live_disks.h"
+#include "tools/larder/recovery/recover/live_disks.h"
 #include "tools/larder/terminal/interrupt.h"
 
 #define ATTRIBUTE_PREFIX "user.larder."
@@ -28,13 +28,13 @@ static void replace_fd(int *fd, int next)
     errno = error;
 }
 
-static const char *name_of(const struct rescued_file *file)
+static const char *name_of(const struct recovered_file *file)
 {
     return strrchr(buf_text(&file->path), '/') + 1;
 }
 
 /* Opens the directory of the file's path below `dir`, or returns -1. */
-static int open_parent(const struct rescued_file *file, int dir, bool creates)
+static int open_parent(const struct recovered_file *file, int dir, bool creates)
 {
     const int flags = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
     int fd = openat(dir, ".", flags);
@@ -54,7 +54,7 @@ static int open_parent(const struct rescued_file *file, int dir, bool creates)
 }
 
 /* Reads the source at an offset. If the source is a stub, its bytes come from the shared file. */
-static ssize_t read_chunk(const struct rescued_file *file, char chunk[CHUNK], off_t at)
+static ssize_t read_chunk(const struct recovered_file *file, char chunk[CHUNK], off_t at)
 {
     if (file->shared < 0)
         return pread(file->source, chunk, CHUNK, at);
@@ -64,7 +64,7 @@ static ssize_t read_chunk(const struct rescued_file *file, char chunk[CHUNK], of
 }
 
 /* Computes the MD5 of the source, and also writes its bytes to `to` unless that is -1. */
-static int transfer(const struct rescued_file *file, int to, char hex[MD5_HEX + 1])
+static int transfer(const struct recovered_file *file, int to, char hex[MD5_HEX + 1])
 {
     char chunk[CHUNK];
     struct md5 *md5 = md5_new();
@@ -86,7 +86,7 @@ static int transfer(const struct rescued_file *file, int to, char hex[MD5_HEX + 
     return error;
 }
 
-int rescued_file_read(struct rescued_file *file, int dir)
+int recovered_file_read(struct recovered_file *file, int dir)
 {
     const int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC;
 
@@ -134,7 +134,7 @@ static int copy_attributes(int from, int to, bool is_unlinked)
 
 /* Creates the directories and the empty copy as the owner of the disk's directory. setfsuid()
  * affects only the calling thread. */
-static int create_copy(struct rescued_file *file, const struct live_disk *disk)
+static int create_copy(struct recovered_file *file, const struct live_disk *disk)
 {
     gid_t gid = (gid_t)setfsgid(disk->stat.st_gid);
     uid_t uid = (uid_t)setfsuid(disk->stat.st_uid);
@@ -150,7 +150,7 @@ static int create_copy(struct rescued_file *file, const struct live_disk *disk)
     return error;
 }
 
-int rescued_file_copy(struct rescued_file *file, const struct live_disk *disk, bool is_unlinked)
+int recovered_file_copy(struct recovered_file *file, const struct live_disk *disk, bool is_unlinked)
 {
     const struct timespec times[2] = {file->stat.st_mtim, file->stat.st_mtim};
     char md5[MD5_HEX + 1] = "";
@@ -169,7 +169,7 @@ int rescued_file_copy(struct rescued_file *file, const struct live_disk *disk, b
     return 0;
 }
 
-int rescued_file_link(struct rescued_file *file)
+int recovered_file_link(struct recovered_file *file)
 {
     const char *name = name_of(file);
     char copy[32];
@@ -182,7 +182,7 @@ int rescued_file_link(struct rescued_file *file)
     return 0;
 }
 
-int rescued_file_withdraw(struct rescued_file *file)
+int recovered_file_withdraw(struct recovered_file *file)
 {
     const char *name = name_of(file);
     struct stat ours, named;
@@ -195,12 +195,12 @@ int rescued_file_withdraw(struct rescued_file *file)
     return 0;
 }
 
-void rescued_file_close(struct rescued_file *file)
+void recovered_file_close(struct recovered_file *file)
 {
     replace_fd(&file->source, -1);
     replace_fd(&file->copy, -1);
     replace_fd(&file->shared, -1);
     replace_fd(&file->parent, -1);
     buf_free(&file->path);
-    *file = RESCUED_FILE_INIT;
+    *file = RECOVERED_FILE_INIT;
 }

@@ -1,5 +1,5 @@
 /* Looks for an intact replica, or for enough intact fragments. See old_version.h. */
-#include "tools/larder/recovery/rescue/old_version.h"
+#include "tools/larder/recovery/recover/old_version.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -10,7 +10,7 @@
 #include "tools/larder/files/trusted_path.h"
 #include "tools/larder/recovery/old_attributes.h"
 #include "tools/larder/recovery/old_disk.h"
-#include "tools/larder/recovery/rescue/rescued_file.h"
+#include "tools/larder/recovery/recover/recovered_file.h"
 
 /* What the old files of one version have shown so far. `rec` is the record that is being built. */
 struct survey {
@@ -21,18 +21,18 @@ struct survey {
     struct meta_votes votes;
 };
 
-static int read_file(struct rescued_file *file, const struct survey *survey, int dir,
+static int read_file(struct recovered_file *file, const struct survey *survey, int dir,
                      struct label label)
 {
     if (name_path(&file->path, survey->home, survey->rec->generation, survey->rec->naming, label))
         return ENOMEM;
-    return rescued_file_read(file, dir);
+    return recovered_file_read(file, dir);
 }
 
 /* Returns why the file cannot be trusted, or NULL. It also sets `file->md5` for a delete marker,
  * and for a file that has only a matching block digest. `expected` points to that member. */
 static const char *verify(const struct key *home, struct scan_file *file,
-                          const struct rescued_file *source)
+                          const struct recovered_file *source)
 {
     const char *expected = file->md5;
     enum old_check check = OLD_UNVERIFIABLE;
@@ -89,14 +89,14 @@ static const char *examine(struct survey *survey, struct scan_file file)
     if (file.is_in_old_quarantine)
         return "the file is corrupt, and is in the old disk's .larder/quarantine";
 
-    struct rescued_file source = RESCUED_FILE_INIT;
+    struct recovered_file source = RECOVERED_FILE_INIT;
     int dir, error = trusted_path_open(file.location, &dir);
     if (!error) {
         error = read_file(&source, survey, dir, file.label);
         (void)close(dir);
     }
     if (error) {
-        rescued_file_close(&source);
+        recovered_file_close(&source);
         return strerror(error);
     }
 
@@ -106,7 +106,7 @@ static const char *examine(struct survey *survey, struct scan_file file)
     (void)snprintf(path, sizeof path, "/proc/self/fd/%d", source.source);
     old_attributes_read(path, &file, &headers);
     const char *why = verify(survey->home, &file, &source);
-    rescued_file_close(&source);
+    recovered_file_close(&source);
     if (why)
         return why;
     return add_intact(survey, &file);
@@ -117,11 +117,11 @@ static bool has_free_paths(const struct survey *survey, const struct live_disk *
 {
     bool is_free = true;
     for (size_t i = 0; i < survey->count && is_free; i++) {
-        struct rescued_file present = RESCUED_FILE_INIT;
+        struct recovered_file present = RECOVERED_FILE_INIT;
         int error = read_file(&present, survey, disk->fd, survey->labels[i]);
         const char *md5 = record_file_md5(survey->rec, survey->labels[i]);
         is_free = error ? error == ENOENT : !strcmp(present.md5, md5);
-        rescued_file_close(&present);
+        recovered_file_close(&present);
     }
     return is_free;
 }

@@ -1,5 +1,5 @@
 /* Compares an old volume's owners with the store's lineage. See known_files.h. */
-#include "tools/larder/recovery/rescue/known_files.h"
+#include "tools/larder/recovery/recover/known_files.h"
 
 #include <dirent.h>
 #include <stdio.h>

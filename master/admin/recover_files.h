@@ -1,6 +1,6 @@
 /* Prepares a record for files from an old disk; see common/protocol/arrival.h. */
-#ifndef LARDER_MASTER_ARRIVALS_H
-#define LARDER_MASTER_ARRIVALS_H
+#ifndef LARDER_MASTER_RECOVER_FILES_H
+#define LARDER_MASTER_RECOVER_FILES_H
 
 #include <stdbool.h>
 
@@ -9,10 +9,10 @@ struct key;
 struct worker;
 
 /* Responds with 204 if the files may be added now, and with 412 if they hold another object. */
-void arrivals_start(struct worker *worker, struct http_request *req, const struct key *key);
+void recover_files_start(struct worker *worker, struct http_request *req, const struct key *key);
 
 /* Returns true if no key is locked for an arrival. Such a lock outlasts its request, and a master
  * that stops must wait for it. */
-bool arrivals_idle(void);
+bool recover_files_idle(void);
 
 #endif

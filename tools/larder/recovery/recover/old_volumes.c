@@ -1,5 +1,5 @@
 /* Searches the top levels of a directory for volumes. See old_volumes.h. */
-#include "tools/larder/recovery/rescue/old_volumes.h"
+#include "tools/larder/recovery/recover/old_volumes.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -12,7 +12,7 @@
 #include "common/format/owner.h"
 #include "tools/larder/files/trusted_path.h"
 #include "tools/larder/recovery/old_disk.h"
-#include "tools/larder/recovery/rescue/live_disks.h"
+#include "tools/larder/recovery/recover/live_disks.h"
 #include "tools/larder/terminal/output.h"
 
 enum { DEPTH_MAX = 8 }; /* This finds "var/lib/larder/volume/sv00/aa/bb" on an old system disk. */

@@ -1,5 +1,5 @@
 /*
- * Rescues one form of a version at a time, which is a replica or the fragments of one code:
+ * Recovers one form of a version at a time, which is a replica or the fragments of one code:
  *
  * 1. find_file() reads a file on an old disk, and compares it with the record.
  * 2. choose_disk() picks a disk of this machine, and deliver() makes copies without names there.
@@ -8,7 +8,7 @@
  *
  * The index therefore knows every file before it appears, and a DELETE removes it like any other.
  */
-#include "tools/larder/recovery/rescue/rescue.h"
+#include "tools/larder/recovery/recover/recover_files.h"
 
 #include <errno.h>
 #include <string.h>
@@ -25,7 +25,7 @@
 #include "tools/larder/files/trusted_path.h"
 #include "tools/larder/recovery/old_attributes.h"
 #include "tools/larder/recovery/old_sidecar.h"
-#include "tools/larder/recovery/rescue/rescued_file.h"
+#include "tools/larder/recovery/recover/recovered_file.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
@@ -36,15 +36,15 @@ enum {
 };
 
 struct job {
-    struct rescue *rescue;
+    struct file_recovery *recovery;
     struct client *client;
     struct info info;
-    struct buf name;  /* The version's name for messages. */
-    struct buf flaws; /* A line for each file that is of no use. */
-    bool is_rescued;  /* Whether the other files were enough, so that the flaws do not matter. */
+    struct buf name;   /* The version's name for messages. */
+    struct buf flaws;  /* A line for each file that is of no use. */
+    bool is_recovered; /* Whether the other files were enough, so that the flaws do not matter. */
     /* The remaining members describe the files of the current form that have been found. */
     struct arrival arrival;
-    struct rescued_file files[FRAGMENTS_MAX];
+    struct recovered_file files[FRAGMENTS_MAX];
     struct label labels[FRAGMENTS_MAX];
     size_t count;
     uint64_t bytes;
@@ -53,7 +53,7 @@ struct job {
 /* --- Step 1 --- */
 
 /* Describes the file's object in `seen`. Returns why the file is of no use, or NULL. */
-static const char *judge(const struct record *rec, const struct rescued_file *file,
+static const char *judge(const struct record *rec, const struct recovered_file *file,
                          struct label label, struct arrival *seen)
 {
     /* A replica is its own object. A fragment's manifest replaces this size and MD5. */
@@ -90,13 +90,13 @@ static const char *judge(const struct record *rec, const struct rescued_file *fi
 static bool find_file(struct job *job, const char *volume, struct label label)
 {
     const struct record *rec = &job->info.record;
-    struct rescued_file file = RESCUED_FILE_INIT;
+    struct recovered_file file = RECOVERED_FILE_INIT;
     int dir, error = trusted_path_open(volume, &dir);
     if (!error) {
         if (name_path(&file.path, &job->info.key, rec->generation, rec->naming, label))
             error = ENOMEM;
         else
-            error = rescued_file_read(&file, dir);
+            error = recovered_file_read(&file, dir);
         (void)close(dir);
     }
 
@@ -105,7 +105,7 @@ static bool find_file(struct job *job, const char *volume, struct label label)
         if (error != ENOENT && error != EINTR)
             buf_addf(&job->flaws, "skipped   %s in %s%s: %s\n", buf_text(&job->name), volume,
                      buf_text(&file.path), why);
-        rescued_file_close(&file);
+        recovered_file_close(&file);
         return false;
     }
 
@@ -123,13 +123,13 @@ static bool find_file(struct job *job, const char *volume, struct label label)
 static bool may_use_path(struct job *job, const struct live_disk *disk, size_t i)
 {
     const struct record *rec = &job->info.record;
-    struct rescued_file *file = &job->files[i], present = RESCUED_FILE_INIT;
+    struct recovered_file *file = &job->files[i], present = RECOVERED_FILE_INIT;
     buf_adds(&present.path, buf_text(&file->path));
     int error = ENOMEM;
     if (buf_ok(&present.path))
-        error = rescued_file_read(&present, disk->fd);
+        error = recovered_file_read(&present, disk->fd);
     bool is_same = !error && !strcmp(present.md5, file->md5);
-    rescued_file_close(&present);
+    recovered_file_close(&present);
 
     file->replaces = error != ENOENT;
     return !file->replaces || is_same ||
@@ -141,18 +141,18 @@ static bool may_use_path(struct job *job, const struct live_disk *disk, size_t i
  * belongs, so that the repair need not move it. */
 static size_t preferred_disk(const struct job *job)
 {
-    const struct live_disks *live = &job->rescue->live;
+    const struct live_disks *live = &job->recovery->live;
     for (size_t i = 0; i < job->info.wanted_count; i++)
         for (size_t n = 0; n < live->count; n++)
             if (!strcmp(job->info.wanted[i], live->local[n].location))
                 return n;
-    return job->rescue->files; /* This growing count spreads the other objects over the disks. */
+    return job->recovery->files; /* This growing count spreads the other objects over the disks. */
 }
 
 /* Returns a disk that can accept the files, or NULL. */
 static const struct live_disk *choose_disk(struct job *job)
 {
-    const struct live_disks *live = &job->rescue->live;
+    const struct live_disks *live = &job->recovery->live;
     for (size_t start = preferred_disk(job), n = 0; n < live->count; n++) {
         const struct live_disk *disk = &live->local[(start + n) % live->count];
         bool fits = live_disk_space(disk) > job->bytes;
@@ -196,8 +196,8 @@ static uint64_t announce(struct job *job)
         return 0;
     }
 
-    /* Any other failure ends the rescue, and only the first thread to meet one reports it. */
-    bool was_refused = atomic_exchange(&job->rescue->is_refused, true);
+    /* Any other failure ends the recovery, and only the first thread to meet one reports it. */
+    bool was_refused = atomic_exchange(&job->recovery->is_refused, true);
     if (was_refused)
         return 0;
     if (http == 400)
@@ -228,7 +228,7 @@ static int deliver(struct job *job, const struct live_disk *disk)
     int error = 0;
     memcpy(job->arrival.location, disk->location, sizeof job->arrival.location);
     for (size_t i = 0; i < job->count && !error; i++)
-        error = rescued_file_copy(&job->files[i], disk, job->info.record.state == KEY_UNLINKED);
+        error = recovered_file_copy(&job->files[i], disk, job->info.record.state == KEY_UNLINKED);
     if (error)
         return error;
 
@@ -239,7 +239,7 @@ static int deliver(struct job *job, const struct live_disk *disk)
     /* Give the copies their names while the master's lock lasts. */
     for (size_t i = 0; i < job->count && !error; i++) {
         if (loop_now_ms() < deadline_ms)
-            error = rescued_file_link(&job->files[i]);
+            error = recovered_file_link(&job->files[i]);
         else
             error = ETIMEDOUT;
     }
@@ -248,7 +248,7 @@ static int deliver(struct job *job, const struct live_disk *disk)
 
     /* After a failure, remove the names again. Otherwise, make them durable. */
     for (size_t i = 0; i < job->count && error; i++) {
-        int failure = rescued_file_withdraw(&job->files[i]);
+        int failure = recovered_file_withdraw(&job->files[i]);
         error = failure ? failure : error;
     }
     for (size_t i = 0; i < job->count && !error; i++)
@@ -272,7 +272,7 @@ static bool deliver_patiently(struct job *job)
         }
 
         int error = 0;
-        if (!job->rescue->dry_run)
+        if (!job->recovery->dry_run)
             error = deliver(job, disk);
         if ((error == ETIMEDOUT || error == ENOENT) && tries < TRIES) {
             /* Let the previous lock end first. A deadline counts from the start of its request, so
@@ -297,24 +297,24 @@ static bool finish_form(struct job *job)
     if (job->count)
         is_delivered = deliver_patiently(job);
     if (is_delivered) {
-        say("%-9s %s\n", job->rescue->dry_run ? "found" : "copied", buf_text(&job->name));
-        job->rescue->files += job->count;
-        job->rescue->bytes += job->bytes;
-        job->is_rescued |= form_is_readable(job->labels, job->count, ALL_FILES);
+        say("%-9s %s\n", job->recovery->dry_run ? "found" : "copied", buf_text(&job->name));
+        job->recovery->files += job->count;
+        job->recovery->bytes += job->bytes;
+        job->is_recovered |= form_is_readable(job->labels, job->count, ALL_FILES);
     }
 
     while (job->count)
-        rescued_file_close(&job->files[--job->count]);
+        recovered_file_close(&job->files[--job->count]);
     job->arrival = (struct arrival){0};
     job->bytes = 0;
     return is_delivered;
 }
 
 /* Fragments are copied even if they are too few, because a later run may bring the others. */
-static void rescue_forms(struct job *job, struct label_set lacking)
+static void recover_forms(struct job *job, struct label_set lacking)
 {
-    const char *first = buf_text(&job->rescue->old.paths), *volume;
-    const char *end = first + job->rescue->old.paths.len;
+    const char *first = buf_text(&job->recovery->old.paths), *volume;
+    const char *end = first + job->recovery->old.paths.len;
 
     /* One intact replica is enough. */
     for (volume = first; volume < end; volume += strlen(volume) + 1)
@@ -332,21 +332,21 @@ static void rescue_forms(struct job *job, struct label_set lacking)
     (void)finish_form(job);
 }
 
-void rescue_version(void *arg, struct client *client, const struct key *home,
-                    const struct findings *findings)
+void recover_files_of_version(void *arg, struct client *client, const struct key *home,
+                              const struct findings *findings)
 {
-    struct job job = {.rescue = arg, .client = client};
+    struct job job = {.recovery = arg, .client = client};
     struct key alternate;
     bool is_moved = findings->at_alternate && history_alternate_key(&alternate, home);
     old_sidecar_name(&job.name, home);
 
-    if (!job.rescue->is_refused) {
+    if (!job.recovery->is_refused) {
         enum status st = info_fetch(client, is_moved ? &alternate : home, &job.info);
         if (!st && info_is_visible(&job.info.record) &&
             job.info.record.generation == findings->generation)
-            rescue_forms(&job, findings->lacking);
+            recover_forms(&job, findings->lacking);
     }
-    if (!job.is_rescued)
+    if (!job.is_recovered)
         say("%s", buf_text(&job.flaws));
 
     info_free(&job.info);

@@ -2,14 +2,14 @@
  * Decides whether the index may accept a revival (common/protocol/revival.h). A revival only fills
  * gaps: it never changes which version of an existing key is the newest, and replaces no record.
  */
-#ifndef LARDER_MASTER_REVIVAL_RULE_H
-#define LARDER_MASTER_REVIVAL_RULE_H
+#ifndef LARDER_MASTER_RECOVER_RECORDS_RULE_H
+#define LARDER_MASTER_RECOVER_RECORDS_RULE_H
 
 #include "common/format/objects/properties.h"
 #include "common/protocol/revival.h"
 
 /* What the store has for the revival's key. */
-struct revival_facts {
+struct recover_records_facts {
     bool is_settings;              /* The key holds a bucket's settings or the access keys. */
     bool has_versioning, has_lock; /* These describe the bucket. */
     bool is_removing;              /* Files or tombstones that could collide await removal. */
@@ -27,6 +27,7 @@ struct revival_facts {
 };
 
 /* Returns the reason for a refusal, or NULL if the parts that the store lacks may be added. */
-const char *revival_refusal(const struct revival *revival, const struct revival_facts *facts);
+const char *recover_records_refusal(const struct revival *revival,
+                                    const struct recover_records_facts *facts);
 
 #endif

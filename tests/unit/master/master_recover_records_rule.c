@@ -1,7 +1,7 @@
 /* Which revivals the master accepts, and that their bodies arrive unchanged. */
 #include <stdlib.h>
 
-#include "master/admin/revival_rule.h"
+#include "master/admin/recover_records_rule.h"
 #include "tests/unit/rows.h"
 
 #define REC(number, how, sum)                                                                      \
@@ -20,7 +20,7 @@ static const struct {
     const char *name;
     const struct record *version, *sidecar;
     const char *headers; /* Those of the sidecar if there is one. Both parts have the time 100. */
-    struct revival_facts facts;
+    struct recover_records_facts facts;
     const char *refusal;
 } rows[] = {
     {"an absent key", .version = REC(0, LARDER, 'a')},
@@ -78,7 +78,7 @@ START_TEST(a_revival_only_fills_gaps)
             (row->sidecar ? &revival.sidecar : &revival.version)->meta.headers = row->headers;
         revival.generation = revival.version.rec.generation;
 
-        const char *why = revival_refusal(&revival, &row->facts);
+        const char *why = recover_records_refusal(&revival, &row->facts);
         ck_row(row->refusal ? why && strstr(why, row->refusal) : !why);
     }
 }
@@ -111,9 +111,9 @@ START_TEST(any_headers_are_read_back)
 
 int main(void)
 {
-    Suite *suite = suite_create("revival_rule");
+    Suite *suite = suite_create("recover_records_rule");
     (void)suite_case(
-        suite, "revival_rule",
+        suite, "recover_records_rule",
         (const TTest *const[]){a_revival_only_fills_gaps, any_headers_are_read_back, NULL});
     return suite_run(suite);
 }

@@ -1,5 +1,5 @@
-/* The conditions under which a version or a sidecar may return. See revival_rule.h. */
-#include "master/admin/revival_rule.h"
+/* The conditions under which a version or a sidecar may return. See recover_records_rule.h. */
+#include "master/admin/recover_records_rule.h"
 
 /* A new delete marker lets a version return as an older one. Without versioning, that delete would
  * destroy the current object. */
@@ -31,7 +31,8 @@ static bool may_be_locked(const struct revival_part *part)
 }
 
 /* Returns why the version `rec` may not return, or NULL if it may or the store has it already. */
-static const char *version_refusal(const struct record *rec, const struct revival_facts *facts)
+static const char *version_refusal(const struct record *rec,
+                                   const struct recover_records_facts *facts)
 {
     if (facts->version && is_same(facts->version, rec))
         return NULL;
@@ -58,7 +59,7 @@ static const char *version_refusal(const struct record *rec, const struct reviva
  * version's own retention is unknown, the result is true.
  */
 static bool may_lift_retention(const struct revival_part *sidecar,
-                               const struct revival_facts *facts)
+                               const struct recover_records_facts *facts)
 {
     struct object_lock lock;
     if (!facts->has_lock || !facts->version || facts->sidecar)
@@ -70,7 +71,8 @@ static bool may_lift_retention(const struct revival_part *sidecar,
 }
 
 /* Returns why the sidecar, which holds a version's tags, lock and ACL, may not return, or NULL. */
-static const char *sidecar_refusal(const struct revival *revival, const struct revival_facts *facts)
+static const char *sidecar_refusal(const struct revival *revival,
+                                   const struct recover_records_facts *facts)
 {
     bool has_own_version = revival->version.rec.location_count;
     if (facts->sidecar && !is_same(facts->sidecar, &revival->sidecar.rec))
@@ -91,7 +93,8 @@ static const char *sidecar_refusal(const struct revival *revival, const struct r
     return NULL;
 }
 
-const char *revival_refusal(const struct revival *revival, const struct revival_facts *facts)
+const char *recover_records_refusal(const struct revival *revival,
+                                    const struct recover_records_facts *facts)
 {
     if (facts->is_settings)
         return "access keys and bucket settings never return, because they may have been revoked. "
