@@ -12,7 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/access/account_merge.h"
+#include "common/access/accounts/account_merge.h"
 #include "common/access/oidc_extra.h"
 #include "common/access/secret.h"
 #include "common/base/buf.h"

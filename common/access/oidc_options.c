@@ -10,7 +10,7 @@
 #include <strings.h>
 #include <unistd.h>
 
-#include "common/access/account_text.h"
+#include "common/access/accounts/account_text.h"
 #include "common/base/durable.h"
 #include "common/base/file_advice.h"
 #include "common/base/text.h"

@@ -6,9 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access/account_table.h"
-#include "common/access/account_text.h"
-#include "common/access/credentials.h"
+#include "common/access/accounts/account_table.h"
+#include "common/access/accounts/account_text.h"
+#include "common/access/accounts/credentials.h"
 #include "common/access/oidc_options.h"
 #include "common/access/secret.h"
 #include "common/base/durable.h"

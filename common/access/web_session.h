@@ -18,7 +18,7 @@
 #ifndef LARDER_COMMON_WEB_SESSION_H
 #define LARDER_COMMON_WEB_SESSION_H
 
-#include "common/access/account_details.h"
+#include "common/access/accounts/account_details.h"
 
 struct account;
 struct account_table;

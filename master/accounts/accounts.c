@@ -12,11 +12,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access/account_marks.h"
-#include "common/access/account_overrides.h"
-#include "common/access/account_rotation.h"
-#include "common/access/account_space.h"
-#include "common/access/credentials.h"
+#include "common/access/accounts/account_marks.h"
+#include "common/access/accounts/account_overrides.h"
+#include "common/access/accounts/account_rotation.h"
+#include "common/access/accounts/account_space.h"
+#include "common/access/accounts/credentials.h"
 #include "common/access/secret.h"
 #include "common/access/secret_cipher.h"
 #include "common/base/log.h"

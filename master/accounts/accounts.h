@@ -9,8 +9,8 @@
 #ifndef LARDER_MASTER_ACCOUNTS_H
 #define LARDER_MASTER_ACCOUNTS_H
 
-#include "common/access/account_merge.h"
-#include "common/access/account_slips.h"
+#include "common/access/accounts/account_merge.h"
+#include "common/access/accounts/account_slips.h"
 #include "master/buckets/value.h"
 
 struct account;

@@ -2,8 +2,8 @@
 #ifndef LARDER_MASTER_ACCOUNTS_EDITS_H
 #define LARDER_MASTER_ACCOUNTS_EDITS_H
 
-#include "common/access/account_groups.h"
-#include "common/access/account_request.h"
+#include "common/access/accounts/account_groups.h"
+#include "common/access/accounts/account_request.h"
 
 struct master;
 

@@ -1,8 +1,9 @@
-/* Exports and imports the access keys of this master's store (common/access/account_export.h). */
+/* Exports and imports the access keys of this master's store
+ * (common/access/accounts/account_export.h). */
 #ifndef LARDER_MASTER_ACCOUNTS_EXPORTS_H
 #define LARDER_MASTER_ACCOUNTS_EXPORTS_H
 
-#include "common/access/account_export.h"
+#include "common/access/accounts/account_export.h"
 
 struct master;
 

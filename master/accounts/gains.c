@@ -16,8 +16,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access/account_groups.h"
-#include "common/access/account_request.h"
+#include "common/access/accounts/account_groups.h"
+#include "common/access/accounts/account_request.h"
 #include "master/buckets/policy.h"
 #include "master/buckets/settings.h"
 

@@ -1,8 +1,8 @@
-/* The master's part of `larder key rotate-all` (common/access/account_rotation.h). */
+/* The master's part of `larder key rotate-all` (common/access/accounts/account_rotation.h). */
 #ifndef LARDER_MASTER_ACCOUNTS_ROTATION_H
 #define LARDER_MASTER_ACCOUNTS_ROTATION_H
 
-#include "common/access/account_rotation.h"
+#include "common/access/accounts/account_rotation.h"
 
 struct master;
 

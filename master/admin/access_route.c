@@ -6,8 +6,8 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/access/credentials.h"
-#include "common/access/credentials_edit.h"
+#include "common/access/accounts/credentials.h"
+#include "common/access/accounts/credentials_edit.h"
 #include "common/base/json.h"
 #include "common/base/pool.h"
 #include "common/base/table.h"

@@ -11,10 +11,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/access/account_request.h"
-#include "common/access/account_slips.h"
-#include "common/access/account_table.h"
-#include "common/access/revision_line.h"
+#include "common/access/accounts/account_request.h"
+#include "common/access/accounts/account_slips.h"
+#include "common/access/accounts/account_table.h"
+#include "common/access/accounts/revision_line.h"
 #include "common/access/secret.h"
 #include "common/access/secret_cipher.h"
 #include "common/access/web_session.h"

@@ -1,7 +1,7 @@
 /* Handles the routes for single sign-on: the console's two (sign_on.h), and ROUTE_END_SESSIONS. */
 #include <stdlib.h>
 
-#include "common/access/credentials.h"
+#include "common/access/accounts/credentials.h"
 #include "common/access/secret_cipher.h"
 #include "common/base/json.h"
 #include "common/base/log.h"

@@ -15,7 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access/offsite_key.h"
+#include "common/access/accounts/offsite_key.h"
 #include "common/access/secret.h"
 #include "common/access/signature.h"
 #include "common/base/loop.h"

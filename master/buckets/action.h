@@ -2,7 +2,7 @@
 #ifndef LARDER_MASTER_ACTION_H
 #define LARDER_MASTER_ACTION_H
 
-#include "common/access/credentials.h"
+#include "common/access/accounts/credentials.h"
 
 /* What an action applies to. */
 enum action_scope {

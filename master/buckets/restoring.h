@@ -1,4 +1,4 @@
-/* Decides what the access key of a restore may do; see common/access/restore_key.h. */
+/* Decides what the access key of a restore may do; see common/access/accounts/restore_key.h. */
 #ifndef LARDER_MASTER_RESTORING_H
 #define LARDER_MASTER_RESTORING_H
 

@@ -13,8 +13,8 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "common/access/account_space.h"
-#include "common/access/credentials.h"
+#include "common/access/accounts/account_space.h"
+#include "common/access/accounts/credentials.h"
 #include "common/base/options.h"
 #include "common/format/iso_time.h"
 #include "common/http/http_tls.h"

@@ -1,7 +1,7 @@
 /* Explains why an access key may not do something, and how an admin can change that. */
 #include "master/http/denial.h"
 
-#include "common/access/credentials.h"
+#include "common/access/accounts/credentials.h"
 
 #define ADVICE(option) ". An admin can change that with 'larder key add NAME --update " option "'"
 #define PERMISSIONS_ADVICE                                                                         \

@@ -1,7 +1,7 @@
 /*
  * Keeps a request from outlasting `larder key rotate-all`. The request remembers the era
- * (common/access/account_rotation.h) in which it was authenticated, and so does its ticket. A thief
- * could otherwise keep a ticket or a watch, or delay a body, and use it afterwards.
+ * (common/access/accounts/account_rotation.h) in which it was authenticated, and so does its
+ * ticket. A thief could otherwise keep a ticket or a watch, or delay a body, and use it afterwards.
  */
 #ifndef LARDER_MASTER_KEY_ERA_H
 #define LARDER_MASTER_KEY_ERA_H

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "common/access/credentials.h"
+#include "common/access/accounts/credentials.h"
 #include "common/http/server/http_request.h"
 #include "common/http/server/http_trace.h"
 #include "master/access_log/traffic.h"

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "common/access/account_merge.h"
+#include "common/access/accounts/account_merge.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/index.h"

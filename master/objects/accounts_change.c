@@ -10,9 +10,9 @@
 
 #include <string.h>
 
-#include "common/access/account_overrides.h"
-#include "common/access/account_rotation.h"
-#include "common/access/account_space.h"
+#include "common/access/accounts/account_overrides.h"
+#include "common/access/accounts/account_rotation.h"
+#include "common/access/accounts/account_space.h"
 #include "common/access/secret.h"
 #include "common/base/idle.h"
 #include "common/base/log.h"

@@ -2,7 +2,7 @@
 #ifndef LARDER_MASTER_ACCOUNTS_CHANGE_H
 #define LARDER_MASTER_ACCOUNTS_CHANGE_H
 
-#include "common/access/account_table.h"
+#include "common/access/accounts/account_table.h"
 #include "common/base/status.h"
 
 struct worker;

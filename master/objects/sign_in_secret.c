@@ -1,7 +1,7 @@
 /* Creates the stored sign-in secret if it is missing, and replaces it to end all sessions. */
 #include "master/objects/sign_in_secret.h"
 
-#include "common/access/credentials.h"
+#include "common/access/accounts/credentials.h"
 #include "common/access/web_session.h"
 #include "common/base/idle.h"
 #include "common/base/log.h"

@@ -10,7 +10,7 @@
  */
 #include "master/oidc/exchange.h"
 
-#include "common/access/credentials.h"
+#include "common/access/accounts/credentials.h"
 #include "common/access/web_session.h"
 #include "common/base/json.h"
 #include "common/base/loop.h"

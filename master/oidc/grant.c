@@ -1,7 +1,7 @@
 /* Finds the policies that a verified token's claim names, and issues the temporary access keys. */
 #include "master/oidc/grant.h"
 
-#include "common/access/credentials.h"
+#include "common/access/accounts/credentials.h"
 #include "common/access/web_session.h"
 #include "common/base/json.h"
 #include "common/base/text.h"

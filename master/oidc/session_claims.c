@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "common/access/credentials.h"
+#include "common/access/accounts/credentials.h"
 #include "common/base/json.h"
 #include "master/buckets/claim_text.h"
 #include "master/buckets/policy.h"

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/access/restore_key.h"
+#include "common/access/accounts/restore_key.h"
 #include "common/base/log.h"
 #include "common/format/objects/properties.h"
 #include "common/format/objects/stored_headers.h"

@@ -6,11 +6,11 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "common/access/account_export.h"
-#include "common/access/account_groups.h"
-#include "common/access/account_merge.h"
-#include "common/access/account_request.h"
-#include "common/access/credentials.h"
+#include "common/access/accounts/account_export.h"
+#include "common/access/accounts/account_groups.h"
+#include "common/access/accounts/account_merge.h"
+#include "common/access/accounts/account_request.h"
+#include "common/access/accounts/credentials.h"
 #include "common/access/secret.h"
 #include "common/access/secret_cipher.h"
 #include "tests/fuzz/fuzz.h"

@@ -3,8 +3,8 @@
  * again, its comment grants nothing. */
 #include <string.h>
 
-#include "common/access/account_text.h"
-#include "common/access/credentials_edit.h"
+#include "common/access/accounts/account_text.h"
+#include "common/access/accounts/credentials_edit.h"
 #include "tests/fuzz/credentials_file.h"
 
 #define NAME "added"

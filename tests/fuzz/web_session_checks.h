@@ -6,8 +6,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "common/access/account_table.h"
-#include "common/access/credentials.h"
+#include "common/access/accounts/account_table.h"
+#include "common/access/accounts/credentials.h"
 #include "common/access/oidc_options.h"
 #include "common/access/secret.h"
 #include "common/access/session.h"

@@ -14,7 +14,7 @@ refuse()
 refuse "use common/protocol/headers.h" 'common/protocol/|common/format/objects/' '"Larder-'
 # Internal keys and the marks in a credentials file look like routes, but are file formats.
 refuse "use common/protocol/routes.h" \
-    'common/protocol/|common/format/(objects/key|index_keys)[.]h|common/access/(account_details|credentials|offsite_key)[.]h' \
+    'common/protocol/|common/format/(objects/key|index_keys)[.]h|common/access/accounts/(account_details|credentials|offsite_key)[.]h' \
     '"(%[.*]*s)*/admin/([^s]|s[^3])'
 refuse "use common/protocol/volume_state.h" 'common/protocol/' \
     'cmp\(.*"(up|slow|draining|full|read-only|down|foreign|lost)"'

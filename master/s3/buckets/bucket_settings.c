@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/accounts/restore_key.h"
 #include "common/access/payload.h"
-#include "common/access/restore_key.h"
 #include "common/base/hashes/md5.h"
 #include "common/base/text.h"
 #include "common/format/xml.h"

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access/restore_key.h"
+#include "common/access/accounts/restore_key.h"
 #include "master/buckets/access_settings.h"
 #include "master/context.h"
 #include "master/s3/allows.h"

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "common/access/account_text.h"
+#include "common/access/accounts/account_text.h"
 #include "common/base/json.h"
 
 enum field {

@@ -10,8 +10,8 @@
  */
 #include "master/s3/mc_admin/mc_call.h"
 
+#include "common/access/accounts/rename_warning.h"
 #include "common/access/payload.h"
-#include "common/access/rename_warning.h"
 #include "common/base/log.h"
 #include "common/base/pool.h"
 #include "common/format/mc_cipher.h"

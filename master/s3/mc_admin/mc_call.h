@@ -3,7 +3,7 @@
 #ifndef LARDER_MASTER_S3_MC_CALL_H
 #define LARDER_MASTER_S3_MC_CALL_H
 
-#include "common/access/account_request.h"
+#include "common/access/accounts/account_request.h"
 #include "common/protocol/groups.h"
 #include "master/s3/dispatch.h"
 #include "master/s3/errors.h"

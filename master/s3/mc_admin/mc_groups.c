@@ -1,7 +1,7 @@
 /* Translates `mc admin group`. The policies of a group are changed in mc_policies.c. */
 #include <string.h>
 
-#include "common/access/account_groups.h"
+#include "common/access/accounts/account_groups.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "master/s3/mc_admin/mc_call.h"

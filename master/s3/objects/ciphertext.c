@@ -7,7 +7,7 @@
 #include <strings.h>
 #include <sys/param.h>
 
-#include "common/access/credentials.h"
+#include "common/access/accounts/credentials.h"
 #include "common/encryption/frames.h"
 #include "common/format/objects/lost_label.h"
 #include "common/format/objects/meta.h"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/access/account_merge.h"
+#include "common/access/accounts/account_merge.h"
 #include "master/buckets/any_versioned.h"
 #include "master/config.h"
 #include "master/context.h"

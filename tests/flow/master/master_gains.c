@@ -1,7 +1,7 @@
 /* What an access key can do in a bucket, and what the edit of a policy gains. */
 #include <inttypes.h>
 
-#include "common/access/account_request.h"
+#include "common/access/accounts/account_request.h"
 #include "master/accounts/gains.h"
 #include "master/buckets/access.h"
 #include "master/buckets/policy.h"

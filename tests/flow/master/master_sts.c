@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/access/credentials.h"
+#include "common/access/accounts/credentials.h"
 #include "common/access/session.h"
 #include "common/http/server/http_conn.h"
 #include "master/context.h"

@@ -1,7 +1,7 @@
 /* The encryption and the JSON bodies of MinIO's admin API. */
 #include <stdlib.h>
 
-#include "common/access/account_text.h"
+#include "common/access/accounts/account_text.h"
 #include "common/format/mc_cipher.h"
 #include "master/s3/mc_admin/mc_body.h"
 #include "tests/unit/suite.h"

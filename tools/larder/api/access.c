@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "common/access/credentials.h"
+#include "common/access/accounts/credentials.h"
 #include "common/base/json.h"
 #include "tools/larder/api/accounts.h"
 #include "tools/larder/api/buckets/buckets.h"

@@ -11,8 +11,8 @@
 #include <strings.h>
 #include <unistd.h>
 
-#include "common/access/account_text.h"
-#include "common/access/credentials.h"
+#include "common/access/accounts/account_text.h"
+#include "common/access/accounts/credentials.h"
 #include "common/base/buf.h"
 #include "common/base/durable.h"
 #include "common/base/file_advice.h"

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "common/access/account_table.h"
-#include "common/access/credentials.h"
+#include "common/access/accounts/account_table.h"
+#include "common/access/accounts/credentials.h"
 #include "common/access/secret.h"
 #include "common/access/secret_cipher.h"
 #include "common/base/buf.h"

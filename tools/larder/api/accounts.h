@@ -4,7 +4,7 @@
 
 #include <stdbool.h>
 
-#include "common/access/account_request.h"
+#include "common/access/accounts/account_request.h"
 #include "common/base/attr.h"
 
 struct buf;

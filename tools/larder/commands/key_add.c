@@ -5,8 +5,8 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/access/credentials.h"
-#include "common/access/credentials_edit.h"
+#include "common/access/accounts/credentials.h"
+#include "common/access/accounts/credentials_edit.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/base/text.h"

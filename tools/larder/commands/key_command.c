@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/access/credentials.h"
+#include "common/access/accounts/credentials.h"
 #include "tools/larder/api/accounts.h"
 #include "tools/larder/terminal/output.h"
 

@@ -2,14 +2,14 @@
  * The state of one run of `larder key`, which its verbs share.
  *
  * An *account* is an access key with its permissions. A *mirror* is the credentials file that
- * `larder server` keeps equal to the stored accounts (common/access/account_merge.h).
+ * `larder server` keeps equal to the stored accounts (common/access/accounts/account_merge.h).
  *
  * Unless it says otherwise, a function that takes this state appends to `why` if it fails.
  */
 #ifndef LARDER_TOOLS_KEY_COMMAND_H
 #define LARDER_TOOLS_KEY_COMMAND_H
 
-#include "common/access/account_text.h"
+#include "common/access/accounts/account_text.h"
 #include "common/base/options.h"
 #include "tools/larder/api/access.h"
 #include "tools/larder/commands/key_group.h"

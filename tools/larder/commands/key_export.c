@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/access/account_export.h"
+#include "common/access/accounts/account_export.h"
 #include "common/access/secret.h"
 #include "common/base/durable.h"
 #include "common/base/file_advice.h"

@@ -1,4 +1,5 @@
-/* Implements `larder key export` and `larder key import`; see common/access/account_export.h. */
+/* Implements `larder key export` and `larder key import`; see
+ * common/access/accounts/account_export.h. */
 #ifndef LARDER_TOOLS_KEY_EXPORT_H
 #define LARDER_TOOLS_KEY_EXPORT_H
 

@@ -3,13 +3,13 @@
 
 #include <string.h>
 
-#include "common/access/account_links.h"
-#include "common/access/account_marks.h"
-#include "common/access/account_merge.h"
-#include "common/access/account_request.h"
-#include "common/access/account_slips.h"
-#include "common/access/credentials_edit.h"
-#include "common/access/revision_line.h"
+#include "common/access/accounts/account_links.h"
+#include "common/access/accounts/account_marks.h"
+#include "common/access/accounts/account_merge.h"
+#include "common/access/accounts/account_request.h"
+#include "common/access/accounts/account_slips.h"
+#include "common/access/accounts/credentials_edit.h"
+#include "common/access/accounts/revision_line.h"
 #include "common/base/file_advice.h"
 #include "tools/larder/server/security/mirror.h"
 #include "tools/larder/terminal/output.h"

@@ -3,10 +3,10 @@
 
 #include <string.h>
 
-#include "common/access/account_marks.h"
-#include "common/access/account_slips.h"
-#include "common/access/credentials.h"
-#include "common/access/credentials_edit.h"
+#include "common/access/accounts/account_marks.h"
+#include "common/access/accounts/account_slips.h"
+#include "common/access/accounts/credentials.h"
+#include "common/access/accounts/credentials_edit.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/base/loop.h"

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/access/rename_warning.h"
+#include "common/access/accounts/rename_warning.h"
 #include "common/access/web_session.h"
 #include "common/base/file_advice.h"
 #include "common/base/json.h"

@@ -16,8 +16,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/access/account_rotation.h"
-#include "common/access/credentials.h"
+#include "common/access/accounts/account_rotation.h"
+#include "common/access/accounts/credentials.h"
 #include "common/access/secret.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"

@@ -1,4 +1,4 @@
-/* Implements `larder key rotate-all`; see common/access/account_rotation.h. */
+/* Implements `larder key rotate-all`; see common/access/accounts/account_rotation.h. */
 #ifndef LARDER_TOOLS_KEY_ROTATION_H
 #define LARDER_TOOLS_KEY_ROTATION_H
 

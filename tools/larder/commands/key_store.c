@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access/revision_line.h"
+#include "common/access/accounts/revision_line.h"
 #include "common/access/secret.h"
 #include "common/base/json.h"
 #include "tools/larder/api/client.h"

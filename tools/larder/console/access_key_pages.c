@@ -1,9 +1,9 @@
 /* This file renders the list of access keys, and the pages that change them. */
 #include <string.h>
 
-#include "common/access/account_text.h"
-#include "common/access/credentials.h"
-#include "common/access/credentials_edit.h"
+#include "common/access/accounts/account_text.h"
+#include "common/access/accounts/credentials.h"
+#include "common/access/accounts/credentials_edit.h"
 #include "common/base/json.h"
 #include "common/base/loop.h"
 #include "tools/larder/api/account_options.h"

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/access/credentials.h"
+#include "common/access/accounts/credentials.h"
 #include "common/base/json.h"
 #include "common/base/options.h"
 #include "common/base/text.h"

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access/account_text.h"
-#include "common/access/credentials.h"
+#include "common/access/accounts/account_text.h"
+#include "common/access/accounts/credentials.h"
 #include "common/base/json.h"
 #include "tools/larder/console/html.h"
 

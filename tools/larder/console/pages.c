@@ -12,7 +12,7 @@
 
 #include <string.h>
 
-#include "common/access/account_text.h"
+#include "common/access/accounts/account_text.h"
 #include "tools/larder/console/html.h"
 
 /* `next_url` is where the browser continues automatically, or NULL. */

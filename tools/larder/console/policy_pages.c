@@ -2,7 +2,7 @@
  * templates. */
 #include <string.h>
 
-#include "common/access/rename_warning.h"
+#include "common/access/accounts/rename_warning.h"
 #include "common/base/json.h"
 #include "tools/larder/console/html.h"
 #include "tools/larder/console/pages.h"

@@ -17,9 +17,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access/account_text.h"
-#include "common/access/credentials.h"
-#include "common/access/rename_warning.h"
+#include "common/access/accounts/account_text.h"
+#include "common/access/accounts/credentials.h"
+#include "common/access/accounts/rename_warning.h"
 #include "common/access/web_session.h"
 #include "common/base/buf.h"
 #include "common/base/hashes/crc.h"

@@ -4,8 +4,8 @@
 
 #include <string.h>
 
-#include "common/access/account_request.h"
-#include "common/access/credentials.h"
+#include "common/access/accounts/account_request.h"
+#include "common/access/accounts/credentials.h"
 #include "common/base/buf.h"
 #include "common/base/durable.h"
 #include "common/base/json.h"

@@ -2,7 +2,7 @@
 #ifndef LARDER_TOOLS_IMPORT_USERS_GRANTS_H
 #define LARDER_TOOLS_IMPORT_USERS_GRANTS_H
 
-#include "common/access/account_details.h"
+#include "common/access/accounts/account_details.h"
 #include "tools/larder/import/users_export.h"
 
 /* The names belong to JSON documents. */

@@ -11,7 +11,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "common/access/restore_key.h"
+#include "common/access/accounts/restore_key.h"
 #include "common/base/json.h"
 #include "common/base/loop.h"
 #include "tools/larder/api/offsite_reports.h"

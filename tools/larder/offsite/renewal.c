@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "common/access/credentials.h"
+#include "common/access/accounts/credentials.h"
 #include "common/base/json.h"
 #include "common/base/loop.h"
 #include "common/protocol/offsite_copies.h"

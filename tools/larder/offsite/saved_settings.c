@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "common/access/restore_key.h"
+#include "common/access/accounts/restore_key.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "tools/larder/api/buckets/buckets.h"

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access/offsite_key.h"
+#include "common/access/accounts/offsite_key.h"
 #include "common/access/secret.h"
 #include "common/base/loop.h"
 #include "tools/larder/api/accounts.h"

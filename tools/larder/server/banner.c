@@ -5,7 +5,7 @@
 #include <fcntl.h>
 #include <string.h>
 
-#include "common/access/credentials.h"
+#include "common/access/accounts/credentials.h"
 #include "common/base/durable.h"
 #include "common/base/text.h"
 #include "common/format/network/address.h"

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access/credentials.h"
+#include "common/access/accounts/credentials.h"
 #include "common/access/signature.h"
 #include "common/base/buf.h"
 #include "common/base/durable.h"

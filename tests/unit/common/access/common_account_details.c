@@ -2,8 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access/account_request.h"
-#include "common/access/credentials.h"
+#include "common/access/accounts/account_request.h"
+#include "common/access/accounts/credentials.h"
 #include "tests/unit/suite.h"
 
 START_TEST(any_text_survives_the_line)

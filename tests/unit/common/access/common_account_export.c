@@ -2,9 +2,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access/account_export.h"
-#include "common/access/account_merge.h"
-#include "common/access/restore_key.h"
+#include "common/access/accounts/account_export.h"
+#include "common/access/accounts/account_merge.h"
+#include "common/access/accounts/restore_key.h"
 #include "common/access/web_session.h"
 #include "tests/unit/rows.h"
 

@@ -3,11 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access/account_groups.h"
-#include "common/access/account_merge.h"
-#include "common/access/account_overrides.h"
-#include "common/access/account_request.h"
-#include "common/access/credentials.h"
+#include "common/access/accounts/account_groups.h"
+#include "common/access/accounts/account_merge.h"
+#include "common/access/accounts/account_overrides.h"
+#include "common/access/accounts/account_request.h"
+#include "common/access/accounts/credentials.h"
 #include "tests/unit/rows.h"
 
 #define IAM " s download #+iam "

@@ -3,11 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access/account_marks.h"
-#include "common/access/account_merge.h"
-#include "common/access/account_text.h"
-#include "common/access/credentials.h"
-#include "common/access/revision_line.h"
+#include "common/access/accounts/account_marks.h"
+#include "common/access/accounts/account_merge.h"
+#include "common/access/accounts/account_text.h"
+#include "common/access/accounts/credentials.h"
+#include "common/access/accounts/revision_line.h"
 #include "tests/unit/rows.h"
 
 #define GROUP  "policy#group#g s download #+iam policies=p\n"

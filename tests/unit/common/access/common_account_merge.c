@@ -2,9 +2,9 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "common/access/account_merge.h"
+#include "common/access/accounts/account_merge.h"
+#include "common/access/accounts/revision_line.h"
 #include "common/access/oidc_options.h"
-#include "common/access/revision_line.h"
 #include "common/access/web_session.h"
 #include "tests/unit/common/access/token_fixture.h"
 

@@ -2,9 +2,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/access/account_merge.h"
-#include "common/access/account_rotation.h"
-#include "common/access/revision_line.h"
+#include "common/access/accounts/account_merge.h"
+#include "common/access/accounts/account_rotation.h"
+#include "common/access/accounts/revision_line.h"
 #include "common/access/web_session.h"
 #include "common/base/json.h"
 #include "tests/unit/rows.h"

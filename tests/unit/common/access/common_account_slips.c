@@ -1,8 +1,8 @@
 /* Lines that do not do what they seem to are found, and refused if they are new. */
 #include <string.h>
 
-#include "common/access/account_merge.h"
-#include "common/access/account_slips.h"
+#include "common/access/accounts/account_merge.h"
+#include "common/access/accounts/account_slips.h"
 #include "tests/unit/rows.h"
 
 #define MISLEADING "ann s read /photos/ #+iam policies=readonly\n"

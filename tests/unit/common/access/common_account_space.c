@@ -2,9 +2,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/access/account_merge.h"
-#include "common/access/account_space.h"
-#include "common/access/revision_line.h"
+#include "common/access/accounts/account_merge.h"
+#include "common/access/accounts/account_space.h"
+#include "common/access/accounts/revision_line.h"
 #include "tests/unit/rows.h"
 
 #define DAY_MS    UINT64_C(86400000)

@@ -2,8 +2,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "common/access/account_merge.h"
-#include "common/access/revision_line.h"
+#include "common/access/accounts/account_merge.h"
+#include "common/access/accounts/revision_line.h"
 #include "common/base/buf.h"
 #include "tests/unit/suite.h"
 

@@ -2,8 +2,8 @@
 #include <iconv.h>
 #include <stdlib.h>
 
-#include "common/access/credentials.h"
-#include "common/access/credentials_edit.h"
+#include "common/access/accounts/credentials.h"
+#include "common/access/accounts/credentials_edit.h"
 #include "common/base/buf.h"
 #include "tests/unit/suite.h"
 

@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/access/account_text.h"
+#include "common/access/accounts/account_text.h"
 #include "common/base/text.h"
 #include "common/format/network/address.h"
 #include "tools/larder/commands/machine/store_steps.h"

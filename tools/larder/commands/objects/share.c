@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "common/access/account_text.h"
+#include "common/access/accounts/account_text.h"
 #include "common/base/loop.h"
 #include "common/base/quantity.h"
 #include "common/base/text.h"

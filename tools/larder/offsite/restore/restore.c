@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "common/access/restore_key.h"
+#include "common/access/accounts/restore_key.h"
 #include "common/base/json.h"
 #include "common/base/table.h"
 #include "common/base/text.h"

@@ -1,7 +1,7 @@
 /* Checks the users' policies before a restore gets its access key. */
 #include "tools/larder/offsite/restore/restore_account.h"
 
-#include "common/access/restore_key.h"
+#include "common/access/accounts/restore_key.h"
 #include "common/base/json.h"
 #include "tools/larder/api/accounts.h"
 #include "tools/larder/offsite/restore/restore_rules.h"

@@ -2,7 +2,7 @@
 #ifndef LARDER_TOOLS_OFFSITE_RESTORE_RESTORE_ACCOUNT_H
 #define LARDER_TOOLS_OFFSITE_RESTORE_RESTORE_ACCOUNT_H
 
-#include "common/access/account_text.h"
+#include "common/access/accounts/account_text.h"
 
 struct client;
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/access/restore_key.h"
+#include "common/access/accounts/restore_key.h"
 #include "common/base/json.h"
 #include "common/format/xml.h"
 #include "tools/larder/api/buckets/settings.h"

@@ -1,6 +1,7 @@
 /*
  * Creates a bucket for a restore, and applies its saved settings, which may be NULL. See
- * common/access/restore_key.h for closed buckets. A function that returns false has printed why.
+ * common/access/accounts/restore_key.h for closed buckets. A function that returns false has
+ * printed why.
  */
 #ifndef LARDER_TOOLS_OFFSITE_RESTORE_RESTORE_SETTINGS_H
 #define LARDER_TOOLS_OFFSITE_RESTORE_RESTORE_SETTINGS_H

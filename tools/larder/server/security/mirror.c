@@ -1,15 +1,16 @@
 /* Sends a credentials file to the store, and rewrites the mirror from the result. A rewritten
  * mirror keeps its comments, and the order and spelling of unchanged lines. Its *revision line* is
- * the line that says which revision of the accounts it copies (common/access/revision_line.h). */
+ * the line that says which revision of the accounts it copies
+ * (common/access/accounts/revision_line.h). */
 #include "tools/larder/server/security/mirror.h"
 
 #include <inttypes.h>
 #include <string.h>
 #include <sys/stat.h>
 
-#include "common/access/account_overrides.h"
-#include "common/access/credentials.h"
-#include "common/access/revision_line.h"
+#include "common/access/accounts/account_overrides.h"
+#include "common/access/accounts/credentials.h"
+#include "common/access/accounts/revision_line.h"
 #include "common/access/secret_cipher.h"
 #include "common/access/web_session.h"
 #include "common/base/file_writers.h"

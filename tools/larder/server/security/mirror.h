@@ -1,6 +1,6 @@
 /*
- * Exchanges a credentials file with the store's accounts (common/access/account_merge.h). The
- * master merges the file, and a mirror is then rewritten from the result.
+ * Exchanges a credentials file with the store's accounts (common/access/accounts/account_merge.h).
+ * The master merges the file, and a mirror is then rewritten from the result.
  *
  * A *mirror* is a credentials file that larder keeps as a copy of the store's accounts, and that
  * the operator may edit. The operator's own file of --credentials is only imported, and never
@@ -9,7 +9,7 @@
 #ifndef LARDER_TOOLS_MIRROR_H
 #define LARDER_TOOLS_MIRROR_H
 
-#include "common/access/account_merge.h"
+#include "common/access/accounts/account_merge.h"
 #include "common/base/buf.h"
 
 #define MIRROR_NAME "security/credentials"

@@ -3,7 +3,8 @@
  * store. Both get the same edit, as the text of a credentials file.
  *
  * The *mirror* is this machine's copy of the store's accounts (mirror.h). Its *revision line* says
- * which accounts the store had when the mirror was written (common/access/revision_line.h).
+ * which accounts the store had when the mirror was written
+ * (common/access/accounts/revision_line.h).
  */
 #include "tools/larder/server/security/root_key.h"
 
@@ -15,12 +16,12 @@
 #include <strings.h>
 #include <unistd.h>
 
-#include "common/access/account_marks.h"
-#include "common/access/account_merge.h"
-#include "common/access/account_text.h"
-#include "common/access/credentials.h"
-#include "common/access/credentials_edit.h"
-#include "common/access/revision_line.h"
+#include "common/access/accounts/account_marks.h"
+#include "common/access/accounts/account_merge.h"
+#include "common/access/accounts/account_text.h"
+#include "common/access/accounts/credentials.h"
+#include "common/access/accounts/credentials_edit.h"
+#include "common/access/accounts/revision_line.h"
 #include "common/base/file_advice.h"
 #include "common/base/text.h"
 #include "tools/larder/files/edited_file.h"

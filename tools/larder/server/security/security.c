@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/access/credentials.h"
+#include "common/access/accounts/credentials.h"
 #include "common/access/secret.h"
 #include "common/base/file_advice.h"
 #include "common/base/file_writers.h"

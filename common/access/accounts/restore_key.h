@@ -1,0 +1,32 @@
+/*
+ * Recognizes the access key of `larder offsite token --restore`, and the buckets that it restores.
+ *
+ * A restore creates each missing bucket with a policy that *closes* it, and replaces that policy in
+ * its last step. The access key can configure a bucket only while the bucket is closed.
+ */
+#ifndef LARDER_COMMON_RESTORE_KEY_H
+#define LARDER_COMMON_RESTORE_KEY_H
+
+#include "common/access/accounts/offsite_key.h"
+
+/* These work like the mark and the prefixes in offsite_key.h. */
+#define RESTORE_KEY_MARK        OFFSITE_KEY_MARK "-restore"
+#define RESTORE_KEY_PREFIXES    " / " RESTORE_KEY_MARK
+#define RESTORE_KEY_PERMISSIONS (RIGHT_READ | RIGHT_WRITE | RIGHT_CIPHERTEXT)
+
+#define RESTORE_POLICY(effect, principal, action)                                                  \
+    "{\"Statement\":[{\"Sid\":\"LarderOffsiteRestoreInProgress\",\"Effect\":\"" effect             \
+    "\",\"Principal\":{\"AWS\":\"" principal "\"},\"Action\":\"" action "\",\"Resource\":\"*\"}]}"
+#define RESTORE_CLOSING_POLICY RESTORE_POLICY("Deny", "*", "s3:*")
+/* A store without access keys accepts no Deny, so this policy merely marks the bucket. */
+#define RESTORE_MARKING_POLICY RESTORE_POLICY("Allow", "offsite-restore", "s3:GetBucketLocation")
+
+/* This is also true for the access key's sessions and service accounts. */
+bool account_is_restore_key(const struct account *account) MUST_CHECK;
+/* Returns whether the text, which may be NULL, is one of the two policies above. */
+bool restore_policy_closes(const char *policy) MUST_CHECK;
+/* Returns whether a restore can create the bucket. A native PUT does so even if S3 would refuse the
+ * name. */
+bool restore_is_bucket_name(const char *name) MUST_CHECK;
+
+#endif
