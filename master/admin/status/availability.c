@@ -1,5 +1,5 @@
 /* Works out which machines serve clients, and which the store depends on; see availability.h. */
-#include "master/admin/availability.h"
+#include "master/admin/status/availability.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "common/format/network/address.h"
-#include "master/admin/survival.h"
+#include "master/admin/status/survival.h"
 #include "master/cluster/cluster.h"
 #include "master/config.h"
 #include "master/context.h"

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "master/admin/availability.h"
+#include "master/admin/status/availability.h"
 
 #define NOT_ASSURED "another master can take over, but some requests may fail if a machine does"
 #define SERVER_LOG  "the log of 'larder server' there (as a service: 'journalctl -u larder-server')"

@@ -1,5 +1,5 @@
 /* This file works out which failures the store survives, and puts it into words; see survival.h. */
-#include "master/admin/survival.h"
+#include "master/admin/status/survival.h"
 
 #include <inttypes.h>
 

@@ -11,7 +11,7 @@
  *
  * common/protocol/totals_report.h describes a page.
  */
-#include "master/admin/totals_page.h"
+#include "master/admin/status/totals_page.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -20,7 +20,7 @@
 #include "common/format/objects/key.h"
 #include "common/http/server/http_request.h"
 #include "common/http/server/http_text.h"
-#include "master/admin/status_shards.h"
+#include "master/admin/status/status_shards.h"
 #include "master/context.h"
 #include "master/http/input.h"
 #include "master/shards/totals.h"

@@ -1,7 +1,7 @@
 /* Reports on erasure coding in the status; see erasure_status.h. */
-#include "master/admin/erasure_status.h"
+#include "master/admin/status/erasure_status.h"
 
-#include "master/admin/status_shards.h"
+#include "master/admin/status/status_shards.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/health/health.h"

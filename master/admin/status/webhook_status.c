@@ -1,11 +1,11 @@
 /* Reports on the webhook targets in the status and the metrics, and sums them over the shards. */
-#include "master/admin/webhook_status.h"
+#include "master/admin/status/webhook_status.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "master/admin/status_shards.h"
+#include "master/admin/status/status_shards.h"
 #include "master/context.h"
 #include "master/health/health.h"
 #include "master/webhooks/webhooks.h"

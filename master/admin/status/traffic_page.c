@@ -1,6 +1,6 @@
 /* Builds the traffic report of the whole store. This master asks all other masters for their parts
  * at once, and the report names each master that sends none. */
-#include "master/admin/traffic_page.h"
+#include "master/admin/status/traffic_page.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,10 +1,10 @@
 /* Combines the statuses of all shards, and reports what each shard contributes to that sum. */
-#include "master/admin/status_shards.h"
+#include "master/admin/status/status_shards.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "master/admin/survival.h"
+#include "master/admin/status/survival.h"
 #include "master/context.h"
 #include "master/health/health.h"
 #include "master/repair/census/census.h"

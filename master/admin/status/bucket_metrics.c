@@ -2,7 +2,7 @@
  * Chooses the buckets that get metrics, and prints them. The figures come from the census, and from
  * the ledger, which tracks the usage of the buckets that have quotas.
  */
-#include "master/admin/bucket_metrics.h"
+#include "master/admin/status/bucket_metrics.h"
 
 #include <stdlib.h>
 #include <string.h>
