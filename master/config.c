@@ -1,9 +1,9 @@
 /*
  * Parses and validates the options of larder-master.
  *
- * The table below gives each option's name, range and help text. common/base/options.c uses the
- * table to parse and check single options. The rest of this file normalizes addresses and checks
- * combinations of options.
+ * The table below gives each option's name, range and help text. common/base/options/options.c uses
+ * the table to parse and check single options. The rest of this file normalizes addresses and
+ * checks combinations of options.
  */
 #include "master/config.h"
 
@@ -17,7 +17,7 @@
 #include "common/access/secret.h"
 #include "common/base/buf.h"
 #include "common/base/cores.h"
-#include "common/base/options_groups.h"
+#include "common/base/options/options_groups.h"
 #include "common/base/text.h"
 #include "common/format/erasure/code_option.h"
 #include "common/format/network/address.h"

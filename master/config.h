@@ -6,7 +6,7 @@
 
 #include "common/access/oidc_options.h"
 #include "common/base/attr.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "common/format/erasure/fragment.h"
 #include "common/format/network/address.h"
 #include "common/format/wake_hours.h"

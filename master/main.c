@@ -19,12 +19,12 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
-#include "common/base/file_watch.h"
+#include "common/base/files/file_watch.h"
+#include "common/base/files/service_tmp.h"
 #include "common/base/idle.h"
 #include "common/base/log.h"
 #include "common/base/notify.h"
 #include "common/base/reload.h"
-#include "common/base/service_tmp.h"
 #include "common/format/network/address.h"
 #include "common/format/network/scheme.h"
 #include "common/format/network/volumes_option.h"

@@ -1,9 +1,9 @@
 /*
  * Parses and validates the options of larder-volume.
  *
- * The table below gives each option's name, range and help text. common/base/options.c uses the
- * table to parse and check single options. The rest of this file normalizes addresses and checks
- * combinations of options.
+ * The table below gives each option's name, range and help text. common/base/options/options.c uses
+ * the table to parse and check single options. The rest of this file normalizes addresses and
+ * checks combinations of options.
  */
 #include "volume/config.h"
 
@@ -16,7 +16,7 @@
 #include "common/access/secret.h"
 #include "common/base/cores.h"
 #include "common/base/log.h"
-#include "common/base/options_groups.h"
+#include "common/base/options/options_groups.h"
 #include "common/format/network/address.h"
 
 /* MAX_THREADS limits a mistyped --threads. */

@@ -10,7 +10,7 @@
 #include <stdint.h>
 
 #include "common/base/attr.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "common/format/placement/zoning.h"
 #include "common/format/wake_hours.h"
 #include "common/http/http_tls.h"

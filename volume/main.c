@@ -13,11 +13,11 @@
 
 #include "common/access/secret.h"
 #include "common/base/buf.h"
-#include "common/base/file_watch.h"
+#include "common/base/files/file_watch.h"
+#include "common/base/files/service_tmp.h"
 #include "common/base/log.h"
 #include "common/base/notify.h"
 #include "common/base/reload.h"
-#include "common/base/service_tmp.h"
 #include "common/http/http_local.h"
 #include "volume/config.h"
 #include "volume/disk/disk.h"

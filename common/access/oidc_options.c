@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include "common/access/accounts/account_text.h"
-#include "common/base/durable.h"
-#include "common/base/file_advice.h"
+#include "common/base/files/durable.h"
+#include "common/base/files/file_advice.h"
 #include "common/base/text.h"
 #include "common/format/network/address.h"
 #include "common/http/http_tls.h"

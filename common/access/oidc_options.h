@@ -3,7 +3,7 @@
 #ifndef LARDER_COMMON_OIDC_OPTIONS_H
 #define LARDER_COMMON_OIDC_OPTIONS_H
 
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 
 struct buf;
 

@@ -15,8 +15,8 @@
 #include <sys/stat.h>
 
 #include "common/base/buf.h"
-#include "common/base/durable.h"
-#include "common/base/file_advice.h"
+#include "common/base/files/durable.h"
+#include "common/base/files/file_advice.h"
 #include "common/base/hashes/crypto.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"

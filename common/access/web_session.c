@@ -11,7 +11,7 @@
 #include "common/access/accounts/credentials.h"
 #include "common/access/oidc_options.h"
 #include "common/access/secret.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/base/hashes/crypto.h"
 #include "common/base/text.h"
 #include "common/format/objects/key.h"

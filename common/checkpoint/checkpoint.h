@@ -44,7 +44,7 @@
 #include <stdint.h>
 
 #include "common/base/attr.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/base/hashes/md5.h"
 #include "common/base/status.h"
 

@@ -14,7 +14,7 @@
 #include <stdint.h>
 
 #include "common/base/attr.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/format/placement/placement.h"
 
 struct buf;

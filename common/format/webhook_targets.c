@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "common/base/durable.h"
-#include "common/base/file_advice.h"
+#include "common/base/files/durable.h"
+#include "common/base/files/file_advice.h"
 #include "common/base/text.h"
 #include "common/format/network/address.h"
 

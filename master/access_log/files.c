@@ -12,7 +12,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 
 enum { GENERATIONS = 4, NAME_SIZE = 64 };
 

@@ -15,7 +15,7 @@
 
 #include "common/access/accounts/account_space.h"
 #include "common/access/accounts/credentials.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "common/format/iso_time.h"
 #include "common/http/http_tls.h"
 #include "common/protocol/store_status.h"

@@ -17,7 +17,7 @@
 
 #include "common/base/attr.h"
 #include "common/base/buf.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/base/loop.h"
 #include "common/base/status.h"
 #include "common/format/objects/key.h"

@@ -7,7 +7,7 @@
 
 #include <pthread.h>
 
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/format/leveldb/ldb.h"
 #include "master/index/index.h"
 #include "master/index/index_cursor.h"

@@ -9,7 +9,7 @@
 #include <stdint.h>
 
 #include "common/base/attr.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 
 struct entry;
 struct index;

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 
 enum {
     TIME_DIGITS = 12,

@@ -1,5 +1,5 @@
 /* Config files: any text is either accepted or refused, and no memory leaks. */
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 
 #include <string.h>
 

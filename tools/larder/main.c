@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "common/base/version.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"

@@ -4,7 +4,7 @@
  * All I/O on object files goes through this table, so that a test can substitute one that fails a
  * particular call or writes fewer bytes. A process chooses one table at startup, and any thread may
  * use it. The volume's small metadata files, such as identities and the scrub's position, use
- * common/base/durable.h instead.
+ * common/base/files/durable.h instead.
  */
 #ifndef LARDER_VOLUME_DISK_H
 #define LARDER_VOLUME_DISK_H

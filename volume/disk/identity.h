@@ -9,7 +9,7 @@
 #include <stdbool.h>
 
 #include "common/base/attr.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/base/log.h"
 #include "common/base/status.h"
 

@@ -23,7 +23,7 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/base/thread.h"

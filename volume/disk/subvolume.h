@@ -16,7 +16,7 @@
 #include <sys/types.h>
 
 #include "common/base/attr.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/base/status.h"
 #include "common/format/format_marks.h"
 #include "common/protocol/volume_health.h"

@@ -23,8 +23,8 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
-#include "common/base/durable.h"
-#include "common/base/file_advice.h"
+#include "common/base/files/durable.h"
+#include "common/base/files/file_advice.h"
 #include "common/base/log.h"
 #include "common/base/nanoseconds.h"
 #include "volume/disk/disk.h"

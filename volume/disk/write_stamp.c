@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/base/loop.h"
 #include "volume/disk/disk_queue.h"
 

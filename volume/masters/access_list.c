@@ -19,10 +19,10 @@
 #include <sys/socket.h>
 
 #include "common/base/buf.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "common/format/network/address.h"
 
 enum {

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/base/log.h"
 
 #define FILE_NAME "name"

@@ -18,7 +18,7 @@
 #include <sys/stat.h>
 
 #include "common/base/buf.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/base/json_writer.h"
 #include "common/base/log.h"
 #include "common/base/planted.h"

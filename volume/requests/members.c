@@ -5,7 +5,7 @@
 #include <pthread.h>
 
 #include "common/base/buf.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/http/server/http_server.h"
 #include "common/http/server/http_text.h"
 #include "volume/disk/owner.h"

@@ -9,7 +9,7 @@
 #include <pthread.h>
 
 #include "common/access/secret.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/base/log.h"
 #include "common/http/server/http_server.h"
 #include "volume/disk/subvolumes.h"

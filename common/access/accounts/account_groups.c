@@ -7,7 +7,7 @@
 
 #include "common/access/accounts/account_links.h"
 #include "common/access/accounts/account_overrides.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 
 /* --- Listing --- */
 

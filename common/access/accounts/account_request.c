@@ -8,7 +8,7 @@
 #include "common/access/accounts/account_overrides.h"
 #include "common/access/accounts/credentials.h"
 #include "common/access/web_session.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/base/text.h"

@@ -7,7 +7,7 @@
 #include "common/access/accounts/account_text.h"
 #include "common/access/accounts/credentials.h"
 #include "common/access/web_session.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/base/json.h"
 
 /* Each rotation revokes this impossible line, so that the table remembers the revision. */

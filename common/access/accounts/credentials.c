@@ -15,8 +15,8 @@
 
 #include "common/access/accounts/account_marks.h"
 #include "common/base/buf.h"
-#include "common/base/file_advice.h"
-#include "common/base/file_writers.h"
+#include "common/base/files/file_advice.h"
+#include "common/base/files/file_writers.h"
 #include "common/base/text.h"
 #include "common/format/iso_time.h"
 #include "common/format/objects/key.h"

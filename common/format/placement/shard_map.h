@@ -22,7 +22,7 @@
 #include <stdint.h>
 
 #include "common/base/attr.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/format/abilities.h"
 #include "common/format/objects/key.h"
 

@@ -1,7 +1,7 @@
 /* Translates `mc admin user svcacct`, and `mc admin accesskey` except for its listing. */
 #include <string.h>
 
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/base/json_writer.h"
 #include "master/s3/mc_admin/mc_call.h"
 #include "master/s3/s3.h"

@@ -2,7 +2,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "common/base/file_watch.h"
+#include "common/base/files/file_watch.h"
 #include "tests/flow/fakes/fake_loop.h"
 
 static char paths[2][32];

@@ -12,7 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/base/json.h"
 #include "common/base/loop.h"
 #include "common/base/thread.h"

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "tests/unit/suite.h"
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/recovery/resolve.h"

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "common/base/buf.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "tests/unit/suite.h"
 #include "tools/larder/service/conf_edit.h"
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "tests/unit/tool/recovery_notation.h"
 #include "tools/larder/api/info.h"
 #include "tools/larder/recovery/inventory.h"

@@ -1,6 +1,6 @@
 /* The rules of resolve.h and resolve_forms.h at their boundaries, in a store with two replicas.
  * Each row gives the complete result, in the notation of recovery_notation.h. */
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "common/protocol/volume_list.h"
 #include "tests/unit/tool/recovery_notation.h"
 #include "tools/larder/recovery/inventory.h"

@@ -15,7 +15,7 @@
 
 #include "common/base/log.h"
 #include "common/base/loop.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "tests/unit/suite.h"
 
 enum { PATIENCE_MS = 20000 };

@@ -5,7 +5,7 @@
 #include <fcntl.h>
 #include <sys/resource.h>
 
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "tests/unit/volume/volume_dir.h"
 #include "volume/disk/identity.h"
 

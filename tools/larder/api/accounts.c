@@ -8,7 +8,7 @@
 #include "common/access/secret.h"
 #include "common/access/secret_cipher.h"
 #include "common/base/buf.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/base/json.h"
 #include "common/format/network/url.h"
 #include "common/http/client/http_client.h"

@@ -10,7 +10,7 @@
 #ifndef LARDER_TOOLS_BATCH_H
 #define LARDER_TOOLS_BATCH_H
 
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "tools/larder/api/object_list.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/output.h"

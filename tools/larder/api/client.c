@@ -27,7 +27,7 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/loop.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "common/base/text.h"
 #include "common/format/network/address.h"
 #include "common/format/network/scheme.h"

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/base/hashes/block_digest.h"
 #include "common/http/client/http_client.h"
 #include "tools/larder/api/client.h"

@@ -7,7 +7,7 @@
 #include <strings.h>
 
 #include "common/base/buf.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "common/base/status.h"
 #include "common/format/network/address.h"
 #include "tools/larder/api/report.h"

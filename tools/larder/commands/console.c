@@ -12,7 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/base/file_watch.h"
+#include "common/base/files/file_watch.h"
 #include "common/base/log.h"
 #include "common/base/notify.h"
 #include "common/format/network/address.h"

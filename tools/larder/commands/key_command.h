@@ -10,7 +10,7 @@
 #define LARDER_TOOLS_KEY_COMMAND_H
 
 #include "common/access/accounts/account_text.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "tools/larder/api/access.h"
 #include "tools/larder/commands/key_group.h"
 #include "tools/larder/files/edited_file.h"

@@ -11,8 +11,8 @@
 
 #include "common/access/accounts/account_export.h"
 #include "common/access/secret.h"
-#include "common/base/durable.h"
-#include "common/base/file_advice.h"
+#include "common/base/files/durable.h"
+#include "common/base/files/file_advice.h"
 #include "common/base/json.h"
 #include "common/base/loop.h"
 #include "common/base/text.h"

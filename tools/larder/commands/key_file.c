@@ -10,7 +10,7 @@
 #include "common/access/accounts/account_slips.h"
 #include "common/access/accounts/credentials_edit.h"
 #include "common/access/accounts/revision_line.h"
-#include "common/base/file_advice.h"
+#include "common/base/files/file_advice.h"
 #include "tools/larder/server/security/mirror.h"
 #include "tools/larder/terminal/output.h"
 

@@ -9,7 +9,7 @@
 
 #include "common/access/accounts/rename_warning.h"
 #include "common/access/web_session.h"
-#include "common/base/file_advice.h"
+#include "common/base/files/file_advice.h"
 #include "common/base/json.h"
 #include "common/base/text.h"
 #include "tools/larder/api/account_options.h"

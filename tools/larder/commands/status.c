@@ -10,7 +10,7 @@
 #include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "common/format/network/address.h"
 #include "common/protocol/routes.h"
 #include "tools/larder/api/client.h"

@@ -7,7 +7,7 @@
 
 #include "common/access/accounts/credentials.h"
 #include "common/base/json.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "common/base/text.h"
 #include "tools/larder/api/account_options.h"
 #include "tools/larder/api/accounts.h"

@@ -16,7 +16,7 @@
 #include <string.h>
 
 #include "common/base/loop.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "common/base/pool.h"
 #include "common/format/network/address.h"
 #include "common/protocol/headers.h"

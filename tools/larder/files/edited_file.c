@@ -16,8 +16,8 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "common/base/file_advice.h"
-#include "common/base/file_writers.h"
+#include "common/base/files/file_advice.h"
+#include "common/base/files/file_writers.h"
 #include "tools/larder/files/tree.h"
 
 #define SERVICE_GROUP "larder"

@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/base/hashes/md5.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"

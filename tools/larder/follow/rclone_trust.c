@@ -10,7 +10,7 @@
 #include <sys/mman.h>
 
 #include "common/base/buf.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/http/http_tls.h"
 #include "tools/larder/terminal/output.h"
 

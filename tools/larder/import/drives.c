@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 
 #include "common/base/json.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 

@@ -7,7 +7,7 @@
 #include "common/access/accounts/account_request.h"
 #include "common/access/accounts/credentials.h"
 #include "common/base/buf.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/base/json.h"
 #include "tools/larder/import/policy_refusals.h"
 #include "tools/larder/terminal/output.h"

@@ -7,7 +7,7 @@
 #define LARDER_TOOLS_OFFSITE_TARGET_H
 
 #include "common/base/buf.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "tools/larder/follow/rclone_run.h"
 
 #define OFFSITE_RESERVED    RCLONE_RESERVED

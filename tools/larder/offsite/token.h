@@ -6,7 +6,7 @@
 #define LARDER_TOOLS_OFFSITE_TOKEN_H
 
 #include "common/base/buf.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 
 #define OFFSITE_TOKEN_PREFIX "larder-offsite-1:"
 

@@ -25,7 +25,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "common/base/table.h"
 #include "common/format/network/address.h"
 #include "common/format/network/url.h"

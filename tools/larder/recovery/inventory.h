@@ -15,7 +15,7 @@
 #include <stdint.h>
 
 #include "common/base/attr.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/base/status.h"
 #include "common/format/placement/placement.h"
 #include "common/format/placement/zoning.h"

@@ -36,7 +36,7 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/base/loop.h"

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/base/hashes/block_digest.h"
 #include "common/base/json.h"
 

@@ -3,7 +3,7 @@
 
 #include <fcntl.h>
 
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/base/json.h"
 #include "common/base/text.h"
 

@@ -4,7 +4,7 @@
 
 #include <fcntl.h>
 
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/base/text.h"
 #include "common/format/iso_time.h"
 #include "common/format/objects/guard_keys.h"

@@ -17,7 +17,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/base/json_writer.h"
 #include "common/base/loop.h"
 #include "common/base/thread.h"

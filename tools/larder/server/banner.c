@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/access/accounts/credentials.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/base/text.h"
 #include "common/format/network/address.h"
 #include "common/format/network/scheme.h"

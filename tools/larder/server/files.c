@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
-#include "common/base/file_advice.h"
+#include "common/base/files/file_advice.h"
 #include "common/base/loop.h"
 #include "common/base/text.h"
 #include "tools/larder/terminal/output.h"

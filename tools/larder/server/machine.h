@@ -33,7 +33,7 @@
 #include <sys/types.h>
 
 #include "common/base/buf.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "tools/larder/server/disks/membership.h"
 #include "tools/larder/server/joining/token.h"
 #include "tools/larder/server/network/network.h"

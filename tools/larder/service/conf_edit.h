@@ -1,7 +1,7 @@
 /*
- * Changes the text of a configuration file (common/base/options.h), and keeps its comments, its
- * order and its line endings. The text must be valid, and must have passed through text_decode().
- * The caller checks buf_ok().
+ * Changes the text of a configuration file (common/base/options/options.h), and keeps its comments,
+ * its order and its line endings. The text must be valid, and must have passed through
+ * text_decode(). The caller checks buf_ok().
  */
 #ifndef LARDER_TOOLS_CONF_EDIT_H
 #define LARDER_TOOLS_CONF_EDIT_H

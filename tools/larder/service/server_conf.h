@@ -9,7 +9,7 @@
 
 #include <stdbool.h>
 
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "tools/larder/server/machine.h"
 #include "tools/larder/service/service.h"
 

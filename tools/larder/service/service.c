@@ -18,7 +18,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/processes/child.h"
 #include "tools/larder/service/signals.h"

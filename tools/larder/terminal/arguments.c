@@ -11,7 +11,7 @@
 
 #include "common/access/secret.h"
 #include "common/base/buf.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "common/format/network/address.h"
 #include "common/format/network/scheme.h"
 #include "common/format/objects/key.h"

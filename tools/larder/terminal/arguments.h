@@ -12,7 +12,7 @@
 #include <stdbool.h>
 
 #include "common/base/attr.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "common/format/placement/placement.h"
 
 struct buf;

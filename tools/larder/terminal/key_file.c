@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "common/base/buf.h"
-#include "common/base/file_advice.h"
+#include "common/base/files/file_advice.h"
 #include "common/base/text.h"
 #include "tools/larder/terminal/output.h"
 

@@ -10,8 +10,8 @@
 
 #include "common/access/secret.h"
 #include "common/base/buf.h"
-#include "common/base/durable.h"
-#include "common/base/options.h"
+#include "common/base/files/durable.h"
+#include "common/base/options/options.h"
 #include "common/format/network/address.h"
 #include "tools/larder/terminal/access_key.h"
 #include "tools/larder/terminal/output.h"

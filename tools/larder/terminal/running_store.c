@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 
 /* Returns whether the file DIR/NAME, with DIR relative to `at`, contains the text. */
 static bool contains(int at, const char *dir, const char *name, const char *text)

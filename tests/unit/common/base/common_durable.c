@@ -1,5 +1,5 @@
 /* Tests small files that stay intact after a crash, lock files, and IDs. */
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 
 #include <fcntl.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* Tests the option table, which serves the command line, the config file and the help. */
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 
 #include <fcntl.h>
 #include <stdio.h>

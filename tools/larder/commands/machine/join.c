@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/base/file_advice.h"
+#include "common/base/files/file_advice.h"
 #include "tools/larder/commands/machine/store_steps.h"
 #include "tools/larder/commands/machine/volume_swap.h"
 #include "tools/larder/terminal/arguments.h"

@@ -11,7 +11,7 @@
 
 #include <stdbool.h>
 
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 
 struct new_index_options {
     bool dry_run, yes, allow_loss, take_over;

@@ -34,8 +34,8 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
-#include "common/base/durable.h"
-#include "common/base/options.h"
+#include "common/base/files/durable.h"
+#include "common/base/options/options.h"
 #include "common/checkpoint/checkpoint.h"
 #include "common/checkpoint/checkpoint_fetch.h"
 #include "common/checkpoint/checkpoint_load.h"

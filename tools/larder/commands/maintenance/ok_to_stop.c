@@ -12,7 +12,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/loop.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "common/format/network/address.h"
 #include "common/format/network/scheme.h"
 #include "common/protocol/routes.h"

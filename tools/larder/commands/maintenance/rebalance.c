@@ -17,7 +17,7 @@
 #include <sys/param.h>
 
 #include "common/base/buf.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "common/format/objects/key.h"
 #include "common/format/placement/placement.h"
 #include "common/http/client/http_client.h"

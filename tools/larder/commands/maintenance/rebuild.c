@@ -20,7 +20,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "common/format/index_keys.h"
 #include "common/format/network/volumes_option.h"
 #include "common/format/objects/guard_keys.h"

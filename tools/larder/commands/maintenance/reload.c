@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"

@@ -22,7 +22,7 @@
 
 #include "common/base/attr.h"
 #include "common/base/loop.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "common/http/client/http_fetch.h"
 #include "common/protocol/routes.h"
 #include "common/protocol/scrub_report.h"

@@ -33,7 +33,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "common/format/network/url.h"
 #include "common/format/objects/key.h"
 #include "common/format/objects/version.h"

@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 
 struct client;
 struct findings;

@@ -17,7 +17,7 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/loop.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "common/format/network/address.h"
 #include "common/format/network/url.h"
 #include "common/format/placement/placement.h"

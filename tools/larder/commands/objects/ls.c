@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "common/format/objects/key.h"
 #include "common/protocol/routes.h"
 #include "tools/larder/api/client.h"

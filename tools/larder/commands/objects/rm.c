@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "common/format/objects/key.h"
 #include "common/http/client/http_client.h"
 #include "tools/larder/api/batch.h"

@@ -13,7 +13,7 @@
 #include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "common/format/json_key.h"
 #include "common/format/objects/key.h"
 #include "common/http/client/http_fetch.h"

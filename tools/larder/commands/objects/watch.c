@@ -5,7 +5,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "common/format/objects/key.h"
 #include "common/format/watch_id.h"
 #include "tools/larder/api/client.h"

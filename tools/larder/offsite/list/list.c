@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/base/table.h"
 #include "common/base/text.h"
 

@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 
 #include "common/base/buf.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "tools/larder/recovery/inventory.h"
 
 struct live_disk {

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "common/base/service_tmp.h"
+#include "common/base/files/service_tmp.h"
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/terminal/output.h"
 

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "common/access/secret.h"
-#include "common/base/file_advice.h"
+#include "common/base/files/file_advice.h"
 #include "common/base/hashes/crypto.h"
 #include "common/base/loop.h"
 #include "common/base/notify.h"

@@ -5,7 +5,7 @@
 #include <fcntl.h>
 #include <string.h>
 
-#include "common/base/file_advice.h"
+#include "common/base/files/file_advice.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/base/text.h"

@@ -11,7 +11,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "common/base/file_advice.h"
+#include "common/base/files/file_advice.h"
 #include "common/base/loop.h"
 #include "common/format/network/address.h"
 #include "common/http/server/http_listen.h"

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "common/format/network/address.h"
 #include "tools/larder/terminal/output.h"
 

@@ -6,7 +6,7 @@
 #include <stddef.h>
 
 #include "common/base/attr.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "common/format/placement/placement.h"
 #include "tools/larder/server/network/network.h"
 

@@ -7,7 +7,7 @@
 #include <strings.h>
 #include <sys/stat.h>
 
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 #include "common/base/table.h"
 #include "common/base/text.h"
 #include "tools/larder/server/files.h"

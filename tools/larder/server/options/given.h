@@ -5,7 +5,7 @@
 #include <stdint.h>
 
 #include "common/base/buf.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 
 /* A list is a pointer to its first entry, and is NULL if it is empty. */
 struct given {

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "common/base/options_trace.h"
+#include "common/base/options/options_trace.h"
 #include "tools/larder/server/options/given.h"
 #include "tools/larder/server/settings/table.h"
 

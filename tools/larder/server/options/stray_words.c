@@ -5,8 +5,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/files/unexpanded.h"
 #include "common/base/text.h"
-#include "common/base/unexpanded.h"
 #include "tools/larder/terminal/output.h"
 
 static const struct list_option {

@@ -8,7 +8,7 @@
 #include <stdbool.h>
 
 #include "common/base/attr.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 
 struct machine;
 struct server_options;

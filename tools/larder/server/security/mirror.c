@@ -13,7 +13,7 @@
 #include "common/access/accounts/revision_line.h"
 #include "common/access/secret_cipher.h"
 #include "common/access/web_session.h"
-#include "common/base/file_writers.h"
+#include "common/base/files/file_writers.h"
 #include "common/base/text.h"
 #include "common/format/network/url.h"
 #include "common/protocol/routes.h"

@@ -9,7 +9,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/loop.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 #include "common/format/bucket_name.h"
 #include "common/format/objects/key.h"
 #include "common/protocol/routes.h"

@@ -22,7 +22,7 @@
 #include "common/access/accounts/credentials.h"
 #include "common/access/accounts/credentials_edit.h"
 #include "common/access/accounts/revision_line.h"
-#include "common/base/file_advice.h"
+#include "common/base/files/file_advice.h"
 #include "common/base/text.h"
 #include "tools/larder/files/edited_file.h"
 #include "tools/larder/server/files.h"

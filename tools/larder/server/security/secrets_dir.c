@@ -12,7 +12,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#include "common/base/file_advice.h"
+#include "common/base/files/file_advice.h"
 #include "common/base/text.h"
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/disks/inspection.h"

@@ -11,8 +11,8 @@
 
 #include "common/access/accounts/credentials.h"
 #include "common/access/secret.h"
-#include "common/base/file_advice.h"
-#include "common/base/file_writers.h"
+#include "common/base/files/file_advice.h"
+#include "common/base/files/file_writers.h"
 #include "common/base/text.h"
 #include "common/format/network/origin.h"
 #include "tools/larder/server/disks/directories.h"

@@ -5,8 +5,8 @@
 #include <assert.h>
 #include <string.h>
 
-#include "common/base/options_groups.h"
-#include "common/base/options_trace.h"
+#include "common/base/options/options_groups.h"
+#include "common/base/options/options_trace.h"
 #include "common/base/text.h"
 #include "tools/larder/server/machine.h"
 #include "tools/larder/server/options/given.h"

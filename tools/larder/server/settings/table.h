@@ -9,7 +9,7 @@
 #define LARDER_TOOLS_SETTINGS_TABLE_H
 
 #include "common/base/buf.h"
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 
 struct server_options;
 

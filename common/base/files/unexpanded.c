@@ -1,5 +1,5 @@
 /* This file checks the first component of a path for the syntax of a shell. */
-#include "common/base/unexpanded.h"
+#include "common/base/files/unexpanded.h"
 
 #include <limits.h>
 #include <stdio.h>

@@ -5,7 +5,7 @@
  * A directory is examined only after the program has failed to use it. Checking it in advance could
  * reject a setup that works, such as a directory that is read-only except for its subdirectories.
  */
-#include "common/base/file_advice.h"
+#include "common/base/files/file_advice.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -2,7 +2,7 @@
 #ifndef LARDER_COMMON_OPTIONS_TRACE_H
 #define LARDER_COMMON_OPTIONS_TRACE_H
 
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 
 struct option_trace {
     /* Called for each value, in the order in which the values apply. A flag's value is "true" or

@@ -1,12 +1,12 @@
 /* Detects changed files by comparing the results of stat(). */
-#include "common/base/file_watch.h"
+#include "common/base/files/file_watch.h"
 
 #include <errno.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #include "common/base/buf.h"
-#include "common/base/file_writers.h"
+#include "common/base/files/file_writers.h"
 #include "common/base/idle.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"

@@ -1,5 +1,5 @@
 /* Recognizes a service's private temporary directories by their mounts (service_tmp.h). */
-#include "common/base/service_tmp.h"
+#include "common/base/files/service_tmp.h"
 
 #include <fcntl.h>
 #include <libgen.h>

@@ -1,11 +1,11 @@
 /* This file prints a program's --help from its table of options. */
-#include "common/base/options_help.h"
+#include "common/base/options/options_help.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "common/base/options.h"
-#include "common/base/options_groups.h"
+#include "common/base/options/options.h"
+#include "common/base/options/options_groups.h"
 
 enum { HELP_INDENT = 31, HELP_WIDTH = 100 };
 

@@ -6,7 +6,7 @@
  * override the files. All values go through set_option(), so files and the command line accept the
  * same values and produce the same errors.
  */
-#include "common/base/options.h"
+#include "common/base/options/options.h"
 
 #include <assert.h>
 #include <ctype.h>
@@ -20,15 +20,15 @@
 #include <strings.h>
 #include <unistd.h>
 
-#include "common/base/abbreviations.h"
 #include "common/base/buf.h"
-#include "common/base/durable.h"
-#include "common/base/file_advice.h"
-#include "common/base/options_help.h"
-#include "common/base/options_trace.h"
+#include "common/base/files/durable.h"
+#include "common/base/files/file_advice.h"
+#include "common/base/files/unexpanded.h"
+#include "common/base/options/abbreviations.h"
+#include "common/base/options/options_help.h"
+#include "common/base/options/options_trace.h"
 #include "common/base/quantity.h"
 #include "common/base/text.h"
-#include "common/base/unexpanded.h"
 #include "common/base/version.h"
 
 static bool was_set[OPTIONS_MAX]; /* Which options have been set, indexed like the option table. */

@@ -3,7 +3,7 @@
  * process may not have a lease, inotify decides: a file is being written from an IN_MODIFY until
  * the next IN_CLOSE_WRITE.
  */
-#include "common/base/file_writers.h"
+#include "common/base/files/file_writers.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -21,7 +21,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 
 enum { TRACKED_MAX = 8, READS_MAX = 256 };
 

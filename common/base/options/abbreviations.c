@@ -1,6 +1,6 @@
 /* Lists the abbreviations that keep their meaning although a newer option has made them ambiguous.
  */
-#include "common/base/abbreviations.h"
+#include "common/base/options/abbreviations.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -8,7 +8,7 @@
  * rename, because ext4 and XFS could otherwise lose the rename. A failed fsync() is never retried:
  * the kernel may have dropped the dirty pages, and a second call would then report success.
  */
-#include "common/base/durable.h"
+#include "common/base/files/durable.h"
 
 #include <dirent.h>
 #include <errno.h>

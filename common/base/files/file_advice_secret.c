@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/base/file_advice.h"
+#include "common/base/files/file_advice.h"
 
 enum { SHORTEST_SECRET = 8 };
 
