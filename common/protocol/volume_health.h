@@ -16,7 +16,7 @@
 #include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/format/placement/zoning.h"
-#include "common/protocol/scrub_report.h"
+#include "common/protocol/reports/scrub_report.h"
 #include "common/protocol/wire.h"
 
 #define VOLUME_SERVER_NAME "larder-volume"

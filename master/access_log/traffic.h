@@ -4,7 +4,7 @@
 #ifndef LARDER_MASTER_TRAFFIC_H
 #define LARDER_MASTER_TRAFFIC_H
 
-#include "common/protocol/traffic_report.h"
+#include "common/protocol/reports/traffic_report.h"
 
 struct access_entry;
 

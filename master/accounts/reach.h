@@ -10,7 +10,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/status.h"
-#include "common/protocol/access_report.h"
+#include "common/protocol/reports/access_report.h"
 
 struct account;
 struct bucket_settings;

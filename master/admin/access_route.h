@@ -1,4 +1,4 @@
-/* Handles POST ROUTE_ACCOUNTS?access; see common/protocol/access_report.h. */
+/* Handles POST ROUTE_ACCOUNTS?access; see common/protocol/reports/access_report.h. */
 #ifndef LARDER_MASTER_ADMIN_ACCESS_ROUTE_H
 #define LARDER_MASTER_ADMIN_ACCESS_ROUTE_H
 

@@ -24,7 +24,7 @@
 #include "common/format/objects/key.h"
 #include "common/http/server/http_request.h"
 #include "common/http/server/http_text.h"
-#include "common/protocol/access_report.h"
+#include "common/protocol/reports/access_report.h"
 #include "master/accounts/accounts.h"
 #include "master/accounts/edits.h"
 #include "master/accounts/exports.h"

@@ -13,7 +13,7 @@
 #include "common/format/objects/key.h"
 #include "common/http/server/http_request.h"
 #include "common/http/server/http_text.h"
-#include "common/protocol/account_report.h"
+#include "common/protocol/reports/account_report.h"
 #include "master/accounts/accounts.h"
 #include "master/api/api.h"
 #include "master/buckets/access.h"

@@ -18,7 +18,7 @@
 #include "common/base/loop.h"
 #include "common/base/status.h"
 #include "common/format/abilities.h"
-#include "common/protocol/store_status.h"
+#include "common/protocol/reports/store_status.h"
 #include "master/cluster/sickness.h"
 
 struct buf;

@@ -21,7 +21,7 @@
 #include "common/base/status.h"
 #include "common/base/thread.h"
 #include "common/protocol/read_slots.h"
-#include "common/protocol/store_status.h"
+#include "common/protocol/reports/store_status.h"
 #include "master/cluster/cluster.h"
 #include "master/cluster/oplog.h"
 #include "master/config.h"

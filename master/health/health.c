@@ -18,7 +18,7 @@
 #include "common/base/options/options.h"
 #include "common/format/iso_time.h"
 #include "common/http/http_tls.h"
-#include "common/protocol/store_status.h"
+#include "common/protocol/reports/store_status.h"
 #include "common/protocol/volume_list.h"
 #include "master/accounts/accounts.h"
 #include "master/cluster/cluster.h"

@@ -1,7 +1,7 @@
 /* Adds the findings about --wake-hours to the health summary. None of them refuses a request. */
 #include <stdio.h>
 
-#include "common/protocol/store_status.h"
+#include "common/protocol/reports/store_status.h"
 #include "master/context.h"
 #include "master/health/health.h"
 #include "master/repair/audit/audit.h"

@@ -34,7 +34,7 @@
 #include "common/base/loop.h"
 #include "common/format/objects/record.h"
 #include "common/http/http_batch_format.h"
-#include "common/protocol/store_status.h"
+#include "common/protocol/reports/store_status.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/index.h"

@@ -19,7 +19,8 @@ refuse "use common/protocol/routes.h" \
 refuse "use common/protocol/volume_state.h" 'common/protocol/' \
     'cmp\(.*"(up|slow|draining|full|read-only|down|foreign|lost)"'
 # Other messages and stored files have members such as "name" too, so only the unmistakable names count.
-members=$(sed -nE 's/.*wire_[a-z_]+\([&a-z]+, "([a-z]+_[a-z_]+)".*/\1/p' common/protocol/*.c |
+members=$(sed -nE 's/.*wire_[a-z_]+\([&a-z]+, "([a-z]+_[a-z_]+)".*/\1/p' \
+    common/protocol/*.c common/protocol/*/*.c |
     grep -vxE 'age_seconds|given_up' | sort -u | tr '\n' '|')
 refuse "use the message's struct in common/protocol" 'common/protocol/' \
     "(json|string)_[a-z_]+\\([^\"]*\"(${members}availability|census|cluster|room|subvolumes|survives)\""

@@ -27,7 +27,7 @@
 
 #include "common/base/attr.h"
 #include "common/format/wake_hours.h"
-#include "common/protocol/scrub_report.h"
+#include "common/protocol/reports/scrub_report.h"
 
 struct access_list;
 struct lookups;

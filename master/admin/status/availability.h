@@ -14,7 +14,7 @@
 #include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/format/roster.h"
-#include "common/protocol/store_status.h"
+#include "common/protocol/reports/store_status.h"
 
 struct census_report;
 struct master;

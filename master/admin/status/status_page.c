@@ -3,7 +3,7 @@
  * the Prometheus text format. Both query the master's thread-safe modules one after another, so
  * their numbers are not a consistent snapshot.
  *
- * common/protocol/store_status.h describes the status.
+ * common/protocol/reports/store_status.h describes the status.
  */
 #include <inttypes.h>
 #include <stdlib.h>

@@ -5,8 +5,8 @@
 #ifndef LARDER_MASTER_STATUS_SHARDS_H
 #define LARDER_MASTER_STATUS_SHARDS_H
 
+#include "common/protocol/reports/store_status.h"
 #include "common/protocol/routes.h"
-#include "common/protocol/store_status.h"
 #include "master/shards/broadcast.h"
 
 struct census_report;

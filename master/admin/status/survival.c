@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "common/base/buf.h"
-#include "common/protocol/store_status.h"
+#include "common/protocol/reports/store_status.h"
 #include "master/cluster/cluster.h"
 #include "master/config.h"
 #include "master/context.h"

@@ -9,7 +9,7 @@
  *
  * GET /admin/totals?quotas returns no page, but this shard's usage of the buckets with quotas.
  *
- * common/protocol/totals_report.h describes a page.
+ * common/protocol/reports/totals_report.h describes a page.
  */
 #include "master/admin/status/totals_page.h"
 

@@ -30,7 +30,7 @@
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/format/objects/record.h"
-#include "common/protocol/store_status.h"
+#include "common/protocol/reports/store_status.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/index.h"

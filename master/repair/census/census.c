@@ -24,7 +24,7 @@
 #include "common/format/erasure/form.h"
 #include "common/format/objects/meta.h"
 #include "common/format/objects/record.h"
-#include "common/protocol/store_status.h"
+#include "common/protocol/reports/store_status.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/index.h"

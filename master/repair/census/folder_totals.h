@@ -16,7 +16,7 @@
 #include <stdint.h>
 
 #include "common/base/attr.h"
-#include "common/protocol/totals_report.h"
+#include "common/protocol/reports/totals_report.h"
 
 struct folder_totals;
 struct meta;

@@ -2,7 +2,7 @@
 #include "common/base/buf.h"
 #include "common/base/pool.h"
 #include "common/format/objects/record.h"
-#include "common/protocol/store_status.h"
+#include "common/protocol/reports/store_status.h"
 #include "master/index/index.h"
 #include "master/repair/audit/audit.h"
 #include "master/repair/audit/audit_position.h"

@@ -4,7 +4,7 @@
  */
 #define WALL_MS 1700000000000
 
-#include "common/protocol/store_status.h"
+#include "common/protocol/reports/store_status.h"
 #include "master/health/health.h"
 
 #include "master/accounts/accounts.h"

@@ -1,6 +1,6 @@
 /* Tests the sweep, which searches the index for under-replicated keys. */
 #include "common/base/buf.h"
-#include "common/protocol/store_status.h"
+#include "common/protocol/reports/store_status.h"
 #include "master/repair/flag.h"
 #include "master/repair/janitor.h"
 #include "master/repair/sweep.h"

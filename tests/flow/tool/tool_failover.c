@@ -2,7 +2,7 @@
 #include <semaphore.h>
 
 #include "common/base/json.h"
-#include "common/protocol/store_status.h"
+#include "common/protocol/reports/store_status.h"
 #include "tests/flow/tool/machine_fixture.h"
 #include "tools/larder/api/volume_choice.h"
 #include "tools/larder/commands/maintenance/departure.h"

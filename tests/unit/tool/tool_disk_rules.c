@@ -1,7 +1,7 @@
 /* The rules by which `larder disk` and `larder join` accept or refuse a change. */
 #include <stdio.h>
 
-#include "common/protocol/store_status.h"
+#include "common/protocol/reports/store_status.h"
 #include "common/protocol/volume_list.h"
 #include "tests/unit/rows.h"
 #include "tests/unit/suite.h"

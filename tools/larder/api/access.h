@@ -2,7 +2,7 @@
 #ifndef LARDER_TOOLS_API_ACCESS_H
 #define LARDER_TOOLS_API_ACCESS_H
 
-#include "common/protocol/access_report.h"
+#include "common/protocol/reports/access_report.h"
 
 struct client;
 

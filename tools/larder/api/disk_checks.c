@@ -3,8 +3,8 @@
 
 #include "common/base/buf.h"
 #include "common/base/loop.h"
+#include "common/protocol/reports/store_status.h"
 #include "common/protocol/routes.h"
-#include "common/protocol/store_status.h"
 #include "common/protocol/volume_list.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/terminal/interrupt.h"

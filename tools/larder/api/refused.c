@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "common/protocol/traffic_report.h"
+#include "common/protocol/reports/traffic_report.h"
 #include "tools/larder/terminal/output.h"
 
 void refused_describe_request(struct buf *out, const struct traffic_refusal *refusal)

@@ -10,7 +10,7 @@
 #include <stdint.h>
 
 #include "common/format/network/address.h"
-#include "common/protocol/store_status.h"
+#include "common/protocol/reports/store_status.h"
 #include "common/protocol/volume_list.h"
 
 struct buf;

@@ -10,7 +10,7 @@
 #include "common/format/bucket_name.h"
 #include "common/format/xml.h"
 #include "common/http/client/http_signing.h"
-#include "common/protocol/account_report.h"
+#include "common/protocol/reports/account_report.h"
 #include "common/protocol/routes.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/import/bucket.h"

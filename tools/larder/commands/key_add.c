@@ -11,7 +11,7 @@
 #include "common/base/json_writer.h"
 #include "common/base/text.h"
 #include "common/format/network/address.h"
-#include "common/protocol/account_report.h"
+#include "common/protocol/reports/account_report.h"
 #include "common/protocol/routes.h"
 #include "tools/larder/api/account_options.h"
 #include "tools/larder/api/client.h"

@@ -4,8 +4,8 @@
 
 #include "common/base/buf.h"
 #include "common/format/network/url.h"
+#include "common/protocol/reports/traffic_report.h"
 #include "common/protocol/routes.h"
-#include "common/protocol/traffic_report.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/refused.h"
 #include "tools/larder/terminal/arguments.h"

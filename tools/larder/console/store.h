@@ -10,10 +10,10 @@
 
 #include "common/access/session.h"
 #include "common/base/buf.h"
-#include "common/protocol/account_report.h"
-#include "common/protocol/scrub_report.h"
-#include "common/protocol/store_status.h"
-#include "common/protocol/traffic_report.h"
+#include "common/protocol/reports/account_report.h"
+#include "common/protocol/reports/scrub_report.h"
+#include "common/protocol/reports/store_status.h"
+#include "common/protocol/reports/traffic_report.h"
 #include "common/protocol/volume_list.h"
 
 struct http_call_spec;

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "common/base/json.h"
-#include "common/protocol/account_report.h"
 #include "common/protocol/headers.h"
+#include "common/protocol/reports/account_report.h"
 #include "common/protocol/routes.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/terminal/output.h"

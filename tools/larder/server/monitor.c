@@ -6,8 +6,8 @@
 
 #include "common/base/json.h"
 #include "common/format/network/address.h"
+#include "common/protocol/reports/store_status.h"
 #include "common/protocol/routes.h"
-#include "common/protocol/store_status.h"
 #include "common/protocol/volume_list.h"
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/failover/role.h"

@@ -8,7 +8,7 @@
 
 #include "common/format/network/address.h"
 #include "common/format/roster.h"
-#include "common/protocol/store_status.h"
+#include "common/protocol/reports/store_status.h"
 #include "common/protocol/volume_list.h"
 #include "tools/larder/server/disks/membership.h"
 #include "tools/larder/server/files.h"

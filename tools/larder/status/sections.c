@@ -9,7 +9,7 @@
 
 #include "common/base/buf.h"
 #include "common/format/network/address.h"
-#include "common/protocol/store_status.h"
+#include "common/protocol/reports/store_status.h"
 #include "tools/larder/api/offsite_reports.h"
 #include "tools/larder/api/report.h"
 #include "tools/larder/diagnosis/outage_text.h"

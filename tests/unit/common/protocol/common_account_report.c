@@ -3,7 +3,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
-#include "common/protocol/account_report.h"
+#include "common/protocol/reports/account_report.h"
 #include "tests/unit/suite.h"
 
 START_TEST(a_report_survives_a_round_trip)

@@ -3,7 +3,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
-#include "common/protocol/store_status.h"
+#include "common/protocol/reports/store_status.h"
 #include "tests/unit/suite.h"
 
 #define MEMBERS "{\"address\":\"a:1\",\"applied\":7,\"role\":\"writer\"}"

@@ -8,7 +8,7 @@
 #include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/format/erasure/code_set.h"
-#include "common/protocol/store_status.h"
+#include "common/protocol/reports/store_status.h"
 #include "common/protocol/volume_list.h"
 
 struct chosen_volume;

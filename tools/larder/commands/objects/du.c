@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "common/base/json.h"
-#include "common/protocol/totals_report.h"
+#include "common/protocol/reports/totals_report.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/object_list.h"
 #include "tools/larder/api/s3_url.h"

@@ -7,7 +7,7 @@
 
 #include "common/base/loop.h"
 #include "common/base/quantity.h"
-#include "common/protocol/store_status.h"
+#include "common/protocol/reports/store_status.h"
 #include "tools/larder/server/failover/etcd_seat.h"
 #include "tools/larder/server/failover/role.h"
 

@@ -1,5 +1,5 @@
 /* Writes and reads the state of a volume server's scrub; see scrub_report.h. */
-#include "common/protocol/scrub_report.h"
+#include "common/protocol/reports/scrub_report.h"
 
 #include "common/protocol/wire.h"
 

@@ -1,5 +1,5 @@
 /* Writes and reads the questions and reports about what access keys can do. */
-#include "common/protocol/access_report.h"
+#include "common/protocol/reports/access_report.h"
 
 #include <string.h>
 

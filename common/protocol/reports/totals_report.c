@@ -1,5 +1,5 @@
 /* Writes and reads a page of totals; see totals_report.h. */
-#include "common/protocol/totals_report.h"
+#include "common/protocol/reports/totals_report.h"
 
 static void wire_figures(struct wire *wire, uint64_t *figures, size_t hidden)
 {

@@ -1,5 +1,5 @@
 /* Writes, reads, combines and ranks the reports of a master's traffic (traffic_report.h). */
-#include "common/protocol/traffic_report.h"
+#include "common/protocol/reports/traffic_report.h"
 
 #include <stdlib.h>
 #include <string.h>

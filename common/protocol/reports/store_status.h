@@ -15,7 +15,7 @@
 #include "common/format/erasure/code_set.h"
 #include "common/protocol/offsite_copies.h"
 #include "common/protocol/problems.h"
-#include "common/protocol/totals_report.h"
+#include "common/protocol/reports/totals_report.h"
 
 struct status_texts {
     const char **list;

@@ -1,5 +1,5 @@
 /* Writes and reads the response to GET /admin/status; see store_status.h. */
-#include "common/protocol/store_status.h"
+#include "common/protocol/reports/store_status.h"
 
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /* Writes and reads the description of an account; see account_report.h. */
-#include "common/protocol/account_report.h"
+#include "common/protocol/reports/account_report.h"
 
 #include "common/base/json.h"
 
