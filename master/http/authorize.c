@@ -5,7 +5,7 @@
 
 #include "master/buckets/settings.h"
 #include "master/context.h"
-#include "master/index/index_prefetch.h"
+#include "master/index/cache/index_prefetch.h"
 #include "master/objects/stored.h"
 
 /* A decision that waits for its object. `access` points to the keys in `object` and `copy`. */

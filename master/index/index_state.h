@@ -9,10 +9,10 @@
 
 #include "common/base/files/durable.h"
 #include "common/format/leveldb/ldb.h"
+#include "master/index/cache/key_filter.h"
+#include "master/index/cache/record_cache.h"
 #include "master/index/index.h"
 #include "master/index/index_cursor.h"
-#include "master/index/key_filter.h"
-#include "master/index/record_cache.h"
 
 enum { INDEX_CORRUPT_MAX = 64 };
 

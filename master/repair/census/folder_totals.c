@@ -15,7 +15,7 @@
 #include "common/format/objects/meta.h"
 #include "common/format/objects/record.h"
 #include "common/format/objects/version.h"
-#include "master/index/intern.h"
+#include "master/index/cache/intern.h"
 
 struct folder {
     const char *prefix;

@@ -14,7 +14,7 @@
 #include "common/base/table.h"
 #include "common/format/erasure/form.h"
 #include "common/format/objects/record.h"
-#include "master/index/intern.h"
+#include "master/index/cache/intern.h"
 #include "master/repair/census/replica_counts.h"
 #include "master/volumes/volumes.h"
 

@@ -22,7 +22,7 @@
 #include "master/buckets/deletion_mark.h"
 #include "master/buckets/settings.h"
 #include "master/context.h"
-#include "master/index/index_prefetch.h"
+#include "master/index/cache/index_prefetch.h"
 #include "master/index/trust.h"
 #include "master/objects/catalog.h"
 #include "master/objects/put/put.h"

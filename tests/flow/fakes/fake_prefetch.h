@@ -2,7 +2,7 @@
 #ifndef LARDER_TESTS_FLOW_FAKE_PREFETCH_H
 #define LARDER_TESTS_FLOW_FAKE_PREFETCH_H
 
-#include "master/index/index_prefetch.h"
+#include "master/index/cache/index_prefetch.h"
 #include "tests/flow/fakes/fake_base.h"
 
 bool index_should_prefetch(struct index *index UNUSED, const struct index_lookup *lookup UNUSED)

@@ -15,7 +15,7 @@
 #include "master/buckets/policy.h"
 #include "master/config.h"
 #include "master/context.h"
-#include "master/index/index_prefetch.h"
+#include "master/index/cache/index_prefetch.h"
 #include "master/objects/catalog.h"
 #include "master/objects/stored.h"
 #include "master/router.h"

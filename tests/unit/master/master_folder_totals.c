@@ -6,7 +6,7 @@
 #include "common/format/objects/meta.h"
 #include "common/format/objects/record.h"
 #include "common/format/objects/version.h"
-#include "master/index/intern.h"
+#include "master/index/cache/intern.h"
 #include "master/s3/names.h"
 #include "tests/unit/suite.h"
 

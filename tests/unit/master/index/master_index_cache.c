@@ -3,8 +3,8 @@
 
 #include <time.h>
 
+#include "master/index/cache/record_cache.h"
 #include "master/index/index_object.h"
-#include "master/index/record_cache.h"
 
 enum { MANY = 3000 };
 

@@ -1,5 +1,5 @@
 /* What the index knows about versions: finding them, caching them, and marking itself. */
-#include "master/index/record_cache.h"
+#include "master/index/cache/record_cache.h"
 #include "tests/unit/master/index/index_fixture.h"
 
 static void open_index(void)

@@ -4,8 +4,8 @@
 #include <glob.h>
 
 #include "common/format/entry.h"
+#include "master/index/cache/record_cache.h"
 #include "master/index/index_state.h"
-#include "master/index/record_cache.h"
 
 /* --- The log --- */
 

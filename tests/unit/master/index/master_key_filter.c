@@ -1,6 +1,6 @@
 /* Tests the key filter. It never rules out a key that exists, and rules out most keys that do
  * not. */
-#include "master/index/key_filter.h"
+#include "master/index/cache/key_filter.h"
 
 #include <pthread.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* Tests the cache of recently read records: what it keeps, when it forgets, and how much it
  * holds. */
-#include "master/index/record_cache.h"
+#include "master/index/cache/record_cache.h"
 
 #include <pthread.h>
 #include <sched.h>

@@ -3,7 +3,7 @@
  * size. Nothing is ever deleted or rehashed. The table takes 768 KiB, but the kernel allocates its
  * pages only when they are written.
  */
-#include "master/index/intern.h"
+#include "master/index/cache/intern.h"
 
 #include <pthread.h>
 #include <stdlib.h>

@@ -5,7 +5,7 @@
  * and faster reads work it off again. Reads count as slow while this excess is at least SLOW_US. A
  * few seeks of a hard disk reach that, but a thread that is preempted now and then does not.
  */
-#include "master/index/index_prefetch.h"
+#include "master/index/cache/index_prefetch.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>

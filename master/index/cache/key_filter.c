@@ -11,7 +11,7 @@
  * Bits are set atomically and never cleared, so no lock is needed. A writer sets a key's bits
  * before it writes the key, so any thread that has learned of the write also sees the bits.
  */
-#include "master/index/key_filter.h"
+#include "master/index/cache/key_filter.h"
 
 #include <stdatomic.h>
 #include <stdint.h>

@@ -16,7 +16,7 @@
  * record that was read before that time is not cached. There are many shards, so that one write
  * affects few readers.
  */
-#include "master/index/record_cache.h"
+#include "master/index/cache/record_cache.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -29,7 +29,7 @@
 #include "common/base/text.h"
 #include "common/format/objects/meta.h"
 #include "common/format/objects/name.h"
-#include "master/index/intern.h"
+#include "master/index/cache/intern.h"
 
 enum {
     SHARDS = 1024, /* Must be a power of two. */
