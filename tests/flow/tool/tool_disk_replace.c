@@ -5,7 +5,7 @@
 #include "tests/unit/fake.h"
 #include "tests/unit/rows.h"
 #include "tools/larder/api/volume_choice.h"
-#include "tools/larder/commands/machine/disk.h"
+#include "tools/larder/commands/machine/disks/disk.h"
 #include "tools/larder/commands/machine/store_steps.h"
 #include "tools/larder/service/new_directory.h"
 #include "tools/larder/terminal/question.h"

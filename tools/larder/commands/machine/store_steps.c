@@ -9,7 +9,7 @@
 #include "common/base/loop.h"
 #include "common/format/network/address.h"
 #include "tools/larder/api/client.h"
-#include "tools/larder/commands/machine/disk_refusal.h"
+#include "tools/larder/commands/machine/disks/disk_refusal.h"
 #include "tools/larder/server/disks/inspection.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/processes/child.h"

@@ -3,7 +3,7 @@
  * `larder repair --wait` would stall and fail. The wait then ends when the queue has stopped
  * shrinking, and the master has counted as many replicas as the present machines can hold.
  */
-#include "tools/larder/commands/machine/refill.h"
+#include "tools/larder/commands/machine/disks/refill.h"
 
 #include <inttypes.h>
 

@@ -4,9 +4,9 @@
 #include <unistd.h>
 
 #include "common/format/network/address.h"
-#include "tools/larder/commands/machine/join.h"
+#include "tools/larder/commands/machine/disks/volume_swap.h"
+#include "tools/larder/commands/machine/joining/join.h"
 #include "tools/larder/commands/machine/store_steps.h"
-#include "tools/larder/commands/machine/volume_swap.h"
 #include "tools/larder/server/failover/etcd_program.h"
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/service/new_directory.h"

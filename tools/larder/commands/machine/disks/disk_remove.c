@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "tools/larder/commands/machine/disk.h"
+#include "tools/larder/commands/machine/disks/disk.h"
 #include "tools/larder/commands/machine/store_steps.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/files.h"

@@ -4,11 +4,11 @@
  */
 #include <unistd.h>
 
-#include "tools/larder/commands/machine/disk.h"
-#include "tools/larder/commands/machine/disk_refusal.h"
-#include "tools/larder/commands/machine/join.h"
+#include "tools/larder/commands/machine/disks/disk.h"
+#include "tools/larder/commands/machine/disks/disk_refusal.h"
+#include "tools/larder/commands/machine/disks/volume_swap.h"
+#include "tools/larder/commands/machine/joining/join.h"
 #include "tools/larder/commands/machine/store_steps.h"
-#include "tools/larder/commands/machine/volume_swap.h"
 #include "tools/larder/service/new_directory.h"
 #include "tools/larder/terminal/output.h"
 

@@ -1,12 +1,12 @@
 /* Replaces volumes with `larder server --setup-only --replace`; see volume_swap.h. */
-#include "tools/larder/commands/machine/volume_swap.h"
+#include "tools/larder/commands/machine/disks/volume_swap.h"
 
 #include <errno.h>
 #include <string.h>
 #include <sys/statvfs.h>
 
-#include "tools/larder/commands/machine/disk_refusal.h"
-#include "tools/larder/commands/machine/refill.h"
+#include "tools/larder/commands/machine/disks/disk_refusal.h"
+#include "tools/larder/commands/machine/disks/refill.h"
 #include "tools/larder/commands/machine/store_steps.h"
 #include "tools/larder/server/disks/inspection.h"
 #include "tools/larder/server/network/addresses.h"

@@ -1,5 +1,5 @@
 /* Parses the command line of `larder join`, and runs the stages of its job (join.h). */
-#include "tools/larder/commands/machine/join.h"
+#include "tools/larder/commands/machine/joining/join.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "common/base/files/file_advice.h"
+#include "tools/larder/commands/machine/disks/volume_swap.h"
 #include "tools/larder/commands/machine/store_steps.h"
-#include "tools/larder/commands/machine/volume_swap.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"

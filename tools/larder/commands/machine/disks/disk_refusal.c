@@ -1,5 +1,5 @@
 /* Asks why the store does not use a working disk, and renames its volume; see disk_refusal.h. */
-#include "tools/larder/commands/machine/disk_refusal.h"
+#include "tools/larder/commands/machine/disks/disk_refusal.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -1,5 +1,5 @@
 /* Parses the command line of `larder disk`, and runs its job. */
-#include "tools/larder/commands/machine/disk.h"
+#include "tools/larder/commands/machine/disks/disk.h"
 
 #include "common/base/text.h"
 #include "tools/larder/terminal/arguments.h"

@@ -1,5 +1,5 @@
 /* Asks a store's masters what they know of this machine; see contact.h. */
-#include "tools/larder/commands/machine/contact.h"
+#include "tools/larder/commands/machine/joining/contact.h"
 
 #include <stdio.h>
 #include <stdlib.h>

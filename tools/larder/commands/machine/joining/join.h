@@ -8,8 +8,8 @@
 #ifndef LARDER_TOOLS_MACHINE_JOIN_H
 #define LARDER_TOOLS_MACHINE_JOIN_H
 
-#include "tools/larder/commands/machine/contact.h"
 #include "tools/larder/commands/machine/job.h"
+#include "tools/larder/commands/machine/joining/contact.h"
 
 /* Brings back a machine that has lost all its disks, with what remains in its configuration. */
 bool join_again(struct job *job) MUST_CHECK;

@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "common/format/network/address.h"
-#include "tools/larder/commands/machine/join.h"
-#include "tools/larder/commands/machine/volume_swap.h"
+#include "tools/larder/commands/machine/disks/volume_swap.h"
+#include "tools/larder/commands/machine/joining/join.h"
 #include "tools/larder/server/disks/inspection.h"
 #include "tools/larder/server/joining/stored_token.h"
 #include "tools/larder/server/processes/child.h"

@@ -1,7 +1,7 @@
 /* Implements `larder disk add`. A start of the service adds any empty directory in server.conf. */
 #include <errno.h>
 
-#include "tools/larder/commands/machine/disk.h"
+#include "tools/larder/commands/machine/disks/disk.h"
 #include "tools/larder/commands/machine/store_steps.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/service/conf_edit.h"
