@@ -24,7 +24,7 @@
 #include "common/base/text.h"
 #include "common/protocol/routes.h"
 #include "tools/larder/api/client.h"
-#include "tools/larder/commands/key_rotation.h"
+#include "tools/larder/commands/keys/key_rotation.h"
 #include "tools/larder/commands/machine/secrets_probe.h"
 #include "tools/larder/commands/machine/store_steps.h"
 #include "tools/larder/offsite/config.h"

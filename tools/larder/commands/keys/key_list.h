@@ -2,7 +2,7 @@
 #ifndef LARDER_TOOLS_KEY_LIST_H
 #define LARDER_TOOLS_KEY_LIST_H
 
-#include "tools/larder/commands/key_command.h"
+#include "tools/larder/commands/keys/key_command.h"
 
 bool key_list_run(struct key_command *key) MUST_CHECK;
 /* Prints the master's list of accounts in the same way. `key` is the struct key_command. */

@@ -1,5 +1,5 @@
 /* Implements `larder key group`, which lists, shows, changes and removes groups of access keys. */
-#include "tools/larder/commands/key_group.h"
+#include "tools/larder/commands/keys/key_group.h"
 
 #include <string.h>
 
@@ -7,7 +7,7 @@
 #include "common/base/text.h"
 #include "tools/larder/api/account_options.h"
 #include "tools/larder/api/groups.h"
-#include "tools/larder/commands/key_show.h"
+#include "tools/larder/commands/keys/key_show.h"
 #include "tools/larder/terminal/output.h"
 
 /* The order matches the list in verb_of(). The verbs up to SHOW change nothing. */

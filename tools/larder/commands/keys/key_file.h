@@ -2,7 +2,7 @@
 #ifndef LARDER_TOOLS_KEY_FILE_H
 #define LARDER_TOOLS_KEY_FILE_H
 
-#include "tools/larder/commands/key_command.h"
+#include "tools/larder/commands/keys/key_command.h"
 
 /* Returns whether the path is that of a mirror, and not of the operator's own file. */
 bool key_file_is_mirror(const char *path) MUST_CHECK;

@@ -1,5 +1,5 @@
 /* Prints the accounts of a store or a credentials file, as a table or as JSON. */
-#include "tools/larder/commands/key_list.h"
+#include "tools/larder/commands/keys/key_list.h"
 
 #include <string.h>
 
@@ -10,8 +10,8 @@
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/base/loop.h"
-#include "tools/larder/commands/key_file.h"
-#include "tools/larder/commands/key_store.h"
+#include "tools/larder/commands/keys/key_file.h"
+#include "tools/larder/commands/keys/key_store.h"
 #include "tools/larder/terminal/output.h"
 
 /* Makes the store's accounts the content of key->edited, with a dummy for each secret key, so that

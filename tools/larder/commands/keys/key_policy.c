@@ -1,6 +1,6 @@
 /* Implements `larder key policy`, which lists, shows, sets and removes named policies. These
  * commands never edit a credentials file, because only a master can check a policy. */
-#include "tools/larder/commands/key_policy.h"
+#include "tools/larder/commands/keys/key_policy.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -14,7 +14,7 @@
 #include "common/base/text.h"
 #include "tools/larder/api/account_options.h"
 #include "tools/larder/api/accounts.h"
-#include "tools/larder/commands/key_show.h"
+#include "tools/larder/commands/keys/key_show.h"
 #include "tools/larder/terminal/output.h"
 
 /* The order matches the list in verb_of(). The verbs up to SHOW change nothing. */

@@ -1,5 +1,5 @@
 /* Saves the master's export of the access keys in a file, and sends such a file to a master. */
-#include "tools/larder/commands/key_export.h"
+#include "tools/larder/commands/keys/key_export.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -20,7 +20,7 @@
 #include "common/protocol/wire.h"
 #include "tools/larder/api/accounts.h"
 #include "tools/larder/api/client.h"
-#include "tools/larder/commands/key_rotation.h"
+#include "tools/larder/commands/keys/key_rotation.h"
 #include "tools/larder/files/edited_file.h"
 #include "tools/larder/terminal/output.h"
 

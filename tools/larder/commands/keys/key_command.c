@@ -1,5 +1,5 @@
 /* Surveys and describes accounts for the verbs of `larder key`. */
-#include "tools/larder/commands/key_command.h"
+#include "tools/larder/commands/keys/key_command.h"
 
 #include <string.h>
 #include <unistd.h>

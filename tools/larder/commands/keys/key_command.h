@@ -12,7 +12,7 @@
 #include "common/access/accounts/account_text.h"
 #include "common/base/options/options.h"
 #include "tools/larder/api/access.h"
-#include "tools/larder/commands/key_group.h"
+#include "tools/larder/commands/keys/key_group.h"
 #include "tools/larder/files/edited_file.h"
 
 /* What a credentials file contains. */

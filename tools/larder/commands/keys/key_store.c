@@ -1,5 +1,5 @@
 /* Connects `larder key` to a store, and falls back to the credentials file. */
-#include "tools/larder/commands/key_store.h"
+#include "tools/larder/commands/keys/key_store.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 #include "common/access/secret.h"
 #include "common/base/json.h"
 #include "tools/larder/api/client.h"
-#include "tools/larder/commands/key_file.h"
+#include "tools/larder/commands/keys/key_file.h"
 #include "tools/larder/server/disks/inspection.h"
 #include "tools/larder/server/security/mirror.h"
 #include "tools/larder/terminal/access_key.h"

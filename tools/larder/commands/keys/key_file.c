@@ -1,5 +1,5 @@
 /* Changes one line of a credentials file, after checking that the change locks nobody out. */
-#include "tools/larder/commands/key_file.h"
+#include "tools/larder/commands/keys/key_file.h"
 
 #include <string.h>
 

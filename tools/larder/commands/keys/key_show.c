@@ -1,5 +1,5 @@
 /* Prints the master's reports on an access key, and on an edit. */
-#include "tools/larder/commands/key_show.h"
+#include "tools/larder/commands/keys/key_show.h"
 
 #include <ctype.h>
 #include <stdio.h>

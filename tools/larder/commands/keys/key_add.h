@@ -2,7 +2,7 @@
 #ifndef LARDER_TOOLS_KEY_ADD_H
 #define LARDER_TOOLS_KEY_ADD_H
 
-#include "tools/larder/commands/key_command.h"
+#include "tools/larder/commands/keys/key_command.h"
 
 bool key_add_run(struct key_command *key) MUST_CHECK;
 

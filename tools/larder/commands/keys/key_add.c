@@ -1,5 +1,5 @@
 /* Saves an account, prints it, and points out consequences that the user may not expect. */
-#include "tools/larder/commands/key_add.h"
+#include "tools/larder/commands/keys/key_add.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -15,9 +15,9 @@
 #include "common/protocol/routes.h"
 #include "tools/larder/api/account_options.h"
 #include "tools/larder/api/client.h"
-#include "tools/larder/commands/key_file.h"
-#include "tools/larder/commands/key_show.h"
-#include "tools/larder/commands/key_store.h"
+#include "tools/larder/commands/keys/key_file.h"
+#include "tools/larder/commands/keys/key_show.h"
+#include "tools/larder/commands/keys/key_store.h"
 #include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
 

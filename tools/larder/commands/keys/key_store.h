@@ -9,7 +9,7 @@
 #define LARDER_TOOLS_KEY_STORE_H
 
 #include "tools/larder/api/accounts.h"
-#include "tools/larder/commands/key_command.h"
+#include "tools/larder/commands/keys/key_command.h"
 
 /* Sets key->client for a store, key->path for a file, or both for the local store, whose file is
  * the fallback. `needs_store` rules out a file. It prints any error, and returns an exit status. */

@@ -5,7 +5,7 @@
  * the secret keys of an earlier file, which may be those that have leaked. They may also be in
  * force, so that file is renamed to FILE.old-N, and is never deleted.
  */
-#include "tools/larder/commands/key_rotation.h"
+#include "tools/larder/commands/keys/key_rotation.h"
 
 #include <errno.h>
 #include <fcntl.h>
