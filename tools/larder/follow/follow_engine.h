@@ -1,0 +1,17 @@
+/* Runs the copy of `larder follow`. Other commands run it through follow_job.h. */
+#ifndef LARDER_TOOLS_FOLLOW_ENGINE_H
+#define LARDER_TOOLS_FOLLOW_ENGINE_H
+
+#include <stdbool.h>
+
+/* The options of `larder follow`. */
+struct follow_options {
+    char *master, *stamp; /* Either may be NULL. */
+    bool once, allow_empty;
+    unsigned allow_deletions;
+};
+
+/* Copies from one rclone path to another, and returns the exit status of `larder follow`. */
+int follow_engine_run(const struct follow_options *options, const char *source, const char *target);
+
+#endif
