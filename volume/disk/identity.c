@@ -6,8 +6,8 @@
  * recorded nothing, it adopts the disk's identity, unless another subvolume has the same. If the
  * disk has none either, it is served as an ordinary directory, such as one from minikeyvalue.
  *
- * This file keeps no state. Its caller, subvolume.c, ensures that only one thread at a time checks
- * a subvolume.
+ * This file keeps no state. Its callers (subvolume_state.h) ensure that only one thread at a time
+ * checks a subvolume.
  */
 #include "volume/disk/identity.h"
 

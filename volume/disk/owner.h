@@ -136,7 +136,7 @@ void owners_save(struct subvolumes *disks);
 /* Returns true if the disk whose directory is `root` holds objects, or may do so. Blocks. */
 bool owners_disk_has_objects(int root) MUST_CHECK;
 
-/* --- For subvolume.c --- */
+/* --- For subvolume.c and subvolume_check.c --- */
 
 /* The ownership state of one subvolume. */
 struct disk_owner {

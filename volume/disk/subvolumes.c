@@ -6,7 +6,7 @@
  * objects.
  *
  * DIR stays open until shutdown, and all access goes through that descriptor. If another disk is
- * mounted over DIR's path, subvolume.c notices, and nothing is written to that disk.
+ * mounted over DIR's path, the next check notices, and nothing is written to that disk.
  */
 #include "volume/disk/subvolumes.h"
 
