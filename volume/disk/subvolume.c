@@ -392,7 +392,7 @@ static enum status verify(struct subvolume *sub, int fd, enum subvolume_use use,
         return subvolume_error(sub, request, "stat", subvolume_directory_name(sub), errno);
 
     if (!is_known(sub, &directory, &has_id)) {
-        (void)subvolume_check(sub, true);
+        subvolume_check(sub);
         if (!is_known(sub, &directory, &has_id))
             return ST_UNAVAILABLE;
         enum status admitted = subvolume_admit_again(sub, use);
@@ -426,7 +426,7 @@ int subvolume_enter(struct subvolume *sub, enum subvolume_use use, const char *r
         bool must_exist = sub->id[0] != '\0';
         (void)pthread_mutex_unlock(&sub->lock);
         if (must_exist) { /* the disk is probably unmounted; do not report its objects as gone */
-            (void)subvolume_check(sub, true);
+            subvolume_check(sub);
             *st = ST_UNAVAILABLE;
         }
     }

@@ -85,20 +85,19 @@ void subvolume_free(struct subvolume *sub);
 
 /*
  * Checks the disk's identity, free space and mount flags. The first check of a disk also reads its
- * owners, removes the temporary files of earlier processes, and syncs it. Blocks.
- *
- * With `wait`, the function first waits for any other thread that is checking the subvolume.
- *
- * Without `wait`, it returns false at once if another thread is checking the subvolume or the disk
- * hangs. Otherwise, after the check, it tests the disk with a read (read_test.h), and saves the
- * write stamp (write_stamp.h) and the owners' epoch numbers (owner.h). It also removes the files
- * that were passed to subvolume_remove_temp_later().
+ * owners, removes the temporary files of earlier processes, and syncs it. Blocks, and first waits
+ * for any other thread that is checking the subvolume.
  */
-bool subvolume_check(struct subvolume *sub, bool wait);
+void subvolume_check(struct subvolume *sub);
+/* Does the periodic work: checks the disk, tests it with a read (read_test.h), saves the write
+ * stamp (write_stamp.h) and the owners' epoch numbers (owner.h), and removes the files of
+ * subvolume_remove_temp_later(). Blocks, but returns false at once if another thread is checking
+ * the subvolume or the disk hangs. */
+bool subvolume_tend(struct subvolume *sub);
 
-/* If the disks may sleep, a disk is *resting* once it has not been used for ten seconds. A check
- * without `wait` then does only what the kernel can answer from memory, so it notices an unmounted
- * disk, but not one that hangs or fails. Neither function waits for the disk. */
+/* If the disks may sleep, a disk is *resting* once it has not been used for ten seconds.
+ * subvolume_tend() then does only what the kernel can answer from memory, so it notices an
+ * unmounted disk, but not one that hangs or fails. Neither function waits for the disk. */
 bool subvolume_is_resting(const struct subvolume *sub);
 /* Ends the rest. subvolume_enter() does that too. */
 void subvolume_note_use(struct subvolume *sub);
@@ -170,7 +169,7 @@ int subvolume_make_temp(struct subvolume *sub, int root, char name[SUBVOLUME_TEM
 /* Chooses a unique path for a temporary file, without creating the file. */
 void subvolume_name_temp(struct subvolume *sub, char name[SUBVOLUME_TEMP_NAME]);
 /* Hands over a temporary file that the caller no longer uses, but could not remove. A later
- * subvolume_check() removes it once the disk is writable. */
+ * subvolume_tend() removes it once the disk is writable. */
 void subvolume_remove_temp_later(struct subvolume *sub, const char *name);
 
 /* Like subvolume_admit(), but also sets the bytes aside until subvolume_release_space(). Other

@@ -355,17 +355,35 @@ static void postpone(struct subvolume *sub, enum log_level level)
     sub->problem_logged = true;
 }
 
+/* Records the start of a check, or its end if `since` is 0. The queue gets the time too, so that
+ * the other subvolumes on the same disk notice a hang. */
+static void set_checking(struct subvolume *sub, struct disk_queue *queue, uint64_t since)
+{
+    (void)pthread_mutex_lock(&sub->lock);
+    uint64_t took = since ? 0 : loop_now_ms() - sub->checking_since;
+    sub->checking_since = since;
+    (void)pthread_mutex_unlock(&sub->lock);
+    disk_queue_set_check_start(queue, since);
+
+    if (took > subvolume_stuck_after_ms(sub))
+        log_event(LOG_WARN, "subvolume",
+                  "subvolume=\"%s\" event=hung seconds=%llu advice=\"the disk responds again; "
+                  "check its load and the kernel log\"",
+                  sub->name, (unsigned long long)took / 1000);
+}
+
 /*
  * Checks the disk and publishes the result. The caller holds check_lock.
  *
  * A disk that has just appeared is synced before it is used. A killed process may have left files
  * that are visible but not durable, and a master could otherwise come to rely on them.
  */
-static void check_disk(struct subvolume *sub, bool rests)
+static void check_disk(struct subvolume *sub, struct disk_queue *queue, bool rests)
 {
     struct check check = {.result = IDENTITY_MISMATCH,
                           .rests = rests,
                           .level = sub->problem_logged ? LOG_DEBUG : LOG_ERROR};
+    set_checking(sub, queue, loop_now_ms());
 
     int fd = -1;
     if (home_is_unchanged(sub->home)) {
@@ -404,6 +422,7 @@ static void check_disk(struct subvolume *sub, bool rests)
 
     if (fd >= 0)
         (void)close(fd);
+    set_checking(sub, queue, 0);
 }
 
 /* Warns once if the file system has no extended attributes. The caller holds check_lock. */
@@ -527,23 +546,6 @@ static void write_pending(struct subvolume *sub)
     (void)close(root);
 }
 
-/* Records the start of a check, or its end if `since` is 0. The queue gets the time too, so that
- * the other subvolumes on the same disk notice a hang. */
-static void set_checking(struct subvolume *sub, struct disk_queue *queue, uint64_t since)
-{
-    (void)pthread_mutex_lock(&sub->lock);
-    uint64_t took = since ? 0 : loop_now_ms() - sub->checking_since;
-    sub->checking_since = since;
-    (void)pthread_mutex_unlock(&sub->lock);
-    disk_queue_set_check_start(queue, since);
-
-    if (took > subvolume_stuck_after_ms(sub))
-        log_event(LOG_WARN, "subvolume",
-                  "subvolume=\"%s\" event=hung seconds=%llu advice=\"the disk responds again; "
-                  "check its load and the kernel log\"",
-                  sub->name, (unsigned long long)took / 1000);
-}
-
 /*
  * Makes the disk count as missing while it fails its read test. After such a failure, it stays
  * read-only until a restart.
@@ -597,32 +599,32 @@ static void test_reads(struct subvolume *sub, struct disk_queue *queue)
         subvolume_note_use(sub);
 }
 
-/* Without `wait`, a disk whose check is already slow is skipped, so that a second thread does not
- * get stuck on it. */
-bool subvolume_check(struct subvolume *sub, bool wait)
+void subvolume_check(struct subvolume *sub)
+{
+    struct disk_queue *queue = subvolume_queue(sub);
+    (void)pthread_mutex_lock(&sub->check_lock);
+    check_disk(sub, queue, false);
+    (void)pthread_mutex_unlock(&sub->check_lock);
+}
+
+/* A disk whose check is already slow is skipped, so that a second thread does not get stuck. */
+bool subvolume_tend(struct subvolume *sub)
 {
     struct disk_queue *queue = subvolume_queue(sub);
     uint64_t since = subvolume_device(sub) ? disk_queue_check_start(queue) : 0;
-    if (!wait && since != 0 && loop_now_ms() - since > CHECK_SLOW_MS)
+    if (since != 0 && loop_now_ms() - since > CHECK_SLOW_MS)
+        return false;
+    if (pthread_mutex_trylock(&sub->check_lock))
         return false;
 
-    if (wait)
-        (void)pthread_mutex_lock(&sub->check_lock);
-    else if (pthread_mutex_trylock(&sub->check_lock))
-        return false;
-
-    set_checking(sub, queue, loop_now_ms());
-    check_disk(sub, !wait && subvolume_is_resting(sub));
-    set_checking(sub, queue, 0);
-
+    check_disk(sub, queue, subvolume_is_resting(sub));
     queue = subvolume_queue(sub);
-    if (!wait && subvolume_device(sub) && !subvolume_is_resting(sub))
+    if (subvolume_device(sub) && !subvolume_is_resting(sub))
         test_reads(sub, queue);
     (void)pthread_mutex_unlock(&sub->check_lock);
 
-    if (!wait && subvolume_device(sub) && disk_queue_needs_probe(queue))
+    if (subvolume_device(sub) && disk_queue_needs_probe(queue))
         probe_sync(sub);
-    if (!wait)
-        write_pending(sub);
+    write_pending(sub);
     return true;
 }

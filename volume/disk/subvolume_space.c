@@ -129,7 +129,7 @@ enum status subvolume_reserve_space(struct subvolume *sub, enum subvolume_use us
 
     enum status st = admit(sub, use, reserved, true);
     if (st == ST_NO_SPACE) {
-        (void)subvolume_check(sub, true);
+        subvolume_check(sub);
         st = admit(sub, use, reserved, true);
     }
 

@@ -394,14 +394,14 @@ static void discover(struct subvolumes *disks)
  * get stuck on DIR. */
 void subvolumes_check(struct subvolumes *disks)
 {
-    bool is_checked = subvolume_check(subvolumes_find(disks, 0), false);
+    bool is_checked = subvolume_tend(subvolumes_find(disks, 0));
     if (is_checked && may_have_changed(disks))
         discover(disks);
 
     for (unsigned i = 1; i < disks->end; i++) {
         struct subvolume *sub = subvolumes_find(disks, i);
         if (sub)
-            (void)subvolume_check(sub, false);
+            (void)subvolume_tend(sub);
     }
 }
 

@@ -222,7 +222,7 @@ static void *run(void *arg)
     writing_abort(join->copy.writing);
     free(join->copy.chunk);
     if (measure) /* Count the file's space as free before it stops counting as reclaimable. */
-        (void)subvolume_check(join->sub, true);
+        subvolume_check(join->sub);
     subvolume_add_reclaimable(join->sub, -(int64_t)join->size);
 
     (void)pthread_mutex_lock(&joins->lock);

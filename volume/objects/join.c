@@ -159,7 +159,7 @@ static enum status replace_with_stub(const struct join *join, struct writing *wr
 /* Measures the free space, whose estimate still counts the files that the join has removed. */
 static void measure_free_space(const struct store_op *op)
 {
-    (void)subvolume_check(subvolumes_find(op->disks, op->subvolume), true);
+    subvolume_check(subvolumes_find(op->disks, op->subvolume));
 }
 
 /* Moves an ordinary part if its place is where the object needs it. join->size is the size of the

@@ -113,7 +113,7 @@ static uint64_t time_of_test(void)
 {
     struct subvolume_report report;
     struct subvolume *sub = subvolumes_find(all, 0);
-    ck_assert(subvolume_check(sub, false));
+    ck_assert(subvolume_tend(sub));
     subvolume_report(sub, &report);
     return report.tested_ms;
 }
