@@ -162,6 +162,26 @@ enum status record_copy_files(struct record *to, const struct record *from)
     return st;
 }
 
+enum status record_copy_version(struct record *to, const struct record *from)
+{
+    enum status st = record_copy_files(to, from);
+    if (st)
+        return st;
+
+    to->state = from->state;
+    to->generation = from->generation;
+    to->naming = from->naming;
+    memcpy(to->md5, from->md5, sizeof to->md5);
+    to->bad = from->bad;
+    to->under_replicated = from->under_replicated;
+    to->suspect = from->suspect;
+    to->loss_acknowledged = from->loss_acknowledged;
+    to->since = from->since;
+    to->md5_pending = from->md5_pending;
+    to->inherited |= from->inherited;
+    return ST_OK;
+}
+
 enum status record_add_file(struct record *rec, struct object_file file)
 {
     if (rec->location_count == RECORD_REPLICAS_MAX)

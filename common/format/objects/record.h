@@ -245,6 +245,8 @@ enum status record_set_replicas(struct record *rec, const char *const *locations
                                 size_t count) MUST_CHECK;
 /* Replaces the current files and the manifests with those of another record, and clears `bad`. */
 enum status record_copy_files(struct record *to, const struct record *from) MUST_CHECK;
+/* Also copies all else that describes the version, but not the garbage or the tombstone. */
+enum status record_copy_version(struct record *to, const struct record *from) MUST_CHECK;
 
 /* Appends a copy of `file` to the current files, without checking for duplicates. After
  * ST_NO_MEMORY or ST_TOO_LARGE, the list is unchanged. */

@@ -257,23 +257,11 @@ static enum status move_version(const struct edit *edit, struct record *to, stru
     if (to->location_count || !from->location_count) /* The index violates invariant 1. */
         return ST_CORRUPT;
 
-    enum status st = record_copy_files(to, from);
+    enum status st = record_copy_version(to, from);
     if (!st)
         st = move_garbage(to, from, from->generation);
     if (st)
         return st;
-
-    to->state = from->state;
-    to->generation = from->generation;
-    to->naming = from->naming;
-    memcpy(to->md5, from->md5, sizeof to->md5);
-    to->bad = from->bad;
-    to->under_replicated = from->under_replicated;
-    to->suspect = from->suspect;
-    to->loss_acknowledged = from->loss_acknowledged;
-    to->since = from->since;
-    to->md5_pending = from->md5_pending;
-    to->inherited |= from->inherited;
 
     flag_for_repair(edit, to);
     return clear_version(from);

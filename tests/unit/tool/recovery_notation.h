@@ -189,6 +189,7 @@ static inline void add_clause(struct record *record, const char *clause)
     record->under_replicated |= has(clause, "few");
     record->suspect |= has(clause, "suspect");
     record->loss_acknowledged |= has(clause, "acknowledged");
+    record->since = number_of(clause, "since=", record->since);
     record->md5_pending = number_of(clause, "md5-pending=", record->md5_pending);
     if (has(clause, "tombstone"))
         OK(record_entomb(record, number_of(clause, "", 0)));
@@ -266,6 +267,8 @@ static inline void describe_record(struct buf *out, const struct record *record)
     buf_adds(out, record->under_replicated ? ", few" : "");
     buf_adds(out, record->suspect ? ", suspect" : "");
     buf_adds(out, record->loss_acknowledged && record->location_count ? ", acknowledged" : "");
+    if (record->since && record->suspect)
+        buf_addf(out, ", since=%" PRIu64, record->since);
     if (record->md5_pending)
         buf_addf(out, ", md5-pending=%" PRIu64, record->md5_pending);
     if (record->has_tombstone)

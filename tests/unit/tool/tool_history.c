@@ -299,6 +299,10 @@ static const struct row {
      .has_index = true,
      .entries = "6v linked: absent; /b/k reread known: live 6 A version a, missing a, suspect, "
                 "acknowledged;"},
+    {"the time of a loss moves with its version",
+     .scan = {{"6v", .home = "live 6 A version a, missing a, suspect, since=5"}}, .has_index = true,
+     .entries = "6v linked: absent; /b/k reread known: live 6 A version a, missing a, suspect, "
+                "since=5;"},
     {"the index remembers a deleted null version",
      .scan = {{"/b/k", .files = "3 B a", .home = "live 6 A version a, tombstone 3, garbage 3 a"},
               {"6v", .files = "6 A version a", .alternate = "live 6 A version a"}},

@@ -117,17 +117,7 @@ static struct record earlier_record(const struct key *home, struct version_recor
  * The tombstone and all other garbage stay behind. */
 static enum status move_version(struct record *to, struct record *from)
 {
-    enum status st = record_copy_files(to, from);
-    to->state = from->state;
-    to->generation = from->generation;
-    to->naming = from->naming;
-    memcpy(to->md5, from->md5, sizeof to->md5);
-    to->bad = from->bad;
-    to->under_replicated = from->under_replicated;
-    to->suspect = from->suspect;
-    to->loss_acknowledged = from->loss_acknowledged;
-    to->md5_pending = from->md5_pending;
-
+    enum status st = record_copy_version(to, from);
     for (size_t i = from->garbage.count; i-- > 0 && !st;) {
         const struct garbage_entry *file = &from->garbage.list[i];
         if (file->generation != to->generation)
