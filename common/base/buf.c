@@ -118,6 +118,12 @@ void buf_clear(struct buf *b)
     b->failed = false;
 }
 
+void buf_assign(struct buf *b, const struct buf *from)
+{
+    buf_clear(b);
+    buf_add(b, buf_text(from), from->len);
+}
+
 void buf_truncate(struct buf *b, size_t len)
 {
     if (len >= b->len)

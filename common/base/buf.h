@@ -51,6 +51,8 @@ char *buf_extend(struct buf *b, size_t len) MUST_CHECK;
 /* Empties the buffer and resets `failed`, but keeps the memory. */
 void buf_clear(struct buf *b);
 
+/* Replaces the content with that of another buffer. */
+void buf_assign(struct buf *b, const struct buf *from);
 /* Shortens the content to at most `len` bytes. It does not reset `failed`. */
 void buf_truncate(struct buf *b, size_t len);
 

@@ -134,6 +134,14 @@ size_t text_utf8(const void *bytes, size_t len)
     return n;
 }
 
+bool text_is_utf8(const char *text)
+{
+    size_t n = 1;
+    for (size_t len = strlen(text); n && len; text += n, len -= n)
+        n = text_utf8(text, len);
+    return n > 0;
+}
+
 size_t text_characters(const char *text)
 {
     size_t count = 0;
@@ -277,4 +285,15 @@ int text_choice(const char *choices, const char *word, size_t len)
 bool text_is_one_of(const char *choices, const char *word)
 {
     return word && text_choice(choices, word, strlen(word)) >= 0;
+}
+
+void text_quote_for_shell(struct buf *out, const char *text)
+{
+    buf_addc(out, '\'');
+    for (; *text; text++)
+        if (*text == '\'')
+            buf_adds(out, "'\\''");
+        else
+            buf_addc(out, *text);
+    buf_addc(out, '\'');
 }

@@ -140,6 +140,7 @@ enum text_encoding text_encoding_of(const char *text, size_t len, size_t *mark_l
 /* Returns the length of the UTF-8 character at `bytes`, or 0 if it is invalid. `len` must not be
  * 0. */
 size_t text_utf8(const void *bytes, size_t len) MUST_CHECK;
+bool text_is_utf8(const char *text) MUST_CHECK;
 bool text_is_printable_ascii(const char *text) MUST_CHECK;
 size_t text_characters(const char *text) MUST_CHECK; /* Counts the characters in UTF-8. */
 /* Returns the length in bytes of the white space character at `at`, or 0 if there is none. No-break
@@ -150,6 +151,9 @@ size_t text_space(const char *at) MUST_CHECK;
 char *text_next_word(char **at);
 /* Removes leading and trailing white space in place, and returns a pointer into `text`. */
 char *text_trim(char *text) MUST_CHECK;
+
+/* Appends the text in single quotes, so that a shell reads it unchanged. */
+void text_quote_for_shell(struct buf *out, const char *text);
 
 /* Returns the position of `word` in a list such as "full|none", ignoring case, or -1 if the word is
  * not in the list. */

@@ -412,14 +412,6 @@ static char *find_comment(char *value)
     return NULL;
 }
 
-static bool is_utf8(const char *text)
-{
-    size_t n = 1;
-    for (size_t len = strlen(text); n && len; text += n, len -= n)
-        n = text_utf8(text, len);
-    return n > 0;
-}
-
 /* Checks an unquoted directory name. A name that contains " #" or invalid UTF-8 is probably a
  * mistake, and the program would create an empty directory under the wrong name. This function
  * therefore prints an error and returns false for such a name, unless the directory already
@@ -430,7 +422,7 @@ static bool check_directory(const struct option_program *program, const char *wh
     if (find_comment(value))
         problem = "may include a comment; put the comment on a line of its own, or put the "
                   "directory in quotes";
-    else if (!is_utf8(value))
+    else if (!text_is_utf8(value))
         problem = "is not valid UTF-8; save the file as UTF-8";
 
     if (!problem || access(value, F_OK) == 0)

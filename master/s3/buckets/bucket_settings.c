@@ -208,14 +208,7 @@ static size_t body_received(void *arg, const char *data, size_t len)
 /* Returns true if the text is valid UTF-8, is not empty, and has no NUL. */
 static bool is_utf8_text(const struct buf *text)
 {
-    size_t at = 0;
-    while (at < text->len && text->data[at]) {
-        size_t len = text_utf8(text->data + at, text->len - at);
-        if (!len)
-            break;
-        at += len;
-    }
-    return at && at == text->len;
+    return text->len && strlen(text->data) == text->len && text_is_utf8(text->data);
 }
 
 /* Appends the form in which the body is stored. Returns ST_BAD_REQUEST if it has none. */

@@ -223,8 +223,7 @@ static void page_aborted(void *arg, enum status st)
     if (st || deletion->st) {
         give_up(deletion, st ? st : deletion->st, NULL);
     } else if (page->next.len) {
-        buf_clear(&page->start);
-        buf_add(&page->start, page->next.data, page->next.len);
+        buf_assign(&page->start, &page->next);
         catalog_start(page, deletion->s3->worker, uploads_listed, deletion);
     } else if (deletion->had_uploads || deletion->mark) {
         s3_search_contents(deletion->s3, delete_marker);

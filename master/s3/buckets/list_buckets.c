@@ -219,8 +219,7 @@ static void page_read(void *arg, enum status st)
                        page->entries[i].time_ms);
 
     if (advance_page(listing)) {
-        buf_clear(&page->start);
-        buf_add(&page->start, page->next.data, page->next.len);
+        buf_assign(&page->start, &page->next);
         page->limit = page->limit < PAGE / 2 ? 2 * page->limit : PAGE;
         catalog_start(page, listing->s3->worker, page_read, listing);
     } else if (listing->phase == MARKERS) {

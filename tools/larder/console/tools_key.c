@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "common/base/loop.h"
+#include "common/base/text.h"
 #include "common/format/network/address.h"
 #include "common/format/network/scheme.h"
 #include "tools/larder/console/handlers.h"
@@ -16,13 +17,9 @@
 
 static void add_export(struct buf *script, const char *name, const char *value)
 {
-    buf_addf(script, "export %s='", name);
-    for (; *value; value++)
-        if (*value == '\'')
-            buf_adds(script, "'\\''");
-        else
-            buf_addc(script, *value);
-    buf_adds(script, "'\n");
+    buf_addf(script, "export %s=", name);
+    text_quote_for_shell(script, value);
+    buf_addc(script, '\n');
 }
 
 static void add_script(struct buf *out, const char *tool, const struct buf *script, uint64_t rows)

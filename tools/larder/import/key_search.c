@@ -10,6 +10,7 @@
 
 #include "common/base/hashes/block_digest.h"
 #include "common/base/json.h"
+#include "common/base/text.h"
 #include "common/format/mc_cipher.h"
 #include "common/format/network/url.h"
 #include "common/format/objects/key.h"
@@ -123,12 +124,6 @@ bool key_search_visit(const struct key_search *search, drives_visitor *visit, vo
 
 /* --- Reading a response --- */
 
-/* Returns what follows the prefix, or NULL. Accepts NULL. */
-static char *after(char *text, const char *prefix)
-{
-    return text && !strncmp(text, prefix, strlen(prefix)) ? text + strlen(prefix) : NULL;
-}
-
 static bool remove_suffix(char *text, const char *suffix)
 {
     size_t len = strlen(text), suffix_len = strlen(suffix);
@@ -181,9 +176,10 @@ static bool add_file(void *arg, const char *name, const char *start, size_t len)
 
     for (size_t i = 0; i < search->drive_count; i++) {
         struct drive *drive = &search->drives[i];
-        char *file = after(path, drive->path), *key = after(after(file, search->bucket), "/");
+        const char *file = text_after_prefix(path, drive->path);
+        const char *key = text_after_prefix(text_after_prefix(file, search->bucket), "/");
         if (key)
-            return add_match(search, drive, key);
+            return add_match(search, drive, path + (key - path)); /* It changes the key. */
 
         /* A response with any match ends with this file from each drive that is online. */
         if (file && !strcmp(file, FORMAT_FILE)) {

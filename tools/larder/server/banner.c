@@ -32,15 +32,9 @@ static void say_word(const char *word)
 {
     static const char safe[] =
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+:@,=";
-    const char *quote = word[strspn(word, safe)] ? "'" : "";
-
-    say("%s", quote);
-    while (*word) {
-        size_t len = strcspn(word, "'");
-        say("%.*s%s", (int)len, word, word[len] ? "'\\''" : "");
-        word += len + (word[len] != 0);
-    }
-    say("%s", quote);
+    SCOPED_BUF quoted = BUF_INIT;
+    text_quote_for_shell(&quoted, word);
+    say("%s", word[strspn(word, safe)] ? buf_text(&quoted) : word);
 }
 
 static void say_state(const struct machine *machine, const struct store_status *status,

@@ -251,8 +251,7 @@ static bool keep_master(struct services *services)
 
     services->master_log = log;
     services->restart_ms = 0;
-    buf_clear(&services->master_options);
-    buf_add(&services->master_options, process->child.arguments.data, process->child.arguments.len);
+    buf_assign(&services->master_options, &process->child.arguments);
 
     /* The new disks are added after the comparison, so that their acceptance causes no restart. */
     if (is_sole)

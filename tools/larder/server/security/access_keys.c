@@ -80,12 +80,6 @@ static bool post(void *arg, const char *path, const char *body, struct buf *resp
     return ok;
 }
 
-static void remember(struct buf *copy, const struct buf *content)
-{
-    buf_clear(copy);
-    buf_add(copy, buf_text(content), content->len);
-}
-
 /*
  * Exchanges the file with the store, and remembers the result. A failure is printed once: at once
  * if the mirror cannot be written, and otherwise after REPORT_MS.
@@ -116,8 +110,8 @@ static void exchange(struct machine *machine, struct mirror *mirror)
                      "the present file, and keep its #revision line, or use 'larder key'",
                      mirror->path, mirror->undone.data);
 
-    remember(&keys->seen, &mirror->content);
-    remember(&keys->synced, &mirror->content);
+    buf_assign(&keys->seen, &mirror->content);
+    buf_assign(&keys->synced, &mirror->content);
     keys->revision = mirror->revision;
     keys->has_synced = true;
     keys->has_reported = false;
@@ -129,7 +123,7 @@ static bool note_content(struct access_keys *keys, const struct buf *content)
 {
     bool quiet = !keys->has_looked || buf_equal(content, &keys->seen);
     keys->has_looked = true;
-    remember(&keys->seen, content);
+    buf_assign(&keys->seen, content);
     return quiet;
 }
 

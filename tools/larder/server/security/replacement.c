@@ -117,12 +117,6 @@ bool replacement_delete_revoked(const struct machine *machine)
     return ok;
 }
 
-static void assign(struct buf *to, const struct buf *from)
-{
-    buf_clear(to);
-    buf_add(to, buf_text(from), from->len);
-}
-
 /* Refuses a --tls-ca that has a revoked CA. The operator's file may have several CAs, and larder
  * cannot edit it. */
 static bool check_given_ca(const struct membership *members)
@@ -182,8 +176,8 @@ bool replacement_apply(struct machine *machine, const struct token *last)
     /* A machine with a certificate of its own may still trust the CA that its token has. */
     if (issues || certificates_is_store_ca(&token->ca)) {
         /* Derived certificates differ from call to call, so the stored one is kept. */
-        assign(&token->ca, certificates_signed_by(&stored, &ca) ? &stored : &ca);
-        assign(&token->ca_key, &key);
+        buf_assign(&token->ca, certificates_signed_by(&stored, &ca) ? &stored : &ca);
+        buf_assign(&token->ca_key, &key);
     }
 
     return check_given_ca(machine->members);

@@ -675,8 +675,7 @@ static void follow_given_ca(struct machine *machine)
     if (buf_equal(&ca, &machine->token.ca) || file_writers_exist(machine->paths.ca))
         return;
 
-    buf_clear(&machine->token.ca);
-    buf_add(&machine->token.ca, ca.data, ca.len);
+    buf_assign(&machine->token.ca, &ca);
     (void)!master_client_open(machine);
 }
 
