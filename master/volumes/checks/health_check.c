@@ -62,7 +62,7 @@ static void check_finished(void *arg, struct http_call *call, enum status st)
      * volume is used. */
     bool had_date = check->date_ms;
     check_note_date(check, call, st);
-    if (!had_date) /* This must be known before the volume is used. */
+    if (!had_date)
         check_report_dates(check->health);
 
     if (!webdav_owner_read(check->webdav, check_volume_name(check), &report, call, st)) {

@@ -39,7 +39,7 @@ void claims_free(struct claims *claims);
 bool claims_check(struct claims *claims, const char *name, struct volume_report *report,
                   bool starting);
 
-/* Stops later calls to claims_check() from claiming anything. `why` is the result of trust_hold(),
+/* Stops later calls to claims_check() from claiming anything. `why` is the result of find_hold(),
  * and must stay valid until the next claims_check() has returned. NULL ends the hold. */
 void claims_hold(struct claims *claims, const char *why);
 /* Returns what the last report indicates about this index. */

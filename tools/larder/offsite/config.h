@@ -1,4 +1,5 @@
-/* The saved configuration of this machine's copy. A function that returns false has printed why. */
+/* The saved configuration of this machine's *copy*, which is the backup that `larder offsite` keeps
+ * of a store. A function that returns false has printed why. */
 #ifndef LARDER_TOOLS_OFFSITE_CONFIG_H
 #define LARDER_TOOLS_OFFSITE_CONFIG_H
 
@@ -23,11 +24,12 @@ struct offsite_config {
     bool nightly;
     uint64_t keep_seconds; /* How long nights are kept. With 0, none is added or removed. */
     struct offsite_token token;
-    struct buf environment; /* A JSON object with the variables below. */
+    struct buf environment; /* A JSON object with the `path_variables` of config.c. */
 };
 
-/* Fills a zeroed struct, and restores the variables with which `setup` found rclone's files and
- * the history, unless they are set. A machine without a copy is no failure. */
+/* Fills a zeroed struct. It also restores the variables, such as RCLONE_CONFIG and XDG_STATE_HOME,
+ * with which `setup` found rclone's files and the file of follow_history.h, unless they are set. A
+ * machine without a copy is no failure. */
 bool offsite_config_load(struct offsite_config *config) MUST_CHECK;
 /* Puts the present values of those variables, and of LARDER_STORE, into the configuration. */
 void offsite_config_note_environment(struct offsite_config *config);
