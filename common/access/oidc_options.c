@@ -1,5 +1,5 @@
-/* Checks the options for OpenID Connect, compares the URLs of issuers, and reads the client secret.
- */
+/* Checks the options for OpenID Connect, compares the URLs of issuers, and reads the client
+ * secret. */
 #include "common/access/oidc_options.h"
 
 #include <ctype.h>

@@ -1,5 +1,5 @@
-/* The options for OpenID Connect, which larder-master and `larder server` share; see larder-sso(7).
- */
+/* The options for OpenID Connect, which larder-master and `larder server` share; see
+ * larder-sso(7). */
 #ifndef LARDER_COMMON_OIDC_OPTIONS_H
 #define LARDER_COMMON_OIDC_OPTIONS_H
 
@@ -13,8 +13,8 @@ struct buf;
 #define OIDC_HTTP_RISK                                                                             \
     "the issuer uses plain HTTP, so anyone who can alter that traffic can sign in as anyone"
 #define OIDC_ANY_POLICY "*"
-/* In --oidc-policies, this lets a value such as "/staff", which is a group's path, name a policy.
- */
+/* In --oidc-policies, this lets a value such as "/staff", which is a group's path, name a
+ * policy. */
 #define OIDC_GROUP_PATHS "/*"
 /* In --oidc-subject, a subject has these characters percent-encoded. */
 #define OIDC_ESCAPED ",=*"

@@ -27,8 +27,8 @@ struct signer;
 enum status payload_new(struct payload **out, struct http_request *req,
                         const struct http_head *head, const struct signer *signer, bool checksums,
                         const char **why) MUST_CHECK;
-/* Makes the payload read from `origin` instead of the request. `origin` must outlive the reading.
- */
+/* Makes the payload read from `origin` instead of the request. `origin` must outlive the
+ * reading. */
 void payload_read_from(struct payload *p, struct http_source *origin);
 /* Makes the payload call `why_late` once it has verified the complete body. If that returns a
  * static message instead of NULL, the sink ends with ST_LAGGING. */

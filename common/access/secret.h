@@ -71,15 +71,15 @@ bool secret_ticket_holder(const struct http_head *head, char *access_key, size_t
 /* Appends HEADER_BROWSER to a request's header lines, and a proof of it if there is a secret.
  * Unlike a signature, the proof authorizes nothing. On failure, marks `lines` as failed. */
 void secret_add_browser(struct buf *lines, const struct http_head *head, const char *address);
-/* Returns the value of HEADER_BROWSER if the request has a valid proof of it, and otherwise NULL.
- */
+/* Returns the value of HEADER_BROWSER if the request has a valid proof of it, and otherwise
+ * NULL. */
 const char *secret_proven_browser(const struct http_head *head) MUST_CHECK;
 
 /* Returns whether the request has a signature or a ticket, without checking it. */
 bool secret_is_claimed(const struct http_head *head) MUST_CHECK;
 /* Returns whether there is a secret, and it has signed this request for a master. A ticket does not
- * count, because a master also adds one when it redirects a request that it has not authenticated.
- */
+ * count, because a master also adds one when it redirects a request that it has not
+ * authenticated. */
 bool secret_has_signed(const struct http_head *head) MUST_CHECK;
 /* Returns NULL if the request has a valid signature or ticket, and otherwise a message for the
  * client. The secret must be set. */

@@ -13,8 +13,8 @@
 
 struct buf;
 
-/* Appends the encrypted form of `text`. Returns false if there is no secret, or if memory runs out.
- */
+/* Appends the encrypted form of `text`. Returns false if there is no secret, or if memory runs
+ * out. */
 bool secret_encrypt(struct buf *out, const char *purpose, const struct buf *text) MUST_CHECK;
 
 enum decrypted {

@@ -179,8 +179,8 @@ static void add_policies(struct buf *list, const struct oidc_options *issuer, co
         add_policy(list, issuer->role_policies.items[i]);
 }
 
-/* The salt depends on the cluster secret, and on the options that give a description its meaning.
- */
+/* The salt depends on the cluster secret, and on the options that give a description its
+ * meaning. */
 static bool make_salt(char salt[SHA256_HEX + 1], const struct oidc_options *issuer, bool is_admin)
 {
     unsigned char key[SECRET_DERIVED_SIZE], mac[SHA256_SIZE];

@@ -1,5 +1,5 @@
-/* Appends JSON values to a buffer, with the commas between them. json_add_string() escapes strings.
- */
+/* Appends JSON values to a buffer, with the commas between them. json_add_string() escapes
+ * strings. */
 #include "common/base/json_writer.h"
 
 #include <math.h>

@@ -111,9 +111,8 @@ static struct event_base *try_base(const struct event_config *config)
     return base;
 }
 
-/*
- * Returns whether enough descriptors are free for an event_base. It finds out by duplicating `fd`.
- */
+/* Returns whether enough descriptors are free for an event_base. It finds out by duplicating
+ * `fd`. */
 static bool has_descriptors(int fd)
 {
     enum { NEEDED = 6 }; /* Twice as many as an event_base needs. */

@@ -17,8 +17,8 @@ enum quantity {
     QUANTITY_SIZE,     /* The result is in bytes. All units are powers of 1024. */
     QUANTITY_RATE,     /* A size per second, which may end in "/s". */
     QUANTITY_SPACE,    /* A size or a percentage. Pass the result to quantity_space_of(). */
-    /* These are durations whose result, like a number without a unit, is in whole days or minutes.
-     */
+    /* These are durations whose result, like a number without a unit, is in whole days or
+     * minutes. */
     QUANTITY_DAYS,
     QUANTITY_MINUTES
 };

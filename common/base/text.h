@@ -65,8 +65,8 @@ static inline MUST_CHECK bool decimal_parse(const char *text, uint64_t *number)
     return text && decimal_parse_bytes(text, strlen(text), number);
 }
 
-/* Parses the decimal digits at the start of the string *text. On success, advances *text past them.
- */
+/* Parses the decimal digits at the start of the string *text. On success, advances *text past
+ * them. */
 static inline MUST_CHECK bool decimal_next(const char **text, uint64_t *number)
 {
     size_t len = strspn(*text, "0123456789");

@@ -169,9 +169,8 @@ static enum status fault(struct checkpoint_reader *reader, size_t at, const char
     return ST_CORRUPT;
 }
 
-/*
- * Checks the magic string and the version, from which it sets the marks and the start of the chain.
- */
+/* Checks the magic string and the version, from which it sets the marks and the start of the
+ * chain. */
 static enum status check_start(struct checkpoint_reader *reader, const char *bytes)
 {
     uint64_t version = big_endian_decode(bytes + MAGIC_SIZE, 4);

@@ -63,8 +63,8 @@ enum cipher_verdict cipher_label_verify(const struct cipher_label *label,
                                         const struct client_key *key,
                                         const struct key *name) MUST_CHECK;
 
-/* Masks or unmasks a part's checksum in place. One label must mask only one value of an algorithm.
- */
+/* Masks or unmasks a part's checksum in place. One label must mask only one value of an
+ * algorithm. */
 bool cipher_label_mask(const struct cipher_label *label, const struct client_key *key,
                        const char *algorithm, char *base64) MUST_CHECK;
 

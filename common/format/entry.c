@@ -108,9 +108,8 @@ bool entry_op_uses_fragments(const struct entry_op *op)
     return memcmp(op->key, INDEX_WORK, 2) == 0 && memcmp(op->value, "W2\n", 3) == 0;
 }
 
-/*
- * Returns true if the operation stores the metadata of an object that a client's key has encrypted.
- */
+/* Returns true if the operation stores the metadata of an object that a client's key has
+ * encrypted. */
 static bool uses_client_keys(const struct entry_op *op)
 {
     return op->value && op->key_len > strlen(INDEX_META) &&

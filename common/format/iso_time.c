@@ -81,8 +81,8 @@ bool iso_time_parse(const char *text, uint64_t *ms)
     return true;
 }
 
-/* The digits are written by hand, because strftime() is slow, and a listing has a thousand times.
- */
+/* The digits are written by hand, because strftime() is slow, and a listing has a thousand
+ * times. */
 const char *iso_time_text(uint64_t ms, char text[ISO_TIME_TEXT])
 {
     struct tm tm = {0};

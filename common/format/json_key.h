@@ -1,5 +1,5 @@
-/* Writes keys into JSON responses. They are percent-encoded, so that any byte can be represented.
- */
+/* Writes keys into JSON responses. They are percent-encoded, so that any byte can be
+ * represented. */
 #ifndef LARDER_COMMON_JSON_KEY_H
 #define LARDER_COMMON_JSON_KEY_H
 

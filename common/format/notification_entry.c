@@ -153,8 +153,8 @@ static void put_identity(struct buf *out, const char *member)
 }
 
 /* Writes the members that describe the request. An entry has no such information, but typed parsers
- * require these members. Receivers may detect repeats by the request ID, so each event has its own.
- */
+ * require these members. Receivers may detect repeats by the request ID, so each event has its
+ * own. */
 static void put_request(struct buf *out, uint64_t time_ms, const char *sequencer)
 {
     char id[2 * HEX_DIGITS + 1];

@@ -134,8 +134,8 @@ bool roster_has_seat(const struct roster *roster, const char *id) MUST_CHECK;
 /* Returns true if the machine could be given a seat. */
 bool roster_can_seat(const struct roster_machine *machine) MUST_CHECK;
 /* Returns true if `machine` takes the place of `predecessor` in a cluster, once the predecessor's
- * volumes have been given up. It ignores `no_master`, which their shared address sets until then.
- */
+ * volumes have been given up. It ignores `no_master`, which their shared address sets until
+ * then. */
 bool roster_can_succeed(const struct roster *roster, const struct roster_machine *machine,
                         const struct roster_machine *predecessor) MUST_CHECK;
 /* Returns true if the machine should be running a master that serves clients. */

@@ -485,9 +485,8 @@ static void step_opening(struct gatherer *gatherer)
     }
 }
 
-/*
- * Delivers the pieces in order, until it must wait for a source or the receiver, or the read ends.
- */
+/* Delivers the pieces in order, until it must wait for a source or the receiver, or the read
+ * ends. */
 static void step_delivering(struct gatherer *gatherer)
 {
     enum status st = ST_OK;

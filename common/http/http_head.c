@@ -495,8 +495,8 @@ enum status http_head_parse(struct http_head *head, char *bytes, size_t len)
 }
 
 /* A linear search is enough, because there are at most 100 headers. An S3 request looks up dozens
- * of absent headers. Comparing the first letters, without the bit for their case, saves most calls.
- */
+ * of absent headers. Comparing the first letters, without the bit for their case, saves most
+ * calls. */
 const char *http_head_header(const struct http_head *head, const char *name)
 {
     for (size_t i = 0; i < head->header_count; i++)

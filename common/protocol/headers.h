@@ -6,8 +6,8 @@
 #ifndef LARDER_COMMON_HEADERS_H
 #define LARDER_COMMON_HEADERS_H
 
-/* A signature covers every header that begins with this, even one that the receiver does not know.
- */
+/* A signature covers every header that begins with this, even one that the receiver does not
+ * know. */
 #define HEADER_PREFIX "Larder-"
 
 /* --- Any request or response --- */

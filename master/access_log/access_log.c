@@ -239,8 +239,8 @@ static void write_batch(struct stream *stream, const char *text, size_t len, uin
         (void)report_gap(stream);
 }
 
-/* Writes out a stream's queued lines. The caller holds the lock, which is released during the I/O.
- */
+/* Writes out a stream's queued lines. The caller holds the lock, which is released during the
+ * I/O. */
 static void flush(struct stream *stream)
 {
     const char *text = stream->text[stream->active];

@@ -420,9 +420,8 @@ void accounts_refresh(struct master *master)
         bool ok = compute(master);
         master->credentials = accounts->in_force;
 
-        /*
-         * After a failure, or if the inputs have changed meanwhile, the next request tries again.
-         */
+        /* After a failure, or if the inputs have changed meanwhile, the next request tries
+         * again. */
         accounts->inputs = ok && inputs == current_inputs(master) ? inputs : 0;
     }
     (void)pthread_mutex_unlock(&accounts->lock);

@@ -53,8 +53,8 @@ bool accounts_need_rotation(const struct master *master) MUST_CHECK;
 /* Appends the first few names whose lines had this slip at the last accounts_refresh(). */
 void accounts_name_slips(const struct master *master, enum account_slip kind, struct buf *names);
 
-/* Returns whether this master's mirror has had edits for a while that the store has not accepted.
- */
+/* Returns whether this master's mirror has had edits for a while that the store has not
+ * accepted. */
 bool accounts_have_unstored_edits(const struct master *master) MUST_CHECK;
 /* The leader notes whether the last file that a machine sent was too large. That machine repeats
  * its request, so the note expires. */

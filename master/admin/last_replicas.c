@@ -181,9 +181,8 @@ enum status last_replicas_add(struct last_replicas *last, const struct master *m
     else if (has_key)
         st = index_get_all(master->index, &key, &rec);
 
-    /*
-     * A record counts if it names a leaving volume, and a work entry counts if the record does not.
-     */
+    /* A record counts if it names a leaving volume, and a work entry counts if the record does
+     * not. */
     bool counts = !st && has_leaving_replica(last, &rec) != is_work;
     if (counts && !is_work && has_key && index_may_be_suspect(master->index, &key))
         st = add_work(master, &key, &rec);

@@ -26,9 +26,8 @@
 
 enum { BROADCAST_MS = 4000 };
 
-/*
- * REGISTER announces a copy and its schedule. REPORT also says, with ?age, when it last succeeded.
- */
+/* REGISTER announces a copy and its schedule. REPORT also says, with ?age, when it last
+ * succeeded. */
 enum operation { LIST, REGISTER, REPORT, FORGET };
 
 struct offsite_request {

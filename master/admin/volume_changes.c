@@ -369,9 +369,8 @@ static void change_summed(void *arg, const struct shard_responses *all)
 static void count_on_shards(struct volume_change *change)
 {
     struct shards *shards = change->worker->master->shards;
-    /*
-     * A removal needs every shard to know of the drain. `unaware` is a shard that does not, or 0.
-     */
+    /* A removal needs every shard to know of the drain. `unaware` is a shard that does not, or
+     * 0. */
     unsigned unaware = change->action == ACTION_REMOVE ? shards_with_old_volumes(shards, true) : 0;
     char why[SHARDS_WHY];
 

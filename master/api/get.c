@@ -421,8 +421,8 @@ static void serve(struct worker *worker, struct http_request *req, const struct 
         record_free(&rec);
 }
 
-/* A request that waits for a prefetch, or for the volumes to confirm its object or compute its MD5.
- */
+/* A request that waits for a prefetch, or for the volumes to confirm its object or compute its
+ * MD5. */
 struct pending_get {
     struct worker *worker;
     struct http_request *req;

@@ -506,8 +506,8 @@ static bool needs_keys_permission(const struct permit *permit)
 }
 
 /* Returns whether the request stores records as its sender wrote them, which could lift any lock.
- * Only shards and the commands that scan the volumes send these, and both have the cluster secret.
- */
+ * Only shards and the commands that scan the volumes send these, and both have the cluster
+ * secret. */
 static bool writes_records(const struct permit *permit)
 {
     return has_path(permit, ROUTE_RECONCILE) || has_path(permit, ROUTE_TAKE) ||

@@ -54,9 +54,8 @@ static size_t find(struct acl acl, size_t at, char c)
     return at;
 }
 
-/*
- * Returns false unless `text` is an account's encoded name. A group, which begins with '*', is not.
- */
+/* Returns false unless `text` is an account's encoded name. A group, which begins with '*', is
+ * not. */
 static bool decode_name(char name[ACL_NAME_SIZE], const char *text, size_t len)
 {
     long decoded = -1;

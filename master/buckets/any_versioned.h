@@ -5,8 +5,8 @@
 #include "master/buckets/policy.h"
 #include "master/buckets/settings.h"
 
-/* Returns true if versioning is enabled or suspended in any bucket. It must run on an event loop.
- */
+/* Returns true if versioning is enabled or suspended in any bucket. It must run on an event
+ * loop. */
 static inline bool any_bucket_is_versioned(const struct master *master)
 {
     const struct bucket_settings *settings = bucket_settings_next(master, "");

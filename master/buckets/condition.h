@@ -102,8 +102,8 @@ bool condition_names_group(const struct condition *condition, const char *group)
  * public. */
 bool condition_limits_network(const struct condition *condition);
 
-/* Returns whether the text has a "${" that does not begin one of the escapes ${$}, ${*} and ${?}.
- */
+/* Returns whether the text has a "${" that does not begin one of the escapes ${$}, ${*} and
+ * ${?}. */
 bool has_policy_variable(const char *text);
 struct pattern {
     const char *text;          /* It may have the marks of variables.h. */

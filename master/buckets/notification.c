@@ -205,9 +205,8 @@ static bool is_same(const struct notification_rule *a, const struct notification
 
 void notification_drop_repeats(struct buf *out, const char *text)
 {
-    /*
-     * The extra place holds the rule that is being compared. Beyond the limit, nothing is dropped.
-     */
+    /* The extra place holds the rule that is being compared. Beyond the limit, nothing is
+     * dropped. */
     struct notification_rule kept[RULES_MAX + 1];
     struct setting_error ignored = {0};
     SCOPED_XML *root = NULL;

@@ -262,9 +262,8 @@ static struct bucket_list *load_all(const struct buckets *buckets, struct ldb *d
     return list;
 }
 
-/*
- * Returns a copy of the current list in which one bucket has been read again, or NULL on failure.
- */
+/* Returns a copy of the current list in which one bucket has been read again, or NULL on
+ * failure. */
 static struct bucket_list *load_one(const struct buckets *buckets, struct ldb *db, const char *name)
 {
     const struct bucket_list *old = buckets->list;

@@ -105,9 +105,8 @@ static enum status append(void *arg, uint64_t term, uint64_t first, uint32_t cou
     if (st)
         return st;
 
-    /*
-     * From now on, reads wait for this entry, because a follower may apply it before etcd responds.
-     */
+    /* From now on, reads wait for this entry, because a follower may apply it before etcd
+     * responds. */
     read_slots_note(&cluster->slots, &entry);
     cluster->proposed = entry_last(&entry);
     uint64_t sent_ms = clock_boot_ms();

@@ -76,8 +76,8 @@ static bool has_reporter(const struct master *master, const char *holder)
     return false;
 }
 
-/* Returns true if all locations are on one machine, and then sets `holder` to one of its volumes.
- */
+/* Returns true if all locations are on one machine, and then sets `holder` to one of its
+ * volumes. */
 static bool find_holder(struct volumes *volumes, const char *const *locations, size_t count,
                         char holder[HOLDER_MAX])
 {

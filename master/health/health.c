@@ -417,9 +417,8 @@ static void check_index(struct master *master, struct health *health)
     uint64_t reserve = master->config->reserve_bytes;
     struct statvfs disk;
     char trouble[ETCD_PROBLEM_MAX];
-    /*
-     * A follower sends its writes to the leader, so trouble with its own index disk refuses none.
-     */
+    /* A follower sends its writes to the leader, so trouble with its own index disk refuses
+     * none. */
     enum health_effect unwritable = master_may_write(master) ? HEALTH_WRITES : HEALTH_WARNING;
 
     if (statvfs(path, &disk))

@@ -107,8 +107,8 @@ void health_of_draining(const struct master *master, struct health *health);
 void health_of_erasure(const struct master *master, struct health *health);
 /* Returns the erasure codes that objects will still have when conversion has done what it can. */
 code_set health_lasting_codes(const struct master *master);
-/* Adds a finding that starts with `consequence` for each of those codes that has too few volumes.
- */
+/* Adds a finding that starts with `consequence` for each of those codes that has too few
+ * volumes. */
 void health_of_lasting_codes(const struct master *master, const char *consequence,
                              struct health *health);
 /* Adds findings for keys that are unreadable or under-replicated. */

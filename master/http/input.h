@@ -1,6 +1,5 @@
-/*
- * Helpers with which handlers read a request's input: query parameters, the path, and small bodies.
- */
+/* Helpers with which handlers read a request's input: query parameters, the path, and small
+ * bodies. */
 #ifndef LARDER_MASTER_INPUT_H
 #define LARDER_MASTER_INPUT_H
 

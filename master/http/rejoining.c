@@ -82,8 +82,8 @@ static const char one_machine_text[] =
     "rejoining: recent uploads could be stored on only one machine. Free space or add a disk on "
     "each machine that is full. The probe passes some seconds after the last such upload";
 
-/* Returns whether the leader warns that an upload is about to be at risk (one_machine_uploads.h).
- */
+/* Returns whether the leader warns that an upload is about to be at risk
+ * (one_machine_uploads.h). */
 static bool is_warned(const struct master *master)
 {
     return one_machine_is_warned() || one_machine_warns(master, cluster_address(master->cluster));

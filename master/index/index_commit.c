@@ -326,8 +326,8 @@ void index_fill_batch(struct index *index, const char *ops, size_t len)
     }
 }
 
-/* Returns ST_NO_SPACE if fewer than `bytes` are free, and ST_IO if the index's directory is gone.
- */
+/* Returns ST_NO_SPACE if fewer than `bytes` are free, and ST_IO if the index's directory is
+ * gone. */
 static enum status check_free(const struct index *index, uint64_t bytes)
 {
     struct statvfs info;

@@ -1,5 +1,5 @@
-/* This file finds the versions of a key among the history keys (common/format/objects/version.h).
- */
+/* This file finds the versions of a key among the history keys
+ * (common/format/objects/version.h). */
 #include "master/index/index_cursor.h"
 #include "master/index/index_state.h"
 

@@ -40,8 +40,8 @@ void parallel_finish(struct parallel *parallel);
 /* Looks up object `i` by its key, on any shard, and then calls parallel_finish(). A missing object
  * is not an error. Call this function from `start`, and return its result. */
 bool parallel_find(struct parallel *parallel, size_t i, const struct key *key) MUST_CHECK;
-/* Works like parallel_find() for one version, or for the current one if `version` is VERSION_NONE.
- */
+/* Works like parallel_find() for one version, or for the current one if `version` is
+ * VERSION_NONE. */
 bool parallel_find_version(struct parallel *parallel, size_t i, const struct key *key,
                            struct version_id version) MUST_CHECK;
 

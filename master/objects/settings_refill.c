@@ -1,5 +1,5 @@
-/* Refills the outdated copies of bucket settings, one bucket at a time and in the order of names.
- */
+/* Refills the outdated copies of bucket settings, one bucket at a time and in the order of
+ * names. */
 #include "master/objects/settings_refill.h"
 
 #include <stdio.h>

@@ -173,8 +173,8 @@ static void clear_key(struct session_key *key)
 }
 
 /* Replaces `*identity`, and fills in the empty `key` unless the identity gets nothing. Returns
- * ST_NO_ACCOUNT without a sign-in secret, ST_DENIED without a policy, or what session_issue() does.
- */
+ * ST_NO_ACCOUNT without a sign-in secret, ST_DENIED without a policy, or what session_issue()
+ * does. */
 static enum status issue(struct exchange *exchange, enum web_kind kind, const char *policies,
                          struct account **identity, struct session_key *key)
 {

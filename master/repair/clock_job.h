@@ -1,5 +1,5 @@
-/* The background job that keeps the trusted time (index/clock.h) going, and saves it in the index.
- */
+/* The background job that keeps the trusted time (index/clock.h) going, and saves it in the
+ * index. */
 #ifndef LARDER_MASTER_CLOCK_JOB_H
 #define LARDER_MASTER_CLOCK_JOB_H
 

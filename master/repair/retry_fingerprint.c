@@ -1,5 +1,5 @@
-/* Computes the retry fingerprint of an attempt, without sending requests. See retry_fingerprint.h.
- */
+/* Computes the retry fingerprint of an attempt, without sending requests. See
+ * retry_fingerprint.h. */
 #include "master/repair/retry_fingerprint.h"
 
 #include <stdlib.h>

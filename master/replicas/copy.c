@@ -69,8 +69,8 @@ struct copy_job {
     struct buf pending;       /* Bytes that replicate_data() has not accepted yet. */
     size_t pending_used; /* The bytes at the start of `pending` that have been accepted since. */
     bool source_ended;   /* The GET is complete, although bytes may still be pending. */
-    /* Whether `type` and `headers` come from the index, and whether the targets have refused them.
-     */
+    /* Whether `type` and `headers` come from the index, and whether the targets have refused
+     * them. */
     bool index_headers, index_headers_refused;
     enum status st; /* The error from the last source that was tried. */
 };

@@ -598,8 +598,8 @@ static void salvaged(void *arg, const struct fragment_result *result)
     job->missed_source |= fragment_missed_source(result);
     job->vote = fragment_next_vote(result, job->vote);
 
-    /* The new replica has the MD5. A rebuild without an intact replica has stopped waiting for it.
-     */
+    /* The new replica has the MD5. A rebuild without an intact replica has stopped waiting for
+     * it. */
     if (!st && !job->rec->md5[0] && !job->rec->md5_pending)
         job->rec->md5_pending = loop_wall_ms();
 

@@ -41,9 +41,8 @@ static struct acl acl_in(const struct buf *text)
     return (struct acl){buf_text(text), text->len};
 }
 
-/*
- * Returns the object's ACL. It is empty if the object has none, or the bucket has ACLs turned off.
- */
+/* Returns the object's ACL. It is empty if the object has none, or the bucket has ACLs turned
+ * off. */
 static struct acl object_acl(const struct s3 *s3, const struct stored *object)
 {
     struct acl acl = {0};

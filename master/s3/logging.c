@@ -207,9 +207,8 @@ static void count_request(const struct s3 *s3, const struct http_trace *trace)
 void s3_log_request(const struct s3 *s3)
 {
     const struct http_trace *trace = http_request_trace(s3->req);
-    /*
-     * A health probe is never counted, and is logged only if it was tried as the read of an object.
-     */
+    /* A health probe is never counted, and is logged only if it was tried as the read of an
+     * object. */
     if (s3->probe && !s3->operation)
         return;
     if (!trace->is_passed_on && !s3->probe)

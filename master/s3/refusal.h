@@ -20,8 +20,8 @@ void s3_refuse_with(struct s3 *s3, enum s3_error error, const char *why,
 /* Sends InvalidRange for an object of `size` bytes. `range` and `why` may be NULL. */
 void s3_refuse_range(struct s3 *s3, const char *range, uint64_t size, const char *why);
 
-/* Adds an error's <Message>. For an S3 client, `detail` follows the usual text of a common error.
- */
+/* Adds an error's <Message>. For an S3 client, `detail` follows the usual text of a common
+ * error. */
 void s3_xml_message(struct s3 *s3, enum s3_error error, const char *detail);
 
 #endif

@@ -1,6 +1,5 @@
 /* Reads the totals of buckets and their folders (repair/census/folder_totals.h), summed over all
- * shards.
- */
+ * shards. */
 #ifndef LARDER_MASTER_SHARDS_TOTALS_H
 #define LARDER_MASTER_SHARDS_TOTALS_H
 

@@ -1,6 +1,5 @@
-/*
- * This module checks at startup that --subvolumes is the number with which the store was created.
- */
+/* This module checks at startup that --subvolumes is the number with which the store was
+ * created. */
 #ifndef LARDER_MASTER_SUBVOLUMES_H
 #define LARDER_MASTER_SUBVOLUMES_H
 

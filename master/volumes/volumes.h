@@ -407,8 +407,8 @@ bool volumes_lagging(struct volumes *volumes, const char *location);
 uint64_t volumes_nearest(struct volumes *volumes, const char *address, const char *const *locations,
                          size_t count);
 
-/* Returns only the memo that volumes_lookup() would compute, or 0 if the result cannot be cached.
- */
+/* Returns only the memo that volumes_lookup() would compute, or 0 if the result cannot be
+ * cached. */
 uint64_t volumes_balance_memo(struct volumes *volumes, const struct key *key, size_t wanted,
                               const char *const *locations, size_t count);
 

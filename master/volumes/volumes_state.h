@@ -153,8 +153,8 @@ bool volumes_holds_up_repair(const struct volume *volume);
 void volumes_write_address(const struct volume *volume, const char *location, struct buf *out);
 
 /* The remaining functions require the write lock. Call volumes_apply_zoning() after adding or
- * removing a volume, and volumes_zoning_changed() after its zoning may have changed from `before`.
- */
+ * removing a volume, and volumes_zoning_changed() after its zoning may have changed from
+ * `before`. */
 void volumes_apply_zoning(struct volumes *volumes);
 void volumes_zoning_changed(struct volumes *volumes, const struct volume *volume,
                             const struct zoning *before);

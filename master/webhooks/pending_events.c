@@ -5,8 +5,7 @@
 #include <stdlib.h>
 
 /* A pending set that has grown pauses after each failed retry, so that retries do not flood the
- * target.
- */
+ * target. */
 enum { REST_MS = 100 };
 
 static void assert_counts(const struct pending_events *pending)

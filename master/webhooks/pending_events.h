@@ -74,8 +74,8 @@ void pending_events_add(struct pending_events *pending, struct pending_event *ev
 /* Removes and frees an event, in any state. */
 void pending_events_remove(struct pending_events *pending, struct pending_event *event);
 
-/* Returns an event that may be sent now, and marks it as being sent. Returns NULL if there is none.
- */
+/* Returns an event that may be sent now, and marks it as being sent. Returns NULL if there is
+ * none. */
 struct pending_event *pending_events_take(struct pending_events *pending, uint64_t now);
 /* Removes and frees an event that the target has accepted. */
 void pending_events_accepted(struct pending_events *pending, struct pending_event *event,

@@ -10,8 +10,8 @@
 
 enum { CONNECT_MS = 5000 };
 
-/* Ignores the response's body, because only the status matters. The timeout ends an endless body.
- */
+/* Ignores the response's body, because only the status matters. The timeout ends an endless
+ * body. */
 static bool discard(void *arg UNUSED, const char *data UNUSED, size_t len UNUSED)
 {
     return true;

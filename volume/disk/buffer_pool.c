@@ -126,8 +126,8 @@ void buffer_pool_return(struct buffer_pool *pool, void *buffer, size_t size)
         free(buffer);
 }
 
-/* The buffers are freed after the lock is released, because returning memory to the kernel is slow.
- */
+/* The buffers are freed after the lock is released, because returning memory to the kernel is
+ * slow. */
 void buffer_pool_shrink(struct buffer_pool *pool)
 {
     void *unused[BUFFER_POOL_CACHE_MAX];

@@ -35,8 +35,8 @@ struct buffer_pool *buffer_pool_new(size_t buffer_size, size_t alignment, unsign
 void buffer_pool_free(struct buffer_pool *pool);
 
 /* Returns an uninitialized buffer of `size` bytes, which the caller releases with
- * buffer_pool_return(). Returns NULL, without waiting, if the limit is reached or memory runs out.
- */
+ * buffer_pool_return(). Returns NULL, without waiting, if the limit is reached or memory runs
+ * out. */
 void *buffer_pool_take(struct buffer_pool *pool, size_t size) MUST_CHECK;
 /* Works like buffer_pool_take() for a buffer of `buffer_size` bytes, but only if one is cached. */
 void *buffer_pool_take_cached(struct buffer_pool *pool) MUST_CHECK;

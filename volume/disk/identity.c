@@ -30,9 +30,8 @@ static enum status read_id(int dir_fd, const char *file, char id[IDENTITY_SIZE +
     SCOPED_BUF text = BUF_INIT;
     enum status st = durable_read(dir_fd, file, &text);
 
-    /*
-     * The file holds the identity in hexadecimal, then any format marks, and then only white space.
-     */
+    /* The file holds the identity in hexadecimal, then any format marks, and then only white
+     * space. */
     size_t len = strspn(buf_text(&text), "0123456789abcdef");
     const char *rest = buf_text(&text) + len;
     *marks = format_marks_read(&rest, '\n');

@@ -767,9 +767,8 @@ static enum status claim_disk(struct disk_owner *owners, const struct owner_clai
         st = ST_CONFLICT;
     }
 
-    /*
-     * A takeover removes the other shards' owners. Removing an owner removes the inactive ones too.
-     */
+    /* A takeover removes the other shards' owners. Removing an owner removes the inactive ones
+     * too. */
     if (!st && (takeover || !next.store[0]))
         st = remove_others(owners, root, shard, takeover);
     if (st)

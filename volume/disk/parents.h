@@ -20,8 +20,8 @@
 
 struct subvolume;
 
-/* A disk has two trees of directories aa/bb. The objects are at its top, and the tombstones here.
- */
+/* A disk has two trees of directories aa/bb. The objects are at its top, and the tombstones
+ * here. */
 #define PARENTS_TOMBSTONES ".larder/tombstones"
 
 /* One operation's handle on the directory of a file, from parents_open() to parents_close(). It

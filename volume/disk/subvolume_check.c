@@ -119,8 +119,8 @@ static uint64_t read_id_version(int root)
     return info.st_ino + nanoseconds(info.st_ctim);
 }
 
-/* Runs a read test, and reports a bad sector that it has had to avoid. The caller holds check_lock.
- */
+/* Runs a read test, and reports a bad sector that it has had to avoid. The caller holds
+ * check_lock. */
 static enum read_result run_read_test(struct subvolume *sub)
 {
     bool had_substitute = sub->substitute.len > 0;
@@ -162,9 +162,8 @@ static void examine(struct subvolume *sub, struct check *check, int fd)
         fgetxattr(fd, "user.larder.md5", NULL, 0) < 0 && (errno == EOPNOTSUPP || errno == ENOSYS);
     check->result = identity_check(fd, sub->home, sub->name, sub->id, check->level, check->id);
 
-    /*
-     * If only the identity file is on a bad sector, the disk is still the one that was last found.
-     */
+    /* If only the identity file is on a bad sector, the disk is still the one that was last
+     * found. */
     if (is_unchanged && check->result == IDENTITY_UNREADABLE) {
         (void)run_read_test(sub);
         if (sub->substitute.len)

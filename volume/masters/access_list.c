@@ -292,8 +292,8 @@ static bool matches_listed(const struct access_list *masters, size_t index, cons
 }
 
 /* Returns the name of the shard master that a health check comes from, or NULL if there is none.
- * Either `advertised` is that name, or it is only the ":port", and `address` belongs to the host.
- */
+ * Either `advertised` is that name, or it is only the ":port", and `address` belongs to the
+ * host. */
 static const char *match_shard_master(const struct access_list *masters, const char *address,
                                       const char *advertised)
 {

@@ -152,9 +152,8 @@ void backfill_leave(struct backfill *backfill)
     (void)pthread_mutex_unlock(&all->lock);
 }
 
-/*
- * Finishes an object whose MD5 is pending. It keeps the computed MD5, and checks the block digest.
- */
+/* Finishes an object whose MD5 is pending. It keeps the computed MD5, and checks the block
+ * digest. */
 static enum check_result finish_pending(struct backfill *backfill, const struct store_op *op,
                                         const struct store_object *object)
 {
@@ -164,9 +163,8 @@ static enum check_result finish_pending(struct backfill *backfill, const struct 
     return check_digest(op, object, backfill->sums);
 }
 
-/*
- * Verifies the object after its last byte has been read, and saves the checksums if it is intact.
- */
+/* Verifies the object after its last byte has been read, and saves the checksums if it is
+ * intact. */
 static enum check_result finish(struct backfill *backfill, const struct store_op *op,
                                 const struct store_object *object)
 {

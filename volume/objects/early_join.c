@@ -169,8 +169,8 @@ static void wait_briefly(struct early_joins *joins)
     (void)pthread_cond_timedwait(&joins->changed, &joins->lock, &until);
 }
 
-/* Appends parts until the early join is handed over or dropped. The lock is held on entry and exit.
- */
+/* Appends parts until the early join is handed over or dropped. The lock is held on entry and
+ * exit. */
 static void append_parts(struct early_join *join)
 {
     struct early_joins *joins = join->joins;

@@ -102,9 +102,8 @@ int in_place_lock(const struct disk *disk, int root, const char *upload)
     return dir;
 }
 
-/*
- * Parses the state of an open upload, which is "oPART_SIZE RETIRED". Returns false for any other.
- */
+/* Parses the state of an open upload, which is "oPART_SIZE RETIRED". Returns false for any
+ * other. */
 static bool parse_open_state(const char *text, struct upload *upload)
 {
     const char *space = strchr(text, ' ');
@@ -394,8 +393,8 @@ static struct place begin(const struct store_op *op, int root, const char *temp,
     if (part_name_parse(op->file, &place.name) || !places_parts(disk, root))
         return place;
 
-    /* A place link knows its stub only by the path, so a file that may replace a stub is ordinary.
-     */
+    /* A place link knows its stub only by the path, so a file that may replace a stub is
+     * ordinary. */
     struct stat info;
     if (origin == ARRIVING && (!disk->stat_at(root, op->file, &info) || errno != ENOENT))
         return place;

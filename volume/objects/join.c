@@ -227,8 +227,8 @@ enum status join_take_placed(struct join *join, struct writing *writing)
     if (st != ST_NOT_FOUND)
         return st;
 
-    /* All parts must be copied. Measure again, because a missing part may have cut the count short.
-     */
+    /* All parts must be copied. Measure again, because a missing part may have cut the count
+     * short. */
     st = join_measure(join);
     join->placed = 0;
     join->placed_size = 0;

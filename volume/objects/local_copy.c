@@ -147,9 +147,8 @@ static enum status copy_blocks_step(struct range *range, struct block_reader *re
 {
     const struct local_copy *copy = range->copy;
 
-    /*
-     * Only whole blocks can be verified, so the read may begin before the range and end after it.
-     */
+    /* Only whole blocks can be verified, so the read may begin before the range and end after
+     * it. */
     size_t skip = (size_t)(range->next % CHECKSUM_BLOCK);
     uint64_t start = range->next - skip;
     uint64_t end = (range->end + CHECKSUM_BLOCK - 1) / CHECKSUM_BLOCK * CHECKSUM_BLOCK;

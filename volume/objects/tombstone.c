@@ -326,9 +326,8 @@ enum status tombstone_walk_next(struct tombstone_walk *walk, struct buf *out, bo
     if (st)
         return st;
 
-    /*
-     * The prefix is a comma only after the first entry. Without one, the list has not been opened.
-     */
+    /* The prefix is a comma only after the first entry. Without one, the list has not been
+     * opened. */
     if (!*more)
         buf_adds(out, walk->prefix[0] == ',' ? "]}\n" : "{\"tombstones\":[]}\n");
     return buf_ok(out) ? ST_OK : ST_NO_MEMORY;

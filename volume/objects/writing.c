@@ -174,9 +174,8 @@ enum status writing_take_placed(struct writing *w, int lock, size_t count, uint6
 
 /* --- Adding --- */
 
-/*
- * Returns true if the object is a part that is written to its place in a shared file (in_place.h).
- */
+/* Returns true if the object is a part that is written to its place in a shared file
+ * (in_place.h). */
 static bool is_placed(const struct writing *w)
 {
     return w->place.fd >= 0;

@@ -59,9 +59,8 @@ struct gather {
     bool is_sending; /* A line is on its way to the socket. */
 };
 
-/*
- * Frees the request. If a read of the object has found a fragment missing, it reports that first.
- */
+/* Frees the request. If a read of the object has found a fragment missing, it reports that
+ * first. */
 static void gather_free(struct gather *gather)
 {
     if (gather->gatherer && gather->goal == GATHER_OBJECT &&

@@ -505,9 +505,8 @@ static void note_mark(struct listing *l, enum format_mark mark)
     enum status ignored UNUSED = store_mark_volume(l->op, mark);
 }
 
-/*
- * Returns true if the volume, the disk or a listed file has a mark that the client has not allowed.
- */
+/* Returns true if the volume, the disk or a listed file has a mark that the client has not
+ * allowed. */
 static bool is_refused(const struct listing *l)
 {
     unsigned marks = l->found_marks | subvolume_marks(l->sub) |

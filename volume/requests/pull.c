@@ -357,9 +357,8 @@ static const char *target_of(const char *url)
     return path > host && *path == '/' ? path : NULL;
 }
 
-/*
- * Returns true if the source's URL has a plan, so that the source computes the file from fragments.
- */
+/* Returns true if the source's URL has a plan, so that the source computes the file from
+ * fragments. */
 static bool source_gathers(const struct pull *pull)
 {
     return pull->url[0] != '/' && strchr(pull->url, '?');
@@ -1003,8 +1002,8 @@ static void pull_finish(void *arg)
     struct service *service = pull->flow.service;
     struct pull **link = &service->pulls->first;
 
-    /* Leave the list first, because `plan` points into the request, which ends with the response.
-     */
+    /* Leave the list first, because `plan` points into the request, which ends with the
+     * response. */
     (void)pthread_mutex_lock(&service->pulls->lock);
     while (*link != pull)
         link = &(*link)->next;

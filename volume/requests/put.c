@@ -538,9 +538,8 @@ static void put_written(void *arg)
 
 /* --- Finishing --- */
 
-/*
- * Records the failure. If a job is in progress, put_written() calls this function again afterwards.
- */
+/* Records the failure. If a job is in progress, put_written() calls this function again
+ * afterwards. */
 static void put_fail(struct put *put, enum status st)
 {
     put->failure = st;

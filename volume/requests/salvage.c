@@ -48,9 +48,8 @@ struct salvage {
     size_t held;     /* The bytes taken from the memory budget. */
 };
 
-/*
- * Reads one block. Returns false if it is unreadable, or if it must be verified and does not match.
- */
+/* Reads one block. Returns false if it is unreadable, or if it must be verified and does not
+ * match. */
 static bool read_block(const struct salvage *salvage, int checksums, uint64_t offset, char *to,
                        size_t len)
 {

@@ -684,9 +684,8 @@ enum status quarantine_walk_next(struct quarantine_walk *walk, struct buf *out, 
     if (walk->dir && !entry && errno)
         st = subvolume_error(walk->sub, walk->op->request, "readdir", DIRECTORY, errno);
 
-    /*
-     * The prefix is a comma only after the first entry. Without one, the list has not been opened.
-     */
+    /* The prefix is a comma only after the first entry. Without one, the list has not been
+     * opened. */
     if (!*more)
         buf_adds(out, walk->prefix[0] == ',' ? "]}\n" : "{\"quarantine\":[]}\n");
     if (st)

@@ -608,8 +608,8 @@ static bool may_read(const struct lane *lane, const struct scrub_disk *disk)
            disk->lane == lane;
 }
 
-/* Returns true if the disk's round has to wait for the wake hours. The caller must hold the lock.
- */
+/* Returns true if the disk's round has to wait for the wake hours. The caller must hold the
+ * lock. */
 static bool is_after_hours(const struct lane *lane, const struct scrub_disk *disk)
 {
     return !disk->position.forced && !is_in_hours(lane->scrub);
@@ -660,9 +660,8 @@ static bool throttle(void *arg, uint64_t bytes)
     if (disk->position.rate != old_rate)
         lane->pace = (struct scrub_pace){.free_at_us = 0};
 
-    /*
-     * After the wake hours, a file that has only just been begun is given up, and any other waits.
-     */
+    /* After the wake hours, a file that has only just been begun is given up, and any other
+     * waits. */
     if (!is_first_step)
         await_hours(lane, disk);
     bool good = may_read(lane, disk) && !is_after_hours(lane, disk);

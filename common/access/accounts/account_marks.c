@@ -26,9 +26,8 @@ static const char *after_mark(const char *at, const char *mark)
     return at;
 }
 
-/*
- * Returns whether the text starts with some spelling of "expires=", or of a detail's name and '='.
- */
+/* Returns whether the text starts with some spelling of "expires=", or of a detail's name and
+ * '='. */
 static bool starts_with_detail(const char *at)
 {
     for (enum account_detail i = 0; i < DETAIL_COUNT; i++) {

@@ -376,8 +376,8 @@ static bool admit_misleading(const struct merge *merge, const char *name, const 
 }
 
 /* Applies one line under the chosen rules. A revoked root key is ignored without a refusal, because
- * every start of `larder server` writes its root key into the mirror, and that program reports it.
- */
+ * every start of `larder server` writes its root key into the mirror, and that program reports
+ * it. */
 static void merge_line(struct merge *merge, const struct account *given,
                        struct account_text *account, const char *line)
 {

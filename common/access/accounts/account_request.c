@@ -171,9 +171,8 @@ static void count_account(void *arg, const struct account_line *line)
     census->key_managers += account_may(line->account, RIGHT_KEYS, "/", 1);
 }
 
-/*
- * Adds the table's accounts to `census`. Returns false if a line is invalid, or if memory runs out.
- */
+/* Adds the table's accounts to `census`. Returns false if a line is invalid, or if memory runs
+ * out. */
 static bool count(struct census *census, const struct account_table *table, struct buf *why)
 {
     SCOPED_BUF lines = BUF_INIT;

@@ -35,8 +35,8 @@ struct account_entry {
     uint64_t revision; /* The revision at which this name last changed. */
     uint64_t imported; /* A digest of the last line from a file without a revision, or 0. */
     bool was_listed;   /* The last imported file had this name. */
-    /* The file that was merged last has this name, and the same secret key. These are not stored.
-     */
+    /* The file that was merged last has this name, and the same secret key. These are not
+     * stored. */
     bool in_file, has_file_secret;
 };
 
@@ -58,8 +58,8 @@ struct account_table {
 
 /* Parses the stored form into an empty table. Returns false if it is invalid. */
 bool account_table_parse(struct account_table *table, const char *text) MUST_CHECK;
-/* Gives the changes a revision, which is normally at least `now_ms`, and appends the stored form.
- */
+/* Gives the changes a revision, which is normally at least `now_ms`, and appends the stored
+ * form. */
 void account_table_commit(struct account_table *table, uint64_t now_ms, struct buf *out);
 void account_table_free(struct account_table *table); /* Leaves an empty table. */
 

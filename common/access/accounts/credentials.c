@@ -450,9 +450,8 @@ static const char *add_details(struct account *a, char *at)
     char *word = add_detail_words(a, &at, &expires_ms);
     bool has_lists = a->details[DETAIL_POLICIES] || a->details[DETAIL_GROUPS];
 
-    /*
-     * What precedes GROUPS_MARK is a disguise (account_details.h), and the real details follow it.
-     */
+    /* What precedes GROUPS_MARK is a disguise (account_details.h), and the real details follow
+     * it. */
     bool was_disguised = false;
     if (word && strcmp(word, GROUPS_MARK) == 0)
         was_disguised = account_details_remove_disguise(a->name, a->details);
@@ -656,8 +655,8 @@ struct parser {
     struct account *newest; /* The start of a list of the same accounts. */
     account_visitor *visit; /* May be NULL. */
     void *arg;
-    /* The file is being written, so a last line without a line ending may still lack its prefixes.
-     */
+    /* The file is being written, so a last line without a line ending may still lack its
+     * prefixes. */
     bool is_unfinished;
     bool has_skipped; /* There was such a line. */
 };

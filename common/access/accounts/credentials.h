@@ -58,8 +58,8 @@ enum status credentials_open(struct credentials **opened, const char *path,
                              struct buf *why) MUST_CHECK;
 void credentials_free(struct credentials *c); /* Accepts NULL. */
 
-/* Parses the policies of a set whenever its accounts are replaced. `parse` returns NULL on failure.
- */
+/* Parses the policies of a set whenever its accounts are replaced. `parse` returns NULL on
+ * failure. */
 struct policy_reader {
     void *(*parse)(const char *document, const char *dialect);
     void (*free)(void *policy);
@@ -165,8 +165,8 @@ void account_set_policy(struct account *a, void *policy, void (*free_policy)(voi
 const struct account *account_parent(const struct account *a);
 /* Returns the name of the topmost parent, by which policies and ACLs know the account. */
 const char *account_principal(const struct account *a);
-/* Returns whether the account's own policies must allow each request. So must those of its parents.
- */
+/* Returns whether the account's own policies must allow each request. So must those of its
+ * parents. */
 bool account_is_restricted(const struct account *a) MUST_CHECK;
 /* Returns one of those policies, or NULL after the last. If one of them is missing or invalid, the
  * account has none, because that one may have had a Deny. A user's policies include those of its

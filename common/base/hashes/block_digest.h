@@ -41,8 +41,8 @@ void block_digest_add_sum(struct block_digest *digest, const char sum[BLOCK_DIGE
  * call may be repeated. */
 void block_digest_finish(struct block_digest *digest, char hex[BLOCK_DIGEST_HEX + 1]);
 
-/* These functions hash one buffer with XXH3. With a seed of 0, the first gives a block's checksum.
- */
+/* These functions hash one buffer with XXH3. With a seed of 0, the first gives a block's
+ * checksum. */
 void block_digest_hash64(const void *data, size_t len, uint64_t seed, char sum[BLOCK_DIGEST_SUM]);
 void block_digest_hash128(const void *data, size_t len, char hex[BLOCK_DIGEST_HEX + 1]);
 

@@ -192,8 +192,8 @@ int md5_parse(const char *text, char hex[MD5_HEX + 1])
     }
 
     /* This runs for every record in a listing, so the digits are copied instead of being decoded
-     * and encoded again. Setting bit 0x20 makes a letter lower case, and leaves a digit unchanged.
-     */
+     * and encoded again. Setting bit 0x20 makes a letter lower case, and leaves a digit
+     * unchanged. */
     for (size_t i = 0; i < MD5_HEX; i++) {
         if (hex_value(text[i]) < 0)
             return -1;

@@ -1,5 +1,5 @@
-/* Lists the abbreviations that keep their meaning although a newer option has made them ambiguous.
- */
+/* Lists the abbreviations that keep their meaning although a newer option has made them
+ * ambiguous. */
 #include "common/base/options/abbreviations.h"
 
 #include <stdio.h>

@@ -239,9 +239,8 @@ uint64_t ldb_gaps_horizon(struct ldb_gaps *gaps)
 {
     (void)pthread_mutex_lock(&gaps->lock);
 
-    /*
-     * A write in progress may be invisible to the iterator, and so may all that has happened since.
-     */
+    /* A write in progress may be invisible to the iterator, and so may all that has happened
+     * since. */
     uint64_t horizon = gaps->writes ? gaps->write_tick : gaps->tick;
     (void)pthread_mutex_unlock(&gaps->lock);
     return horizon;

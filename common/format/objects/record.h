@@ -302,8 +302,8 @@ enum status record_add_maybe(struct record *rec, const char *location) MUST_CHEC
 uint64_t record_file_bit(const struct record *rec, struct object_file file);
 /* Returns the bits of all replicas that are missing or corrupt. */
 uint64_t record_bad_bits(const struct record *rec);
-/* Returns true if the record has a version, which cannot be read without missing or corrupt files.
- */
+/* Returns true if the record has a version, which cannot be read without missing or corrupt
+ * files. */
 bool record_is_lost(const struct record *rec) MUST_CHECK;
 /* Returns true if `loss_acknowledged` is set and still applies. It needs both entries. */
 static inline bool record_is_acknowledged_loss(const struct record *rec)

@@ -45,8 +45,8 @@ static uint64_t negative_log(uint32_t number)
 
 /* Computes a volume's score and cost for a key. The cost is exponentially distributed, with the
  * weight as its rate. The chance of having the lowest cost is therefore proportional to the weight.
- * Among equal weights, a higher score never has a higher cost, so the order is that of the scores.
- */
+ * Among equal weights, a higher score never has a higher cost, so the order is that of the
+ * scores. */
 static enum status rate(struct placement_rating *rating, const struct key *key, const char *name,
                         size_t len, uint64_t weight)
 {

@@ -111,9 +111,8 @@ struct http_call *http_call_start(struct http_client *client, const struct http_
         (http_is_harmless_to_repeat(spec) || planted("resend-changes")) && !streams_body(spec);
     LIST_INSERT_HEAD(&client->calls, call, entry);
 
-    /*
-     * An invalid URL leaves the origin empty, so that the transfer later fails with ST_BAD_REQUEST.
-     */
+    /* An invalid URL leaves the origin empty, so that the transfer later fails with
+     * ST_BAD_REQUEST. */
     const char *target = split_url(spec->url, call->origin);
     if (target)
         write_request(call, target);

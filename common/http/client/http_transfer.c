@@ -778,8 +778,8 @@ static struct http_transfer *transfer_of(CURL *easy)
 }
 
 /* Watches the socket for the events that libcurl awaits, except for input while the caller accepts
- * no data. libcurl 8.5.0 asks for input even during a pause, and would buffer the whole response.
- */
+ * no data. libcurl 8.5.0 asks for input even during a pause, and would buffer the whole
+ * response. */
 static void watch_socket(struct http_transfer *transfer)
 {
     const struct progress *now = &transfer->now;
@@ -836,9 +836,8 @@ static void run(struct http_transfers *all, curl_socket_t fd, int events)
     all->in_libcurl = true;
     (void)curl_multi_socket_action(all->multi, fd, events, &running);
 
-    /*
-     * Lift the limit of evict_idle_connection(), now that libcurl has started the waiting transfer.
-     */
+    /* Lift the limit of evict_idle_connection(), now that libcurl has started the waiting
+     * transfer. */
     if (all->evicting && fd == CURL_SOCKET_TIMEOUT) {
         all->evicting = false;
         (void)curl_multi_setopt(all->multi, CURLMOPT_MAX_TOTAL_CONNECTIONS, 0L);
@@ -1123,8 +1122,8 @@ static size_t download_buffer_size(const struct http_transfer *transfer)
 
 /* Handles are reused without curl_easy_reset(), so every option that varies is set for each call.
  * HTTPGET undoes NOBODY, UPLOAD and POSTFIELDS. Some proxies close the connection after a response
- * without announcing it, so a request that cannot be repeated gets a new connection to the proxy.
- */
+ * without announcing it, so a request that cannot be repeated gets a new connection to the
+ * proxy. */
 static bool set_request(struct http_transfer *transfer)
 {
     const struct http_call_spec *spec = &transfer->call->spec;

@@ -25,8 +25,8 @@
 struct http_server;
 
 /* Called on the loop's thread for each request with a valid head (request line and headers), before
- * the body is read. The handler must not block, and must ensure that the request gets a response.
- */
+ * the body is read. The handler must not block, and must ensure that the request gets a
+ * response. */
 typedef void (*http_handler)(struct http_request *req, void *arg);
 
 struct http_server_options {

@@ -4,8 +4,8 @@
 
 #include "common/protocol/wire.h"
 
-/* With this parameter, a POST to ROUTE_ACCOUNTS has a struct access_question, and changes nothing.
- */
+/* With this parameter, a POST to ROUTE_ACCOUNTS has a struct access_question, and changes
+ * nothing. */
 #define ACCESS_QUERY "access"
 /* This name stands for the buckets that no policy or prefix names, including future buckets. */
 #define ANY_BUCKET "*"

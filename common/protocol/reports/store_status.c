@@ -19,8 +19,8 @@ static void wire_status_texts(struct wire *wire, const char *name, struct status
     wire_close(wire);
 }
 
-/* Works like wire_optional(), but the reader also reads a missing member, so that its texts are "".
- */
+/* Works like wire_optional(), but the reader also reads a missing member, so that its texts are
+ * "". */
 static bool should_visit(struct wire *wire, const char *name, bool *is_present)
 {
     return wire_optional(wire, name, is_present) || !wire->out;

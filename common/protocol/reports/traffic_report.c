@@ -158,9 +158,8 @@ static int newest_first(const void *left, const void *right)
     return (a->time_ms < b->time_ms) - (a->time_ms > b->time_ms);
 }
 
-/*
- * Sorts the refusals, newest first, joins those that are alike, and keeps at most TRAFFIC_REFUSALS.
- */
+/* Sorts the refusals, newest first, joins those that are alike, and keeps at most
+ * TRAFFIC_REFUSALS. */
 static void merge_refusals(struct traffic_report *report)
 {
     struct traffic_refusal *list = report->refusals;

@@ -77,9 +77,8 @@ static struct machine_state *machine_of(const struct availability *availability,
     return same_host;
 }
 
-/*
- * Adds the host of `address` to the list of hosts outside the roster, unless it is listed already.
- */
+/* Adds the host of `address` to the list of hosts outside the roster, unless it is listed
+ * already. */
 static void add_unlisted(struct availability *availability, const char *address)
 {
     size_t len = address_host_length(address);
@@ -301,9 +300,8 @@ bool availability_assess(struct availability *availability, struct master *maste
         .rotating = input->rotating,
         .sharded = shards_active(master->shards)};
 
-    /*
-     * There is nothing to report if the roster could not be read, or for a lone master without one.
-     */
+    /* There is nothing to report if the roster could not be read, or for a lone master without
+     * one. */
     if (!input->is_read || (!roster && !master->cluster))
         return true;
 

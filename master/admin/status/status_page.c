@@ -364,9 +364,8 @@ static void reply_status(const struct page_request *request, const struct shard_
 {
     struct master *master = request->worker->master;
     const struct config *config = master->config;
-    /*
-     * With ?part, another master wants this shard's share of a combined status (status_shards.h).
-     */
+    /* With ?part, another master wants this shard's share of a combined status
+     * (status_shards.h). */
     bool part = http_request_has(request->req, "part");
     SCOPED_STATUS status = {.has_shard = shards_active(master->shards)};
     SCOPED_BUF text = BUF_INIT;

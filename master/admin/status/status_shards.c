@@ -179,8 +179,8 @@ static void add_work(struct store_status *sum, const struct store_status *shard,
 }
 
 /* Sets the size of all shards' objects. With `at_most`, a shard has derived its size from the used
- * disk space. That space includes the objects of all shards, so the largest size replaces the sum.
- */
+ * disk space. That space includes the objects of all shards, so the largest size replaces the
+ * sum. */
 static void merge_object_size(const struct shard_statuses *shards, struct status_room *room)
 {
     uint64_t sum = 0, largest = 0;

@@ -40,8 +40,8 @@ void status_merge_survival(const struct shard_statuses *shards, const struct cen
 /* Adds the shards' problems that `health` lacks, and one for each shard that did not respond. */
 void status_add_problems(const struct shard_statuses *shards, struct health *health);
 
-/* Sets the members that describe the shards and their background work, and the size of the objects.
- */
+/* Sets the members that describe the shards and their background work, and the size of the
+ * objects. */
 void status_fill_shards(const struct shard_statuses *shards, struct store_status *status);
 /* Sets `part`. */
 void status_fill_part(struct master *master, const struct census_report *census,

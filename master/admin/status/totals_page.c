@@ -222,9 +222,8 @@ void totals_page_admin(struct worker *worker, struct http_request *req)
  * delimiter, to hide what is in the folders. */
 void totals_page_list(struct worker *worker, struct http_request *req)
 {
-    /*
-     * The first figure that a listing does not reveal is also the number of figures that it does.
-     */
+    /* The first figure that a listing does not reveal is also the number of figures that it
+     * does. */
     struct totals_request *request =
         request_new(worker, req, http_request_has(req, "versions") ? TOTAL_PARTS : TOTAL_VERSIONS);
     if (!request)

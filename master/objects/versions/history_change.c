@@ -40,8 +40,8 @@ enum {
 struct slot {
     struct version_id id;
     struct edit_version version;
-    /* The metadata of a version that moves to or from this key. `headers` is NULL if it has none.
-     */
+    /* The metadata of a version that moves to or from this key. `headers` is NULL if it has
+     * none. */
     struct meta meta;
     struct buf text;
     bool filled; /* This edit has moved a version here. */
@@ -285,8 +285,8 @@ static enum status move_to_history(struct edit *edit, struct slot *slot)
     return move_version(edit, &slot->version.rec, &edit->rec);
 }
 
-/* Turns the null version in `from`, which may be edit->rec, into garbage of the object's own key.
- */
+/* Turns the null version in `from`, which may be edit->rec, into garbage of the object's own
+ * key. */
 static enum status discard_null(struct edit *edit, struct record *from, uint64_t due)
 {
     enum status st = ST_OK;
@@ -317,8 +317,8 @@ static enum status entomb_nulls(struct record *rec)
 /* --- Adding a version --- */
 
 /* Returns true if the current object becomes noncurrent when a version with this naming is added.
- * A hidden object does not: it was unlinked before versioning was enabled, and counts as deleted.
- */
+ * A hidden object does not: it was unlinked before versioning was enabled, and counts as
+ * deleted. */
 static bool survives(const struct record *current, enum naming naming)
 {
     return current->state == KEY_LIVE &&

@@ -42,8 +42,8 @@ static struct redundancy without_hidden_loss(struct redundancy found,
     return found;
 }
 
-/* Returns the redundancy of the intact replicas among `locations`, for which `counts` was computed.
- */
+/* Returns the redundancy of the intact replicas among `locations`, for which `counts` was
+ * computed. */
 static struct redundancy redundancy_of_replicas(struct volumes *volumes,
                                                 const char *const *locations, size_t count,
                                                 const struct replica_counts *counts)

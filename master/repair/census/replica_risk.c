@@ -302,8 +302,8 @@ static unsigned examine_key(void *arg, const struct index_cursor *entry)
 
 /* --- The volumes, on the event loop --- */
 
-/* Returns 0 if all of the volume's disks are readable, and otherwise a hash of those that are not.
- */
+/* Returns 0 if all of the volume's disks are readable, and otherwise a hash of those that are
+ * not. */
 static uint64_t unreadable_disks(const struct volume *volume)
 {
     uint64_t hash = !volume_readable(volume->state);

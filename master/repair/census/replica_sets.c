@@ -302,8 +302,8 @@ static void add_keys(struct census_count *count, struct verdict verdict, uint64_
             keys;
 }
 
-/* Returns true if the files are different fragments of one code. Their numbers then do not matter.
- */
+/* Returns true if the files are different fragments of one code. Their numbers then do not
+ * matter. */
 static bool has_only_distinct_fragments(const struct record_view *view)
 {
     return view->location_count && label_is_fragment(view->labels[0]) &&

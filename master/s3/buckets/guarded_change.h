@@ -29,8 +29,8 @@ void s3_change_guarded(struct s3 *s3, const struct settings_change *change,
                        void (*then)(struct s3 *s3));
 /* Calls `then` if the bucket still has each setting that CreateBucket has stored with `initial`,
  * and otherwise refuses the request. It first advances the number, so that no request that has
- * found the bucket missing can remove the settings as leftovers. This replaces the request's state.
- */
+ * found the bucket missing can remove the settings as leftovers. This replaces the request's
+ * state. */
 void s3_confirm_settings(struct s3 *s3, const struct settings_change *initial,
                          void (*then)(struct s3 *s3));
 

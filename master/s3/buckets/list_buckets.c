@@ -137,9 +137,8 @@ static void finish(struct listing *listing)
 
 static void page_read(void *arg, enum status st);
 
-/*
- * Starts the listing of the current phase. `prefix` and `from` are the beginnings of bucket names.
- */
+/* Starts the listing of the current phase. `prefix` and `from` are the beginnings of bucket
+ * names. */
 static void read_first_page(struct listing *listing, const char *prefix, const char *from)
 {
     struct catalog *page = &listing->page;

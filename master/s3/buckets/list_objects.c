@@ -246,9 +246,8 @@ static bool set_start(struct list *list)
          * "g" does that, because "g" sorts after every hexadecimal upload ID. */
         buf_addf(start, "\1%s", list->token.len ? list->token.data : "g");
 
-    /*
-     * Move the start just past the marker. Appending a NUL gives the first key that sorts after it.
-     */
+    /* Move the start just past the marker. Appending a NUL gives the first key that sorts after
+     * it. */
     if (list->page.versions)
         catalog_start_after(&list->page, 0);
     else

@@ -63,9 +63,8 @@ static void run_clear(void *state)
     buf_free(&run->encrypted);
 }
 
-/*
- * Returns true if the command reads or changes the accounts, and not a quota or the store's state.
- */
+/* Returns true if the command reads or changes the accounts, and not a quota or the store's
+ * state. */
 static bool is_on_accounts(const struct run *run)
 {
     return run->command->operation.target == ON_STORE && !(run->command->flags & MC_STATUS);

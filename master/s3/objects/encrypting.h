@@ -23,8 +23,8 @@ bool encrypting_begin(struct encrypting *encrypting, struct s3 *s3, const struct
                       struct buf *headers) MUST_CHECK;
 /* Appends the label of a new upload's marker. */
 bool encrypting_begin_upload(struct s3 *s3, struct buf *headers) MUST_CHECK;
-/* Makes the PUT store its source encrypted. The MD5 that it expects then applies to the plain text.
- */
+/* Makes the PUT store its source encrypted. The MD5 that it expects then applies to the plain
+ * text. */
 enum status encrypting_wrap(struct encrypting *encrypting, struct s3 *s3,
                             struct put_operation *put) MUST_CHECK;
 

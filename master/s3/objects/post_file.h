@@ -26,8 +26,8 @@ struct post_file {
 void post_file_open(struct post_file *file, struct http_request *req);
 /* Sets `error` and `why` to describe an error of the parser. */
 void post_file_explain(struct post_file *file, enum multipart_result result);
-/* Returns whether a file of at least `size` bytes is too large, and sets `error` and `why` if so.
- */
+/* Returns whether a file of at least `size` bytes is too large, and sets `error` and `why` if
+ * so. */
 bool post_file_exceeds(struct post_file *file, uint64_t size) MUST_CHECK;
 void post_file_free(struct post_file *file);
 

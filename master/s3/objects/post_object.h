@@ -33,8 +33,8 @@ struct http_source *post_object_source(struct post_object *post);
 enum s3_error post_object_error(const struct post_object *post, const char **why);
 /* Adds the limit to an error response, if the file is too large or too small for the policy. */
 void s3_xml_post_limit(struct s3 *s3);
-/* Prepares the response that the form asks for after a successful upload, and returns its status.
- */
+/* Prepares the response that the form asks for after a successful upload, and returns its
+ * status. */
 int s3_post_result(struct s3 *s3, const char *md5);
 void post_object_free(struct post_object *post); /* Accepts NULL. */
 /* Returns the field of the form that begins with the access key, or NULL. */

@@ -37,8 +37,8 @@ void preview_free(struct preview *preview);
 
 /* Asks about the request with this body, and sets the results in `preview`. */
 void preview_fetch(struct preview *preview, struct client *client, const char *body, bool is_group);
-/* Appends a heading and a line for each gain, without a final newline, or nothing if there is none.
- */
+/* Appends a heading and a line for each gain, without a final newline, or nothing if there is
+ * none. */
 void preview_add_gains(struct buf *out, const struct preview *preview);
 
 #endif

@@ -48,8 +48,8 @@ void s3_url_convert(const char *url, bool encode, struct buf *out);
 enum s3_url_meaning s3_url_resolve(struct client *client, const char *url, enum s3_url_use use,
                                    bool encoded, struct buf *out) MUST_CHECK;
 
-/* These return what the master says of a bucket, or false if it does not say. They print nothing.
- */
+/* These return what the master says of a bucket, or false if it does not say. They print
+ * nothing. */
 bool s3_url_bucket_exists(struct client *client, const char *name);
 bool s3_url_bucket_is_missing(struct client *client, const char *name);
 

@@ -181,9 +181,8 @@ bool share_make(struct share *share)
     if (http == 404)
         return refuse(share, ": the master is too old for this. Upgrade it");
 
-    /*
-     * Without an access key, a refusal continues too, so that share_as() explains what is needed.
-     */
+    /* Without an access key, a refusal continues too, so that share_as() explains what is
+     * needed. */
     bool lacks_access_key = !share->access_key && (http == 401 || http == 403);
     if (http != 200 && !lacks_access_key)
         return fail(share, st);

@@ -66,8 +66,8 @@ struct undo {
     /* If this is not 0, the version to bring back is the one that was current at this time. No copy
      * is made if the newest object has the same content and stored headers. */
     uint64_t at_ms;
-    /* The key is one of a folder. Without `at_ms`, it is then brought back only if it is deleted.
-     */
+    /* The key is one of a folder. Without `at_ms`, it is then brought back only if it is
+     * deleted. */
     bool in_folder;
     bool dry_run; /* Finds the result, but changes nothing. */
     /* The version that the user believes to be the newest, or VERSION_NONE for any. */

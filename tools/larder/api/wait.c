@@ -42,8 +42,8 @@ enum {
 
 /* --- Polling --- */
 
-/* Fetches a JSON document, which the caller frees. It retries and fails like wait_fetch_status().
- */
+/* Fetches a JSON document, which the caller frees. It retries and fails like
+ * wait_fetch_status(). */
 static enum status fetch_json(struct client *client, const char *path, struct json **json)
 {
     uint64_t began = loop_now_ms();

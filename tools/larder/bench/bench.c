@@ -367,9 +367,8 @@ static int run_bench(const struct benchplan *plan, bool json)
     /* A client has a connection to each server that it is redirected to. */
     client_raise_fd_limit();
     for (unsigned i = 0; good && i < threads; i++) {
-        /*
-         * Divide the clients evenly. The first workers get one more each if there is a remainder.
-         */
+        /* Divide the clients evenly. The first workers get one more each if there is a
+         * remainder. */
         unsigned share = plan->clients / threads + (i < plan->clients % threads);
         workers[i] = worker_new(&run, i, share);
         good = workers[i];

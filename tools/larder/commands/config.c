@@ -88,8 +88,8 @@ static void warn_if_outdated(const struct settings_report *report)
         return;
     }
 
-    /* Compare each file's version, which changes with its settings, to the version in the report.
-     */
+    /* Compare each file's version, which changes with its settings, to the version in the
+     * report. */
     const char *changed = "";
     for (size_t i = 0; i < json_count(report->rows); i++) {
         struct setting_row row = setting_row_read(json_item(report->rows, i));

@@ -8,8 +8,8 @@ struct console_page;
 struct visit;
 
 /* The fields that the forms for a new and for an existing access key share. The latter also sends
- * the values that it began with, as "was-NAME", so that it changes only what the user has edited.
- */
+ * the values that it began with, as "was-NAME", so that it changes only what the user has
+ * edited. */
 enum access_field {
     FIELD_PERMISSIONS,
     FIELD_BUCKETS,

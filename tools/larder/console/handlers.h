@@ -113,8 +113,8 @@ void route_rename(struct visit *visit);
 
 /* GET /versions?key=&start= shows one page of an object's versions. */
 void route_versions(struct visit *visit);
-/* GET /deleted?prefix=&start= shows the keys of a folder whose newest version is a delete marker.
- */
+/* GET /deleted?prefix=&start= shows the keys of a folder whose newest version is a delete
+ * marker. */
 void route_deleted(struct visit *visit);
 /* POST /restore?key=&version=&newest= brings back a version, or the previous one if `version` is
  * empty. It responds with 409 unless `newest`, which the user saw, is still the newest version. */

@@ -1,6 +1,5 @@
-/*
- * This file implements html(), the template function that escapes all text on the console's pages.
- */
+/* This file implements html(), the template function that escapes all text on the console's
+ * pages. */
 #include "tools/larder/console/html.h"
 
 #include <ctype.h>

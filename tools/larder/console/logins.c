@@ -48,8 +48,8 @@ static const char *owner_of(const struct login *login)
 }
 
 /* Returns the slot for a new login whose owner is `name`. That is the slot that expires first,
- * which is a free one if there is any. An owner at the limit reuses one of its own slots instead.
- */
+ * which is a free one if there is any. An owner at the limit reuses one of its own slots
+ * instead. */
 static struct slot *choose_slot(struct logins *logins, const char *name, uint64_t now_ms)
 {
     struct slot *oldest = logins->slots, *own_oldest = NULL;

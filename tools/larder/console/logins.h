@@ -34,8 +34,8 @@ void logins_free(struct logins *logins); /* Accepts NULL. */
 /* Fills in the ID and token of `login`, and stores a copy of it. At either limit, the oldest login
  * ends. `now_ms` is the wall clock. Returns false if no random bytes are available. */
 bool logins_add(struct logins *logins, struct login *login, uint64_t now_ms) MUST_CHECK;
-/* Copies the login with this ID to `found`. Returns false if there is none, or if it has expired.
- */
+/* Copies the login with this ID to `found`. Returns false if there is none, or if it has
+ * expired. */
 bool logins_find(struct logins *logins, const char id[SHA256_HEX], uint64_t now_ms,
                  struct login *found) MUST_CHECK;
 void logins_remove(struct logins *logins, const char id[SHA256_HEX]);

@@ -515,9 +515,8 @@ void page_overview(struct console_page *page, const struct survey *survey)
     add_scrub(page, survey);
     add_erasure(out, status);
 
-    /*
-     * Each of the following sections closes the previous card and section, and leaves its own open.
-     */
+    /* Each of the following sections closes the previous card and section, and leaves its own
+     * open. */
     if (status->has_shards)
         add_shards(out, status);
 

@@ -221,8 +221,8 @@ static bool put_challenge(struct buf *url, const char *verifier)
     return buf_ok(url);
 }
 
-/* Appends a '.' and the requested page to the flow's cookie, if there is such a page and it fits.
- */
+/* Appends a '.' and the requested page to the flow's cookie, if there is such a page and it
+ * fits. */
 static void keep_requested_page(const struct visit *visit, char cookie[COOKIE_SIZE])
 {
     SCOPED_BUF next = BUF_INIT, encoded = BUF_INIT;

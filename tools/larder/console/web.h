@@ -43,8 +43,8 @@ struct web_request {
     const char *type; /* The Content-Type, as a static string. */
     enum web_policy policy;
     struct buf etag, content_range; /* A response with an ETag also offers ranges. */
-    /* The Location, Content-Disposition and three Set-Cookie headers, which are omitted if empty.
-     */
+    /* The Location, Content-Disposition and three Set-Cookie headers, which are omitted if
+     * empty. */
     struct buf location, disposition, cookie, flow_cookie, prompt_cookie;
     struct buf body; /* The response body, unless the handler streams it with web_send(). */
     bool aborted;    /* The handler sets this if it cannot complete a streamed response. */

@@ -28,8 +28,8 @@ bool edited_file_open(struct edited_file *file, const char *path, bool lock,
                       struct buf *why) MUST_CHECK;
 
 /* Replaces a locked file atomically and durably, and keeps its owner, group, mode and ACL. A new
- * file can be read only by the user, or by the larder service if root creates it for the service.
- */
+ * file can be read only by the user, or by the larder service if root creates it for the
+ * service. */
 bool edited_file_replace(const struct edited_file *file, const struct buf *content,
                          struct buf *why) MUST_CHECK;
 

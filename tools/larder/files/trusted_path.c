@@ -34,9 +34,8 @@ int trusted_path_open(const char *typed, int *dir)
 
     int at = AT_FDCWD, error = *path ? 0 : ENOENT;
     for (unsigned links = 0; !error && rest;) {
-        /*
-         * An empty component is the root at the start of the path, and otherwise changes nothing.
-         */
+        /* An empty component is the root at the start of the path, and otherwise changes
+         * nothing. */
         const char *empty = rest == path ? "/" : ".";
         const char *name = strsep(&rest, "/");
         int next = openat(at, *name ? name : empty, O_PATH | O_NOFOLLOW | O_CLOEXEC);

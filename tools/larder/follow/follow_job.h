@@ -28,13 +28,13 @@ struct follow_job {
     const char *target_seal; /* That of the last round, if the target is unchanged since, or "". */
 
     /* Each function prints why if it returns false. The first precedes each comparison and each set
-     * of batches, and can end the job. The second is asked every second while the target changes.
-     */
+     * of batches, and can end the job. The second is asked every second while the target
+     * changes. */
     bool (*may_begin)(void *arg);
     bool (*may_continue)(void *arg);
     /* Precedes the copying of `names`, which has one name per line, or of everything if that is
-     * NULL. If `is_trusted` is false, the source may have lost something, so nothing is replaced.
-     */
+     * NULL. If `is_trusted` is false, the source may have lost something, so nothing is
+     * replaced. */
     void (*before_copy)(void *arg, const struct buf *names, bool is_trusted);
     /* These enclose the changes of a comparison, which fails if either does. */
     bool (*begin_comparison)(void *arg, const struct rclone_remotes *remotes, bool is_in_doubt);

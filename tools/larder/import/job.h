@@ -87,8 +87,8 @@ bool import_report(const struct import *import) MUST_CHECK;
 /* Prints "WHAT /BUCKET/KEY" and `more` as a line of standard output. */
 void import_print(const struct import_job *job, const char *what, const char *key,
                   const char *more);
-/* Prints and counts an error with the remote's reason. `key` is "" for the bucket. Returns false.
- */
+/* Prints and counts an error with the remote's reason. `key` is "" for the bucket. Returns
+ * false. */
 bool import_fail(struct import_job *job, const char *action, const char *key,
                  const struct remote *remote);
 /* Adds a line to the list of what was not carried. `why` may be NULL. */

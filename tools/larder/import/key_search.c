@@ -188,9 +188,8 @@ static bool add_file(void *arg, const char *name, const char *start, size_t len)
         }
     }
 
-    /*
-     * In the first step, each format file introduces a drive. A report of an error fails the step.
-     */
+    /* In the first step, each format file introduces a drive. A report of an error fails the
+     * step. */
     if (search->step == FORMATS && remove_suffix(path, FORMAT_FILE))
         return add_drive(search, path, start, len);
     return !remove_suffix(path, "-err.txt");

@@ -90,9 +90,8 @@ bool policy_matches(const struct json *patterns, const char *text)
     return false;
 }
 
-/*
- * Compares the texts before the first wildcards. If one text is shorter, a wildcard must follow it.
- */
+/* Compares the texts before the first wildcards. If one text is shorter, a wildcard must follow
+ * it. */
 bool patterns_may_overlap(const char *first, const char *second)
 {
     size_t a = strcspn(first, "*?"), b = strcspn(second, "*?");

@@ -18,8 +18,8 @@ struct minio_action {
 extern const struct minio_action minio_actions[];
 extern const size_t minio_action_count;
 
-/* Returns item `i`, or NULL after the last one. In a policy, a single item need not be in a list.
- */
+/* Returns item `i`, or NULL after the last one. In a policy, a single item need not be in a
+ * list. */
 const struct json *policy_item(const struct json *items, size_t i);
 /* Returns the text of item `i` of the member `name`, or NULL. */
 const char *policy_text(const struct json *object, const char *name, size_t i);

@@ -92,9 +92,8 @@ static bool may_lack(const struct review *review, struct need need, const char *
         const struct json *statement = review->statements[i];
         const char *resource;
 
-        /*
-         * A Deny matters if it governs larder's action, unless it refuses the request on MinIO too.
-         */
+        /* A Deny matters if it governs larder's action, unless it refuses the request on MinIO
+         * too. */
         if (!is_allow(statement)) {
             is_denied |=
                 need.on_larder &&

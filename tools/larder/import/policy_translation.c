@@ -302,9 +302,8 @@ static void put_conditions(struct buf *out, struct statement *statement, const c
     json_close_object(out);
 }
 
-/*
- * Writes a statement, unless it has no actions. `tag_prefix` completes its condition keys for tags.
- */
+/* Writes a statement, unless it has no actions. `tag_prefix` completes its condition keys for
+ * tags. */
 static void put_statement(struct buf *out, struct statement *statement, const char *tag_prefix)
 {
     const struct json *json = statement->json;

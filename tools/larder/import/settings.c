@@ -361,9 +361,8 @@ static bool copy_setting(struct import_job *job, const struct setting *setting,
 {
     SCOPED_BUF wanted = BUF_INIT, present = BUF_INIT;
 
-    /*
-     * The phase of an XML setting is known in advance, but that of the policy depends on its text.
-     */
+    /* The phase of an XML setting is known in advance, but that of the policy depends on its
+     * text. */
     if (setting->root && phase_of(setting, &wanted) != phase)
         return true;
 

@@ -446,8 +446,8 @@ static struct name_set split_groups(const struct step *step, const struct name_s
 }
 
 /* Removes the current user from these groups. The user must equal MinIO's in everything else. All
- * its other policies are then in MinIO's dialect too, so it keeps that dialect's stricter checks.
- */
+ * its other policies are then in MinIO's dialect too, so it keeps that dialect's stricter
+ * checks. */
 static bool end_memberships(struct step *step, const struct name_set *leaving)
 {
     for (size_t i = 0; i < leaving->count; i++) {

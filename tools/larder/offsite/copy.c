@@ -145,8 +145,8 @@ static bool begin_comparison(void *arg, const struct rclone_remotes *remotes, bo
     return keeper_begin(&copy->keeper, remotes, is_in_doubt);
 }
 
-/* Saves the list. A continuous copy then links the day's first state, and its first complete one.
- */
+/* Saves the list. A continuous copy then links the day's first state, and its first complete
+ * one. */
 static bool end_comparison(void *arg, const struct rclone_remotes *remotes, bool has_succeeded)
 {
     struct copy *copy = arg;

@@ -68,8 +68,8 @@ bool offsite_lock(bool is_optional)
     return false;
 }
 
-/* Returns the process that has the lock, 0 if it is in another container, or -1 if there is none.
- */
+/* Returns the process that has the lock, 0 if it is in another container, or -1 if there is
+ * none. */
 static pid_t find_holder(void)
 {
     SCOPED_BUF path = BUF_INIT;

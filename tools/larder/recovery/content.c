@@ -72,8 +72,8 @@ struct votes {
     bool is_known;
     bool has_md5; /* Whether there is or will be an MD5. WebDAV volumes report only the size. */
     size_t files; /* The number of files with this content. */
-    /* The newest creation time of those files. A stale file on a volume that was offline is older.
-     */
+    /* The newest creation time of those files. A stale file on a volume that was offline is
+     * older. */
     uint64_t newest;
 };
 

@@ -475,8 +475,8 @@ static enum status refresh_file(struct examiner *examiner, struct scan_file *fil
 }
 
 /* Returns false if the location is excluded or given up, or is outside the store and need not be
- * checked. The record of an acknowledged loss may still list a volume that was drained and removed.
- */
+ * checked. The record of an acknowledged loss may still list a volume that was drained and
+ * removed. */
 static bool may_check(const struct examiner *examiner, const struct record *record,
                       const char *location)
 {

@@ -103,9 +103,8 @@ void metadata_free(struct metadata *metadata)
     free(metadata);
 }
 
-/*
- * Keeps the largest size seen for the last data fragment, and the largest for all other fragments.
- */
+/* Keeps the largest size seen for the last data fragment, and the largest for all other
+ * fragments. */
 static void measure_fragment(void *arg, const struct scan_file *file)
 {
     struct evidence *evidence = arg;

@@ -184,9 +184,8 @@ static bool has_no_files(struct http_fetcher *fetcher, const char *address, cons
     return empty;
 }
 
-/*
- * Fails if a volume that the store has given up is among those to be scanned, and still has files.
- */
+/* Fails if a volume that the store has given up is among those to be scanned, and still has
+ * files. */
 static enum status refuse_former_members(const struct lists *lists)
 {
     for (size_t i = 0; i < lists->count; i++) {

@@ -477,9 +477,8 @@ enum status old_disk_find_version(struct scan_reader *reader, const struct key *
     enum status st = ST_OK;
     scan_group_clear(group);
 
-    /*
-     * The version is under its version key, or else it is the null version, under the object's key.
-     */
+    /* The version is under its version key, or else it is the null version, under the object's
+     * key. */
     if (generation)
         st = scan_lookup(reader, scan_home_key(&space, &object, generation, NAMING_VERSION), group);
     if (!st && !group->files.count)

@@ -1,5 +1,5 @@
-/* Compares an old disk's sidecars with the store, and describes them in the terms of an S3 client.
- */
+/* Compares an old disk's sidecars with the store, and describes them in the terms of an S3
+ * client. */
 #ifndef LARDER_TOOLS_OLD_SIDECAR_H
 #define LARDER_TOOLS_OLD_SIDECAR_H
 

@@ -574,9 +574,8 @@ static enum status assign_forms(const struct resolver *resolver, const struct ve
     if (!st && resolution->lacks_fragments)
         st = list_quarantined(&resolver->group->quarantined, &resolution->record);
 
-    /*
-     * The other generations become garbage. If this version is unreadable, only obsolete ones do.
-     */
+    /* The other generations become garbage. If this version is unreadable, only obsolete ones
+     * do. */
     for (size_t i = 0; i < files->count && !st; i++) {
         const struct scan_file *file = &files->items[i];
         if (file->generation != chosen->generation &&
@@ -927,9 +926,8 @@ static void spare_files(const struct resolver *resolver, const struct scan_file 
         resolution->may_hide_newer = true;
     }
 
-    /*
-     * Keep the earlier index's version, if neither a tombstone nor a higher generation replaces it.
-     */
+    /* Keep the earlier index's version, if neither a tombstone nor a higher generation replaces
+     * it. */
     if (info_is_visible(known) && resolution->change != RESOLVE_KEPT &&
         !is_deleted(group, known->generation) &&
         (!chosen || chosen->generation < known->generation))

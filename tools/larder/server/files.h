@@ -26,8 +26,8 @@ bool files_read(const struct disk *disk, const char *name, struct buf *out) MUST
 bool files_write(const struct disk *disk, const char *name, const struct buf *content,
                  enum file_access access) MUST_CHECK;
 
-/* Deletes a file that an earlier start generated, unless the operator now gives it as `own_path`.
- */
+/* Deletes a file that an earlier start generated, unless the operator now gives it as
+ * `own_path`. */
 void files_remove_generated(const struct disk *disk, const char *name, const char *own_path);
 /* Deletes a directory, if it exists, with everything in it. On failure, it prints an error and
  * returns false. */

@@ -74,9 +74,8 @@ static void copy_rest(struct buf *out, const struct buf *text, const struct line
     const char *at = strchr(line->text, '='), *end = line->text + line->len;
     bool has_changed = change->removes && !change->removed;
 
-    /*
-     * `at` follows the items through the line, so that a '#' in an item is not taken for a comment.
-     */
+    /* `at` follows the items through the line, so that a '#' in an item is not taken for a
+     * comment. */
     for (size_t i = 0; i < items->count; i++) {
         const char *item = items->items[i];
         const char *found = memmem(at, (size_t)(end - at), item, strlen(item));

@@ -51,8 +51,8 @@ enum refill disk_rules_refill(const struct store_status *status, const struct vo
     return status->census.whole && !status->partial ? REFILL_NONE : REFILL_UNKNOWN;
 }
 
-/* Returns whether no earlier volume of the same machine is as readable or unreadable as this one.
- */
+/* Returns whether no earlier volume of the same machine is as readable or unreadable as this
+ * one. */
 static bool is_first_of_its_kind(const struct volume_list *volumes,
                                  const struct listed_volume *volume)
 {

@@ -83,8 +83,8 @@ static void execute(const struct service *user, const struct buf *words, int inp
     _exit(NOT_EXECUTED);
 }
 
-/* Returns a file in memory that has `content`, or is empty if that is NULL. Returns -1 on failure.
- */
+/* Returns a file in memory that has `content`, or is empty if that is NULL. Returns -1 on
+ * failure. */
 static int open_memory(const struct buf *content)
 {
     int fd = memfd_create("larder", MFD_CLOEXEC);

@@ -169,9 +169,8 @@ static int read_error(const char *path)
     return error;
 }
 
-/*
- * Returns whether the path is set, and its file cannot be read for a reason other than permissions.
- */
+/* Returns whether the path is set, and its file cannot be read for a reason other than
+ * permissions. */
 static bool is_lost(const struct buf *path)
 {
     int error = path->len ? read_error(buf_text(path)) : 0;
@@ -386,8 +385,8 @@ static bool try_volume(const char *config_dir)
     return keep_masters();
 }
 
-/* Only the container image has image.conf, which lists the directories that are usual with MinIO.
- */
+/* Only the container image has image.conf, which lists the directories that are usual with
+ * MinIO. */
 void local_config_discover(void)
 {
     SCOPED_BUF dir = BUF_INIT;

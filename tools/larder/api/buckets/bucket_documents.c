@@ -206,8 +206,8 @@ static void origin_rules_describe(struct buf *out, const struct xml *cors,
     for (const struct xml *rule = xml_child(cors, "CORSRule"); rule; rule = xml_next(rule)) {
         position++;
 
-        /* A rule that is not simple is never changed. It is in the way only if CORS is to be off.
-         */
+        /* A rule that is not simple is never changed. It is in the way only if CORS is to be
+         * off. */
         bool is_described = selection != RULES_REPLACED && !is_simple(rule) &&
                             (selection == RULES_BESIDE || !*origins);
         bool loses_origins = selection == RULES_REPLACED && is_simple(rule) && !is_own(rule) &&
@@ -267,9 +267,8 @@ void bucket_document_read(const struct bucket_document *document, enum bucket_fi
         values->public_downloads = public_policy_read(document->policy);
 }
 
-/*
- * Returns whether there is a notification rule of ours, or if `is_own` is false, of another client.
- */
+/* Returns whether there is a notification rule of ours, or if `is_own` is false, of another
+ * client. */
 static bool has_notification(const struct bucket_document *document, bool is_own)
 {
     const struct xml *rule = first_rule(document);

@@ -334,9 +334,8 @@ static void describe(struct buf *out, const struct json *statement, size_t posit
     buf_adds(out, conditions_of(statement).count ? ", under conditions.\n" : ".\n");
 }
 
-/*
- * Returns whether a statement affects public access in a way that "on" or "off" does not express.
- */
+/* Returns whether a statement affects public access in a way that "on" or "off" does not
+ * express. */
 static bool is_beside(const struct json *statement)
 {
     bool only_opens = opens(statement) && count_matches(statement, "Action", is_reading) &&

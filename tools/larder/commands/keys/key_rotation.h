@@ -28,8 +28,8 @@ struct rotation_outcome {
 /* Works like key_rotation_run(), but fills in a zeroed `outcome` instead of printing a report. */
 bool key_rotation_run_quietly(struct client *client, const char *path,
                               struct rotation_outcome *outcome, struct buf *why) MUST_CHECK;
-/* Checks that a rotation would accept the file. `is_used` says that an earlier one has written it.
- */
+/* Checks that a rotation would accept the file. `is_used` says that an earlier one has written
+ * it. */
 bool key_rotation_check_file(const char *path, bool *is_used, struct buf *why) MUST_CHECK;
 /* Reads the secret key of an access key from a rotation's file. It prints nothing. */
 bool key_rotation_read_secret(const char *path, const char *name, struct buf *secret) MUST_CHECK;

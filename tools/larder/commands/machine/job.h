@@ -27,8 +27,8 @@
 #include "tools/larder/service/disk_survey.h"
 #include "tools/larder/service/server_conf.h"
 
-/* The beginnings of those comments. A verb and a directory follow the first, and a host the second.
- */
+/* The beginnings of those comments. A verb and a directory follow the first, and a host the
+ * second. */
 #define JOB_UNFINISHED "Unfinished, so run it again: larder disk "
 #define JOB_REPLACES   "Unfinished: this machine replaces "
 

@@ -92,9 +92,8 @@ static bool fetch_current(struct job *job)
     return true;
 }
 
-/*
- * Returns whether this machine has the store's only index, and that index is missing or unusable.
- */
+/* Returns whether this machine has the store's only index, and that index is missing or
+ * unusable. */
 static bool lacks_only_index(const struct job *job)
 {
     const struct membership *members = job->survey.members;

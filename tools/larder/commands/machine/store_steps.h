@@ -24,8 +24,8 @@ void job_refresh_store(struct job *job);
 void job_examine_others(struct job *job);
 /* Adds the named volume to `choice`, which has space for DISKS_MAX, if the store lists it. */
 void job_choose_volume(const struct job *job, const char *name, struct volume_choice *choice);
-/* Counts the objects that depend on these volumes, and calls job_accept_loss() if there may be any.
- */
+/* Counts the objects that depend on these volumes, and calls job_accept_loss() if there may be
+ * any. */
 bool job_check_loss(struct job *job, const struct volume_choice *choice) MUST_CHECK;
 /* Does that for those of the job's disks that do not work, even if they held the only index. */
 bool job_check_lost_disks(struct job *job) MUST_CHECK;
@@ -62,8 +62,8 @@ bool job_finish(struct job *job) MUST_CHECK;
 
 /* Says which volume each of the job's directories is, and whether the store has failover. */
 void job_say_state(const struct job *job);
-/* Returns true, after saying how to check them, if the directory has volumes that were set aside.
- */
+/* Returns true, after saying how to check them, if the directory has volumes that were set
+ * aside. */
 bool job_say_set_aside(const char *path);
 /* Says that the disks that were given up must be kept, how to check them, and whether they have the
  * secrets. `is_machine` says that the whole machine may have been replaced. */

@@ -69,8 +69,8 @@ static bool fetch(struct stop_check *check)
 }
 
 /* Calls fetch() until the master has counted the replicas, or COUNT_WAIT_MS has passed. The master
- * counts them again if a disk has just turned out to be down. Returns false only if fetch() fails.
- */
+ * counts them again if a disk has just turned out to be down. Returns false only if fetch()
+ * fails. */
 static bool fetch_when_counted(struct stop_check *check)
 {
     uint64_t until_ms = loop_now_ms() + COUNT_WAIT_MS;

@@ -44,9 +44,8 @@ static const char incomplete[] = "the object is incomplete. Try another replica"
 static const char bad_label[] =
     "its label is corrupt, or belongs to other data. Try another replica, or --label none";
 
-/*
- * Prints why the current file cannot be decrypted, unless reading it has failed, and returns false.
- */
+/* Prints why the current file cannot be decrypted, unless reading it has failed, and returns
+ * false. */
 static bool fail(const struct decrypt *job, const char *why)
 {
     if (!job->input.failed)

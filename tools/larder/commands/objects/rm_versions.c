@@ -104,9 +104,8 @@ static bool destroy_versions(const struct destruction *destruction, const struct
         if (st)
             break;
 
-        /*
-         * The versions come newest first, so each was replaced at the time of the previous entry.
-         */
+        /* The versions come newest first, so each was replaced at the time of the previous
+         * entry. */
         version.latest = replaced_ms > destruction->until_ms; /* It was current at that time. */
         replaced_ms = version.time_ms;
         outcome = REMAINS;
@@ -144,8 +143,8 @@ static bool read_argument(const struct rm_options *options, const char *text, st
 }
 
 /* Calls `visit` for each chosen version of one key or folder. Returns ST_NOT_FOUND if that has no
- * versions at all, and ST_CLOSED if `visit` has stopped. It prints an error for any other failure.
- */
+ * versions at all, and ST_CLOSED if `visit` has stopped. It prints an error for any other
+ * failure. */
 static enum status visit_one(struct removal *removal, struct client *client,
                              const struct buf *prefix, visitor *visit)
 {

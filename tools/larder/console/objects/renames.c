@@ -201,8 +201,8 @@ static void note_skipped(struct rename *rename, const struct key *key, enum move
     rename->why_skipped = reasons[result];
 }
 
-/* Moves or skips one object of the folder. On failure, it renders an error page and returns false.
- */
+/* Moves or skips one object of the folder. On failure, it renders an error page and returns
+ * false. */
 static bool move_member(struct visit *visit, struct rename *rename,
                         const struct listed_object *object)
 {

@@ -16,8 +16,8 @@ struct copy_audit {
     uint64_t intact, unchecked, absent, corrupt;
 };
 
-/* Loads the list, and prints its time if it is valid. The caller then notes TARGET's files in it.
- */
+/* Loads the list, and prints its time if it is valid. The caller then notes TARGET's files in
+ * it. */
 bool copy_audit_open(struct copy_audit *audit) MUST_CHECK;
 /* Names the listed objects that TARGET lacks, and warns of files that are newer than the list. */
 bool copy_audit_find_absent(struct copy_audit *audit) MUST_CHECK;

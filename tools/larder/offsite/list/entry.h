@@ -79,8 +79,8 @@ void entry_identify(struct list_entry *entry);
 bool entry_differs(const struct list_entry *entry) MUST_CHECK;
 /* Returns whether the file differs, is corrupt, or may have outdated metadata. */
 bool entry_is_due(const struct list_entry *entry) MUST_CHECK;
-/* Chooses the state for the next list. `has_succeeded` says that no change failed or was withheld.
- */
+/* Chooses the state for the next list. `has_succeeded` says that no change failed or was
+ * withheld. */
 void entry_settle(struct list_entry *entry, bool has_succeeded);
 
 #endif

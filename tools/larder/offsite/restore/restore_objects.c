@@ -286,8 +286,8 @@ static void on_logged(void *arg, const char *line)
                      message);
 }
 
-/* Appends the absent objects that may be restored, as lines. Returns whether any other is refused.
- */
+/* Appends the absent objects that may be restored, as lines. Returns whether any other is
+ * refused. */
 static bool name_acceptable(const struct restore_objects *objects, struct buf *names)
 {
     bool has_refused = false;
@@ -409,8 +409,8 @@ static bool compare(struct pass *pass)
 }
 
 /* Overwrites the objects whose files are sound, and repeats the comparison `pass`. rclone must list
- * the folders, because in release 1.60 a lookup by name finds the latest version, in spite of --at.
- */
+ * the folders, because in release 1.60 a lookup by name finds the latest version, in spite of
+ * --at. */
 static bool replace(struct pass *pass, const struct sifting *sifted)
 {
     const struct restore_objects *objects = pass->objects;

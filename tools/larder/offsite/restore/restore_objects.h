@@ -33,8 +33,8 @@ struct restore_counts {
 /* Fills in the other members. Prints an error and returns false on failure. */
 bool restore_objects_survey(struct restore_objects *objects, bool bucket_exists) MUST_CHECK;
 /* Copies the absent objects, and compares every byte of all objects. It names those that are not
- * identical, and adds to `total`. Returns whether all that should have arrived has been verified.
- */
+ * identical, and adds to `total`. Returns whether all that should have arrived has been
+ * verified. */
 bool restore_objects_copy(const struct restore_objects *objects, bool overwrites,
                           struct restore_counts *total) MUST_CHECK;
 void restore_objects_free(struct restore_objects *objects);

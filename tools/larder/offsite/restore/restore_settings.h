@@ -15,8 +15,8 @@ bool restore_show_settings(const struct json *saved);
 /* Prints which saved settings an existing bucket does not have. */
 void restore_show_differences(const struct json *saved, const struct json *present);
 
-/* Creates the bucket closed, unless an earlier run has, and applies what must precede the objects.
- */
+/* Creates the bucket closed, unless an earlier run has, and applies what must precede the
+ * objects. */
 bool restore_begin_bucket(struct remote *store, const char *bucket,
                           const struct json *saved) MUST_CHECK;
 /* Applies the other settings, and opens the bucket. If it is safe to leave out a setting that the

@@ -21,8 +21,8 @@ struct known_files_span {
 };
 
 /* Returns the time since which one shard's history is unbroken, or UINT64_MAX if that history does
- * not include everything that the owner did. `lineage` is the shard's item for the owner's epoch.
- */
+ * not include everything that the owner did. `lineage` is the shard's item for the owner's
+ * epoch. */
 uint64_t known_files_since(const struct json *lineage, const struct owner *owner);
 
 /* Returns an empty span if anything is missing or fails. */

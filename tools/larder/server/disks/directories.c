@@ -148,9 +148,8 @@ static const char *suggest_without(const struct membership *members, const struc
                                            : " To run without it for now, use --without instead.";
 }
 
-/*
- * Applies --without to one disk. If that disk has a cluster master's index, the index is given up.
- */
+/* Applies --without to one disk. If that disk has a cluster master's index, the index is given
+ * up. */
 static bool skip_disk(struct matching *matching, const char *typed)
 {
     char path[DISK_PATH_SIZE];

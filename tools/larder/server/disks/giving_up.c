@@ -222,9 +222,8 @@ static bool open_client(struct machine *machine)
     return ok;
 }
 
-/*
- * Returns the number of objects that would be lost, or UNKNOWN_COUNT, from the index on this disk.
- */
+/* Returns the number of objects that would be lost, or UNKNOWN_COUNT, from the index on this
+ * disk. */
 static int64_t count_in_index(const struct machine *machine, const struct disk *disk)
 {
     char path[FILE_PATH_SIZE], *error = NULL;

@@ -121,8 +121,8 @@ struct membership {
     /* --machines has created the store, which accepts no writes until its cluster has formed. */
     bool awaits_cluster;
 
-    /* The store's --erasure, and the one that the last start was given, or "" (erasure_option.h).
-     */
+    /* The store's --erasure, and the one that the last start was given, or ""
+     * (erasure_option.h). */
     char erasure[CODE_TEXT], given_erasure[CODE_TEXT];
 
     /* The operator's choices that the roster has yet to receive. */

@@ -16,8 +16,8 @@
 struct probe {
     pid_t pid;
     uint64_t started_ms;
-    /* The result: 0, or an errno. It is ENOENT without a record, and ETIMEDOUT if the disk hangs.
-     */
+    /* The result: 0, or an errno. It is ENOENT without a record, and ETIMEDOUT if the disk
+     * hangs. */
     int error;
 };
 

@@ -16,8 +16,8 @@ enum {
 };
 
 /* An event either leaves the state as it is, or changes it as one of these rows says. `from` and
- * `to` are sets of states. A new log or a copy never ends a rebuild, and a roster never starts one.
- */
+ * `to` are sets of states. A new log or a copy never ends a rebuild, and a roster never starts
+ * one. */
 static const struct {
     enum event event;
     unsigned from, to;
@@ -155,8 +155,8 @@ static void reconsider_takeover(struct membership *members)
  *
  * A machine that runs a master is outranked by a new log to which its index does not belong. Other
  * machines were left out if they have missed the beginning of a log. A machine that keeps up sees a
- * new log begin with forming, or after a dissolution. Losing a seat also counts as being left out.
- */
+ * new log begin with forming, or after a dissolution. Losing a seat also counts as being left
+ * out. */
 static void note_absence(struct machine *machine, const struct roster *next)
 {
     const struct membership *members = machine->members;
@@ -175,8 +175,8 @@ static void note_absence(struct machine *machine, const struct roster *next)
 
 /* The index of a sole master stays valid when that machine begins to form a cluster. In every other
  * case, a new log means that the index must be fetched again (services.c). That includes a founder
- * that first hears of its cluster when it is complete, because its index is then from a snapshot.
- */
+ * that first hears of its cluster when it is complete, because its index is then from a
+ * snapshot. */
 void index_state_follow_roster(struct machine *machine, struct roster *roster)
 {
     struct membership *members = machine->members;

@@ -17,8 +17,8 @@
 /* The values are bits, so that the table can name sets of them. */
 enum index_state {
     /* There is no index, or it is not known to belong to the roster's log. A master of a cluster
-     * sets it aside and fetches another. A sole master uses it, and owns it from its next roster.
-     */
+     * sets it aside and fetches another. A sole master uses it, and owns it from its next
+     * roster. */
     INDEX_STATE_DETACHED = 1,
     INDEX_STATE_OWN = 2,  /* The index began the roster's log, or the store has no roster yet. */
     INDEX_STATE_COPY = 4, /* The index follows the roster's log, and comes from another master. */

@@ -188,9 +188,8 @@ void returning_listen(struct returning *returning)
         roster = read_announced(members);
     returning->files_fingerprint = fingerprint;
 
-    /*
-     * A roster that makes this machine the sole master is adopted only after its index was checked.
-     */
+    /* A roster that makes this machine the sole master is adopted only after its index was
+     * checked. */
     bool makes_sole = roster && !roster_is_clustered(roster) && !members->needs_rebuild &&
                       strcmp(roster->founder, members->machine) == 0;
     returning->is_deferred = makes_sole && !check_sole_index(returning->services, roster);
@@ -408,9 +407,8 @@ void returning_check_superseded(struct returning *returning, bool has_foreign)
 
 enum { HISTORY_MS = 1500 };
 
-/*
- * Adds the value of the index's entry `key` to the query. Returns false if there is no such entry.
- */
+/* Adds the value of the index's entry `key` to the query. Returns false if there is no such
+ * entry. */
 static bool add_parameter(struct buf *path, const char *name, struct ldb *db, const char *key)
 {
     SCOPED_BUF value = BUF_INIT;

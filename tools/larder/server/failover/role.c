@@ -6,9 +6,8 @@
 
 const struct disk *role_missing_home(const struct membership *members)
 {
-    /*
-     * The home is the disk with the index, or else the first disk that --without has not left out.
-     */
+    /* The home is the disk with the index, or else the first disk that --without has not left
+     * out. */
     const struct disk *home = NULL;
     for (size_t i = 0; i < members->disk_count; i++) {
         const struct disk *disk = &members->disks[i];

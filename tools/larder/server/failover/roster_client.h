@@ -17,8 +17,8 @@ void roster_client_adopt(struct machine *machine, struct roster *roster);
  * master has said whether it has one. */
 struct roster *roster_client_fetch(struct machine *machine, const char *address,
                                    bool *responded) MUST_CHECK;
-/* Finds out to which store the master at `address` belongs. The cluster secret does not show that.
- */
+/* Finds out to which store the master at `address` belongs. The cluster secret does not show
+ * that. */
 enum peer_store { PEER_STORE_UNKNOWN, PEER_STORE_SAME, PEER_STORE_OTHER };
 enum peer_store roster_client_identify(struct machine *machine, const char *address) MUST_CHECK;
 /* Asks every known machine for its roster, which takes up to a second for each that is offline.

@@ -22,8 +22,8 @@ bool master_client_load_certificate(const struct buf *pem) MUST_CHECK;
 void master_client_close(struct machine *machine);
 
 /* Sends a request to the master at `address`, with `text` as its body, or with none if that is
- * NULL. It follows a redirect to the leader. Returns the HTTP status, or 0 if there is no response.
- */
+ * NULL. It follows a redirect to the leader. Returns the HTTP status, or 0 if there is no
+ * response. */
 int master_client_send(struct machine *machine, const char *address, const char *method,
                        const char *path, const char *text, unsigned timeout_ms) MUST_CHECK;
 /* Returns the body of the last response. It is valid until the next request. */

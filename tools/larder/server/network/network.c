@@ -229,8 +229,8 @@ static void find_default_interface(char name[IF_NAMESIZE])
 }
 
 /* Returns whether the interface is a bridge for containers or virtual machines. Only its name
- * distinguishes that from a bridge to the LAN. The interface with the default route never counts.
- */
+ * distinguishes that from a bridge to the LAN. The interface with the default route never
+ * counts. */
 static bool is_guest_bridge(const char *name, const char *default_interface)
 {
     static const char *const patterns[] = {"docker*", "br-????????????", "podman*", "cni*",

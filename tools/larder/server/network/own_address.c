@@ -158,9 +158,8 @@ static bool pick(const struct machine *machine, char host[NETWORK_HOST_SIZE])
         if (!network_copy_host(host, machine->listen))
             return false;
 
-        /*
-         * Fail only if the address has worked before, because its network may then merely be late.
-         */
+        /* Fail only if the address has worked before, because its network may then merely be
+         * late. */
         return strcmp(host, members->host) != 0 || network_has_address(host);
     }
 

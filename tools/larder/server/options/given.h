@@ -16,8 +16,8 @@ struct given {
     uint64_t file_version;  /* given_file_version() of the file when it was read. */
 };
 
-/* Adds a value as the parser applies it (options_trace.h). Returns false after printing an error.
- */
+/* Adds a value as the parser applies it (options_trace.h). Returns false after printing an
+ * error. */
 bool given_add(struct given **list, const struct option_spec *option, const char *value,
                const char *file, unsigned line) MUST_CHECK;
 /* Works like that for a value that is plain text, and comes from no file. */

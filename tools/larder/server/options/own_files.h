@@ -1,5 +1,5 @@
-/* Reads the servers' own files (settings/table.h), which --master-config and --volume-config name.
- */
+/* Reads the servers' own files (settings/table.h), which --master-config and --volume-config
+ * name. */
 #ifndef LARDER_TOOLS_OWN_FILES_H
 #define LARDER_TOOLS_OWN_FILES_H
 

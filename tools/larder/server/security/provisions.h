@@ -27,8 +27,8 @@ struct provisions {
     bool has_reported; /* A failure has been printed. */
 };
 
-/* Checks the options, the variables and the bucket folders (bucket_folders.h). It writes nothing.
- */
+/* Checks the options, the variables and the bucket folders (bucket_folders.h). It writes
+ * nothing. */
 bool provisions_choose(struct machine *machine) MUST_CHECK;
 /* Writes DIR/pending, or takes the buckets from it if this start was given none. It then
  * removes the bucket folders, so call it before anything else creates a folder. */

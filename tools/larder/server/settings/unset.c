@@ -40,8 +40,8 @@ bool unset_is_requested(const struct machine *machine)
     return !machine->unset[0] && unset_read_request(directories_home(machine)->fd, name);
 }
 
-/* Removes a setting from the record. A certificate's key and CA go with it, unless they are given.
- */
+/* Removes a setting from the record. A certificate's key and CA go with it, unless they are
+ * given. */
 static void forget(struct machine *machine, const char *name)
 {
     struct membership *members = machine->members;

@@ -21,8 +21,8 @@ const char *unset_find_obstacle(const struct machine *machine, const struct sett
 
 /* Returns whether a new request is waiting, so that the machine must start again. */
 bool unset_is_requested(const struct machine *machine) MUST_CHECK;
-/* Makes this start drop the setting of a request, if there is one. Call it after own_files_read().
- */
+/* Makes this start drop the setting of a request, if there is one. Call it after
+ * own_files_read(). */
 void unset_begin(struct machine *machine);
 /* Deletes a request that has been carried out. Call it after in_force_report(). */
 void unset_finish(struct machine *machine);

@@ -137,8 +137,8 @@ static bool plan(struct job *job, bool rebuilds)
     return true;
 }
 
-/* Adds the disks that an interrupted run has added to its job, because the store refused them too.
- */
+/* Adds the disks that an interrupted run has added to its job, because the store refused them
+ * too. */
 static void add_unfinished_disks(struct job *job)
 {
     for (size_t i = 0; i < job->survey.count; i++)

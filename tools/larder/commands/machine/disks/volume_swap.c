@@ -64,8 +64,8 @@ static bool check_space(const struct job *job, const char *path)
     return false;
 }
 
-/* Says whom the restart will interrupt. The store cannot miss a machine that has left its roster.
- */
+/* Says whom the restart will interrupt. The store cannot miss a machine that has left its
+ * roster. */
 static void announce_restart(struct job *job)
 {
     if (!job->store.roster || roster_find(job->store.roster, job->survey.members->machine))

@@ -201,9 +201,8 @@ static const char *setting(const struct job *job, enum setting which)
     return value ? value : "";
 }
 
-/*
- * Returns whether `host` is this machine's advertised name, its host name, or one of its addresses.
- */
+/* Returns whether `host` is this machine's advertised name, its host name, or one of its
+ * addresses. */
 static bool is_own_host(const struct job *job, const char *host)
 {
     char name[NETWORK_HOST_SIZE];

@@ -26,8 +26,8 @@ static bool plan_for_member(struct job *job, const struct token *token)
         return false;
     say("These directories already belong to the store, so the service will run with them.\n");
 
-    /* The other machines cannot work with this one until it restarts, so there is nothing to ask.
-     */
+    /* The other machines cannot work with this one until it restarts, so there is nothing to
+     * ask. */
     if (join_has_new_secrets(job, token)) {
         say("The store has replaced its secrets, so the service will restart with the new ones.\n");
         return true;

@@ -21,8 +21,8 @@ bool join_check_directories(struct job *job) MUST_CHECK;
 /* Checks that a member belongs to the token's store. If the command has named directories, they
  * must be exactly the member's disks, and must still work. */
 bool join_check_member(const struct job *job, const struct token *token) MUST_CHECK;
-/* Identifies a machine that is no member, says what will happen, and gets the operator's consent.
- */
+/* Identifies a machine that is no member, says what will happen, and gets the operator's
+ * consent. */
 bool join_plan(struct job *job, struct contact *contact) MUST_CHECK;
 
 /* --- join_setup.c --- */
