@@ -177,10 +177,22 @@ START_TEST(the_table_agrees_with_the_record_and_the_roster)
 }
 END_TEST
 
+START_TEST(the_disks_remember_only_files_and_directories_as_paths)
+{
+    for (enum setting setting = 0; setting < SETTINGS; setting++) {
+        const struct setting_spec *spec = settings_find(setting_names[setting]);
+        ck_assert_ptr_nonnull(spec);
+        ck_assert_msg(spec->is_path == text_is_one_of("FILE|DIR", spec->argument), "%s",
+                      spec->name);
+    }
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {each_source_has_its_rank,
-                                  the_table_agrees_with_the_record_and_the_roster, NULL};
+                                  the_table_agrees_with_the_record_and_the_roster,
+                                  the_disks_remember_only_files_and_directories_as_paths, NULL};
     Suite *suite = suite_create("tool_settings");
     (void)suite_case(suite, "settings", tests);
     return suite_run(suite);

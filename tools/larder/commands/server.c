@@ -74,17 +74,16 @@ static bool parse_host(const char *option, const char *typed, char host[DISK_PAT
  * in the paths of files are kept, because tools such as certbot redirect them. */
 static bool parse_setting(enum setting setting, const char *typed, char value[DISK_PATH_SIZE])
 {
-    struct zoning zoning = {0};
-    if (!*typed) {
-        value[0] = 0;
+    if (*typed && settings_find(setting_names[setting])->is_path)
+        return files_absolute(typed, setting == SETTING_SECRETS_DIR, value);
+    if (*typed && (setting == SETTING_LISTEN || setting == SETTING_ADVERTISE))
+        return parse_host(setting_names[setting], typed, value);
+    if (!*typed || setting != SETTING_ZONE) {
+        (void)snprintf(value, DISK_PATH_SIZE, "%s", typed);
         return true;
     }
 
-    if (setting == SETTING_LISTEN || setting == SETTING_ADVERTISE)
-        return parse_host(setting_names[setting], typed, value);
-    if (setting != SETTING_ZONE)
-        return files_absolute(typed, setting == SETTING_SECRETS_DIR, value);
-
+    struct zoning zoning = {0};
     const char *why = zoning_parse_zone(&zoning, typed);
     if (why)
         output_error("--zone: '%s' %s", options_redact(typed), why);

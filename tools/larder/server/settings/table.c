@@ -13,6 +13,7 @@
 #include "tools/larder/terminal/output.h"
 
 #define MEMBER(name)       .member = offsetof(struct server_options, name)
+#define PATH(setting)      MEMBER(settings[setting]), .is_path = true
 #define RANGE(from, to)    .min = (from), .max = (to)
 #define IN_FILES(standard) .help = "(default: " standard ")", .scope = SCOPE_FILES
 
@@ -120,19 +121,19 @@ static const struct setting_spec rows[] = {
     {"credentials", OPTION_TEXT, "FILE",
      "your own file of access keys and their permissions (default: generated when the store first "
      "listens beyond loopback)",
-     MEMBER(settings[SETTING_CREDENTIALS]), .to = TO_MASTER, .memory = BY_DISKS,
+     PATH(SETTING_CREDENTIALS), .to = TO_MASTER, .memory = BY_DISKS,
      .effect = "The store keeps its access keys and still requires them, but editing this file "
                "will no longer change or revoke any."},
     {"secret", OPTION_TEXT, "FILE",
      "your own file with the cluster secret (default: generated when the store first listens "
      "beyond loopback)",
-     MEMBER(settings[SETTING_SECRET]), .to = TO_BOTH, .memory = BY_DISKS, .links_machines = true,
+     PATH(SETTING_SECRET), .to = TO_BOTH, .memory = BY_DISKS, .links_machines = true,
      .effect = "The cluster secret stays the same. The store will keep it in security/secret, and "
                "will no longer read this file."},
     {"secrets-dir", OPTION_TEXT, "DIR",
      "keep this machine's secrets in this directory on the system disk; see larder-secrets(7) "
      "(default: on the data disks)",
-     MEMBER(settings[SETTING_SECRETS_DIR]), .memory = BY_DISKS,
+     PATH(SETTING_SECRETS_DIR), .memory = BY_DISKS,
      .effect =
          "The secrets will move back to the data disks, so that any lost disk opens the store."},
     {"previous-secret", OPTION_TEXT, "FILE",
@@ -150,16 +151,16 @@ static const struct setting_spec rows[] = {
                "Clients may have to change between http:// and https://.",
      .rule = RULE_TLS},
     {"tls-cert", OPTION_TEXT, "FILE",
-     "your own TLS certificate (default: one that the store's CA issues)",
-     MEMBER(settings[SETTING_TLS_CERT]), .to = TO_BOTH, .memory = BY_DISKS, .links_machines = true,
+     "your own TLS certificate (default: one that the store's CA issues)", PATH(SETTING_TLS_CERT),
+     .to = TO_BOTH, .memory = BY_DISKS, .links_machines = true,
      .effect = "tls-key and tls-ca are dropped too. Clients must then trust the store's own CA, in "
                "security/ca.pem."},
     {"tls-key", OPTION_TEXT, "FILE",
-     "TLS key for --tls-cert (default: read from the certificate file)",
-     MEMBER(settings[SETTING_TLS_KEY]), .to = TO_BOTH, .memory = BY_DISKS, .links_machines = true},
+     "TLS key for --tls-cert (default: read from the certificate file)", PATH(SETTING_TLS_KEY),
+     .to = TO_BOTH, .memory = BY_DISKS, .links_machines = true},
     {"tls-ca", OPTION_TEXT, "FILE",
-     "CA certificates to trust with --tls-cert (default: the system's)",
-     MEMBER(settings[SETTING_TLS_CA]), .to = TO_BOTH, .memory = BY_DISKS, .links_machines = true},
+     "CA certificates to trust with --tls-cert (default: the system's)", PATH(SETTING_TLS_CA),
+     .to = TO_BOTH, .memory = BY_DISKS, .links_machines = true},
     {"encrypted-disks", OPTION_FLAG, NULL,
      "declare that you have encrypted this machine's disks; LARDER_ENCRYPTED_DISKS=on does the "
      "same",

@@ -74,6 +74,7 @@ struct setting_spec {
     enum setting_scope scope;
     enum setting_rule rule;
     char letter;
+    bool is_path;        /* The disks remember the value as an absolute path. */
     bool is_harmless;    /* Unsetting it needs no confirmation. */
     bool links_machines; /* It cannot be unset in a store of several machines. */
 };
