@@ -39,11 +39,11 @@ static struct json *call(struct machine *machine, const struct roster_machine *h
                                         .body_length = (int64_t)strlen(body),
                                         .timeout_ms = timeout_ms};
 
-    bool ok = buf_ok(&url);
-    if (ok)
-        ok = !http_fetch(machine->fetcher, &spec) && http_fetch_status(machine->fetcher) == 200;
+    if (!buf_ok(&url) || http_fetch(machine->fetcher, &spec) ||
+        http_fetch_status(machine->fetcher) != 200)
+        return NULL;
     const char *text = http_fetch_body(machine->fetcher, &len);
-    return ok ? json_parse(text, len, NULL) : NULL;
+    return json_parse(text, len, NULL);
 }
 
 /* Frees the result of call(), and returns whether the request has succeeded. */

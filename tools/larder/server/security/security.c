@@ -599,12 +599,12 @@ static bool gather_files(struct machine *machine)
         return false;
     }
 
-    bool ok = replacement_delete_revoked(machine);
-    for (enum file file = CREDENTIALS; file <= CA_KEY && ok && is_on_disks; file++)
-        ok = restore(machine, file);
-    if (ok)
-        ok = secrets_dir_move(machine);
-    if (!ok)
+    if (!replacement_delete_revoked(machine))
+        return false;
+    for (enum file file = CREDENTIALS; file <= CA_KEY && is_on_disks; file++)
+        if (!restore(machine, file))
+            return false;
+    if (!secrets_dir_move(machine))
         return false;
 
     /* `larder key add` needs the directory. If it cannot be created, later writes report that. */
