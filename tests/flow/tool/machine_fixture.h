@@ -7,6 +7,7 @@
 
 #include <fcntl.h>
 #include <signal.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -42,6 +43,7 @@ static struct {
     int signal;
     bool is_alone, is_quiet;
     struct buf requests; /* A line "METHOD URL BODY" for each. */
+    struct buf said;     /* The standard output. */
 } done;
 
 /* --- The network --- */
@@ -179,8 +181,14 @@ FAKE(void, output_error, const char *format UNUSED, ...)
 {
 }
 
-FAKE(void, say, const char *format UNUSED, ...)
+FAKE(void, say, const char *format, ...)
 {
+    char text[1024];
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    buf_adds(&done.said, text);
 }
 
 /* --- Setting the scene --- */
@@ -241,6 +249,7 @@ static void clear(void)
     while (reply_count)
         buf_free(&replies[--reply_count].body);
     buf_free(&done.requests);
+    buf_free(&done.said);
     memset(&done, 0, sizeof done);
     roster_free(record.roster);
     member_volumes_free(&record.volumes);

@@ -1,14 +1,18 @@
-/* What a start of `larder server` decides about its token, and about the disks that it gives up. */
+/* What a start of `larder server` decides about its token and about the disks that it gives up, and
+ * what it announces. */
 #include <errno.h>
 
 #include "common/format/index_keys.h"
 #include "common/format/leveldb/ldb.h"
 #include "common/format/objects/record.h"
+#include "common/protocol/reports/store_status.h"
 #include "tests/flow/tool/machine_fixture.h"
 #include "tools/larder/api/volume.h"
+#include "tools/larder/server/banner.h"
 #include "tools/larder/server/disks/giving_up.h"
 #include "tools/larder/server/joining/join.h"
 #include "tools/larder/server/network/master_client.h"
+#include "tools/larder/server/options/given.h"
 
 /* --- Tokens --- */
 
@@ -268,11 +272,38 @@ START_TEST(a_machine_without_a_master_needs_the_count_of_another)
 }
 END_TEST
 
+/* --- The banner --- */
+
+START_TEST(the_banner_names_the_size_above_which_objects_are_coded)
+{
+    static const struct {
+        const char *name, *given, *expected;
+    } rows[] = {{"the default", NULL, "Objects above 1 MiB are converted"},
+                {"a setting", "4KiB", "Objects above 4KiB are converted"}};
+    const struct store_status status = {.has_erasure = true,
+                                        .erasure = {.code = "2+1", .waiting = "", .warning = ""}};
+
+    FOR_EACH (row, rows) {
+        prepare("single a - a");
+        if (row->given)
+            ck_assert(given_set(&options.given, "erasure-above", row->given));
+
+        banner_print(&self, &status, true);
+        ck_row(strstr(buf_text(&done.said), row->expected));
+
+        given_free(options.given);
+        options.given = NULL;
+    }
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {a_token_replaces_only_the_lost_sole_master_of_its_store,
                                   a_machine_joins_only_its_store_and_hides_no_unmounted_disk,
                                   a_disk_is_given_up_only_if_its_objects_stay_readable,
-                                  a_machine_without_a_master_needs_the_count_of_another, NULL};
+                                  a_machine_without_a_master_needs_the_count_of_another,
+                                  the_banner_names_the_size_above_which_objects_are_coded,
+                                  NULL};
     return run_tests("start", tests);
 }

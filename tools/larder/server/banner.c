@@ -20,6 +20,7 @@
 #include "tools/larder/server/options/erasure_option.h"
 #include "tools/larder/server/processes/programs.h"
 #include "tools/larder/server/security/secrets_dir.h"
+#include "tools/larder/server/settings/value.h"
 #include "tools/larder/terminal/output.h"
 
 static const char *plural(size_t count)
@@ -79,15 +80,19 @@ static void say_state(const struct machine *machine, const struct store_status *
             members->fixed_replicas ? "" : " Add directories on other disks to keep more.");
 }
 
-static void say_erasure(const struct status_erasure *erasure)
+static void say_erasure(const struct machine *machine, const struct status_erasure *erasure)
 {
+    SCOPED_BUF scratch = BUF_INIT;
+    const char *above =
+        setting_resolve(machine, settings_find("erasure-above"), TO_MASTER, &scratch).text;
     const char *code = erasure->code, *waiting = erasure->waiting, *warning = erasure->warning;
     if (strcmp(code, "off") == 0)
         say("Erasure coding is off, so any coded objects are turned back into replicas.\n");
     else if (*code && *waiting)
         say("WARNING: No object is converted to the erasure code %s for now: %s.\n", code, waiting);
     else if (*code)
-        say("Objects above 1 MiB are converted to the erasure code %s in the background.\n", code);
+        say("Objects above %s are converted to the erasure code %s in the background.\n",
+            above ? above : "1 MiB", code);
     if (*warning)
         say("WARNING: %s\n", warning);
 }
@@ -242,7 +247,7 @@ void banner_print(const struct machine *machine, const struct store_status *stat
 {
     say_state(machine, status, disks_up);
     if (status && status->has_erasure)
-        say_erasure(&status->erasure);
+        say_erasure(machine, &status->erasure);
     erasure_option_advise(machine);
     say_missing(machine->members);
     own_address_advise(machine);
