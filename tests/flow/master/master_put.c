@@ -13,6 +13,7 @@
 #include "tests/flow/fakes/fake_keylock.h"
 #include "tests/flow/fakes/fake_loop.h"
 #include "tests/flow/fakes/fake_master.h"
+#include "tests/flow/fakes/fake_no_history.h"
 #include "tests/flow/fakes/fake_replicate.h"
 #include "tests/flow/fakes/fake_route.h"
 #include "tests/flow/fakes/fake_volumes.h"
