@@ -4,10 +4,10 @@ import threading
 import time
 import unittest
 
-from harness import SLOW, ClusterTest
+from harness import ClusterTest
 from waiting import wait_for
 
-OWNER = "/.larder/owner"
+OWNER_FILE = "/.larder/owner"
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -25,8 +25,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         server = self.server
         body = server.files.get(self.path)
-        if self.path == OWNER and server.delays_next:
-            server.delays_next = False
+        if self.path == OWNER_FILE and server.delays_next_read:
+            server.delays_next_read = False
             server.delaying.set()
             server.proceed.wait()
         self.respond(200 if body else 404, body or b"")
@@ -34,7 +34,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def do_PUT(self):
         server = self.server
         server.files[self.path] = self.rfile.read(int(self.headers["Content-Length"]))
-        server.delays_next = server.armed and not server.delaying.is_set()
+        server.delays_next_read = server.delays_after_write and not server.delaying.is_set()
         self.respond(201)
 
     def log_message(self, *_):
@@ -43,34 +43,43 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 class LateOwnerWrites(ClusterTest):
     def claim_during_read(self):
-        """Another store claims the volume while the response to the master's read is delayed."""
-        self.dav = dav = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        dav.files, dav.armed, dav.delays_next = {}, False, False
-        dav.delaying, dav.proceed = threading.Event(), threading.Event()
-        threading.Thread(target=dav.serve_forever, daemon=True).start()
-        for cleanup in (dav.server_close, dav.shutdown, dav.proceed.set):
+        """Returns a store whose read of the owner file is delayed, while another store claims the volume."""
+        self.webdav = webdav = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        webdav.files, webdav.delays_after_write, webdav.delays_next_read = {}, False, False
+        webdav.delaying, webdav.proceed = threading.Event(), threading.Event()
+        threading.Thread(target=webdav.serve_forever, daemon=True).start()
+        for cleanup in (webdav.server_close, webdav.shutdown, webdav.proceed.set):
             self.addCleanup(cleanup)
-        address = "127.0.0.1:%d" % dav.server_port
-        c = self.new_cluster(volumes=0, replicas=1, master_options=["--volumes", address], start=False)
-        c.master.start()
-        c.wait_master_ready()
-        dav.armed = True
-        self.assertTrue(dav.delaying.wait(30 * SLOW))
-        self.claim = dav.files[OWNER] = ("%s %s 1 %s other:1\n" % ("a" * 32, "b" * 32, address)).encode()
-        return c
 
-    def test_a_renewal(self):
-        c = self.claim_during_read()
-        time.sleep(1.1)
-        self.dav.proceed.set()
-        wait_for("the master notices the claim, or overwrites it",
-                 lambda: self.dav.files[OWNER] != self.claim
-                 or c.admin("/admin/volumes")["volumes"][0]["state"] == "foreign")
-        self.assertEqual(self.dav.files[OWNER], self.claim)
+        address = "127.0.0.1:%d" % webdav.server_port
+        store = self.new_cluster(volumes=0, replicas=1, master_options=["--volumes", address], start=False)
+        store.master.start()
+        store.wait_master_ready()
 
-    def test_a_release(self):
-        self.claim_during_read().master.stop()
-        self.assertEqual(self.dav.files[OWNER], self.claim)
+        # The read that follows the master's next write sees its own claim, but the response is held back.
+        webdav.delays_after_write = True
+        wait_for("the master reads the owner file", webdav.delaying.is_set)
+        other_store, other_epoch = "a" * 32, "b" * 32
+        self.claim = f"{other_store} {other_epoch} 1 {address} other:1\n".encode()
+        webdav.files[OWNER_FILE] = self.claim
+        return store
+
+    def test_a_renewal_keeps_the_other_claim(self):
+        store = self.claim_during_read()
+        time.sleep(1.1)  # The delayed response is then more than a second old.
+        self.webdav.proceed.set()
+
+        def has_reacted():
+            is_overwritten = self.webdav.files[OWNER_FILE] != self.claim
+            return is_overwritten or store.admin("/admin/volumes")["volumes"][0]["state"] == "foreign"
+
+        wait_for("the master notices the claim, or overwrites it", has_reacted)
+        self.assertEqual(self.webdav.files[OWNER_FILE], self.claim)
+
+    def test_a_release_keeps_the_other_claim(self):
+        store = self.claim_during_read()
+        store.master.stop()
+        self.assertEqual(self.webdav.files[OWNER_FILE], self.claim)
 
 
 if __name__ == "__main__":

@@ -12,10 +12,12 @@ from waiting import wait_for
 
 class OwnerChecks(ClusterTest):
     def test_a_file_whose_attributes_cannot_be_read_is_protected(self):
-        c = self.new_cluster(volumes=1, subvolumes=1)
-        self.expect(c.put("/k", "v"), 201)
-        url, path = c.volumes[0].url + file_path("/k"), c.volumes[0].dir + file_path("/k")
+        store = self.new_cluster(volumes=1, subvolumes=1)
+        self.expect(store.put("/k", "v"), 201)
+        url = store.volumes[0].url + file_path("/k")
+        path = store.volumes[0].dir + file_path("/k")
         self.expect(fetch("DELETE", url), 403)
+
         for name in os.listxattr(path):
             os.setxattr(path, name, b"1" * 1000)  # Too long to read: getxattr() fails with ERANGE.
         self.expect(fetch("DELETE", url), 500)
@@ -25,28 +27,33 @@ class OwnerChecks(ClusterTest):
 
     @no_stalls
     def test_a_stall_does_not_make_the_owner_inactive(self):
-        c = self.new_cluster(volumes=1, subvolumes=1)
-        volume = c.volumes[0]
-        c.master.kill()  # The test sends its heartbeat, so that no other one arrives.
+        store = self.new_cluster(volumes=1, subvolumes=1)
+        volume = store.volumes[0]
+        store.master.kill()  # The test sends its heartbeat, so that no other one arrives.
 
-        def disk(**headers):
+        def disk_health(**headers):
             response = fetch("GET", volume.url + "/admin/health?owners", None, headers)
             return json.loads(response.body)["subvolumes"][""]
-        epoch = " ".join(disk()["owner"].split()[1:3])
+
+        epoch = " ".join(disk_health()["owner"].split()[1:3])
 
         def pause_after_heartbeat():
             volume.resume()
             began = time.monotonic()
-            disk(**{"Larder-Turn": epoch})
+            disk_health(**{"Larder-Turn": epoch})
             volume.pause()
             return time.monotonic() - began < 0.3
+
         wait_for("the volume pauses soon after a heartbeat", pause_after_heartbeat)
+
+        # The volume stalls for longer than the second after which an owner counts as inactive.
         time.sleep(1.1)
         with socket.create_connection(("127.0.0.1", volume.port)) as connection:
             connection.sendall(b"GET /admin/health?owners HTTP/1.0\r\n\r\n")
             volume.resume()
             self.assertIn(b'"heard":true', connection.makefile("rb").read())
-        wait_for("the silent owner becomes inactive", lambda: not disk()["heard"])
+
+        wait_for("the silent owner becomes inactive", lambda: not disk_health()["heard"])
 
 
 if __name__ == "__main__":

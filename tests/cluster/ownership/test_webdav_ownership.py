@@ -1,15 +1,17 @@
 """The ownership of a volume on a plain WebDAV server, which the master records in a file there."""
 import json
 import os
+import pathlib
 import shutil
 import time
 import unittest
 
-from harness import SLOW, ClusterTest, Server, fetch, free_port, server_command
+from command_runner import ANY
+from harness import ClusterTest, Server, fetch, free_port, server_command
 from timing import racing
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
-FAST = ("--orphan-after", "1ms", "--grace", "100ms")
+QUICK_CLEANUP = ("--orphan-after", "1ms", "--grace", "100ms")
 
 
 def owner_file(volume):
@@ -17,25 +19,29 @@ def owner_file(volume):
 
 
 def owner(volume):
-    """Returns the words of the owner line (store, epoch, number, location, master), or [] if there is
-    none."""
+    """Returns the fields of the owner line by name, or {} if there is none."""
     try:
-        with open(owner_file(volume)) as f:
-            return f.read().split()
+        with open(owner_file(volume)) as file:
+            return dict(zip(("store", "epoch", "number", "location", "master"), file.read().split()))
     except FileNotFoundError:
-        return []
+        return {}
+
+
+def edit_nginx_conf(cluster, old, new):
+    conf = pathlib.Path(cluster.path("volume1.nginx", "nginx.conf"))
+    conf.write_text(conf.read_text().replace(old, new))
 
 
 @unittest.skipUnless(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"), "no nginx here")
 class PlainOwnersTest(ClusterTest):
     def nginx_cluster(self, volumes=2, **options):
-        return self.new_cluster(volumes=volumes, nginx=True, master_options=FAST, **options)
+        return self.new_cluster(volumes=volumes, nginx=True, master_options=QUICK_CLEANUP, **options)
 
-    def master_beside(self, cluster, index):
+    def start_second_master(self, cluster, index):
         """Starts another master on the same volumes."""
         port = free_port()
         argv = server_command("larder-master", "--port", str(port), "--db", index, "--replicas",
-                              str(cluster.replicas), "--volumes", ",".join(cluster.names()), *FAST)
+                              str(cluster.replicas), "--volumes", ",".join(cluster.names()), *QUICK_CLEANUP)
         server = Server("second", argv, port, "/admin/health", cluster.path("second.log"))
         self.addCleanup(server.kill)
         server.start()
@@ -44,13 +50,14 @@ class PlainOwnersTest(ClusterTest):
     def volumes(self, server):
         return json.loads(fetch("GET", server.url + "/admin/volumes").body)["volumes"]
 
-    def says(self, server, *texts):
+    def wait_until_foreign(self, server, *texts):
         """Waits until the master reports all its volumes as foreign, with the texts in each reason."""
-        return wait_for("it says %r" % (texts,), lambda: all(
-            v["state"] == "foreign" and all(t in v["why"] for t in texts)
-            for v in self.volumes(server)))
+        def is_foreign(volume):
+            return volume["state"] == "foreign" and all(text in volume["why"] for text in texts)
 
-    def start_again(self, cluster):
+        wait_for(f"each volume is foreign, with {texts}", lambda: all(map(is_foreign, self.volumes(server))))
+
+    def start_master_again(self, cluster):
         cluster.client.close()  # Its connections were to the previous master.
         cluster.start_master()
 
@@ -60,7 +67,7 @@ class PlainOwnersTest(ClusterTest):
             self.expect(cluster.put(key, value), 201)
         return values
 
-    def check(self, cluster, values):
+    def assert_intact(self, cluster, values):
         for key, value in values.items():
             self.assertEqual(self.expect(cluster.get(key), 200).body, value)
             self.assertEqual(len(cluster.places_with(key)), cluster.replicas, key)
@@ -68,190 +75,199 @@ class PlainOwnersTest(ClusterTest):
     def test_second_store(self):
         """A second master claims nothing, whether or not the first is running, and names the volumes'
         store."""
-        c = self.nginx_cluster()
-        values = self.fill(c, "v")
-        store = owner(c.volumes[0])[0]
+        cluster = self.nginx_cluster()
+        values = self.fill(cluster, "v")
+        store = owner(cluster.volumes[0])["store"]
 
         # The second master says whether the first is running, and refuses writes in both cases.
-        second = self.master_beside(c, c.path("other"))
-        self.says(second, "belongs to store %s (master 127.0.0.1:%d)" % (store, c.port))
+        second = self.start_second_master(cluster, cluster.path("other"))
+        self.wait_until_foreign(second, "belongs to store %s (master 127.0.0.1:%d)" % (store, cluster.port))
         self.expect(fetch("PUT", second.url + "/x/y", b"mine"), 503)
-        c.master.stop()
-        self.says(second, "belongs to store %s (master stopped)" % store, "remove .larder/owner there")
+        cluster.master.stop()
+        self.wait_until_foreign(second, "belongs to store %s (master stopped)" % store,
+                                "remove .larder/owner there")
         self.expect(fetch("PUT", second.url + "/x/y", b"mine"), 503)
 
         # The volumes still belong to the first store.
         second.stop()
-        self.assertEqual(owner(c.volumes[0])[0], store)
-        self.start_again(c)
-        self.check(c, values)
+        self.assertEqual(owner(cluster.volumes[0])["store"], store)
+        self.start_master_again(cluster)
+        self.assert_intact(cluster, values)
 
     def test_older_copy(self):
         """An older copy of the index starts while the newer one is running, stopped or killed."""
-        c = self.nginx_cluster()
-        values = self.fill(c, "before")
-        c.catch_up()
-        c.master.stop()
-        shutil.copytree(c.path("index"), c.path("copy"))
-        self.start_again(c)
-        values.update(self.fill(c, "after"))
+        cluster = self.nginx_cluster()
+        values = self.fill(cluster, "before")
+        cluster.catch_up()
+        cluster.master.stop()
+        shutil.copytree(cluster.path("index"), cluster.path("copy"))
+        self.start_master_again(cluster)
+        values.update(self.fill(cluster, "after"))
 
         # In each case, the older copy reports that it is outdated and refuses a delete.
-        for end in (lambda: None, c.master.stop, c.master.kill):
+        for end in (lambda: None, cluster.master.stop, cluster.master.kill):
             end()
-            shutil.rmtree(c.path("old"), ignore_errors=True)
-            shutil.copytree(c.path("copy"), c.path("old"))
-            old = self.master_beside(c, c.path("old"))
-            wait_for("it says so",
-                     lambda m=old: all("this index is older than" in v["why"] for v in self.volumes(m)))
+            shutil.rmtree(cluster.path("old"), ignore_errors=True)
+            shutil.copytree(cluster.path("copy"), cluster.path("old"))
+            old = self.start_second_master(cluster, cluster.path("old"))
+            wait_for("the copy reports that it is older",
+                     lambda old=old: all("this index is older than" in volume["why"]
+                                         for volume in self.volumes(old)))
             self.expect(fetch("DELETE", old.url + "/before/1"), 503)
             old.stop()
-            if not c.master.running():
-                self.start_again(c)
-            self.check(c, values)
+            if not cluster.master.running():
+                self.start_master_again(cluster)
+            self.assert_intact(cluster, values)
 
     def test_two_at_once(self):
         """If two masters find a volume free at the same time, only one of them gets it."""
-        c = self.nginx_cluster(volumes=1, start=False)
-        c.volumes[0].start()
+        cluster = self.nginx_cluster(volumes=1, start=False)
+        cluster.volumes[0].start()
         with racing():  # Both masters must find the volume free.
-            c.master.start()
-        second = self.master_beside(c, c.path("other"))
+            cluster.master.start()
+        second = self.start_second_master(cluster, cluster.path("other"))
 
-        def ready():
-            return [fetch("GET", m.url + "/admin/ready").status == 200 for m in (c.master, second)]
-        wait_for("one has it", lambda: any(ready()))
-        wait_for("the other has not", lambda: sorted(
-            v["state"] for m in (c.master, second) for v in self.volumes(m)) == ["foreign", "up"])
+        masters = cluster.master, second
+
+        def states():
+            return sorted(volume["state"] for master in masters for volume in self.volumes(master))
+
+        wait_for("one master has the volume",
+                 lambda: any(fetch("GET", master.url + "/admin/ready").status == 200 for master in masters))
+        wait_for("the other master counts it as foreign", lambda: states() == ["foreign", "up"])
 
     def test_restart(self):
         """The master reclaims its volumes at once after a stop, and after a period of inactivity after a
         kill."""
-        c = self.nginx_cluster()
-        values, turns = self.fill(c, "v"), {owner(c.volumes[0])[1]}
-        for end in (c.master.stop, c.master.kill):
+        cluster = self.nginx_cluster()
+        values = self.fill(cluster, "v")
+        epochs = {owner(cluster.volumes[0])["epoch"]}
+
+        for end in (cluster.master.stop, cluster.master.kill):
             end()
-            self.assertEqual(owner(c.volumes[0])[4] == "-", end == c.master.stop)
+            is_released = owner(cluster.volumes[0])["master"] == "-"
+            self.assertEqual(is_released, end == cluster.master.stop)
             with racing():  # It must serve as soon as it reports that it is ready.
-                self.start_again(c)
-            values.update(self.fill(c, str(len(turns))))
-            turns.add(owner(c.volumes[0])[1])
-        self.assertEqual(len(turns), 3)
-        self.check(c, values)
+                self.start_master_again(cluster)
+            values.update(self.fill(cluster, str(len(epochs))))
+            epochs.add(owner(cluster.volumes[0])["epoch"])
+
+        # Each start has begun a new epoch.
+        self.assertEqual(len(epochs), 3)
+        self.assert_intact(cluster, values)
 
     def test_who_stood_still(self):
         """A master that was paused finds that another master has claimed the volume, and leaves it alone."""
-        c = self.nginx_cluster(volumes=1)
-        self.fill(c, "v")
+        cluster = self.nginx_cluster(volumes=1)
+        self.fill(cluster, "v")
 
         def is_just_renewed():
-            return time.time() - os.path.getmtime(owner_file(c.volumes[0])) < 0.5
+            return time.time() - os.path.getmtime(owner_file(cluster.volumes[0])) < 0.5
 
         # A renewal in progress would overwrite the other master's claim. Renewals are a second apart.
         def pause_between_renewals():
-            c.master.resume()
+            cluster.master.resume()
             wait_for("the master renews its claim", is_just_renewed)
-            c.master.pause()
+            cluster.master.pause()
             return is_just_renewed()
+
         try:
             wait_for("the master pauses between two renewals", pause_between_renewals)
-            os.remove(owner_file(c.volumes[0]))
-            second = self.master_beside(c, c.path("other"))
+            os.remove(owner_file(cluster.volumes[0]))
+            second = self.start_second_master(cluster, cluster.path("other"))
             wait_for("the other has it", lambda: fetch("GET", second.url + "/admin/ready").status == 200)
         finally:
-            c.master.resume()
-        self.says(c.master, "belongs to store " + owner(c.volumes[0])[0])
+            cluster.master.resume()
+
+        self.wait_until_foreign(cluster.master, "belongs to store " + owner(cluster.volumes[0])["store"])
         self.expect(fetch("PUT", second.url + "/x/y", b"mine"), 201)
 
-    def test_refused(self):
+    def test_the_server_refuses_the_owner_file(self):
         """nginx denies access to dot files. The master still uses the volume, and logs the problem once."""
-        c = self.nginx_cluster(volumes=1, start=False)
-        conf = c.path("volume1.nginx", "nginx.conf")
-        with open(conf) as f:
-            text = f.read()
-        with open(conf, "w") as f:
-            f.write(text.replace("location / {", "location ~ /\\. { deny all; }\n    location / {"))
+        cluster = self.nginx_cluster(volumes=1, start=False)
+        edit_nginx_conf(cluster, "location / {", "location ~ /\\. { deny all; }\n    location / {")
 
-        c.volumes[0].start()
-        c.start_master()
-        self.check(c, self.fill(c, "v"))
+        cluster.volumes[0].start()
+        cluster.start_master()
+        self.assert_intact(cluster, self.fill(cluster, "v"))
 
-        wait_for("it is said", lambda: "event=no-owner" in c.master.log_text(), within=10 * SLOW)
+        wait_for_log(cluster.master, "event=no-owner")
         time.sleep(1)
-        self.assertEqual(c.master.log_text().count("event=no-owner"), 1)
-        self.assertEqual(self.volumes(c.master)[0]["state"], "up")
-        self.assertEqual(owner(c.volumes[0]), [])
+        self.assertEqual(cluster.master.log_text().count("event=no-owner"), 1)
+        self.assertEqual(self.volumes(cluster.master)[0]["state"], "up")
+        self.assertEqual(owner(cluster.volumes[0]), {})
 
     def test_server_is_replaced(self):
         """A larder-volume replaces nginx on the same directory and port, and then nginx replaces it again."""
-        c = self.nginx_cluster(volumes=1)
-        values = self.fill(c, "nginx")
-        nginx = c.volumes[0]
+        cluster = self.nginx_cluster(volumes=1)
+        values = self.fill(cluster, "nginx")
+        nginx = cluster.volumes[0]
         argv = server_command("larder-volume", "--port", str(nginx.port), "--dir", nginx.dir)
-        larder = Server("larder", argv, nginx.port, "/admin/health", c.path("larder.log"))
+        larder = Server("larder", argv, nginx.port, "/admin/health", cluster.path("larder.log"))
         self.addCleanup(larder.kill)
+
+        def reported():
+            return [(volume["state"], volume["kind"], volume["why"])
+                    for volume in self.volumes(cluster.master)]
 
         # The master recognizes each kind of server, and keeps its objects.
         for old, new, kind in ((nginx, larder, "larder"), (larder, nginx, "plain")):
             old.stop()
             new.start()
-            wait_for("it is used", lambda k=kind: [
-                (v["state"], v["kind"], v["why"]) for v in self.volumes(c.master)] == [
-                    ("up", k, "")])
-            c.wait_master_ready()
-            values.update(self.fill(c, kind))
-            self.check(c, values)
+            wait_for("the new server is used", lambda kind=kind: reported() == [("up", kind, "")])
+            cluster.wait_master_ready()
+            values.update(self.fill(cluster, kind))
+            self.assert_intact(cluster, values)
 
         # The volume never counted as foreign.
-        self.assertNotIn("foreign", c.master.log_text())
+        self.assertNotIn("foreign", cluster.master.log_text())
         self.assertNotIn("ERROR", larder.log_text())
 
     def test_removed_volume_is_free(self):
-        c = self.nginx_cluster(volumes=2, replicas=1)
-        leaves = c.volumes[0]
-        self.assertEqual(c.larder("drain", "--wait", leaves.address).returncode, 0)
-        wait_for("it can be removed", lambda: c.larder("remove-volume", leaves.address).returncode == 0)
-        wait_for("it has no owner", lambda: not owner(leaves))
+        cluster = self.nginx_cluster(volumes=2, replicas=1)
+        leaving = cluster.volumes[0]
+        cluster.run_larder("drain", "--wait", leaving.address)
+        wait_for("it can be removed", lambda: cluster.run_larder("remove-volume", leaving.address,
+                                                                 exit_status=ANY).exit_status == 0)
+        wait_for("it has no owner", lambda: not owner(leaving))
 
     def test_garbage_stays_for_a_while(self):
         """The janitor waits for ten seconds after a claim, but a client's DELETE removes files at once."""
-        c = self.nginx_cluster(volumes=2)
-        self.fill(c, "v", 2)
+        cluster = self.nginx_cluster(volumes=2)
+        self.fill(cluster, "v", 2)
 
         # A delete while one volume is down leaves garbage on it.
-        c.volumes[0].kill()
-        self.expect(c.delete("/v/0"), 204)
+        cluster.volumes[0].kill()
+        self.expect(cluster.delete("/v/0"), 204)
         with racing():  # The janitor must not get to the garbage before the stop.
-            c.volumes[0].start()
-        c.master.stop()
+            cluster.volumes[0].start()
+        cluster.master.stop()
 
         # After the restart, a new delete takes effect at once, but the garbage stays for ten seconds.
         began = time.monotonic()
         with racing():  # The delete must come just after the claim.
-            self.start_again(c)
-        self.expect(c.delete("/v/1"), 204)
-        self.assertEqual(c.places_with("/v/1"), [])
-        wait_for("the janitor has removed it", lambda: not c.places_with("/v/0"))
+            self.start_master_again(cluster)
+        self.expect(cluster.delete("/v/1"), 204)
+        self.assertEqual(cluster.places_with("/v/1"), [])
+        wait_for("the janitor has removed it", lambda: not cluster.places_with("/v/0"))
         self.assertGreater(time.monotonic() - began, 10)
 
     def test_few_requests(self):
         """An idle master sends two requests per second, including health checks."""
-        c = self.nginx_cluster(volumes=1, start=False)
-        conf, log = c.path("volume1.nginx", "nginx.conf"), c.path("access.log")
-        with open(conf) as f:
-            text = f.read()
-        with open(conf, "w") as f:
-            f.write(text.replace("access_log off;", "access_log %s;" % log))
-        c.volumes[0].start()
-        c.start_master()
+        cluster = self.nginx_cluster(volumes=1, start=False)
+        log = cluster.path("access.log")
+        edit_nginx_conf(cluster, "access_log off;", f"access_log {log};")
+        cluster.volumes[0].start()
+        cluster.start_master()
 
-        def count():
+        def requests_so_far():
             with open(log) as f:
                 return sum(1 for _ in f)
-        before, began = count(), time.monotonic()
+
+        before, began = requests_so_far(), time.monotonic()
         time.sleep(4)
-        self.assertLessEqual(count() - before, 2 * (time.monotonic() - began) + 1)
-        self.assertGreater(count() - before, 0)
+        self.assertLessEqual(requests_so_far() - before, 2 * (time.monotonic() - began) + 1)
+        self.assertGreater(requests_so_far() - before, 0)
 
 
 if __name__ == "__main__":
