@@ -10,63 +10,79 @@ from s3_stores import READER, ROOT, credentials
 from waiting import wait_for
 
 HUGE_RESERVE = ["--reserve", "1000T"]
-DENY = {"Version": "2012-10-17", "Statement": [
-    {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::%s/secret"}]}
 
 
 class LargeReserve(LockTest, LifecycleTest):
     def test_full_volumes(self):
-        self.can_be_emptied(lambda c: c.volumes)
+        self.assert_can_be_emptied(servers_of=lambda cluster: cluster.volumes)
 
     def test_a_full_index_disk(self):
-        self.can_be_emptied(lambda c: [c.master])
+        self.assert_can_be_emptied(servers_of=lambda cluster: [cluster.master])
 
     def test_a_deny_can_be_added(self):
-        c = self.store(*credentials(self), account=ROOT, volumes=1)
-        self.make_full(c.volumes)
-        policy = (json.dumps(DENY) % self.bucket[1:]).encode()
+        cluster = self.store(*credentials(self), account=ROOT, volumes=1)
+        self.make_full(cluster.volumes)
+
+        statement = {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject",
+                     "Resource": f"arn:aws:s3:::{self.bucket[1:]}/secret"}
+        policy = json.dumps({"Version": "2012-10-17", "Statement": [statement]}).encode()
         self.patiently(lambda: self.s3.put(self.bucket, policy, policy=""), 200, 204)
-        self.denied(endpoint_of(c.master, account=READER).get(self.bucket + "/secret"))
+
+        self.denied(endpoint_of(cluster.master, account=READER).get(self.bucket + "/secret"))
 
     def test_a_delete_waits_for_an_offline_volume(self):
         """Clients retry after a 503, but not after a 507."""
-        c = self.store(volumes=2)
+        cluster = self.store(volumes=2)
         self.put()
-        full, offline = c.volumes
+        full, offline = cluster.volumes
         offline.stop()
         self.make_full([full])
         for state in ('"full"', '"down"'):
-            wait_for("a volume is " + state, lambda s=state: s in json.dumps(c.admin("/admin/volumes")))
+            wait_for("a volume is " + state,
+                     lambda state=state: state in json.dumps(cluster.admin("/admin/volumes")))
+
         self.expect(self.s3.delete(self.object_key), 503)
+
         offline.start()
         self.patiently(lambda: self.s3.delete(self.object_key), 204)
 
     def make_full(self, servers):
+        """Restarts the servers with a reserve that exceeds any disk."""
         for server in servers:
             server.stop()
             server.argv += HUGE_RESERVE
             server.start()
         wait_for("the store is full", lambda: self.s3.put(self.bucket + "/new", b"value").status == 507)
 
-    def can_be_emptied(self, servers_of):
-        c = self.store(volumes=2)
+    def assert_can_be_emptied(self, servers_of):
+        """Makes the disks of servers_of(cluster) full, and removes objects in every way."""
+        cluster = self.store(volumes=2)
         held = self.put({"x-amz-object-lock-legal-hold": "ON"})
         for name in ("/cli", "/expires"):
             self.ok(self.s3.put(self.bucket + name, b"value"))
-        self.expect(c.put("/unversioned", b"value"), 201)
-        self.make_full(servers_of(c))
-        c.client.close()
+        self.expect(cluster.put("/unversioned", b"value"), 201)
+
+        self.make_full(servers_of(cluster))
+        cluster.client.close()
+
+        # Both APIs and the command can delete.
         self.patiently(lambda: self.s3.delete(self.object_key), 204)
         self.expect(self.s3.get(self.object_key), 404)
-        self.assertEqual(c.larder("rm", self.bucket + "/cli").returncode, 0)
-        self.expect(c.delete("/unversioned"), 204)
+        cluster.run_larder("rm", self.bucket + "/cli")
+        self.expect(cluster.delete("/unversioned"), 204)
+
+        # A legal hold still protects its version, and can be lifted.
         self.is_locked(held)
         self.ok(self.hold("OFF", versionId=held))
         self.expect(self.s3.delete(self.object_key, versionId=held), 204)
+
+        # A lifecycle rule can be added, and takes effect.
         self.set_rules(rule(PAST, "expires"))
         wait_for("the object expires", lambda: self.s3.get(self.bucket + "/expires").status == 404)
+
+        # The store was full all along.
         self.expect(self.s3.put(self.bucket + "/new", b"value"), 507)
-        self.expect(c.put("/empty", b"", Larder_Empty="1"), 507)
+        self.expect(cluster.put("/empty", b"", Larder_Empty="1"), 507)
 
 
 class SmallDisk(NetworkTest):
@@ -79,13 +95,17 @@ class SmallDisk(NetworkTest):
         # Uploads fill the disk until they get 507, which leaves space for the index.
         keys = []
         for size in (8 << 20, 1 << 20):
-            while (status := store.request("PUT", "/%d" % len(keys), os.urandom(size)).status) == 201:
-                keys.append("/%d" % len(keys))
-            self.assertEqual(status, 507)
+            while True:
+                key = f"/{len(keys)}"
+                response = self.expect(store.request("PUT", key, os.urandom(size)), 201, 507)
+                if response.status == 507:
+                    break
+                keys.append(key)
         disk = os.statvfs(store.seen(store / "disk"))
         self.assertGreater(disk.f_bavail * disk.f_frsize, 16 << 20)
 
         # Deletes still work, and make space for uploads.
         for key in keys:
             self.expect(store.request("DELETE", key), 204)
-        store.until("uploads work again", lambda: store.request("PUT", "/again", b"value").status == 201)
+        wait_for("uploads work again", lambda: store.request("PUT", "/again", b"value").status == 201,
+                 ignoring=OSError)

@@ -4,28 +4,33 @@ from waiting import wait_for
 
 
 class LateRedirects(ClusterTest):
-    def redirect_then_delete(self, c):
-        self.expect(c.put("/k", "older"), 201)
-        location = self.expect(c.request("GET", "/k", follow=False), 302).headers["location"]
-        self.expect(c.delete("/k"), 204)
-        c.wait_idle()
+    def redirect_then_delete(self, cluster):
+        """Returns the URL to which the master redirected a GET of /k, before /k was deleted."""
+        self.expect(cluster.put("/k", "older"), 201)
+        location = self.expect(cluster.request("GET", "/k", follow=False), 302).headers["location"]
+        self.expect(cluster.delete("/k"), 204)
+        cluster.wait_idle()
         return location
 
     def test_the_file_of_a_put_that_has_not_succeeded(self):
-        c = self.new_cluster(volumes=2, master_options=["--min-replicas", "2"])
-        location = self.redirect_then_delete(c)
-        volume = c.volume_of(location)
-        other, = set(c.volumes) - {volume}
+        cluster = self.new_cluster(volumes=2, master_options=["--min-replicas", "2"])
+        location = self.redirect_then_delete(cluster)
+        volume = cluster.volume_of(location)
+        other, = set(cluster.volumes) - {volume}
+
+        # The PUT needs both volumes, so it cannot succeed while one of them is paused.
         other.pause()
-        with Raw(c.port).send(b"PUT /k HTTP/1.1\r\nHost: x\r\nContent-Length: 6\r\n\r\nfailed"):
-            wait_for("one volume has the file", lambda: c.files(volume))
-            c.master.kill()
+        with Raw(cluster.port).send(b"PUT /k HTTP/1.1\r\nHost: x\r\nContent-Length: 6\r\n\r\nfailed"):
+            wait_for("one volume has the file", lambda: cluster.files(volume))
+            cluster.master.kill()
         other.kill()
+
         self.expect(fetch("GET", location, follow=False), 302, 404)
 
     def test_a_newer_object_is_found_through_the_master(self):
-        c = self.new_cluster(volumes=1)
-        location = self.redirect_then_delete(c)
-        self.expect(c.put("/k", "newer"), 201)
+        cluster = self.new_cluster(volumes=1)
+        location = self.redirect_then_delete(cluster)
+        self.expect(cluster.put("/k", "newer"), 201)
+
         self.assertNotEqual(fetch("GET", location, follow=False).status, 200)
         wait_for("the volume refers to its master", lambda: fetch("GET", location).body == b"newer")

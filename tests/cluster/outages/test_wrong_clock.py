@@ -1,34 +1,35 @@
 """A wrong clock may delay expiry, but never destroys data, ends a lock, reorders writes or reuses an ID."""
-import os
 import re
 import shutil
-import subprocess
 import time
 
 import procedures
 from clocks import DAY, YEAR, Clock
-from harness import BIN, fetch
+from command_runner import run_larder
+from harness import fetch
 from lifecycles import LifecycleTest, days, noncurrent, rule
 from locks import MODE, UNTIL, LockTest, configuration
 from masters import MastersTest
 from prerequisites import seconds_of
 from s3 import text, texts, with_endpoint
 from timing import racing
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
 ONE_YEAR = configuration("<Mode>COMPLIANCE</Mode><Years>1</Years>")
 EXPIRY = rule(days(30) + noncurrent(NoncurrentDays=1))
+FAR_FUTURE = "2140-01-01T00:00:00Z"
 
 
 class OneMaster(LockTest, LifecycleTest):
     def start(self, shift=0, volumes_too=True):
-        self.cluster = c = self.new_cluster(**with_endpoint(volumes=1), start=False)
-        self.clock = Clock(c.path("clock"))
-        self.clock.govern(*(c.servers() if volumes_too else [c.master]))
+        """Starts a store whose clock is `shift` seconds ahead."""
+        self.cluster = cluster = self.new_cluster(**with_endpoint(volumes=1), start=False)
+        self.clock = Clock(cluster.path("clock"))
+        self.clock.govern(*(cluster.servers() if volumes_too else [cluster.master]))
         self.clock.shift(shift)
-        c.volumes[0].start()
-        c.start_master()
-        self.enter(c.master)
+        cluster.volumes[0].start()
+        cluster.start_master()
+        self.enter(cluster.master)
 
     def restart(self, shift):
         self.cluster.master.stop()
@@ -36,42 +37,67 @@ class OneMaster(LockTest, LifecycleTest):
         with racing():  # A wrong clock must do no harm from the first moment on.
             self.cluster.start_master()
 
-    def warning(self):
-        return " ".join(str(p) for p in self.cluster.admin("/admin/status")["problems"] if "clock" in str(p))
+    def clock_warning(self):
+        problems = map(str, self.cluster.admin("/admin/status")["problems"])
+        return " ".join(problem for problem in problems if "clock" in problem)
 
     def wait_warning(self, pattern):
-        wait_for("a warning like %r" % pattern, lambda: re.search(pattern, self.warning()))
+        wait_for("a warning like %r" % pattern, lambda: re.search(pattern, self.clock_warning()))
 
     def wait_trusted(self):
-        wait_for("the warning ends", lambda: not self.warning())
+        wait_for("the warning ends", lambda: not self.clock_warning())
 
     def apply_rules(self):
-        """Returns after a pass that began later than this call."""
-        def passes():
-            return self.cluster.master.log_text().count("event=pass ")
+        """Returns after a lifecycle pass that began later than this call. Each change of the rules starts
+        a pass, but the first pass that ends may have been in progress already."""
+        master = self.cluster.master
         for _ in range(2):
-            before = passes()
-            self.set_rules(EXPIRY, rule(days(1000 + before), "other"))
-            wait_for("a pass", lambda before=before: passes() > before)
+            passes = master.log_text().count("event=pass ")
+            self.set_rules(EXPIRY, rule(days(1000 + passes), "other"))
+            wait_for_log(master, "event=pass ", count=passes + 1)
 
-    def is_kept(self, version):
+    def assert_kept(self, version):
+        """Checks that the version survives lifecycle rules, a deletion and a weaker retention."""
         self.apply_rules()
         self.is_locked(version)
-        self.denied(self.retain("GOVERNANCE", "2140-01-01T00:00:00Z", versionId=version))
+        self.denied(self.retain("GOVERNANCE", FAR_FUTURE, versionId=version))
         self.assertEqual(self.ok(self.s3.get(self.object_key)).headers["x-amz-version-id"], version)
 
-    def locked_version(self):
+    def put_locked_version(self):
         self.ok(self.s3.put(self.bucket, ONE_YEAR, object_lock=""))
         return self.put()
 
+    def assert_upload_needs_the_clock(self):
+        refusal = self.expect(self.s3.put(self.object_key, b"value"), 503)
+        self.assertIn("set the clock", text(refusal, "Message"))
+
+    def lose_index(self, shift):
+        self.cluster.master.stop()
+        shutil.rmtree(self.cluster.path("index"))
+        self.clock.shift(shift)
+
+    def run_with_clock(self, *arguments):
+        """Runs `larder` with the same wrong clock as the master."""
+        return run_larder(*arguments, variables=self.clock.environment())
+
+    def rebuild(self, shift):
+        self.lose_index(shift)
+        self.run_with_clock("rebuild", "--db", self.cluster.path("index"), "--replicas", "1",
+                            "--volumes", self.cluster.names()[0])
+        with racing():  # A wrong clock must do no harm from the first moment on.
+            self.cluster.start_master()
+
     def test_a_jump_ahead_destroys_nothing_and_leaves_no_trace(self):
         self.start()
-        version = self.locked_version()
+        version = self.put_locked_version()
+
         self.clock.shift(5 * YEAR)
         self.wait_warning("jumped ahead.*confirm-clock")
-        self.is_kept(version)
+        self.assert_kept(version)
+
         self.restart(5 * YEAR)
-        self.is_kept(version)
+        self.assert_kept(version)
+
         self.clock.shift(0)
         self.wait_trusted()
         self.put()
@@ -81,37 +107,42 @@ class OneMaster(LockTest, LifecycleTest):
         self.start()
         self.ok(self.s3.put(self.bucket, configuration("<Mode>COMPLIANCE</Mode><Days>1</Days>"),
                             object_lock=""))
-        short, long = self.put(), self.locked_version()
+        short = self.put()
+        long = self.put_locked_version()
 
         # Two days of downtime are plausible, so the one-day retention has ended.
         self.restart(2 * DAY)
-        self.assertEqual(self.warning(), "")
+        self.assertEqual(self.clock_warning(), "")
         self.expect(self.s3.delete(self.object_key, versionId=short), 204)
 
         # Two years are not, so the other version stays locked.
         self.restart(2 * YEAR)
-        self.is_kept(long)
+        self.assert_kept(long)
 
         # The manual's procedure confirms the time, and the confirmation survives a crash.
         procedures.run(self.cluster, "tools/manual/larder-recovery.7.md",
                        "The master does not trust its clock")
-        self.assertEqual(self.cluster.larder("status").returncode, 0)
+        self.cluster.run_larder("status")
         self.cluster.master.kill()
         self.cluster.start_master()
-        self.assertEqual(self.warning(), "")
+        self.assertEqual(self.clock_warning(), "")
         self.expect(self.s3.delete(self.object_key, versionId=long), 204)
 
     def test_what_is_written_behind_time_is_not_old(self):
         self.start()
-        first = self.locked_version()
+        first = self.put_locked_version()
+
         self.restart(-400 * DAY)
         self.wait_warning("already reached")
-        self.assertIn("set the clock",
-                      text(self.expect(self.s3.put(self.object_key, b"value"), 503), "Message"))
-        second = self.put({MODE: "COMPLIANCE", UNTIL: "2140-01-01T00:00:00Z"})
+
+        # The bucket's default retention needs the current time, but an explicit date does not.
+        self.assert_upload_needs_the_clock()
+        second = self.put({MODE: "COMPLIANCE", UNTIL: FAR_FUTURE})
+
+        # With the right time, the second version is still locked, and still the newer one.
         self.clock.shift(0)
         self.wait_trusted()
-        self.is_kept(second)
+        self.assert_kept(second)
         self.assertEqual(self.listed("Version/VersionId"), [second, first])
         newer, older = self.listed("Version/LastModified")
         self.assertGreater(newer, older)
@@ -119,11 +150,13 @@ class OneMaster(LockTest, LifecycleTest):
     def test_a_clock_that_was_never_set(self):
         self.start(DAY - time.time())
         self.wait_warning("1970")
+
         self.put()
         self.ok(self.s3.put(self.bucket, ONE_YEAR, object_lock=""))
-        self.assertIn("set the clock",
-                      text(self.expect(self.s3.put(self.object_key, b"value"), 503), "Message"))
-        self.assertEqual(self.cluster.larder("confirm-clock").returncode, 1)
+        self.assert_upload_needs_the_clock()
+        self.cluster.run_larder("confirm-clock", exit_status=1)
+
+        # The object that was written in "1970" does not expire once the clock is set.
         self.clock.shift(0)
         self.wait_trusted()
         self.apply_rules()
@@ -135,58 +168,49 @@ class OneMaster(LockTest, LifecycleTest):
         upload = self.upload(self.object_key, [b"part"])
         self.set_rules(rule("<AbortIncompleteMultipartUpload><DaysAfterInitiation>1</DaysAfterInitiation>"
                             "</AbortIncompleteMultipartUpload>"))
+
         self.restart(YEAR)
-        self.wait_log(self.cluster.master, "(?s)clock-distrusted.*event=pass ")
+        wait_for_log(self.cluster.master, re.compile("(?s)clock-distrusted.*event=pass "))
         self.assertEqual(texts(self.ok(self.s3.get(self.bucket, uploads="")), "Upload/UploadId"), [upload])
 
     def test_the_volumes_contradict_a_rebuilt_index(self):
         self.start(volumes_too=False)
-        version = self.locked_version()
+        version = self.put_locked_version()
+
         self.rebuild(5 * YEAR)
-        self.is_kept(version)
-        self.assertEqual(self.cluster.larder("confirm-clock").returncode, 0)
+        self.assert_kept(version)
+
+        self.cluster.run_larder("confirm-clock")
         self.wait_warning("volume servers' clocks")
-        self.is_kept(version)
-
-    def lose_index(self, shift):
-        self.cluster.master.stop()
-        shutil.rmtree(self.cluster.path("index"))
-        self.clock.shift(shift)
-
-    def run_with_clock(self, *arguments):
-        subprocess.run([BIN + "/larder", *arguments], env={**os.environ, **self.clock.environment()},
-                       capture_output=True, check=True)
-
-    def rebuild(self, shift):
-        self.lose_index(shift)
-        self.run_with_clock("rebuild", "--db", self.cluster.path("index"), "--volumes",
-                            self.cluster.names()[0],
-                            "--replicas", "1")
-        with racing():  # A wrong clock must do no harm from the first moment on.
-            self.cluster.start_master()
+        self.assert_kept(version)
 
     def test_a_restore_under_a_clock_that_is_ahead(self):
         self.start()
-        version = self.locked_version()
+        version = self.put_locked_version()
         self.run_with_clock("backup", "--master", self.cluster.url, self.cluster.path("backup"))
+
         self.lose_index(10 * YEAR)
         self.run_with_clock("restore", self.cluster.path("backup"), "--db", self.cluster.path("index"))
         self.cluster.start_master(ready=False)
         self.run_with_clock("verify", "--repair", "--master", self.cluster.url)
-        self.is_kept(version)
+
+        self.assert_kept(version)
 
     def test_a_rebuild_does_not_believe_objects_from_the_future(self):
         self.start()
-        version = self.locked_version()
+        version = self.put_locked_version()
+
         for shift in 5 * YEAR, 10 * YEAR:
             self.clock.shift(shift)
             self.ok(self.s3.put(self.bucket + "/%d" % shift, b"value"))
+
         self.rebuild(10 * YEAR)
-        self.is_kept(version)
+        self.assert_kept(version)
 
     def test_a_rebuild_under_a_clock_that_is_behind(self):
         self.start()
         self.put()
+
         self.rebuild(-10 * YEAR)
         self.wait_warning("already reached")
         self.put()
@@ -194,29 +218,33 @@ class OneMaster(LockTest, LifecycleTest):
         self.assertGreaterEqual(newer, older)
 
     def test_an_empty_store_follows_its_clock(self):
-        c = self.cluster = self.new_cluster(volumes=1, start=False)
-        clock = Clock(c.path("clock"))
-        clock.govern(*c.servers())
+        cluster = self.cluster = self.new_cluster(volumes=1, start=False)
+        clock = Clock(cluster.path("clock"))
+        clock.govern(*cluster.servers())
         clock.shift(YEAR)
-        c.volumes[0].start()
-        c.start_master()
+        cluster.volumes[0].start()
+        cluster.start_master()
+
         clock.shift(0)
         self.wait_trusted()
 
 
 class Followers(MastersTest):
     def test_a_follower_confirms_its_own_clock(self):
-        c = self.new_masters()
-        self.expect(c.put("/a", b"a"), 201)
-        follower = c.followers()[0]
+        cluster = self.new_masters()
+        self.expect(cluster.put("/a", b"a"), 201)
+
+        follower = cluster.followers()[0]
         follower.stop()
-        clock = Clock(c.path("clock"))
+        clock = Clock(cluster.path("clock"))
         clock.govern(follower)
         clock.shift(-YEAR)
         follower.start()
 
+
         def warns():
-            return "already reached" in str(c.admin("/admin/status", follower)["problems"])
+            return "already reached" in str(cluster.admin("/admin/status", follower)["problems"])
         wait_for("the follower warns", warns)
+
         self.expect(fetch("POST", follower.url + "/admin/confirm-clock"), 204)
         self.assertFalse(warns())

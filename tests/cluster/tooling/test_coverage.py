@@ -3,11 +3,11 @@ import difflib
 import os
 import pathlib
 import shutil
-import subprocess
 import sys
 import tempfile
 import unittest
 
+from command_runner import FAILURE, run_command
 from harness import ROOT
 
 RULES = """enum { LIMIT = 3 };
@@ -16,6 +16,7 @@ int twice(int n) { return n * 2; }
 int unused(int n) { return n + 1; }
 """
 EMPTY = "int main(void) { return 0; }\n"
+# The tiny product. Its unit test calls fits(), its only cluster test calls twice(), and none calls unused().
 FILES = {
     "common/rules.c": RULES,
     "master/main.c": "int twice(int);\nint main(void) { return twice(2) != 4; }\n",
@@ -40,31 +41,32 @@ class Coverage(unittest.TestCase):
             (self.tree / name).parent.mkdir(exist_ok=True)
             shutil.copy(f"{ROOT}/{name}", self.tree / name)
 
-    def command(self, *argv, fails=False):
-        done = subprocess.run(argv, cwd=self.tree, env={"PATH": os.environ["PATH"], "HOME": self.tree},
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-        self.assertEqual(bool(done.returncode), fails, done.stdout)
-        return done.stdout
+    def run_in_tree(self, *argv, **options):
+        return run_command(*argv, cwd=self.tree, env={"PATH": os.environ["PATH"], "HOME": self.tree},
+                           **options)
 
-    def plant(self, fails=False, **bugs):
+    def plant(self, exit_status=0, **bugs):
+        """Runs plant.py with one patch per bug. A bug is a pair: some text of RULES, and its replacement."""
         for name, (old, new) in bugs.items():
-            (self.tree / name).write_text("".join(difflib.unified_diff(
-                RULES.splitlines(True), RULES.replace(old, new).splitlines(True),
-                "a/common/rules.c", "b/common/rules.c")))
-        return self.command(sys.executable, "-B", "tests/coverage/plant.py", *bugs, fails=fails)
+            patch = difflib.unified_diff(RULES.splitlines(True), RULES.replace(old, new).splitlines(True),
+                                         "a/common/rules.c", "b/common/rules.c")
+            (self.tree / name).write_text("".join(patch))
+        return self.run_in_tree(sys.executable, "-B", "tests/coverage/plant.py", *bugs,
+                                exit_status=exit_status)
 
     def test_the_report_and_a_sample(self):
-        self.assertIn("Run 'make coverage' first", self.plant(fails=True, limit=("3", "4")))
+        self.assertIn("Run 'make coverage' first", self.plant(exit_status=FAILURE, limit=("3", "4")).stderr)
 
         # The report has the known figures.
-        said = self.command("make", "coverage")
-        self.assertRegex(said, r"\ncommon +3 +2 +66.7%\n")
-        self.assertRegex(said, r"\nmaster, volume and common +5 +3 +60.0%\n")
+        report = self.run_in_tree("make", "coverage").stdout
+        self.assertRegex(report, r"\ncommon +3 +2 +66.7%\n")
+        self.assertRegex(report, r"\nmaster, volume and common +5 +3 +60.0%\n")
         self.assertIn("rules.c", (self.tree / "build/coverage-report/index.html").read_text())
 
         # Each planted bug is reported as caught or missed, and the source is restored afterwards.
-        said = self.plant(limit=("3", "4"), wiring=("* 2", "* 3"), weak=("* 2", "+ 2"), unrun=("+ 1", "- 1"))
-        self.assertEqual(said.splitlines(), [
+        planted = self.plant(limit=("3", "4"), wiring=("* 2", "* 3"), weak=("* 2", "+ 2"),
+                             unrun=("+ 1", "- 1"))
+        self.assertEqual(planted.stdout.splitlines(), [
             "Building the programs and the tests.",
             "limit: common/rules.c:1 is caught by unit/common_rules",
             "wiring: trying 1 of the tests with real processes",
@@ -76,13 +78,17 @@ class Coverage(unittest.TestCase):
         self.assertEqual((self.tree / "common/rules.c").read_text(), RULES)
 
     def test_an_unusable_patch_is_explained(self):
-        self.assertIn("contains no change", self.plant(fails=True, empty=("3", "3")))
+        self.assertIn("contains no change", self.plant(exit_status=FAILURE, empty=("3", "3")).stderr)
+
         (self.tree / "common/rules.c").write_text(RULES.replace("3", "4"))
-        self.assertIn("has that change already", self.plant(fails=True, not_undone=("3", "4")))
-        self.assertIn("does not apply", self.plant(fails=True, outdated=("3", "5")))
+        self.assertIn("has that change already",
+                      self.plant(exit_status=FAILURE, not_undone=("3", "4")).stderr)
+        self.assertIn("does not apply", self.plant(exit_status=FAILURE, outdated=("3", "5")).stderr)
 
     def test_a_broken_test_or_build_catches_nothing(self):
         (self.tree / "tests/unit/common_rules.c").write_text("int fits(int);\nint main() { return fits(1); }")
-        self.assertIn("tests failed: unit/common_rules", self.command("make", "coverage", fails=True))
-        self.assertIn("caught 0 of 1", self.plant(boundary=("<=", "<")))
-        self.assertIn("the build failed", self.plant(fails=True, syntax=("+ 1", "+")))
+        coverage = self.run_in_tree("make", "coverage", exit_status=FAILURE)
+        self.assertIn("tests failed: unit/common_rules", coverage.stderr)
+
+        self.assertIn("caught 0 of 1", self.plant(boundary=("<=", "<")).stdout)
+        self.assertIn("the build failed", self.plant(exit_status=FAILURE, syntax=("+ 1", "+")).stderr)

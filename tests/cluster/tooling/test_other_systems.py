@@ -3,10 +3,10 @@ import os
 import pathlib
 import pty
 import shutil
-import subprocess
 import tempfile
 import unittest
 
+from command_runner import run_command
 from harness import ROOT
 
 SCRIPTS = ("tools/start.sh", "tools/test.sh", "tools/deps.sh", "tools/internal/check-machine.sh",
@@ -37,6 +37,7 @@ class OtherSystems(unittest.TestCase):
         self.pretend("Linux", "x86_64", 64, "2.35")
 
     def provide(self, *names):
+        """Puts these real programs on the scripts' PATH."""
         for name in names:
             (self.top / "path" / name).symlink_to(shutil.which(name))
 
@@ -49,11 +50,8 @@ class OtherSystems(unittest.TestCase):
         self.fake("uname", f"if [ $1 = -s ]; then echo {system}; else echo {processor}; fi")
         self.fake("getconf", f"if [ $1 = LONG_BIT ]; then echo {bits}; else {version}; fi")
 
-    def command(self, *argv, status, stdout=subprocess.PIPE):
-        done = subprocess.run(argv, cwd=self.top, env={"PATH": f"{self.top}/path"}, stdout=stdout,
-                              stderr=subprocess.PIPE, text=True)
-        self.assertEqual(done.returncode, status, done.stderr)
-        return done
+    def run_in_sandbox(self, *argv, **options):
+        return run_command(*argv, cwd=self.top, env={"PATH": f"{self.top}/path"}, **options)
 
     def test_an_unsupported_system_is_told_what_works(self):
         self.fake("apt-get", "echo installing")
@@ -61,9 +59,9 @@ class OtherSystems(unittest.TestCase):
             self.pretend(*machine)
             for script in "tools/start.sh", "tools/test.sh", "tools/deps.sh":
                 with self.subTest(machine=machine, script=script):
-                    done = self.command(script, status=1)
-                    self.assertIn(message, done.stderr)
-                    self.assertEqual(done.stdout, "")
+                    refusal = self.run_in_sandbox(script, exit_status=1)
+                    self.assertIn(message, refusal.stderr)
+                    self.assertEqual(refusal.stdout, "")
 
     def test_a_failed_sudo_is_not_repeated(self):
         self.fake("dpkg-query")
@@ -71,25 +69,27 @@ class OtherSystems(unittest.TestCase):
         self.fake("id", "echo 1000")
         self.fake("sudo", "echo wrong password >&2; false")
 
-        said = self.command("tools/deps.sh", "build", status=1).stderr
-        self.assertEqual(said.count("wrong password"), 1)
-        self.assertIn("Run as root: apt-get install", said)
+        errors = self.run_in_sandbox("tools/deps.sh", "build", exit_status=1).stderr
+        self.assertEqual(errors.count("wrong password"), 1)
+        self.assertIn("Run as root: apt-get install", errors)
 
     def test_a_missing_static_leveldb_is_explained(self):
         self.fake("cc")
         self.fake("pkg-config")
         self.fake("make", "echo libleveldb.a")
-        self.assertRegex(self.command("tools/deps.sh", "build", status=1).stderr, "(?s)cmake -B.* container")
+
+        errors = self.run_in_sandbox("tools/deps.sh", "build", exit_status=1).stderr
+        self.assertRegex(errors, "(?s)cmake -B.* container")
 
     def test_a_build_shows_its_progress_only_on_a_terminal(self):
         self.provide("make", "grep", "nproc", "echo")
         (self.top / "tools/deps.sh").write_text("#!/bin/sh\n")
         (self.top / "Makefile").write_text('all: a b\na b:\n\t@echo "  CC   $@.c"\n')
-        self.assertNotIn("Compiling", self.command("tools/internal/build.sh", status=0).stdout)
+        self.assertNotIn("Compiling", self.run_in_sandbox("tools/internal/build.sh").stdout)
 
         screen, terminal = pty.openpty()
         with open(screen, "rb") as shown:
-            self.command("tools/internal/build.sh", status=0, stdout=terminal)
+            self.run_in_sandbox("tools/internal/build.sh", stdout=terminal)
             os.close(terminal)
             self.assertIn(b"Building", shown.readline())
             self.assertEqual(shown.readline(), b"\rCompiling file 1 of 2\rCompiling file 2 of 2\r\n")
@@ -98,7 +98,9 @@ class OtherSystems(unittest.TestCase):
     def test_git_keeps_the_line_ends_of_scripts(self):
         self.provide("git")
         shutil.copy(f"{ROOT}/.gitattributes", self.top)
-        self.command("git", "init", status=0)
-        self.command("git", "add", ".gitattributes", "tools", status=0)
-        self.command("git", "-c", "core.autocrlf=true", "checkout-index", "-a", "--prefix=clone/", status=0)
+
+        self.run_in_sandbox("git", "init")
+        self.run_in_sandbox("git", "add", ".gitattributes", "tools")
+        self.run_in_sandbox("git", "-c", "core.autocrlf=true", "checkout-index", "-a", "--prefix=clone/")
+
         self.assertNotIn(b"\r", (self.top / "clone/tools/start.sh").read_bytes())

@@ -22,7 +22,8 @@ class PauseTreeTest(unittest.TestCase):
     def test_a_process_that_was_stopped_before_stays_stopped(self):
         parent = self.start("sh", "-c", "sleep 600 & echo $!; sleep 600 & echo $!; wait",
                             stdout=subprocess.PIPE)
-        child, stopped_child = int(parent.stdout.readline()), int(parent.stdout.readline())
+        child = int(parent.stdout.readline())
+        stopped_child = int(parent.stdout.readline())
         os.kill(stopped_child, signal.SIGSTOP)
         wait_for("one child has stopped", lambda: not pause_tree.is_running(stopped_child))
 

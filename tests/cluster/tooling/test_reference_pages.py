@@ -2,10 +2,10 @@
 import os
 import pathlib
 import re
-import subprocess
 
 import minikeyvalue
-from harness import BIN, ROOT, SLOW, ClusterTest, Server, patience, server_command
+from command_runner import run_command
+from harness import BIN, ROOT, ClusterTest, Server, server_command
 from waiting import wait_for
 
 BENCH_REPORT = """\
@@ -28,23 +28,23 @@ def examples(page):
 
 
 class ExamplesTest(ClusterTest):
-    def check(self, cluster, script, shown, varying="(?!)"):
+    def assert_prints(self, cluster, script, shown, varying="(?!)"):
         """Runs the commands, and compares the end of their output, except for the matches of `varying`."""
-        env = dict(os.environ, LARDER_MASTER=cluster.url, PATH=BIN + os.pathsep + os.environ["PATH"])
-        done = subprocess.run(["bash", "-ec", script.replace("localhost:3000", cluster.url)], env=env,
-                              stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              timeout=120 * SLOW * patience())
-        self.assertEqual(done.returncode, 0, script + done.stdout + done.stderr)
-        printed = done.stdout.splitlines()[-len(shown.splitlines()):]
+        variables = {"LARDER_MASTER": cluster.url, "PATH": BIN + os.pathsep + os.environ["PATH"]}
+        finished = run_command("bash", "-ec", script.replace("localhost:3000", cluster.url),
+                               variables=variables)
+
+        expected = shown.splitlines()
+        printed = finished.stdout.splitlines()[-len(expected):]
         self.assertEqual([re.sub(varying, "?", line) for line in printed],
-                         [re.sub(varying, "?", line) for line in shown.splitlines()], script + done.stdout)
+                         [re.sub(varying, "?", line) for line in expected], finished)
 
     def test_native_api(self):
-        c = self.new_cluster(master_options=["--overwrite"])
+        cluster = self.new_cluster(master_options=["--overwrite"])
         (basics, copy, unlink, list_keys, keys, list_sizes, sizes, list_versions, versions,
          add_volume) = examples("larder-api.7.md")
         read_copy = "curl -L localhost:3000/notes/b.txt"
-        spare = f"127.0.0.1:{c.new_volume().port}"
+        spare = f"127.0.0.1:{cluster.new_volume().port}"
 
         # Each example must print the text beside it. The 13-digit numbers vary from run to run.
         for script, shown in (
@@ -61,38 +61,44 @@ class ExamplesTest(ClusterTest):
                 ("larder bucket photos --create --versioning on\n"
                  "curl -L -X PUT -d cat localhost:3000/photos/cat.jpg\n" + list_versions, versions),
                 (add_volume.replace("localhost:3010", spare), "the volume is added")):
-            self.check(c, script, shown, varying=r"\b\d{13}")
-            c.wait_idle()
+            self.assert_prints(cluster, script, shown, varying=r"\b\d{13}")
+            cluster.wait_idle()
 
     def test_bench(self):
-        c = self.new_cluster(volumes=1)
+        cluster = self.new_cluster(volumes=1)
         [example] = examples("larder-sizing.7.md")
-        self.check(c, example, BENCH_REPORT, varying=r"\d+\.\d+|:\d+")
-        self.assertEqual(c.list("/")["keys"], [])
+        self.assert_prints(cluster, example, BENCH_REPORT, varying=r"\d+\.\d+|:\d+")
+        self.assertEqual(cluster.list("/")["keys"], [])
 
     def test_move_from_minikeyvalue_and_replace_nginx(self):
-        c = self.new_cluster(replicas=2, nginx=True, start=False)
-        for volume in c.volumes:
+        cluster = self.new_cluster(replicas=2, nginx=True, start=False)
+        for volume in cluster.volumes:
             volume.start()
-        theirs = minikeyvalue.Master(c.names(), replicas=2)
+        old_master = minikeyvalue.Master(cluster.names(), replicas=2)
         for key, value in (b"/greeting", b"hello"), (b"/wehave", b"bigswag"):
-            self.assertEqual(theirs.put(key, value), 201)
-        minikeyvalue.write_index(c.path("index"), theirs.index)
-        c.start_master()
-        listing, scrub = examples("larder-minikeyvalue.7.md")
-        self.check(c, listing, "            5 ? /greeting\n            7 ? /wehave",
-                   varying=r"\d{4}-\d\d-\d\d \d\d:\d\d(:\d\d)?")
+            self.assertEqual(old_master.put(key, value), 201)
+        minikeyvalue.write_index(cluster.path("index"), old_master.index)
+        cluster.start_master()
 
-        for number, nginx in enumerate(c.volumes):
+        # larder's master serves minikeyvalue's index and nginx volumes.
+        listing, scrub = examples("larder-minikeyvalue.7.md")
+        self.assert_prints(cluster, listing, "            5 ? /greeting\n            7 ? /wehave",
+                           varying=r"\d{4}-\d\d-\d\d \d\d:\d\d(:\d\d)?")
+
+        # larder's volume server replaces one nginx at a time.
+        for number, nginx in enumerate(cluster.volumes):
             nginx.stop()
             argv = server_command("larder-volume", "--dir", nginx.dir, "--port", str(nginx.port))
-            c.volumes[number] = Server(nginx.name, argv, nginx.port, "/admin/health", nginx.log)
-            c.volumes[number].dir = nginx.dir
-            c.volumes[number].start()
-            c.settle()
-        wait_for("the master has noticed that nginx is gone",
-                 lambda: all(volume["kind"] == "larder" for volume in c.admin("/admin/volumes")["volumes"]))
-        self.check(c, scrub, SCRUB_REPORT)
-        for volume in c.volumes:
+            cluster.volumes[number] = Server(nginx.name, argv, nginx.port, "/admin/health", nginx.log)
+            cluster.volumes[number].dir = nginx.dir
+            cluster.volumes[number].start()
+            cluster.settle()
+        wait_for(
+            "the master has noticed that nginx is gone",
+            lambda: all(volume["kind"] == "larder" for volume in cluster.admin("/admin/volumes")["volumes"]))
+
+        # The scrub reads every replica, and stores its checksum in an attribute.
+        self.assert_prints(cluster, scrub, SCRUB_REPORT)
+        for volume in cluster.volumes:
             for file in pathlib.Path(volume.dir).glob("sv*/??/??/*"):
                 self.assertTrue(os.listxattr(file), file)

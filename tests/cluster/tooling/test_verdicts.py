@@ -3,15 +3,16 @@ import json
 import os
 import pathlib
 import re
-import subprocess
 import sys
 import tempfile
 import unittest
 
 import check_lists
 import inventory
+from command_runner import run_command
 from harness import HERE, ROOT
 
+# The main program of a sample suite, and three test files for it.
 RUNNER = f"import sys; sys.path.insert(0, {HERE!r}); import run; sys.exit(run.main(__file__, ()))"
 SAMPLE = """import unittest
 class Runs(unittest.TestCase):
@@ -36,9 +37,13 @@ class Settings(unittest.TestCase):
 """
 
 
-def run(*argv, **env):
-    done = subprocess.run(argv, env={"PATH": os.environ["PATH"], **env}, capture_output=True, text=True)
-    return done.returncode, done.stdout + done.stderr
+def run_isolated(*argv, variables=None, **options):
+    """Runs a command whose environment has only PATH and `variables`."""
+    return run_command(*argv, env={"PATH": os.environ["PATH"]}, variables=variables, **options)
+
+
+def last_line(text):
+    return text.splitlines()[-1]
 
 
 class Verdicts(unittest.TestCase):
@@ -46,87 +51,100 @@ class Verdicts(unittest.TestCase):
         self.suite = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "sample")
         (self.suite / "feature").mkdir(parents=True)
         (self.suite / "feature/test_sample.py").write_text(SAMPLE)
+        (self.suite / "main.py").write_text(RUNNER)
+
+    def run_suite(self, *args, **options):
+        return run_isolated(sys.executable, "-B", self.suite / "main.py", *args, **options)
 
     def test_skips_are_counted_and_explained(self):
-        (self.suite / "main.py").write_text(RUNNER)
-        status, said = run(sys.executable, "-B", self.suite / "main.py")
-        self.assertEqual((status, said.splitlines()[-1]), (0, "sample: 1 passed, 0 failed, 3 skipped"))
-        self.assertIn("skipped 2 in test_sample: needs a tape: none is loaded\n", said)
+        report = self.run_suite().stdout
+
+        self.assertEqual(last_line(report), "sample: 1 passed, 0 failed, 3 skipped")
+        self.assertIn("skipped 2 in test_sample: needs a tape: none is loaded\n", report)
 
     def test_a_sanitizer_fails_a_test_that_ignores_its_command(self):
-        (self.suite / "main.py").write_text(RUNNER)
         (self.suite / "feature/test_sample.py").write_text(CARELESS)
 
         # The output goes to a file, because the report in it would fail this test too.
         with open(self.suite / "log", "w") as log:
-            status = subprocess.call([sys.executable, "-B", self.suite / "main.py"], stdout=log,
-                                     env={"PATH": os.environ["PATH"]})
+            self.run_suite(stdout=log, exit_status=1)
 
-        verdict = (self.suite / "log").read_text().splitlines()[-1]
-        self.assertEqual((status, verdict), (1, "sample: 1 passed, 2 failed"))
+        self.assertEqual(last_line((self.suite / "log").read_text()), "sample: 1 passed, 2 failed")
 
     def test_the_settings_of_the_user_do_not_reach_a_test(self):
-        (self.suite / "main.py").write_text(RUNNER)
         (self.suite / "feature/test_sample.py").write_text(SETTINGS)
 
-        status, said = run("sh", "-c", 'umask 027 && "$0" -B "$1"', sys.executable, self.suite / "main.py",
-                           LARDER_ACCESS_KEY="gallery", LARDER_BIN="bin")
+        finished = run_isolated("sh", "-c", 'umask 027 && "$0" -B "$1"', sys.executable,
+                                self.suite / "main.py",
+                                variables={"LARDER_ACCESS_KEY": "gallery", "LARDER_BIN": "bin"})
 
-        self.assertEqual((status, said.splitlines()[-1]), (0, "sample: 2 passed, 0 failed"))
+        self.assertEqual(last_line(finished.stdout), "sample: 2 passed, 0 failed")
 
     def test_make_runs_the_first_tier_under_each_usual_name(self):
         for target in "check", "test", "tests":
-            self.assertIn("tools/test.sh", run("make", "-n", "-C", ROOT, target)[1])
+            self.assertIn("tools/test.sh", run_isolated("make", "-n", "-C", ROOT, target).stdout)
 
     def test_only_an_unexpected_skip_fails_and_only_in_ci(self):
-        command = ROOT + "/tools/internal/list-skips.sh", self.suite / "skips"
-        command[1].write_text("1 in a: runs in `make soak`\n2 in b: needs root\n3 in c: needs root\n")
+        skips = self.suite / "skips"
+        skips.write_text("1 in a: runs in `make soak`\n2 in b: needs root\n3 in c: needs root\n")
+        command = ROOT + "/tools/internal/list-skips.sh", skips
         listed = "These tests were skipped:\n  1 in a: runs in `make soak`\n  5 in b, c: needs root\n"
-        self.assertEqual(run(*command), (0, listed))
-        self.assertEqual(run(*command, CI="true", EXPECTED_SKIPS="needs root"), (0, listed))
-        status, said = run(*command, CI="true", EXPECTED_SKIPS="in b:")
-        self.assertEqual((status, said.splitlines()[4:]), (1, ["  3 in c: needs root"]))
+
+        for variables in {}, {"CI": "true", "EXPECTED_SKIPS": "needs root"}:
+            finished = run_isolated(*command, variables=variables)
+            self.assertEqual((finished.stdout, finished.stderr), (listed, ""))
+
+        refusal = run_isolated(*command, variables={"CI": "true", "EXPECTED_SKIPS": "in b:"}, exit_status=1)
+        self.assertEqual(refusal.stdout.splitlines()[4:], ["  3 in c: needs root"])
 
     def test_every_folder_needs_a_test_in_the_first_tier(self):
         (self.suite / "quick.txt").write_text("test_sample.Runs.test_passes\n")
         self.assertEqual(list(check_lists.sample_problems(self.suite)), [])
+
         (self.suite / "quick.txt").write_text("test_sample.Runs.test_renamed\n")
         missing, uncovered = check_lists.sample_problems(self.suite)
         self.assertIn("test_renamed, which does not exist", missing)
         self.assertIn("feature has no test in the first tier", uncovered)
 
     def test_the_parts_run_every_file_once(self):
-        (self.suite / "main.py").write_text(RUNNER)
         for name in "abcd":
             (self.suite / f"test_{name}.py").write_text(SAMPLE)
-        command = sys.executable, "-B", self.suite / "main.py", "--part"
-        ran = [re.findall(r"(?m)^ok   (\w+):", run(*command, part)[1]) for part in ("1/2", "2/2")]
-        self.assertEqual(list(map(len, ran)), [3, 2])
-        self.assertCountEqual(ran[0] + ran[1], ["test_a", "test_b", "test_c", "test_d", "test_sample"])
-        self.assertEqual(run(*command, "3/2")[0], 2)
+
+        first, second = (re.findall(r"(?m)^ok   (\w+):", self.run_suite("--part", part).stdout)
+                         for part in ("1/2", "2/2"))
+
+        self.assertEqual((len(first), len(second)), (3, 2))
+        self.assertCountEqual(first + second, ["test_a", "test_b", "test_c", "test_d", "test_sample"])
+        self.run_suite("--part", "3/2", exit_status=2)
 
     def test_the_workflow_runs_every_step(self):
-        usage = " ".join(run(ROOT + "/tools/test.sh", "--help")[1].split())
+        usage = " ".join(run_isolated(ROOT + "/tools/test.sh", "--help").stdout.split())
         steps = re.findall(r"(?:first tier|full suite)'s steps are: (.*?) (?:The |\S+ has )", usage)
         workflow = pathlib.Path(ROOT, ".github/workflows/test.yml").read_text()
         jobs = json.loads(re.search(r"(?s)\|\| '(\[.*?\])'", workflow)[1])
+
+        # The workflow's jobs name exactly the steps in the script's help.
         self.assertEqual({word for job in jobs for word in job.partition(" --part")[0].split()},
                          set(" ".join(steps).split()))
+        # No part of the cluster suite is left out.
         parts = [job for job in jobs if "cluster" in job.split()]
         self.assertEqual(parts, [f"cluster --part {n + 1}/{len(parts)}" for n in range(len(parts))])
 
     def test_requirements_are_checked_without_dpkg(self):
+        # This directory has every program on the PATH, except dpkg-query.
         programs = {path.name: path for folder in reversed(os.get_exec_path()) if "ccache" not in folder
                     for path in pathlib.Path(folder).glob("*")}
         (self.suite / "bin").mkdir()
         for name in programs.keys() - {"dpkg-query"}:
             (self.suite / "bin" / name).symlink_to(programs[name])
-        command, env = (ROOT + "/tools/deps.sh", "build"), dict(os.environ, PATH=self.suite / "bin")
-        status, said = run(*command, **env)
-        self.assertEqual(status, 0, said)
-        status, said = run(*command, **dict(env, PKG_CONFIG_PATH="", PKG_CONFIG_LIBDIR=self.suite))
-        self.assertEqual(status, 1)
-        self.assertRegex(said, "are missing: libevent_core .* jansson")
+
+        command = ROOT + "/tools/deps.sh", "build"
+        without_dpkg = {"PATH": self.suite / "bin"}
+        run_command(*command, variables=without_dpkg)
+
+        without_libraries = {**without_dpkg, "PKG_CONFIG_PATH": "", "PKG_CONFIG_LIBDIR": self.suite}
+        refusal = run_command(*command, variables=without_libraries, exit_status=1)
+        self.assertRegex(refusal.stderr, "are missing: libevent_core .* jansson")
 
 
 class SharedLists(unittest.TestCase):
@@ -140,9 +158,9 @@ class SharedLists(unittest.TestCase):
 
     def started(self, *names):
         """Runs the tests one at a time, and returns their names in that order."""
-        status, said = run(sys.executable, "-B", self.suite / "main.py", *names, CLUSTER_JOBS="1")
-        self.assertEqual(status, 0, said)
-        return re.findall(r"(?m)^ok   (\S+):", said)
+        finished = run_isolated(sys.executable, "-B", self.suite / "main.py", *names,
+                                variables={"CLUSTER_JOBS": "1"})
+        return re.findall(r"(?m)^ok   (\S+):", finished.stdout)
 
     def test_ci_runs_each_listed_test_once(self):
         (self.top / "ci.txt").write_text(
