@@ -1,24 +1,23 @@
 """`larder status` shows the scrubs of the store's own volumes only."""
-import subprocess
 
-from harness import BIN, ClusterTest
+from command_runner import ANY
+from tool_cases import OperatorTest
 from waiting import wait_for
 
 
-class ForeignScrubTest(ClusterTest):
+class ForeignScrubTest(OperatorTest):
     def test_a_foreign_volume_has_no_scrub_line(self):
-        other, c = self.new_cluster(volumes=1), self.new_cluster(volumes=1)
-        for cluster in other, c:
-            self.expect(cluster.put("/k", "x"), 201)
+        other = self.new_cluster(volumes=1)
+        cluster = self.new_cluster(volumes=1)
+        for store in other, cluster:
+            self.expect(store.put("/k", "x"), 201)
         address = other.names()[0]
-        c.larder("add-volume", address)
-        wait_for("the volume to be foreign",
-                 lambda: any(v["state"] == "foreign" for v in c.admin("/admin/volumes")["volumes"]))
+        cluster.run_larder("add-volume", address)
+        wait_for("the volume is foreign", lambda: self.volume(cluster, address)["state"] == "foreign")
 
         # The indented lines below the foreign volume's row say nothing about a scrub.
         for _ in range(3):
-            text = subprocess.run([BIN + "/larder", "status", "-m", c.url],
-                                  capture_output=True, text=True, check=False).stdout
+            text = cluster.run_larder("status", exit_status=ANY).stdout
             table = text.split("\nVOLUME ")[1].split("\n\n")[0]
             rows = table.split("\n" + address + " ")[1].split("\n")
             self.assertIn("foreign", rows[0])

@@ -1,4 +1,4 @@
-"""A refusal names the policy or the reserve that caused it."""
+"""A refusal names the policy, permission or reserve that caused it, or what to use instead."""
 import json
 import re
 
@@ -17,15 +17,17 @@ class RefusalMessages(RebuildTest):
         statement = {"Effect": "Deny", "Principal": "*", "Action": list(extras),
                      "Resource": "arn:aws:s3:::%s/*" % self.bucket[1:]}
         self.expect(self.s3.put(self.bucket, json.dumps({"Statement": statement}).encode(), policy=""), 204)
+
         for fields in extras.values():
             response = self.s3.put(self.object_key, b"v", fields)
             self.denied(response)
             self.assertIn(b"policy denies", response.body)
 
     def test_a_refused_access_key_is_told_which_permission_it_lacks(self):
-        c = self.store(*credentials(self), account=ROOT, volumes=1)
-        ann, reader = endpoint_of(c.master, account=ANN), endpoint_of(c.master, account=READER)
+        cluster = self.store(*credentials(self), account=ROOT, volumes=1)
+        ann, reader = endpoint_of(cluster.master, account=ANN), endpoint_of(cluster.master, account=READER)
         self.ok(self.s3.put("/home"))
+
         for response, reason in ((reader.put(self.object_key, b"v"), "lacks the write permission"),
                                  (reader.put("/new"), "lacks the write permission"),
                                  (reader.put(self.bucket, b"{}", policy=""), "lacks the admin permission"),
@@ -56,12 +58,14 @@ class RefusalMessages(RebuildTest):
         self.refused(self.s3.get(admin + "add-user"), 404, "NoSuchKey")
 
     def test_a_full_volume_is_shown_as_full(self):
-        c = self.store(volumes=1)
-        volume, = c.volumes
+        cluster = self.store(volumes=1)
+        volume, = cluster.volumes
         volume.stop()
         volume.argv += ["--reserve", "1000T"]
         volume.start()
         wait_for("the upload is refused", lambda: self.s3.put(self.object_key, b"v").status == 507)
-        wait_for("the master knows", lambda: '"full"' in json.dumps(c.admin("/admin/volumes")))
+        wait_for("the master knows", lambda: '"full"' in json.dumps(cluster.admin("/admin/volumes")))
+
         self.assertIn(b"--reserve", self.s3.put(self.object_key, b"v").body)
-        self.assertRegex(self.run_tool(c, 1, "status").stdout.decode(), re.escape(volume.address) + " +full ")
+        finished = cluster.run_larder("status", exit_status=1)
+        self.assertRegex(finished.stdout, re.escape(volume.address) + " +full ")

@@ -2,65 +2,67 @@
 import os
 import re
 import shutil
-import subprocess
 
-from harness import BIN, SLOW, ClusterTest, free_port
+from command_runner import FAILURE, run_command
+from harness import BIN, ClusterTest, free_port
 from timing import racing
 from waiting import wait_for
 
 
 class Advice(ClusterTest):
     def test_every_start_without_the_index_advises_a_rebuild(self):
-        c = self.new_cluster(volumes=1)
-        self.expect(c.put("/a", "a"), 201)
-        c.master.stop()
-        shutil.rmtree(c.path("index"))
+        cluster = self.new_cluster(volumes=1)
+        self.expect(cluster.put("/a", "a"), 201)
+        cluster.master.stop()
+        shutil.rmtree(cluster.path("index"))
 
         # A volume that registers itself changes the new index, unlike one in --volumes.
-        c.volumes[0].stop()
-        c.volumes[0].argv += ["--master", c.master.address]
-        c.volumes[0].start()
-        c.master = c.new_master(volumes=[])
+        cluster.volumes[0].stop()
+        cluster.volumes[0].argv += ["--master", cluster.master.address]
+        cluster.volumes[0].start()
+        cluster.master = cluster.new_master(volumes=[])
+
+        def reasons_for_refused_volumes():
+            return "".join(volume.get("why", "") for volume in cluster.admin("/admin/volumes")["volumes"])
 
         for _ in range(2):
             with racing():
-                c.master.start()
-            why = wait_for("the volume is refused", lambda: "".join(
-                volume.get("why", "") for volume in c.admin("/admin/volumes")["volumes"]))
+                cluster.master.start()
+            why = wait_for("the volume is refused", reasons_for_refused_volumes)
             self.assertIn("'larder rebuild'", why)
-            self.assertIn(b"'larder rebuild'", c.get("/a").body)
-            c.master.stop()
-        self.assertNotIn("drain it", c.master.log_text())
+            self.assertIn(b"'larder rebuild'", cluster.get("/a").body)
+            cluster.master.stop()
+        self.assertNotIn("drain it", cluster.master.log_text())
 
     def test_commands_name_a_mistyped_volume_and_its_removal(self):
-        c = self.new_cluster(volumes=1)
+        cluster = self.new_cluster(volumes=1)
         for number in range(30):
-            self.expect(c.put(f"/{number}", "a"), 201)
+            self.expect(cluster.put(f"/{number}", "a"), 201)
         wrong = f"127.0.0.1:{free_port()}"
         removal = "remove-volume", "--lost", wrong
-        rebuild = "rebuild", "--db", c.path("rebuilt"), "--replicas", "1", "--volumes", c.volumes[0].address
+        rebuild = ("rebuild", "--db", cluster.path("rebuilt"), "--replicas", "1",
+                   "--volumes", cluster.volumes[0].address)
 
-        results = [c.larder("add-volume", wrong), c.larder("rebalance"), c.larder("verify"),
-                   c.larder("status")]
-        c.master.stop()
-        results.append(c.larder(*rebuild, master=False))
-        for done in results:
-            self.assertIn(f"'larder {' '.join(removal)}'", (done.stdout + done.stderr).decode())
+        results = [cluster.run_larder("add-volume", wrong), cluster.run_larder("rebalance", exit_status=1),
+                   cluster.run_larder("verify", exit_status=2), cluster.run_larder("status", exit_status=1)]
+        cluster.master.stop()
+        results.append(cluster.run_larder(*rebuild, master=False, exit_status=2))
+        for finished in results:
+            self.assertIn(f"'larder {' '.join(removal)}'", finished.output)
 
-        c.start_master()
+        # The advised command ends the trouble.
+        cluster.start_master()
         for command in removal, ["rebalance"], ["verify"]:
-            done = c.larder(*command)
-            self.assertEqual(done.returncode, 0, done)
+            cluster.run_larder(*command)
 
     def test_the_advised_subvolumes_include_the_right_number(self):
-        c = self.new_cluster(volumes=1, subvolumes=4)
-        self.expect(c.put("/a", "a"), 201)
-        c.master.stop()
+        cluster = self.new_cluster(volumes=1, subvolumes=4)
+        self.expect(cluster.put("/a", "a"), 201)
+        cluster.master.stop()
 
-        done = subprocess.run([*c.master.argv, "--subvolumes", "1"], capture_output=True, text=True,
-                              timeout=60 * SLOW, check=False)
+        refusal = run_command(*cluster.master.argv, "--subvolumes", "1", exit_status=FAILURE)
 
-        advised = re.search(r"(?:these values:|made with --subvolumes) ([\d, ]+)", done.stderr)[1]
+        advised = re.search(r"(?:these values:|made with --subvolumes) ([\d, ]+)", refusal.stderr)[1]
         self.assertIn("4", re.findall(r"\d+", advised))
 
 
@@ -76,7 +78,7 @@ class Defaults(ClusterTest):
 
     def test_the_help_begins_with_the_everyday_options(self):
         for program, *command in ["larder-master"], ["larder-volume"], ["larder", "server"]:
-            text = subprocess.check_output([f"{BIN}/{program}", *command, "--help"], text=True)
+            text = run_command(f"{BIN}/{program}", *command, "--help").stdout
             sections = text.partition("\nOptions:\n")[2].split("\n\n")[:-1]
             groups = [re.findall(r"(?m)^  (?:-., |    )--(\S+)", section) for section in sections]
 

@@ -9,8 +9,9 @@ import socket
 import subprocess
 import tty
 
+from command_runner import ANY, run_command
 from console import Console
-from harness import BIN, SLOW, ClusterTest, fetch
+from harness import BIN, ClusterTest, fetch
 from healing import wait_state
 from waiting import wait_for
 
@@ -18,7 +19,7 @@ MIB = 1 << 20
 HOST = socket.gethostname()
 
 
-def on_terminal(cluster, *options):
+def status_on_terminal(cluster, *options):
     """Returns what `larder status` shows on a terminal of unknown width, which counts as 80 columns."""
     ours, its = pty.openpty()
     tty.setraw(its)
@@ -37,26 +38,23 @@ def words(text):
 
 
 class LayoutTest(ClusterTest):
-    def shows(self, cluster, *texts):
+    def await_screen(self, cluster, *texts):
         """Waits until the terminal shows all `texts`, however they are spaced, and returns the screen."""
         screen = ""
 
         def shown():
             nonlocal screen
-            screen = on_terminal(cluster)
+            screen = status_on_terminal(cluster)
             return all(text in words(screen) for text in texts)
-        try:
-            wait_for("the terminal shows %r" % (texts,), shown, within=30 * SLOW, every=0.1)
-        except AssertionError as error:
-            raise AssertionError(f"{error}:\n{screen}") from None
+        wait_for(f"the terminal shows {texts}", shown, every=0.1, explain=lambda: screen)
         return screen
 
     def mount(self, path, mebibytes):
         os.makedirs(path)
-        if subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={mebibytes}m", "none", path],
-                          stderr=subprocess.DEVNULL, check=False).returncode:
+        mount = run_command("mount", "-t", "tmpfs", "-o", f"size={mebibytes}m", "none", path, exit_status=ANY)
+        if mount.exit_status:
             self.skipTest("needs mounts, which are not allowed here")
-        self.addCleanup(subprocess.run, ["umount", "-l", path], stderr=subprocess.DEVNULL, check=False)
+        self.addCleanup(run_command, "umount", "-l", path, exit_status=ANY)  # A test may have unmounted it.
         return path
 
     def start(self, cluster):
@@ -65,103 +63,117 @@ class LayoutTest(ClusterTest):
         cluster.settle()
 
     def test_disks_that_fill_up_and_fail(self):
-        c = self.new_cluster(volumes=0, replicas=2, start=False)
-        small, large = (c.new_volume(directory=self.mount(c.path(name), size), options=["--reserve", "4M"])
-                        for name, size in (("small", 24), ("large", 64)))
-        self.start(c)
-        console = self.enterContext(Console(c))
-        screen = self.shows(c, "space: about 20M more data fits, with 2 replicas of each object",
-                            f"FREE {HOST} {small.dir} {small.address} up 0% 20M {large.dir}",
-                            "objects: 0, counted a moment ago")
+        cluster = self.new_cluster(volumes=0, replicas=2, start=False)
+        small = cluster.new_volume(directory=self.mount(cluster.path("small"), 24),
+                                   options=["--reserve", "4M"])
+        large = cluster.new_volume(directory=self.mount(cluster.path("large"), 64),
+                                   options=["--reserve", "4M"])
+        self.start(cluster)
+        console = self.enterContext(Console(cluster))
+
+        # The smaller disk limits what fits. Details appear only with --verbose.
+        screen = self.await_screen(cluster, "space: about 20M more data fits, with 2 replicas of each object",
+                                   f"FREE {HOST} {small.dir} {small.address} up 0% 20M {large.dir}",
+                                   "objects: 0, counted a moment ago")
         self.assertNotRegex(screen, "warning|encryption|sequence|scrub|ERRORS")
-        self.assertRegex(on_terminal(c, "--verbose"), r"(?s)requests? without a response.*\nsequence ")
-        self.assertNotIn("fits", json.loads(fetch("GET", c.url + "/admin/status?part").body)["room"])
+        self.assertRegex(status_on_terminal(cluster, "--verbose"),
+                         r"(?s)requests? without a response.*\nsequence ")
+        self.assertNotIn("fits", json.loads(fetch("GET", cluster.url + "/admin/status?part").body)["room"])
         console.shows("Directories on " + HOST)
         console.shows("\xa0MiB more data fits, with 2 replicas")
 
+        # Another file fills the 20 MiB of the small disk. A warning begins at 85%, but the store stays ready.
         with open(small.dir + "/other", "wb", 0) as other:
             other.write(bytes(16 * MIB))
-            self.assertNotIn("warning", self.shows(c, f"{small.address} up 80%"))
+            self.assertNotIn("warning", self.await_screen(cluster, f"{small.address} up 80%"))
             other.write(bytes(MIB))
             warning = f"space is running out on {HOST}:{small.dir} (85% used)"
-            self.shows(c, warning)
+            self.await_screen(cluster, warning)
             console.shows(warning)
-            c.settle()
-            piped = c.larder("status")
-            self.assertEqual(piped.returncode, 0)
-            self.assertRegex(piped.stdout.decode(), r"(?s)^ready\n.*\nwarning +disk " + re.escape(warning))
-            self.assertEqual(fetch("GET", c.url + "/admin/ready").body, b"ready\n")
+            cluster.settle()
+            piped = cluster.run_larder("status")
+            self.assertRegex(piped.stdout, r"(?s)^ready\n.*\nwarning +disk " + re.escape(warning))
+            self.assertEqual(fetch("GET", cluster.url + "/admin/ready").body, b"ready\n")
             other.write(bytes(4 * MIB))
-        self.shows(c, f"{small.address} full 100% 0B", "no more data fits")
+        self.await_screen(cluster, f"{small.address} full 100% 0B", "no more data fits")
         console.shows(small.address + " full")
 
+        # The large disk fails, and then its volume server does too.
         shutil.rmtree(large.dir, ignore_errors=True)
-        screen = self.shows(c, f"{large.dir} {large.address} disk down")
+        screen = self.await_screen(cluster, f"{large.dir} {large.address} disk down")
         self.assertLessEqual(max(map(len, screen.splitlines())), 80, screen)
         console.shows(large.address + " disk down")
         self.assertNotIn(b"state good", console.get().body)
         large.kill()
-        self.shows(c, f"{large.dir} {large.address} down - -")
+        self.await_screen(cluster, f"{large.dir} {large.address} down - -")
 
     def test_one_of_several_disks_fails(self):
-        c = self.new_cluster(volumes=1, subvolumes=2, start=False)
-        volume = c.volumes[0]
+        cluster = self.new_cluster(volumes=1, subvolumes=2, start=False)
+        volume = cluster.volumes[0]
         disks = [self.mount(f"{volume.dir}/{name}", 8) for name in ("sv00", "sv01")]
         volume.start()
-        self.start(c)
-        for i in range(40):
-            self.expect(c.put(f"/{i}", "x"), 201)
-        hidden = sum(path.startswith("sv01/") for path in c.files(volume))
-        subprocess.check_call(["umount", "-l", disks[1]])
-        self.assertNotIn("sv00", self.shows(c, volume.address + " degraded", "sv01 down"))
-        with Console(c) as console:
+        self.start(cluster)
+        for number in range(40):
+            self.expect(cluster.put(f"/{number}", "x"), 201)
+        hidden = sum(path.startswith("sv01/") for path in cluster.files(volume))
+
+        run_command("umount", "-l", disks[1])
+        self.assertNotIn("sv00", self.await_screen(cluster, volume.address + " degraded", "sv01 down"))
+        with Console(cluster) as console:
             console.shows(f"{hidden} of 40 objects have no available replica")
             self.assertNotRegex(console.text(), r"(?<![Aa]ccess )\bkeys?\b")
 
     def test_encryption_is_declared_by_every_volume(self):
-        c = self.new_cluster(volumes=0, replicas=1, start=False)
-        first = c.new_volume(options=["--encrypted-disks"])
+        cluster = self.new_cluster(volumes=0, replicas=1, start=False)
+        first = cluster.new_volume(options=["--encrypted-disks"])
         # The name is not UTF-8, and would change a terminal's title.
-        second = c.new_volume(directory=c.path("<b>ü\033]0;\udcff"))
-        self.start(c)
-        self.shows(c, f"has not been declared by {HOST}:{c.path('<b>ü?]0;?')}")
-        with Console(c) as console:
-            console.shows(f"{c.path('<b>ü?]0;?')} {second.address} up")
+        second = cluster.new_volume(directory=cluster.path("<b>ü\033]0;\udcff"))
+        self.start(cluster)
+
+        self.await_screen(cluster, f"has not been declared by {HOST}:{cluster.path('<b>ü?]0;?')}")
+        with Console(cluster) as console:
+            console.shows(f"{cluster.path('<b>ü?]0;?')} {second.address} up")
+
+        # The second volume declares it too. The master remembers a declaration while its volume is down.
         second.stop()
         second.argv.append("--encrypted-disks")
         second.start()
-        self.shows(c, "every volume has declared --encrypted-disks")
+        self.await_screen(cluster, "every volume has declared --encrypted-disks")
         first.stop()
-        wait_state(c, first, "down")
-        self.shows(c, "every volume has declared --encrypted-disks")
-        c.master.stop()
-        c.start_master(ready=False)
-        self.shows(c, f"has not been declared by {first.address}", f"(not reported) {first.address} down")
+        wait_state(cluster, first, "down")
+        self.await_screen(cluster, "every volume has declared --encrypted-disks")
+
+        # A restarted master knows only what running volumes have declared.
+        cluster.master.stop()
+        cluster.start_master(ready=False)
+        self.await_screen(cluster, f"has not been declared by {first.address}",
+                          f"(not reported) {first.address} down")
 
         def declarations():
-            volumes = json.loads(c.larder("status", "--json").stdout)["volumes"]
-            return {v["name"]: v["encrypted"] for v in volumes}
+            volumes = cluster.run_larder("status", "--json").json()["volumes"]
+            return {volume["name"]: volume["encrypted"] for volume in volumes}
         wait_for("only the running volume has declared encryption to the new master",
                  lambda: declarations() == {first.address: False, second.address: True}, every=0.1)
 
     def test_a_volume_that_was_added_by_mistake(self):
-        other, c = self.new_cluster(volumes=1), self.new_cluster(volumes=1)
-        for cluster in other, c:
-            self.expect(cluster.put("/k", "x"), 201)
+        other = self.new_cluster(volumes=1)
+        cluster = self.new_cluster(volumes=1)
+        for store in other, cluster:
+            self.expect(store.put("/k", "x"), 201)
         address = other.names()[0]
-        c.larder("add-volume", address)
+        cluster.run_larder("add-volume", address)
 
         # The status explains the foreign volume once, and the console does not repeat the explanation in a
         # list.
-        screen = self.shows(c, address + " foreign", "added by mistake")
+        screen = self.await_screen(cluster, address + " foreign", "added by mistake")
         self.assertEqual(words(screen).count("belongs to store"), 1, screen)
-        with Console(c) as console:
+        with Console(cluster) as console:
             console.shows(address + " foreign")
             card = re.search(rb"(?s)>foreign<.*?</details>", console.get().body)[0]
             self.assertNotIn(b"<li>", card)
 
         # The suggested command removes it, and leaves the other store intact.
         command = re.search(r"added by mistake, run\s+'larder (.*)'", screen)[1]
-        self.assertEqual(c.larder(*command.split()).returncode, 0)
-        self.assertNotIn(address, on_terminal(c))
+        cluster.run_larder(*command.split())
+        self.assertNotIn(address, status_on_terminal(cluster))
         self.assertEqual(self.expect(other.get("/k"), 200).body, b"x")

@@ -1,12 +1,11 @@
 """Checks that `larder status`, /admin/status and the metrics say which failures a store survives."""
 import itertools
-import json
 import os
 import socket
-import subprocess
 import unittest
 
-from harness import SLOW, UNSHARE, fetch, placement, poll, start_together
+from command_runner import ANY, run_command
+from harness import UNSHARE, fetch, placement, start_together
 from masters import Masters, have_etcd
 from shards import Shards, ShardsTest
 from waiting import wait_for
@@ -20,9 +19,10 @@ OWN_DISK = [*UNSHARE, "-m", "sh", "-c", 'mkdir -p "$0" && mount -t tmpfs none "$
 class SurvivesTest(ShardsTest):
     def store(self, zones, own_disks=(), **options):
         """Starts a store with one volume per zone name. `own_disks` holds positions in `zones`."""
-        if own_disks and subprocess.run([*UNSHARE, "-m", "mount", "-t", "tmpfs", "none", "/mnt"],
-                                        capture_output=True).returncode:
+        trial_mount = *UNSHARE, "-m", "mount", "-t", "tmpfs", "none", "/mnt"
+        if own_disks and run_command(*trial_mount, exit_status=ANY).exit_status:
             self.skipTest("this user cannot mount a file system")
+
         store = self.new_store(volumes=len(zones), subvolumes=1, start=False, **options)
         for number, volume in enumerate(store.volumes):
             if zones[number]:
@@ -46,10 +46,7 @@ class SurvivesTest(ShardsTest):
         def is_stated():
             seen.update(store.admin("/admin/status")["survives"])
             return seen["text"] == text
-        try:
-            wait_for("the store survives " + text, is_stated, every=0.1)
-        finally:
-            self.assertEqual(seen.get("text"), text)
+        wait_for("the store survives " + text, is_stated, every=0.1, explain=lambda: seen["text"])
         return seen
 
     def metrics(self, store):
@@ -61,13 +58,12 @@ class SurvivesTest(ShardsTest):
         survives = self.wait_text(store, SHARED_DISK)
         self.assertEqual([survives[name] for name in ("known", "zones", "disks", "volumes")],
                          [True, None, 0, 2])
-        done = store.larder("status")
-        self.assertEqual(done.returncode, 0)
-        text = done.stdout.decode()
+
+        text = store.run_larder("status").stdout
         self.assertEqual(text.splitlines()[:2], ["ready", "survives: " + SHARED_DISK])
         self.assertIn("\n  The store is unavailable while the master's machine is down.\n", text)
         self.assertRegex(text, r"\nVOLUME +STATE +KIND +FREE +ERRORS\n")
-        self.assertEqual(json.loads(store.larder("status", "--json").stdout)["status"]["survives"], survives)
+        self.assertEqual(store.run_larder("status", "--json").json()["status"]["survives"], survives)
         self.assertEqual(self.metrics(store), {
             "larder_survives_known": "1", "larder_survives_disks": "0", "larder_survives_volumes": "2"})
 
@@ -78,7 +74,8 @@ class SurvivesTest(ShardsTest):
         store = self.store([HOST] * 3, own_disks=(0, 1, 2))
         self.fill(store)
         self.wait_text(store, "any two disks, but not the loss of the machine")
-        self.assertRegex(store.larder("status").stdout.decode(),
+        finished = store.run_larder("status")
+        self.assertRegex(finished.stdout,
                          r"ERRORS WEIGHT +ZONE\n\S+ +up +larder +\S+ of \S+ +0 +1 +%s\n" % HOST.lower())
 
     def test_two_directories_on_one_disk(self):
@@ -95,8 +92,9 @@ class SurvivesTest(ShardsTest):
         store = self.store(["a", "b", "c"])
         survives = self.wait_text(store, "any two zones")
         self.assertEqual(survives["disks"], 0)
+        finished = store.run_larder("status")
         self.assertIn("any two zones\n  But these zones share a file system, so they can fail together: "
-                      "objects do not survive the loss of a drive.\n", store.larder("status").stdout.decode())
+                      "objects do not survive the loss of a drive.\n", finished.stdout)
 
     def test_only_available_replicas_count(self):
         store = self.store(["a", "b", "c"])
@@ -110,13 +108,16 @@ class SurvivesTest(ShardsTest):
 
     def test_keys_that_were_stored_before_the_zones_were_set(self):
         store = self.store([None] * 4, replicas=2)
+
+        # The first two volumes will form zone a, so a key with both of its replicas there will be crowded.
         # Placement depends on the ports, and the note is in the plural only for two or more keys.
-        keys_in_a = (n for n in itertools.count()
-                     if set(placement("/k%d" % n, store.names(), 1)[:2]) == set(store.names()[:2]))
+        keys_in_a = (number for number in itertools.count()
+                     if set(placement("/k%d" % number, store.names(), 1)[:2]) == set(store.names()[:2]))
         _, second_key = itertools.islice(keys_in_a, 2)
         count = max(60, second_key + 1)
         self.fill(store, count)
-        in_a = sum(store.places_with("/k%d" % n) == store.names()[:2] for n in range(count))
+        in_a = sum(store.places_with("/k%d" % number) == store.names()[:2] for number in range(count))
+
         # Zone b is full, so that repair cannot move the crowded keys yet.
         for volume, options in zip(store.volumes, (["a"], ["a"], ["b", "--reserve", "4000T"],
                                                    ["b", "--reserve", "4000T"]), strict=True):
@@ -126,10 +127,11 @@ class SurvivesTest(ShardsTest):
         start_together(store.volumes)
         store.start_master(ready=False)
         note = "  %d objects have their replicas in too few zones; repair will move them" % in_a
-        wait_for(note, lambda: note in store.larder("status").stdout.decode(), every=0.2)
+        wait_for(note, lambda: note in store.run_larder("status", exit_status=ANY).stdout, every=0.2)
         survives = self.wait_text(store, SHARED_DISK.replace("two volumes", "one volume"))
         self.assertEqual((survives["zones"], survives["crowded"]), (0, in_a))
 
+        # With space in zone b, repair spreads them.
         for volume in store.volumes[2:]:
             volume.stop()
             del volume.argv[-2:]
@@ -148,7 +150,7 @@ class SurvivesTest(ShardsTest):
         store.wait_idle()
         for path in store.files(store.volumes[0]):
             os.remove(os.path.join(store.volumes[0].dir, path))
-        self.assertEqual(store.larder("verify").returncode, 1)
+        store.run_larder("verify", exit_status=1)
         self.wait_text(store, "any one zone")
         self.assertEqual(store.admin("/admin/status?own")["survives"]["text"], "any two zones")
 
@@ -163,8 +165,8 @@ class SurvivesTest(ShardsTest):
         for master in store.masters:
             def survives(master=master):
                 return store.admin("/admin/status", master)["survives"]
-            poll("each master knows of the other", 30 * SLOW, every=0.1,
-                 condition=lambda: survives()["text"] == SHARED_DISK and not survives()["single_master"])
+            wait_for("each master knows of the other",
+                     lambda: survives()["text"] == SHARED_DISK and not survives()["single_master"], every=0.1)
             self.assertIn("a majority of etcd's nodes", survives()["notes"][-1])
 
 

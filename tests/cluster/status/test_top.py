@@ -2,15 +2,15 @@
 import json
 import pathlib
 import re
-import subprocess
 import tempfile
 
 from access import Secret, file_with
 from access_logs import await_line, lines
+from command_runner import run_larder
 from console import Console
 from console_user import User, text_of
 from depositing import BODY, DepositTest
-from harness import BIN, build_release, fetch, free_port, from_release
+from harness import build_release, fetch, free_port, from_release
 from replicas import metric
 from s3 import S3Test, delete_document, endpoint_of, text, with_endpoint
 from s3_stores import ANN, READER, ROOT, Guarded, basic, credentials
@@ -23,23 +23,22 @@ RELEASE_1_4 = "7081097b"
 SECRET = Secret().options
 
 
-def top(c, *options, status=0):
-    done = c.larder("top", "--json", "--minutes", "60", *options)
-    assert done.returncode == status, done.stderr
-    return json.loads(done.stdout)
+def top(cluster, *args, **options):
+    return cluster.run_larder("top", "--json", "--minutes", "60", *args, **options).json()
 
 
-def complete_top(c, *options):
+def complete_top(cluster, *args):
     """Waits for a report of all masters. A master is left out if it does not respond within two seconds."""
     def report():
-        done = c.larder("top", "--json", "--minutes", "60", *options)
-        is_late = done.returncode == 1 and b"does not respond" in done.stdout
-        assert done.returncode == 0 or is_late, done
-        return not is_late and json.loads(done.stdout)
+        finished = cluster.run_larder("top", "--json", "--minutes", "60", *args, exit_status=(0, 1))
+        is_late = finished.exit_status == 1
+        assert not is_late or "does not respond" in finished.stdout, finished
+        return not is_late and finished.json()
     return wait_for("all masters report their requests", report, every=0.2)
 
 
 def rows(report, group):
+    """Returns the requests, the errors and the received bytes of each access key or bucket."""
     return {row["name"]: (row["requests"], row["errors"], row["received"]) for row in report[group]}
 
 
@@ -47,21 +46,19 @@ class OneMaster(S3Test):
     def setUp(self):
         self.log = self.enterContext(tempfile.TemporaryDirectory())
         self.cluster = self.store(*credentials(self), *SECRET, "--access-log=changes", "--access-log-dir",
-                                  self.log,
-                                  account=ROOT, volumes=1, volume_options=SECRET)
+                                  self.log, account=ROOT, volumes=1, volume_options=SECRET)
 
-    def tool(self, *args):
-        done = self.cluster.larder(*args, *SECRET)
-        self.assertEqual(done.returncode, 0, done.stderr)
-        return done.stdout.decode()
+    def run_as_admin(self, *args, **options):
+        return self.cluster.run_larder(*args, *SECRET, **options)
 
     def new_key(self, name, *options):
-        return name, json.loads(self.tool("key", "add", name, "--json", *options))["secret_key"]
+        return name, self.run_as_admin("key", "add", name, "--json", *options).json()["secret_key"]
 
     def client(self, account, **options):
         return endpoint_of(self.cluster.master, account=account, **options)
 
-    def line_of(self, response, **members):
+    def await_log_line(self, response, **members):
+        """Waits until the access log has a line with these members for the response, and returns it."""
         request = response.headers.get("x-amz-request-id") or response.headers["larder-request-id"]
         return await_line(self.log, "other", request_id=request, **members)
 
@@ -84,20 +81,20 @@ class OneMaster(S3Test):
                            for name, value in fields.items()) + "--b--\r\n"
             posted = self.client(None).post(self.bucket, form.encode(),
                                             {"Content-Type": "multipart/form-data; boundary=b"})
-            self.line_of(posted, claimed_access_key=claim, status=403)
+            self.await_log_line(posted, claimed_access_key=claim, status=403)
             for response in (self.client(account).get(key), self.client(account).put(key, b"", expires=60),
                              fetch("GET", url + key, None, basic(account)),
                              fetch("GET", url + "/admin/account", None, basic(account))):
-                line = self.line_of(response, access_key=None, claimed_access_key=claim, error=error)
+                line = self.await_log_line(response, access_key=None, claimed_access_key=claim, error=error)
                 self.assertIn(reason, line["reason"])
 
-        self.line_of(self.client(READER, skew=3600).get(key), claimed_access_key="reader",
-                     error="RequestTimeTooSkewed")
-        self.line_of(self.client(("the-secret/with-a-slash", "x")).get(key), claimed_access_key="the-...",
-                     status=400)
+        self.await_log_line(self.client(READER, skew=3600).get(key), claimed_access_key="reader",
+                            error="RequestTimeTooSkewed")
+        self.await_log_line(self.client(("the-secret/with-a-slash", "x")).get(key),
+                            claimed_access_key="the-...", status=400)
 
         # `larder top` shows the claims, reveals no secret key, and does not count a claim as a user.
-        shown = self.tool("top", "--limit", "50")
+        shown = self.run_as_admin("top", "--limit", "50").stdout
         self.assertIn(f"reader (claimed) at 127.0.0.1: GetObject {key[1:]}\n  SignatureDoesNotMatch: ", shown)
         self.assertNotIn("the-secret", shown + str(lines(self.log)))
         self.assertNotIn("reader", rows(top(self.cluster, *SECRET), "access_keys"))
@@ -110,8 +107,10 @@ class OneMaster(S3Test):
             statement("s3:DeleteObject", arn + "b", "Deny", Principal="*")).encode(), policy=""), 204)
         for name, rule in (("viewing", statement("s3:GetObject", arn + "*")),
                            ("guarding", statement("s3:*", arn + "c", "Deny", Sid="KeepOut"))):
-            self.tool("key", "policy", "set", name, file_with(policy(rule)))
+            self.run_as_admin("key", "policy", "set", name, file_with(policy(rule)))
         gallery = self.new_key("gallery", "--policy", "guarding,viewing")
+
+        # Each way to delete logs the policy and the statement that denied it, but tells the client neither.
         for account, name, cause in ((READER, "d", (None, None)), (gallery, "d", ("guarding,viewing", None)),
                                      (gallery, "c", ("guarding", "KeepOut")),
                                      (ROOT, "b", ("(bucket policy)", "2")),
@@ -119,19 +118,22 @@ class OneMaster(S3Test):
             key, client = f"{self.bucket}/{name}", self.client(account)
             for response in (client.post(self.bucket, delete_document([name]), delete=""), client.delete(key),
                              fetch("DELETE", self.cluster.master.url + key, None, basic(account))):
-                line = self.line_of(response, access_key=account[0], status=403, error="AccessDenied",
-                                    action="s3:DeleteObject")
+                line = self.await_log_line(response, access_key=account[0], status=403, error="AccessDenied",
+                                           action="s3:DeleteObject")
                 self.assertEqual((line.get("policy"), line.get("statement")), cause)
                 self.assertNotRegex(f"{response.headers} {response.body}", "KeepO|guarding|s3:Delete")
+
+        # The last line has the same members as the manual's example.
         sample = json.loads(re.search(r'{"time".*"statement".*', PAGE.read_text())[0])
         self.assertEqual((list(line), line["reason"]), (list(sample), sample["reason"]))
 
         session = Session.of(self.s3, Policy=policy(statement("s3:PutObject", arn + "*")))
-        self.line_of(session.get(self.bucket + "/d"), action="s3:GetObject", policy="(inline policy)")
+        self.await_log_line(session.get(self.bucket + "/d"), action="s3:GetObject", policy="(inline policy)")
         response = self.client(ANN).get(self.bucket + "/missing")
-        reason = self.line_of(response, action="s3:GetObject")["reason"]
+        reason = self.await_log_line(response, action="s3:GetObject")["reason"]
         self.assertEqual(text(response, "Message"), f"Access Denied ({reason})")
-        shown = self.tool("top")
+
+        shown = self.run_as_admin("top").stdout
         self.assertIn("/a (3 times)\n  AccessDenied: the bucket's policy denies this request\n"
                       "  Statement KeepOriginals of the bucket's policy denies s3:DeleteObject", shown)
         self.assertIn("No statement of the policies guarding,viewing allows s3:DeleteObject", shown)
@@ -141,7 +143,7 @@ class OneMaster(S3Test):
         console = self.enterContext(Console(self.cluster, "--login"))
         for key in self.bucket + "/k", "/No_Bucket/k":
             self.expect(fetch("PUT", self.cluster.master.url + key, b"v", basic(ROOT)), 201)
-            self.tool("stat", key)
+            self.run_as_admin("stat", key)
             for account in ROOT, READER, viewer:
                 self.expect(User(console, *account).get("/object?key=" + key), 200)
         self.expect(User(console, *READER).get(f"/bucket?prefix={self.bucket}/"), 200)
@@ -155,20 +157,19 @@ class OneMaster(S3Test):
         writer = self.new_key("writer", "--bucket", self.bucket[1:])
         env = {"LARDER_ACCESS_KEY": writer[0], "LARDER_SECRET_KEY": writer[1], "LARDER_CONFIG_DIR": ""}
 
-        for args in ["put", self.bucket + "/k"], ["ls", "-l", self.bucket + "/"], ["du",
-                                                                                   self.bucket], ["uploads"]:
-            subprocess.run([BIN + "/larder", *args, "-m", self.cluster.master.url], env=env, input=b"v",
-                           stdout=subprocess.DEVNULL, timeout=600, check=True)
+        for args in (["put", self.bucket + "/k"], ["ls", "-l", self.bucket + "/"], ["du", self.bucket],
+                     ["uploads"]):
+            run_larder(*args, "-m", self.cluster.master.url, env=env, data=b"v")
 
         self.assertEqual(complete_top(self.cluster, *SECRET)["refusals"], [])
         await_line(self.log, "other", operation="GET /admin/status", status=403)
 
     def test_a_denied_lookup_stays_in_the_access_log(self):
         url = f"{self.cluster.master.url}/admin/buckets{self.bucket}/k?retention"
-        self.line_of(fetch("GET", url, None, basic(ANN)), status=403, access_key=ANN[0])
+        self.await_log_line(fetch("GET", url, None, basic(ANN)), status=403, access_key=ANN[0])
 
         for response in fetch("GET", url), self.client(ANN).get(self.bucket + "/k", retention=""):
-            self.line_of(response, status=403)
+            self.await_log_line(response, status=403)
         self.assertEqual(len(complete_top(self.cluster, *SECRET)["refusals"]), 2)
 
     def test_invalid_and_unsupported_requests(self):
@@ -177,15 +178,18 @@ class OneMaster(S3Test):
                 (self.s3.get(key, partNumber=0), 400, "partNumber"),
                 (self.s3.get(self.bucket, inventory=""), 501, "'inventory'"),
                 (fetch("DELETE", self.cluster.master.url + key + "?unlnk", None, basic(ROOT)), 400, "unlnk")):
-            self.assertIn(reason, self.line_of(response, status=status)["reason"])
-            self.assertIn(reason, self.tool("top"))
+            self.assertIn(reason, self.await_log_line(response, status=status)["reason"])
+            self.assertIn(reason, self.run_as_admin("top").stdout)
 
         for name in "abb":
-            self.line_of(self.s3.delete(f"{self.bucket}/{name}", {"x-amz-invented": "1"}), status=501)
-        self.assertIn("/b and other objects (3 refusals in all)\n  NotImplemented: ", self.tool("top"))
+            self.await_log_line(self.s3.delete(f"{self.bucket}/{name}", {"x-amz-invented": "1"}), status=501)
+        finished = self.run_as_admin("top")
+        self.assertIn("/b and other objects (3 refusals in all)\n  NotImplemented: ", finished.stdout)
 
     def test_counts(self):
-        url, bucket, reader = self.cluster.master.url, self.bucket[1:], self.client(READER)
+        url = self.cluster.master.url
+        bucket = self.bucket[1:]
+        reader = self.client(READER)
         self.ok(self.s3.put(self.bucket + "/k", bytes(5000)))
         self.expect(fetch("PUT", url + "/n%61tive/k", b"123", basic(ROOT)), 201)
         for _ in range(3):
@@ -197,17 +201,23 @@ class OneMaster(S3Test):
         self.ok(fetch("GET", url + "/invented/?list", None, basic(READER)))
         self.expect(self.s3.delete("/invented/k"), 404)
         self.expect(fetch("DELETE", url + "/invented/k", None, basic(ROOT)), 404)
+
+        # A missing object is no error, and a bucket that does not exist gets no row.
         report = top(self.cluster, *SECRET)
         self.assertEqual(list(rows(report, "access_keys").items()),
                          [("reader", (7, 0, 0)), ("root", (5, 2, 5003)), ("(not authenticated)", (1, 1, 0))])
         self.assertEqual(rows(report, "buckets"),
                          {bucket: (8, 1, 5000), "native": (1, 0, 3), "(all others)": (4, 2, 0)})
-        self.assertRegex(self.tool("top", "--sort", "received", "-n", "1"),
+        finished = self.run_as_admin("top", "--sort", "received", "-n", "1")
+        self.assertRegex(finished.stdout,
                          r"ACCESS KEY\n +5 +2 +4\.9K +\d+B  root\n +8 +1 +0B +1[56]K  \(all others\)\n\n")
 
+        # The metrics name buckets, but no access keys.
         metrics = self.ok(fetch("GET", url + "/admin/metrics", None, basic(ROOT))).body.decode()
         self.assertIn(f'\nlarder_bucket_requests_total{{bucket="{bucket}"}} 8\n', metrics)
         self.assertNotRegex(metrics, '"reader"|invented')
+
+        # Only an administrator of the whole store sees the traffic.
         local_admin = self.new_key("local", "--permissions", "admin", "--bucket", bucket)
         with Console(self.cluster, "--login", *SECRET) as console:
             page = User(console, *ROOT).get("/traffic")
@@ -216,6 +226,7 @@ class OneMaster(S3Test):
             self.assertIn("InvalidAccessKeyId", text_of(page))
             self.assertNotIn(b"reader", User(console, *local_admin).get("/").body)
             self.assertIn("denied access", text_of(User(console, *local_admin).get("/traffic")))
+
         for account in READER, local_admin, self.new_key("prometheus", "--permissions", "metrics"):
             self.expect(fetch("GET", url + "/admin/traffic?part", None, basic(account)), 403)
         self.expect(fetch("GET", url + "/admin/traffic?minutes=61", None, basic(ROOT)), 400)
@@ -223,8 +234,8 @@ class OneMaster(S3Test):
 
 class Followers(DepositTest):
     def test_a_request_counts_once_and_a_stopped_master_is_named(self):
-        c = self.new_masters(master_options=[*credentials(self), "--relay"], volumes=1)
-        self.use(c, account=ROOT)
+        cluster = self.new_masters(master_options=[*credentials(self), "--relay"], volumes=1)
+        self.use(cluster, account=ROOT)
         self.ok(self.s3.put("/home"))
         self.await_deposits()
         ann = endpoint_of(self.follower, account=ANN)
@@ -234,22 +245,21 @@ class Followers(DepositTest):
         self.expect(ann.delete("/home/bob"), 403)
         for query in "", "?redirect":
             self.expect(fetch("PUT", f"{self.follower.url}/home/native{len(query)}{query}", b"22"), 201)
-        for master in c.masters:
-            report = complete_top(c, "-m", master.url)
+
+        for master in cluster.masters:
+            report = complete_top(cluster, "-m", master.url)
             self.assertEqual(rows(report, "access_keys")["ann"], (4, 1, 1 + len(BODY)))
             self.assertEqual(rows(report, "buckets")["home"], (7, 1, 5 + len(BODY)))
             self.assertEqual([(refusal["count"], refusal["action"]) for refusal in report["refusals"]
                               if refusal.get("access_key") == "ann"], [(1, "s3:DeleteObject")])
         name = 'larder_bucket_requests_total{bucket="home"}'
-        self.assertEqual(sum(metric(master, name) for master in c.masters), 7)
+        self.assertEqual(sum(metric(master, name) for master in cluster.masters), 7)
 
         self.follower.stop()
-        wait_for("the follower has left", lambda: len(c.state(self.leader)["members"]) == 1)
-        done = c.larder("top", "-m", self.leader.url)
-        self.assertEqual(done.returncode, 1)
-        self.assertIn(b"  ann\n", done.stdout)
-        self.assertIn(f"{self.follower.address} are missing, because it does not respond",
-                      done.stderr.decode())
+        wait_for("the follower has left", lambda: len(cluster.state(self.leader)["members"]) == 1)
+        incomplete = cluster.run_larder("top", "-m", self.leader.url, exit_status=1)
+        self.assertIn("  ann\n", incomplete.stdout)
+        self.assertIn(f"{self.follower.address} are missing, because it does not respond", incomplete.stderr)
 
 
 class Sharded(S3Test, ShardsTest):
@@ -275,7 +285,7 @@ class Sharded(S3Test, ShardsTest):
         old.start()
         store.wait_settled()
         why = "its release does not count requests; upgrade it"
-        self.assertEqual(top(store, status=1)["missing"], [{"master": old.address, "why": why}])
-        self.assertIn(b"does not count requests", store.larder("top", "-m", old.url).stderr)
+        self.assertEqual(top(store, exit_status=1)["missing"], [{"master": old.address, "why": why}])
+        self.assertIn("does not count requests", store.run_larder("top", "-m", old.url, exit_status=1).stderr)
         with Console(store) as console:
             self.assertIn(f"The requests of {old.address} are missing", console.text())
