@@ -1,8 +1,8 @@
 """Checks that the abbreviations of options that earlier releases accepted still work."""
 import re
-import subprocess
 import unittest
 
+from command_runner import run_command, run_larder
 from harness import BIN, build_release
 
 RELEASES = ("78e279e", "d0d497b", "d51e1cb", "86706ca", "48906a19", "bcd1197c", "7081097b", "4fd1e56f",
@@ -11,20 +11,21 @@ RELEASES = ("78e279e", "d0d497b", "d51e1cb", "86706ca", "48906a19", "bcd1197c", 
 UNSAFE = {"rm": "--n", "undo": "--n", "unlink": "--n", "server": "--f=/dev/null"}
 
 
-def run(programs, command, *args):
-    return subprocess.run([f"{programs}/{command[0]}", *command[1:], *args], capture_output=True, text=True,
-                          stdin=subprocess.DEVNULL, timeout=300)
+def run_from(programs, command, *args, **options):
+    """Runs a command such as ("larder", "ls") from a release's directory of programs."""
+    program, *subcommand = command
+    return run_command(f"{programs}/{program}", *subcommand, *args, **options)
 
 
 def commands_of(programs):
-    listed = run(programs, ["larder", "help"]).stdout
+    listed = run_from(programs, ["larder", "help"]).stdout
     names = set(re.findall(r"^  ([a-z][a-z-]*) ", listed, re.M)) - {"help"}
     return [("larder-master",), ("larder-volume",), *(("larder", name) for name in names)]
 
 
 def shortest_forms(programs, command):
     """Returns the shortest form of each option in --help, with a value if it needs one."""
-    text = run(programs, command, "--help").stdout
+    text = run_from(programs, command, "--help").stdout
     options = dict(re.findall(r"^ +(?:-\w, )?--([\w-]+)( \S)?", text, re.M))
     options |= {"no-" + name: "" for name, value in options.items()
                 if not value and not name.startswith(("no-", "help", "version"))}
@@ -38,7 +39,8 @@ def shortest_forms(programs, command):
 
 class Abbreviations(unittest.TestCase):
     def test_earlier_releases(self):
-        lines = set()
+        # Each command of each release gets one command line, with all of its shortest forms.
+        command_lines = set()
         for programs in map(build_release, RELEASES):
             commands = commands_of(programs)
             self.assertGreater(len(commands), 15, programs)
@@ -46,17 +48,15 @@ class Abbreviations(unittest.TestCase):
                 forms = shortest_forms(programs, command)
                 del forms["version"]
                 last = forms.pop("help")  # The parser stops here, before it checks any value.
-                lines.add((command, *sorted(set(forms.values()) - {UNSAFE.get(command[-1])}), last))
-        for command, *args in lines:
+                command_lines.add((command, *sorted(set(forms.values()) - {UNSAFE.get(command[-1])}), last))
+
+        for command, *args in command_lines:
             with self.subTest(command=command):
-                done = run(BIN, command, *args)
-                self.assertEqual((done.returncode, done.stderr), (0, ""))
+                self.assertEqual(run_from(BIN, command, *args).stderr, "")
 
     def test_unsafe_ones_are_refused(self):
         for name, form in [*UNSAFE.items(), ("cp", "-v"), ("status", "--v")]:
-            done = run(BIN, ["larder", name], form, "--help")
-            self.assertEqual(done.returncode, 2, (name, form))
-            self.assertIn("is ambiguous", done.stderr)
+            self.assertIn("is ambiguous", run_larder(name, form, "--help", exit_status=2).stderr)
 
 
 if __name__ == "__main__":

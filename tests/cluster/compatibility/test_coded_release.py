@@ -1,13 +1,13 @@
 """The coded stores of bcd1197c, the first release with erasure coding, open intact."""
 import os
 import pathlib
-import subprocess
 import unittest
 
 from coded_recovery import CODED, SIZE, Recovery, put_back
 from coding import PAUSED, content, files_of, wait_labels
+from command_runner import run_larder
 from corruption import flip_in_file, url_of
-from harness import BIN, SLOW, build_release, fetch, from_release, start_together
+from harness import BIN, build_release, fetch, from_release, start_together
 from histories import versioning
 from masters import Masters, have_etcd
 from s3 import with_endpoint
@@ -19,7 +19,7 @@ LONG_KEY = "/" + "long" * 180  # The names of its fragments are split into direc
 
 
 class CodedStore(Recovery):
-    def run_release(self, programs):
+    def restart_as(self, programs):
         self.cluster.client.close()
         for server in self.cluster.master, *self.cluster.volumes:
             server.stop()
@@ -31,7 +31,7 @@ class CodedStore(Recovery):
     def begin_earlier(self, store):
         """Has the earlier release store two coded objects, and one that keeps its replicas."""
         self.cluster, self.code, self.values, self.earlier = store, "2+1", {}, build_release(EARLIER)
-        self.run_release(self.earlier)
+        self.restart_as(self.earlier)
         self.write_coded("/short", LONG_KEY)
         self.write("/replicas")
         return store
@@ -40,85 +40,87 @@ class CodedStore(Recovery):
         return self.begin_earlier(
             self.new_cluster(**with_endpoint(*OPTIONS, volumes=3, subvolumes=1, start=False)))
 
-    def earlier_command(self, *args):
-        subprocess.run([self.earlier + "/larder", *args, "-m", self.cluster.url], check=True,
-                       timeout=120 * SLOW)
+    def run_earlier_larder(self, *args, **options):
+        return run_larder(*args, "-m", self.cluster.url, programs=self.earlier, **options)
 
     def earlier_backup(self, version):
+        """Has the earlier release write a backup, which must have this version of the format."""
         path = self.cluster.path("backup")
-        self.earlier_command("backup", path)
+        self.run_earlier_larder("backup", path)
         self.assertEqual(self.read(path)[:12], b"LARDERCP" + version.to_bytes(4, "big"))
         return path
 
     def test_its_parity_replaces_a_lost_fragment(self):
-        c = self.earlier_store()
-        self.run_release(BIN)
+        cluster = self.earlier_store()
+        self.restart_as(BIN)
         self.is_intact()
+
         for key in "/short", LONG_KEY:
-            path = pathlib.Path(files_of(c, key)[0].path)
+            path = pathlib.Path(files_of(cluster, key)[0].path)
             fragment = path.read_bytes()
             path.unlink()
-            self.reads(c, key, self.values[key])
-            c.request("REBALANCE", key)
-            wait_labels(c, key, CODED)
-            self.assertEqual(self.read(files_of(c, key)[0].path), fragment)
+            self.reads(cluster, key, self.values[key])
+            cluster.request("REBALANCE", key)
+            wait_labels(cluster, key, CODED)
+            self.assertEqual(self.read(files_of(cluster, key)[0].path), fragment)
         self.is_intact()
 
     def test_a_rebuild_finds_its_fragments_and_ignores_its_drafts(self):
-        c = self.earlier_store()
+        cluster = self.earlier_store()
         fragments = self.write_coded("/deleted")
         self.forget("/deleted")
         put_back(fragments, sealed=False)
-        self.run_release(BIN)
-        self.recover(None)
-        self.expect(c.get("/deleted"), 404)
+        self.restart_as(BIN)
+        self.recover(backup=None)
+        self.expect(cluster.get("/deleted"), 404)
         self.is_intact()
 
     def test_files_that_it_has_quarantined_restore_their_objects(self):
-        c = self.earlier_store()
-        files = files_of(c, "/short")[:2] + files_of(c, "/replicas")
+        cluster = self.earlier_store()
+        files = files_of(cluster, "/short")[:2] + files_of(cluster, "/replicas")
         for offset, file in enumerate(files):
             flip_in_file(file.path, offset * 1000)
-        c.client.close()
-        c.master.stop()  # It would repair the first file before the others are found.
+        cluster.client.close()
+        cluster.master.stop()  # It would repair the first file before the others are found.
         for file in files:
-            fetch("GET", url_of(c, file.path), None, {"Larder-Internal": "1"})
+            fetch("GET", url_of(cluster, file.path), None, {"Larder-Internal": "1"})
         wait_for("the files are in the quarantine",
                  lambda: not any(os.path.exists(file.path) for file in files))
 
         # The earlier release cannot repair the two objects.
-        c.start_master()
+        cluster.start_master()
         wait_for("the earlier release gives up",
-                 lambda: c.admin("/admin/status")["repair"]["unrepairable"] == 2)
+                 lambda: cluster.admin("/admin/status")["repair"]["unrepairable"] == 2)
 
         # This release restores them from the quarantined files.
-        self.run_release(BIN)
+        self.restart_as(BIN)
         wait_for("the files are back", lambda: all(os.path.exists(file.path) for file in files))
         self.is_intact()
 
     def test_its_rebuilt_index(self):
-        c = self.earlier_store()
-        self.lose_index(c)
-        subprocess.run([self.earlier + "/larder", *self.rebuild_options()], check=True, timeout=120 * SLOW)
-        self.run_release(BIN)
+        cluster = self.earlier_store()
+        self.lose_index(cluster)
+        run_larder(*self.rebuild_options(), programs=self.earlier)
+        self.restart_as(BIN)
         self.is_intact()
 
     def test_backup_3(self):
         self.earlier_store()
-        backup = self.earlier_backup(3)
-        self.run_release(BIN)
+        backup = self.earlier_backup(version=3)
+        self.restart_as(BIN)
         self.recover(backup)
         self.is_intact()
 
     def test_backup_4(self):
-        c = self.earlier_store()
-        self.enter(c.master)
+        """A versioned bucket raises the version of the backup's format."""
+        cluster = self.earlier_store()
+        self.enter(cluster.master)
         self.ok(versioning(self.s3, self.bucket))
         key, versions = self.bucket + "/key", {}
         for body in content("old", SIZE), content("new", SIZE):
             versions[self.ok(self.s3.put(key, body)).headers["x-amz-version-id"]] = body
-        backup = self.earlier_backup(4)
-        self.run_release(BIN)
+        backup = self.earlier_backup(version=4)
+        self.restart_as(BIN)
         self.recover(backup)
         self.is_intact()
         for version, body in versions.items():
@@ -127,34 +129,41 @@ class CodedStore(Recovery):
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     def test_log_4_in_etcd(self):
         """A new master applies the entries of an earlier leader's conversion, and then takes over."""
-        c = Masters(masters=1, etcds=1, volumes=3, subvolumes=1, master_options=OPTIONS, start=False)
-        self.addCleanup(self._close, c)
-        self.begin_earlier(c)
-        new = c.add_master().start()
-        c.settle()
+        cluster = Masters(masters=1, etcds=1, volumes=3, subvolumes=1, master_options=OPTIONS, start=False)
+        self.addCleanup(self._close, cluster)
+        self.begin_earlier(cluster)
+        new = cluster.add_master().start()
+        cluster.settle()
         self.write_coded("/later")
-        c.settle()
-        c.master.stop()
-        self.assertIs(c.writer(), new)
-        c.url = new.url
-        c.settle()
+        cluster.settle()
+        cluster.master.stop()
+        self.assertIs(cluster.writer(), new)
+        cluster.url = new.url
+        cluster.settle()
         self.is_intact()
 
     def test_a_disk_that_it_has_given_up_stays_out(self):
-        c = self.begin_earlier(self.new_cluster(volumes=4, subvolumes=2, master_options=OPTIONS, start=False))
-        disk = c.record("/short")["volumes"][0]
-        volume, name = c.volume_of(disk), disk.partition("/")[2]
-        os.rename(f"{volume.dir}/{name}", c.path("old"))
-        wait_for("the disk is down", lambda: any(
-            entry["name"] == volume.address and entry["subvolumes"][name]["state"] == "down"
-            for entry in c.admin("/admin/volumes")["volumes"]))
-        self.earlier_command("remove-volume", "--lost", disk)
-        c.settle()
+        cluster = self.begin_earlier(self.new_cluster(volumes=4, subvolumes=2, master_options=OPTIONS,
+                                                      start=False))
+        disk = cluster.record("/short")["volumes"][0]
+        volume, name = cluster.volume_of(disk), disk.partition("/")[2]
 
-        self.lose_index(c)
-        for server in c.volumes:
+        def is_down():
+            return any(entry["name"] == volume.address and entry["subvolumes"][name]["state"] == "down"
+                       for entry in cluster.admin("/admin/volumes")["volumes"])
+
+        # The disk disappears, and the earlier release gives it up.
+        os.rename(f"{volume.dir}/{name}", cluster.path("old"))
+        wait_for("the disk is down", is_down)
+        self.run_earlier_larder("remove-volume", "--lost", disk)
+        cluster.settle()
+
+        # It returns after the upgrade, and a rebuild refuses it.
+        self.lose_index(cluster)
+        for server in cluster.volumes:
             server.stop()
             server.argv = from_release(BIN, server.argv)
-        os.rename(c.path("old"), f"{volume.dir}/{name}")
-        start_together(c.volumes)
-        self.assertIn(b"has given up the disk", self.run_tool(c, 1, *self.rebuild_options()).stderr)
+        os.rename(cluster.path("old"), f"{volume.dir}/{name}")
+        start_together(cluster.volumes)
+        self.assertIn("has given up the disk",
+                      cluster.run_larder(*self.rebuild_options(), exit_status=1).stderr)

@@ -1,11 +1,14 @@
 """An upgrade deletes and revives no access key whose line was written by hand, and names doubtful lines."""
-import subprocess
 
 from access import basic
+from command_runner import run_larder
 from harness import build_release, fetch
 from store_secrets import ROOT, VARIABLES
 from supervised import LARDER, ServerTest
+from waiting import wait_for
 
+# A mark is a comment with a meaning, such as "#root-user". The first of these releases ignored the comments
+# of LINES, and the second guessed that they were marks.
 BEFORE_MARKS, WITH_GUESSES = "4fd1e56f", "dd3da6e7"
 LINES = """ann secret read /photos/ # root-user
 ben secret read /photos/ # team groups=ops
@@ -15,21 +18,22 @@ dan secret read /photos/
 
 
 class HandWrittenLines(ServerTest):
-    def begin(self, release, *commands):
+    def upgrade_from(self, release, *commands):
+        """Has the release store LINES and run `larder key` with each command, and then upgrades the store."""
         store = self.store = self.local_machine()
-        store.program = build_release(release) + "/larder"
+        programs = build_release(release)
+        store.program = programs + "/larder"
         store.start("a", env=VARIABLES)
         self.fill(store, {"/photos/a": b"a", "/payroll/a": b"a"})
         store.stop()
 
         self.mirror = store / "a/security/credentials"
-        self.edit("#revision=", LINES + "#revision=")
+        self.edit_mirror("#revision=", LINES + "#revision=")
         stamp = self.stamp()
         store.start("a")
-        store.until("the lines are stored", lambda: self.stamp() != stamp)
+        wait_for("the lines are stored", lambda: self.stamp() != stamp, every=0.1, ignoring=OSError)
         for command in commands:
-            subprocess.run([store.program, "key", *command.split(), "--store", store / "a"], check=True,
-                           capture_output=True, timeout=60)
+            run_larder("key", *command.split(), "--store", store / "a", programs=programs)
         store.stop()
 
         store.program = LARDER
@@ -38,63 +42,64 @@ class HandWrittenLines(ServerTest):
     def stamp(self):
         return self.mirror.read_text().partition("#revision=")[2]
 
-    def edit(self, old, new):
+    def edit_mirror(self, old, new):
         text, draft = self.mirror.read_text(), self.mirror.with_name("draft")
         self.assertIn(old, text)
         draft.touch(0o600)
         draft.write_text(text.replace(old, new))
         draft.rename(self.mirror)
 
-    def read(self, name, key="/photos/a", secret="secret"):
+    def read_status(self, name, key="/photos/a", secret="secret"):
         return fetch("GET", self.store.url + key + "?relay", None, basic(f"{name}:{secret}")).status
 
     def assert_upgraded(self):
-        self.assertEqual([self.read(name) for name in ("ann", "ben", "cat")], [200, 403, 200])
-        status = " ".join(self.store.larder("status").split())
+        self.assertEqual([self.read_status(name) for name in ("ann", "ben", "cat")], [200, 403, 200])
+        status = " ".join(self.store.run_larder("status").stdout.split())
         self.assertIn("reword the comment, in the line of 'ben'", status)
         self.assertIn("policies=LIST' in the line of 'cat'", status)
 
     def test_from_a_release_that_took_them_for_comments(self):
-        self.begin(BEFORE_MARKS)
+        self.upgrade_from(BEFORE_MARKS)
         self.assert_upgraded()
 
         self.store.stop()
-        self.edit("# team groups=ops", "# of the operations team")
-        self.edit("dan secret read /photos/", "dan secret read /photos/ #+iam policies=readonly")
+        self.edit_mirror("# team groups=ops", "# of the operations team")
+        self.edit_mirror("dan secret read /photos/", "dan secret read /photos/ #+iam policies=readonly")
         self.store.start("a", env=VARIABLES)
 
         self.store.await_output("differed from the store's access keys in 'dan'")
-        self.assertEqual([self.read(name) for name in ("ann", "ben", "dan")], [200] * 3)
-        self.assertEqual(self.read("dan", "/payroll/a"), 403)
-        self.assertNotIn("'ben'", self.store.larder("status"))
+        self.assertEqual([self.read_status(name) for name in ("ann", "ben", "dan")], [200] * 3)
+        self.assertEqual(self.read_status("dan", "/payroll/a"), 403)
+        self.assertNotIn("'ben'", self.store.run_larder("status").output)
         self.assertNotIn("has not changed 'dan'", self.store.logs())
 
     def test_from_a_release_that_guessed_marks(self):
-        self.begin(WITH_GUESSES)
+        self.upgrade_from(WITH_GUESSES)
         self.assert_upgraded()
 
     def test_a_guessed_mark_that_was_written_to_the_mirror_deletes_nothing(self):
-        self.begin(WITH_GUESSES, "add ann --update --expires 2999-01-01")
+        self.upgrade_from(WITH_GUESSES, "add ann --update --expires 2999-01-01")
 
         self.assertRegex(self.mirror.read_text(), "(?m)^ann .* #root-user$")
-        self.assertEqual(self.read("ann"), 200)
+        self.assertEqual(self.read_status("ann"), 200)
         self.assertIn("reword the comment", self.store.logs())
 
     def test_a_revoked_root_password_stays_revoked(self):
-        self.begin(BEFORE_MARKS)
-        self.store.larder("key", "add", ROOT[0], "--rotate")
-        self.store.until("the mirror has the new secret key", lambda: self.store.account() != ROOT)
+        self.upgrade_from(BEFORE_MARKS)
+        self.store.run_larder("key", "add", ROOT[0], "--rotate")
+        wait_for("the mirror has the new secret key", lambda: self.store.account() != ROOT, ignoring=OSError)
         rotated = self.store.account()[1]
         self.store.stop()
 
-        self.edit(rotated + " admin #+keys #root-user", ROOT[1] + " admin #+keys # Root-User")
+        self.edit_mirror(rotated + " admin #+keys #root-user", ROOT[1] + " admin #+keys # Root-User")
         self.store.start("a", env=VARIABLES)
 
-        self.assertEqual([self.read(ROOT[0], secret=secret) for secret in (ROOT[1], rotated)], [403, 200])
+        self.assertEqual([self.read_status(ROOT[0], secret=secret) for secret in (ROOT[1], rotated)],
+                         [403, 200])
 
     def test_a_start_says_that_it_lifts_the_limits_of_the_root_key(self):
-        self.begin(WITH_GUESSES)
-        self.store.larder("key", "add", ROOT[0], "--update", "--expires", "1d")
+        self.upgrade_from(WITH_GUESSES)
+        self.store.run_larder("key", "add", ROOT[0], "--update", "--expires", "1d")
         self.store.stop()
 
         self.assertIn("the root access key had limits", self.store.start("a", env=VARIABLES))

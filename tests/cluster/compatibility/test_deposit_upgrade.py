@@ -8,67 +8,69 @@ from waiting import wait_for
 @no_stalls
 class MixedReleases(DepositTest):
     def prepare(self, release="48906a19"):
-        earlier, c = build_release(release), self.new_masters(volumes=2, start=False)
-        self.new = {server: server.argv for server in c.masters + c.volumes}
+        """Returns a stopped store. `old` and `new` get each server's command line for both releases."""
+        earlier, cluster = build_release(release), self.new_masters(volumes=2, start=False)
+        self.new = {server: server.argv for server in cluster.masters + cluster.volumes}
         self.old = {server: from_release(earlier, argv) for server, argv in self.new.items()}
-        return c
+        return cluster
 
-    def start(self, c):
-        start_together(c.volumes)
-        c.start_master()
-        self.use(c)
+    def start(self, cluster):
+        start_together(cluster.volumes)
+        cluster.start_master()
+        self.use(cluster)
 
-    def switch(self, server, release):
+    def restart_as(self, server, release):
         server.stop()
         server.argv = release[server]
         server.start()
 
     def test_a_rolling_upgrade(self):
-        c, keys = self.prepare(), []
+        cluster, keys = self.prepare(), []
         for server, argv in self.old.items():
             server.argv = argv
-        self.start(c)
-        first, second = c.volumes
+        self.start(cluster)
+        first, second = cluster.volumes
 
         # First only the leader is old, and then only one volume server.
         for steps in ([(first, self.new), (second, self.new), (self.follower, self.new)],
                       [(second, self.old), (self.leader, self.new)]):
             for server, release in steps:
-                self.switch(server, release)
-                c.settle()
-                self.use(c)
+                self.restart_as(server, release)
+                cluster.settle()
+                self.use(cluster)
                 self.ok(self.s3.put(self.object_key, BODY))
                 keys.append(self.object_key)
-                self.assertEqual([count([first], end) for end in (None, "adopted", "discarded")], [0, 0, 0])
+                self.assertEqual([count([first], outcome) for outcome in (None, "adopted", "discarded")],
+                                 [0, 0, 0])
 
         # Deposits begin once every server is upgraded, and the earlier objects are intact.
-        self.switch(second, self.new)
+        self.restart_as(second, self.new)
         self.await_deposits()
         for key in keys:
             self.has(key, BODY)
         self.verify()
 
     def test_an_earlier_release_with_deposits(self):
-        c = self.prepare("bcd1197c")
-        for server in c.master, c.volumes[0]:
+        cluster = self.prepare("bcd1197c")
+        for server in cluster.master, cluster.volumes[0]:
             server.argv = self.old[server]
-        self.start(c)
-        for _ in c.masters:  # Each release leads once.
+        self.start(cluster)
+        for _ in cluster.masters:  # Each release leads once.
             self.await_deposits()
             self.has(self.bucket + "/probe", BODY)
             self.leader.stop()
-            self.assertIs(c.writer(), self.follower)
+            self.assertIs(cluster.writer(), self.follower)
             self.leader.start()
-            c.settle()
-            self.use(c)
+            cluster.settle()
+            self.use(cluster)
         self.verify()
 
-    def begin(self):
+    def start_with_old_object(self):
         self.start(self.prepare())
         self.await_deposits()
         self.ok(self.s3.put(self.object_key, b"old"))
 
-    def fails_cleanly(self, response):
+    def assert_fails_cleanly(self, response):
         self.expect(response, 503)
         self.cluster.settle()
         self.has(self.object_key, b"old")
@@ -77,19 +79,19 @@ class MixedReleases(DepositTest):
         self.has(self.object_key, BODY)
 
     def test_the_leader_is_downgraded_during_an_upload(self):
-        self.begin()
+        self.start_with_old_object()
         connection = self.held(self.object_key, BODY)
         self.follower.pause()  # It would otherwise become the leader.
-        self.switch(self.leader, self.old)
+        self.restart_as(self.leader, self.old)
         wait_for("the old release leads", lambda: self.cluster.state(self.leader)["role"] == "writer")
         self.follower.resume()
         self.cluster.settle()
-        self.fails_cleanly(self.finish(connection))
+        self.assert_fails_cleanly(self.finish(connection))
 
     def test_the_volume_servers_are_downgraded_before_the_adoption(self):
-        self.begin()
+        self.start_with_old_object()
         connection = self.deposit_only(self.object_key)
         for volume in self.cluster.volumes:
-            self.switch(volume, self.old)
+            self.restart_as(volume, self.old)
         self.leader.resume()
-        self.fails_cleanly(connection.answer())
+        self.assert_fails_cleanly(connection.answer())

@@ -1,9 +1,7 @@
 """The secrets, groups, sessions and backups of 4fd1e56f, the first release with SSE-C, keep their meaning."""
 import json
 import shutil
-from unittest import mock
 
-import imported_users
 from access import file_with
 from client_keys import keyed
 from harness import BIN, Cluster, build_release, from_release
@@ -12,28 +10,30 @@ from s3 import endpoint_of, with_endpoint
 from sessions import policy, statement
 from store_secrets import ROOT, VARIABLES, private_files
 from supervised import LARDER, Endpoint, ServerTest
+from waiting import wait_for
 from web_identity import ARN, WebIdentityTest
 
 EARLIER = "4fd1e56f"
 
 
 class OneMachine(ServerTest):
-    def furnish(self, store):
+    def populate(self, store, programs):
         """Stores an encrypted object and a member of a group, and then rotates all secret keys."""
         self.expect(store.s3().put("/photos"), 200, 409)
         self.expect(store.s3().put("/photos/secret", b"confidential", keyed()), 200)
 
-        store.larder("key", "group", "add", "staff", "--policy", "readonly")
-        ann = json.loads(store.larder("key", "add", "ann", "--group", "staff", "--json"))
+        store.run_larder("key", "group", "add", "staff", "--policy", "readonly", programs=programs)
+        ann = store.run_larder("key", "add", "ann", "--group", "staff", "--json", programs=programs).json()
         self.revoked = [ROOT, ("ann", ann["secret_key"])]
 
-        store.larder("key", "rotate-all", store / "rotated")
+        store.run_larder("key", "rotate-all", store / "rotated", programs=programs)
         rotated = dict(line.split() for line in (store / "rotated").read_text().splitlines()[1:])
         self.member = "ann", rotated["ann"]
 
-    def assert_furnished(self, store):
+    def assert_populated(self, store):
         member = Endpoint(store.settings["s3"], self.member)
-        store.until("the member can read", lambda: member.get("/photos/secret", keyed()).status == 200)
+        wait_for("the member can read", lambda: member.get("/photos/secret", keyed()).status == 200,
+                 every=0.1, ignoring=OSError)
         self.assertEqual(member.get("/photos/secret", keyed()).body, b"confidential")
         self.expect(member.get("/photos/secret"), 400)
         self.expect(member.put("/photos/new", b"refused"), 403)
@@ -42,27 +42,29 @@ class OneMachine(ServerTest):
 
     def test_the_directories_and_a_backup(self):
         store = self.local_machine()
-        store.program = build_release(EARLIER) + "/larder"
+        earlier = build_release(EARLIER)
+        store.program = earlier + "/larder"
         store.start("a", "--secrets-dir", "keys", "--zone", "cellar", env=VARIABLES)
-        with mock.patch("supervised.LARDER", store.program):
-            self.furnish(store)
-            store.larder("backup", store / "backup")
-        self.assertRegex(store.larder("config"), "zone +cellar")
+        self.populate(store, earlier)
+        store.run_larder("backup", store / "backup", programs=earlier)
+        self.assertRegex(store.run_larder("config").stdout, "zone +cellar")
         store.stop()
         secret = (store / "keys/security/secret").read_text()
 
+        # The upgrade keeps the cluster secret in its own directory, and puts no secret on the disk.
         store.program = LARDER
         store.start("a", env=VARIABLES)
-        self.assert_furnished(store)
+        self.assert_populated(store)
         self.assertEqual((store / "keys/security/secret").read_text(), secret)
         self.assertEqual(private_files(store / "a"), [])
 
+        # The earlier release's backup can be restored.
         store.stop()
         shutil.rmtree(store / "a/index")
-        store.larder("restore", store / "backup", "--db", store / "a/index")
+        store.run_larder("restore", store / "backup", "--db", store / "a/index")
         store.start("a", env=VARIABLES)
-        store.larder("verify", "--repair")
-        self.assert_furnished(store)
+        store.run_larder("verify", "--repair")
+        self.assert_populated(store)
 
 
 class SingleSignOn(WebIdentityTest):
@@ -78,8 +80,7 @@ class SingleSignOn(WebIdentityTest):
         self.addCleanup(source.close)
         self.source = endpoint_of(source.master, account=("minio", "its-secret"))
         documents = {name: json.loads(policy(rule)) for name, rule in policies.items()}
-        with mock.patch.object(imported_users, "BIN", programs):
-            self.run_import(export(policies=documents))
+        self.run_import(export(policies=documents), programs=programs)
 
     def test_a_session_keeps_its_claims_and_the_aliases_of_its_policies(self):
         earlier = build_release(EARLIER)

@@ -1,8 +1,8 @@
 """What `larder import` stores, including its stamps, is intact after an upgrade from 1.3.0 or a return."""
 import shutil
-import subprocess
 
-from harness import BIN, SLOW, build_release, from_release, start_together
+from command_runner import run_larder
+from harness import BIN, build_release, from_release, start_together
 from importing import HEADERS, LOCK, WITH_LOCK, ImportTest, hold, tagging
 from s3 import endpoint_of, with_endpoint
 
@@ -23,32 +23,35 @@ class Stamps(ImportTest):
         for key in RELEASED, CONFIRMED:
             self.give(key, key.encode(), LOCK)
         self.give_parts(PARTS, [b"part"], HEADERS)
+
+        # The earlier release imports those six objects.
         self.cluster = self.new_cluster(**with_endpoint(volumes=1, subvolumes=1, start=False))
         self.master_url = self.cluster.url
-        self.run_release(self.earlier)
+        self.restart_as(self.earlier)
         self.run_import(programs=self.earlier, copied=6)
 
-    def run_release(self, programs, rebuilds=False):
-        c = self.cluster
-        c.client.close()
-        for server in c.master, *c.volumes:
+    def restart_as(self, programs, rebuilds=False):
+        cluster = self.cluster
+        cluster.client.close()
+        for server in cluster.master, *cluster.volumes:
             server.stop()
             server.argv = from_release(programs, server.argv)
-        start_together(c.volumes)
+        start_together(cluster.volumes)
         if rebuilds:
-            shutil.rmtree(c.path("index"))
-            subprocess.run([programs + "/larder", "rebuild", "--db", c.path("index"), "--replicas", "1",
-                            "--subvolumes", "1", "--volumes", c.names()[0]], check=True, timeout=120 * SLOW)
-        c.start_master()
-        c.settle()
-        self.s3 = endpoint_of(c.master)
+            shutil.rmtree(cluster.path("index"))
+            run_larder("rebuild", "--db", cluster.path("index"), "--replicas", "1", "--subvolumes", "1",
+                       "--volumes", cluster.names()[0], programs=programs)
+        cluster.start_master()
+        cluster.settle()
+        self.s3 = endpoint_of(cluster.master)
 
     def stamp(self, key):
+        """Returns what `larder import` has noted on the object, to recognize later changes."""
         return self.s3.head(key, {"x-amz-larder-import": "true"}).headers.get("larder-import")
 
     def store_new_stamps(self, programs=BIN):
         """Has a release stamp two sidecars and a delete marker, and blank half of a stamp."""
-        self.run_release(programs)
+        self.restart_as(programs)
         first = self.stamp(RETAGGED)
         self.give(RETAGGED, tagging(b"new"), tagging="")
         self.give(RELEASED, hold("OFF"), legal_hold="")
@@ -67,7 +70,7 @@ class Stamps(ImportTest):
 
     def test_an_earlier_import_needs_no_change(self):
         history = self.versions("/vault")
-        self.run_release(BIN)
+        self.restart_as(BIN)
         self.assert_arrived(*KEYS, DELETED)
         self.run_import(*CATCH_UP, "--replace-settings", copied=0, updated=0, deleted=0, unchanged=6)
         self.assert_arrived(*KEYS, DELETED)
@@ -75,13 +78,14 @@ class Stamps(ImportTest):
 
     def test_the_earlier_release_serves_and_keeps_the_new_stamps(self):
         self.store_new_stamps()
-        self.run_release(self.earlier)
+        self.restart_as(self.earlier)
         self.assert_intact()
         self.run_import("--delete", programs=self.earlier, copied=0, unchanged=5)
         self.run_import(*CATCH_UP, copied=0, unchanged=5)
         self.assert_intact()
 
-        self.run_release(BIN)
+        # After the upgrade, an import still tells its own changes from a legal hold that was set here.
+        self.restart_as(BIN)
         self.give(DELETED, b"back")
         self.give(RETAGGED, tagging(b"newer"), tagging="")
         self.give(CONFIRMED, hold("OFF"), legal_hold="")
@@ -91,14 +95,14 @@ class Stamps(ImportTest):
 
     def test_the_stamps_of_release_1_4(self):
         self.store_new_stamps(build_release("7081097b"))
-        self.run_release(BIN)
+        self.restart_as(BIN)
         self.run_import(*CATCH_UP, copied=0, updated=0, deleted=0, unchanged=5)
         self.assert_intact()
 
     def test_both_releases_rebuild_objects_with_the_new_stamps(self):
         self.store_new_stamps()
         for programs in self.earlier, BIN:
-            self.run_release(programs, rebuilds=True)
+            self.restart_as(programs, rebuilds=True)
             self.assert_intact()
         self.run_import(*CATCH_UP, copied=0, updated=0, deleted=0, unchanged=5)
         self.assert_intact()

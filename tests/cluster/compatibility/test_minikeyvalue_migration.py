@@ -1,8 +1,10 @@
 """Stores that minikeyvalue has created, with various options, and stores that return to minikeyvalue."""
+import os
+import pathlib
 import signal
-import subprocess
 
 import minikeyvalue
+from command_runner import FAILURE, run_command
 from harness import BIN, ClusterTest, placement
 from waiting import wait_for
 
@@ -13,29 +15,29 @@ class SubvolumesTest(ClusterTest):
     def setUp(self):
         self.cluster = self.new_cluster(volumes=2, replicas=2)
         self.cluster.master.stop()
-        self.keys = [b"/key/%d" % i for i in range(50)]
+        self.keys = [b"/key/%d" % number for number in range(50)]
 
     def write_index(self, *numbers):
         """Writes an index whose keys are placed with each of these numbers of subvolumes in turn."""
         names = self.cluster.names()
         minikeyvalue.write_index(self.cluster.path("index"), {
-            key: minikeyvalue.record(placement(key, names, numbers[i % len(numbers)])[:2], b"x")
-            for i, key in enumerate(self.keys)})
+            key: minikeyvalue.record(placement(key, names, numbers[position % len(numbers)])[:2], b"x")
+            for position, key in enumerate(self.keys)})
 
     def start_with(self, number):
         """Starts a master with this --subvolumes. Returns its log if it refuses to start, and otherwise
         None."""
-        with open(self.cluster.path("master.log"), "w", encoding="utf-8"):
-            self.cluster.subvolumes = number
+        pathlib.Path(self.cluster.path("master.log")).write_text("")
+        self.cluster.subvolumes = number
         self.cluster.master = self.cluster.new_master()
         self.cluster.master.start(wait=False)
         try:
             self.cluster.master.wait_ready()
         except AssertionError:
             self.cluster.master.process.wait(30)
-            said = self.cluster.master.log_text()
+            log = self.cluster.master.log_text()
             self.cluster.master = None
-            return said
+            return log
         self.cluster.master.stop()
         return None
 
@@ -55,73 +57,69 @@ class SubvolumesTest(ClusterTest):
 class CommandLineTest(ClusterTest):
     """The master accepts the command line that minikeyvalue's scripts use."""
 
-    def run_master(self, *args):
-        return subprocess.run([BIN + "/larder-master", "-port", "0", "-voltimeout", "60s", *args],
-                              timeout=120, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
+    def run_master(self, *args, **options):
+        return run_command(BIN + "/larder-master", "-port", "0", "-voltimeout", "60s", *args, **options)
 
     def test_rebalance_to_fewer_volumes(self):
-        c = self.new_cluster(volumes=3, replicas=1)
-        for i in range(10):
-            self.expect(c.put("/%d" % i, "value"), 201)
-        c.master.stop()
-        common = ["-db", c.path("index"), "-replicas", "1", "-volumes"]
-        refused = self.run_master(*common, ",".join(c.names()[:2]), "rebalance")
-        self.assertNotEqual(refused.returncode, 0, refused)
-        self.assertIn(("larder drain " + c.names()[2]).encode(), refused.stdout)
-        moved = self.run_master(*common, ",".join(c.names()), "rebalance")
-        self.assertEqual(moved.returncode, 0, moved)
+        cluster = self.new_cluster(volumes=3, replicas=1)
+        for number in range(10):
+            self.expect(cluster.put("/%d" % number, "value"), 201)
+        cluster.master.stop()
+        common = ["-db", cluster.path("index"), "-replicas", "1", "-volumes"]
+
+        # minikeyvalue emptied a volume that was left out. larder refuses, and names the command for that.
+        refused = self.run_master(*common, ",".join(cluster.names()[:2]), "rebalance", exit_status=FAILURE)
+        self.assertIn("larder drain " + cluster.names()[2], refused.stderr)
+        self.run_master(*common, ",".join(cluster.names()), "rebalance")
 
     def test_verbose(self):
-        c = self.new_cluster(volumes=1, replicas=1)
-        c.master.stop()
-        argv = c.master.argv
-        c.master.argv = argv[:1] + ["-v"] + argv[1:] + ["-v", "server"]
-        c.start_master()
-        self.expect(c.put("/a", "value"), 201)
-        c.master.stop()
+        cluster = self.new_cluster(volumes=1, replicas=1)
+        cluster.master.stop()
+
+        # minikeyvalue's -v, for verbose, is accepted anywhere.
+        argv = cluster.master.argv
+        cluster.master.argv = argv[:1] + ["-v"] + argv[1:] + ["-v", "server"]
+        cluster.start_master()
+        self.expect(cluster.put("/a", "value"), 201)
+        cluster.master.stop()
+
+        # Before a list of volumes, -v stands for --volumes.
         at = argv.index("--volumes")
-        c.master.argv = argv[:at] + ["-v"] + argv[at + 1:]
-        c.start_master()
-        self.expect(c.get("/a"), 200)
+        cluster.master.argv = argv[:at] + ["-v"] + argv[at + 1:]
+        cluster.start_master()
+        self.expect(cluster.get("/a"), 200)
 
     def test_hangup(self):
         """logrotate renames the log, and then sends SIGHUP."""
-        c = self.new_cluster(volumes=1, replicas=1)
-        old = c.path("master.log.1")
-        with open(c.master.log, "rb") as log:
-            self.assertIn(b"event=listening", log.read())
-        subprocess.run(["mv", c.master.log, old], check=True)
-        c.master.process.send_signal(signal.SIGHUP)
+        cluster = self.new_cluster(volumes=1, replicas=1)
+        self.assertIn("event=listening", cluster.master.log_text())
 
-        def is_reopened():
-            try:
-                return open(c.master.log, "rb").close() is None
-            except FileNotFoundError:
-                return False
-        wait_for("the log has its name again", is_reopened, within=20)
-        self.expect(c.put("/a", "value"), 201)
+        os.rename(cluster.master.log, cluster.path("master.log.1"))
+        cluster.master.process.send_signal(signal.SIGHUP)
+        wait_for("the log has its name again", lambda: os.path.exists(cluster.master.log))
+        self.expect(cluster.put("/a", "value"), 201)
 
 
 class BackTest(ClusterTest):
     """minikeyvalue's master reads what larder has written."""
 
     def test_values_are_found(self):
-        c = self.new_cluster(volumes=3, replicas=2)
+        cluster = self.new_cluster(volumes=3, replicas=2)
         keys = ["/again", "/page?id=7", "/page?id=8", "/a/b?c=d"]
         for key in keys:
-            self.expect(c.put(key, "old"), 201)
-            self.expect(c.request("UNLINK", key), 204)
-            self.soon(lambda key=key: c.put(key, "value of " + key), 201)
-            self.assertEqual(self.expect(c.get(key), 200).body.decode(), "value of " + key)
+            self.expect(cluster.put(key, "old"), 201)
+            self.expect(cluster.request("UNLINK", key), 204)
+            self.soon(lambda key=key: cluster.put(key, "value of " + key), 201)
+            self.assertEqual(self.expect(cluster.get(key), 200).body.decode(), "value of " + key)
 
         # minikeyvalue finds the newest objects with larder's index.
-        c.wait_idle()
-        c.master.stop()
-        theirs = minikeyvalue.Master(c.names(), replicas=2,
-                                     index=minikeyvalue.read_index(c.path("index")))
+        cluster.wait_idle()
+        cluster.master.stop()
+        theirs = minikeyvalue.Master(cluster.names(), replicas=2,
+                                     index=minikeyvalue.read_index(cluster.path("index")))
         for key in keys:
-            answer = theirs.get(key.encode())
-            self.assertEqual(getattr(answer, "status", answer), 200, key)
-            self.assertEqual(answer.body.decode(), "value of " + key)
+            response = theirs.get(key.encode())
+            self.assertEqual(getattr(response, "status", response), 200, key)
+            self.assertEqual(response.body.decode(), "value of " + key)
 
-        c.start_master()
+        cluster.start_master()

@@ -1,9 +1,9 @@
 """If an nginx volume refuses an object, the client gets an error with the reason."""
 import os
 import shutil
-import subprocess
 import unittest
 
+from command_runner import ANY, run_command
 from harness import ClusterTest, curl
 
 MIB = 1024 * 1024
@@ -11,56 +11,57 @@ MIB = 1024 * 1024
 
 @unittest.skipUnless(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"), "no nginx here")
 class NginxLimitsTest(ClusterTest):
-    def limited(self, old, new):
+    def cluster_with_edited_nginx(self, old, new):
         """Returns a cluster with one nginx, in whose configuration `new` replaces `old`."""
-        c = self.new_cluster(volumes=1, nginx=True, start=False)
-        conf = c.path("volume1.nginx", "nginx.conf")
-        with open(conf) as f:
-            text = f.read()
+        cluster = self.new_cluster(volumes=1, nginx=True, start=False)
+        conf = cluster.path("volume1.nginx", "nginx.conf")
+        with open(conf) as file:
+            text = file.read()
         self.assertIn(old, text)
-        with open(conf, "w") as f:
-            f.write(text.replace(old, new))
-        return c
+        with open(conf, "w") as file:
+            file.write(text.replace(old, new))
+        return cluster
 
-    def start(self, c):
-        c.volumes[0].start()
-        c.start_master()
+    def start(self, cluster):
+        cluster.volumes[0].start()
+        cluster.start_master()
 
-    def refused(self, c, status, *words):
+    def assert_upload_refused(self, cluster, status, reason, nginx_status):
         """Checks that an upload of 3 MiB is refused, both with a Content-Length and in chunks."""
         value = os.urandom(3 * MIB)
-        for key, answer in (("/length", c.put("/length", value)),
-                            ("/chunked", curl("-T", "-", c.key_url("/chunked"), data=value))):
-            self.expect(answer, status)
-            for word in words:
-                self.assertIn(word, answer.body)
-            self.expect(c.get(key), 404)
-        self.assertIn("http=%s" % words[-1].decode().split()[-1], c.master.log_text())
+        for key, response in (("/length", cluster.put("/length", value)),
+                              ("/chunked", curl("-T", "-", cluster.key_url("/chunked"), data=value))):
+            self.expect(response, status)
+            for phrase in cluster.volumes[0].address, reason, "HTTP " + nginx_status:
+                self.assertIn(phrase.encode(), response.body)
+            self.expect(cluster.get(key), 404)
+        self.assertIn("http=" + nginx_status, cluster.master.log_text())
 
     def test_client_max_body_size(self):
-        c = self.limited("client_max_body_size 0;", "client_max_body_size 1m;")
-        self.start(c)
-        self.refused(c, 413, c.volumes[0].address.encode(), b"client_max_body_size", b"HTTP 413")
-        self.expect(c.put("/k", os.urandom(MIB)), 201)
+        cluster = self.cluster_with_edited_nginx("client_max_body_size 0;", "client_max_body_size 1m;")
+        self.start(cluster)
+        self.assert_upload_refused(cluster, 413, "client_max_body_size", nginx_status="413")
+        self.expect(cluster.put("/k", os.urandom(MIB)), 201)
 
     @unittest.skipUnless(os.getuid() == 0, "needs root to mount")
     def test_full_disk(self):
         """Fills the disk for the objects, and then the disk on which nginx buffers request bodies."""
-        for what in ("volume1", "volume1.nginx"):
-            with self.subTest(disk=what):
-                c = self.new_cluster(volumes=0, start=False, replicas=1)
-                disk = c.path(what)
+        for directory in ("volume1", "volume1.nginx"):
+            with self.subTest(disk=directory):
+                cluster = self.new_cluster(volumes=0, start=False, replicas=1)
+                disk = cluster.path(directory)
                 os.makedirs(disk, exist_ok=True)
-                done = subprocess.run(["mount", "-t", "tmpfs", "-o", "size=2m", "larder-test", disk],
-                                      stderr=subprocess.PIPE)
-                if done.returncode:
-                    self.skipTest("no mount here: %s" % done.stderr.decode())
-                self.addCleanup(subprocess.run, ["umount", "-l", disk], check=True)
+                mount = run_command("mount", "-t", "tmpfs", "-o", "size=2m", "larder-test", disk,
+                                    exit_status=ANY)
+                if mount.exit_status != 0:
+                    self.skipTest("no mount here: " + mount.stderr)
+                self.addCleanup(run_command, "umount", "-l", disk)
 
-                c.new_volume(nginx=True, start=False)
-                c.master = c.new_master()
-                self.start(c)
-                self.refused(c, 507, c.volumes[0].address.encode(), b"disk is full", b"HTTP 50")
+                cluster.new_volume(nginx=True, start=False)
+                cluster.master = cluster.new_master()
+                self.start(cluster)
+                # nginx responds with 500 or 507.
+                self.assert_upload_refused(cluster, 507, "disk is full", nginx_status="50")
 
 
 if __name__ == "__main__":

@@ -5,9 +5,9 @@ import os
 import pathlib
 import shlex
 import shutil
-import subprocess
 
-from harness import build_release, fetch, patience
+from command_runner import run_command
+from harness import build_release, fetch
 from supervised import Endpoint, ServerTest
 
 
@@ -21,10 +21,10 @@ class ReleasedMcTest(ServerTest):
         self.url = self.store.settings["s3"]
         self.mc(f"alias set store {self.url} app hidden-password")
 
-    def mc(self, command, status=0, env=()):
-        argv = ["env", f"MC_CONFIG_DIR={self.store.root}/mc", *env, self.script, *shlex.split(command)]
-        done = subprocess.run(argv, stdin=subprocess.DEVNULL, capture_output=True, timeout=120 * patience())
-        self.assertEqual(done.returncode, status, done)
+    def mc(self, command, variables=None, **options):
+        """Runs the release's mc with the test's own aliases."""
+        variables = {"MC_CONFIG_DIR": f"{self.store.root}/mc", **(variables or {})}
+        return run_command(self.script, *shlex.split(command), variables=variables, **options)
 
     def test_it_closes_a_bucket_that_the_store_has_opened(self):
         self.expect(fetch("GET", self.url + "/open"), 200)
@@ -37,9 +37,9 @@ class ReleasedMcTest(ServerTest):
         slow = self.store.root / "bin/curl"
         slow.write_text(f'#!/bin/sh\n{shutil.which("curl")} "$@" && sleep 0.3\n')
         slow.chmod(0o755)
-        env = [f"PATH={slow.parent}:{os.environ['PATH']}"]
+        variables = {"PATH": f"{slow.parent}:{os.environ['PATH']}"}
         with concurrent.futures.ThreadPoolExecutor(len(commands)) as pool:
-            list(pool.map(lambda command: self.mc(command, env=env), commands))
+            list(pool.map(lambda command: self.mc(command, variables), commands))
 
     def test_simultaneous_commands_attach_all_their_policies(self):
         denial = self.store.root / "denial"
@@ -53,8 +53,8 @@ class ReleasedMcTest(ServerTest):
         # Concurrent commands lose no policy, and failed commands attach none.
         self.simultaneously([f"admin policy attach store {names} --user user"
                              for names in ("denial", "readwrite", "writeonly readonly", "readwrite")])
-        self.mc("admin policy attach store consoleAdmin absent --user user", status=1)
-        self.mc("admin policy attach store readonly --user app", status=1)
+        self.mc("admin policy attach store consoleAdmin absent --user user", exit_status=1)
+        self.mc("admin policy attach store readonly --user app", exit_status=1)
         info = self.store.s3().request("GET", "/minio/admin/v3/user-info", accessKey="user")
         self.assertCountEqual(json.loads(info.body)["policyName"].split(","),
                               ["denial", "readonly", "readwrite", "writeonly"])

@@ -2,20 +2,20 @@
 import os
 import pathlib
 import socket
-import subprocess
 import unittest
 import zlib
 
 from batches import Objects
-from harness import BIN, SLOW, build_release, fetch, free_port, from_release, start_together
+from command_runner import ANY, FAILURE, run_command, run_larder
+from harness import BIN, build_release, fetch, free_port, from_release, start_together
 from histories import HistoryTest
 from masters import have_etcd
 from s3 import b64, endpoint_of, files_of, joined_etag, text, with_endpoint
 from shards import Groups, Shards, ShardsTest
 from timing import no_stalls, racing
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
-VALUES = {**{"/k%02d" % n: b"value %d" % n for n in range(20)},
+VALUES = {**{"/k%02d" % number: b"value %d" % number for number in range(20)},
           "/ü /%41?": b"odd", "/" + "long" * 200: b"long", "/large": bytes(range(256)) * 8000}
 ENABLED = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 
@@ -32,7 +32,7 @@ class EveryRelease:
     def setUpClass(cls):
         cls.earlier = build_release(cls.EARLIER)
 
-    def start(self, store, programs):
+    def restart_as(self, store, programs):
         for server in store.master, *store.volumes:
             server.stop()
             server.argv = from_release(programs, server.argv)
@@ -41,9 +41,10 @@ class EveryRelease:
         store.master.start()
 
     def old_store(self, kind=Shards, master_options=(), **options):
+        """Returns a store of the earlier release with VALUES, a deleted key and an unlinked key."""
         store = self.new_store(kind, volumes=2, subvolumes=2, start=False,
                                master_options=["--overwrite", *master_options], **options)
-        self.start(store, self.earlier)
+        self.restart_as(store, self.earlier)
         store.wait_master_ready()
         for key in "/k00", "/deleted", "/unlinked":
             self.expect(store.put(key, "before"), 201)
@@ -53,38 +54,34 @@ class EveryRelease:
         self.soon(lambda: store.request("UNLINK", "/unlinked"), 204)
         return store
 
-    def tool(self, store, *args):
-        done = store.larder(*args)
-        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
-
-    def assert_whole(self, store):
+    def assert_intact(self, store):
         store.wait_master_ready()
         for key, value in VALUES.items():
-            answer = self.expect(store.get(key), 200)
-            self.assertEqual((answer.body, answer.headers["content-type"]), (value, "text/odd"), key)
+            response = self.expect(store.get(key), 200)
+            self.assertEqual((response.body, response.headers["content-type"]), (value, "text/odd"), key)
         tail = self.expect(store.get("/large", Range="bytes=-300"), 206)
         self.assertEqual(tail.body, VALUES["/large"][-300:])
         self.assertEqual(set(store.list()["keys"]), set(VALUES))
         self.assertEqual(store.list(what="unlinked")["keys"], ["/unlinked"])
         store.wait_idle()
-        self.tool(store, "verify", "--deep")
+        store.run_larder("verify", "--deep")
 
     def test_index_and_volumes(self):
         store = self.old_store()
-        self.start(store, BIN)
-        self.assert_whole(store)
+        self.restart_as(store, BIN)
+        self.assert_intact(store)
         self.assertTrue(store.own_keys(store.join()))
-        self.assert_whole(store)
+        self.assert_intact(store)
 
     def test_backup(self):
         store = self.old_store()
-        subprocess.run([self.earlier + "/larder", "backup", "-m", store.url, store.path("backup")],
-                       check=True)
+        run_larder("backup", "-m", store.url, store.path("backup"), programs=self.earlier)
+
         store.lose_index(store.master)
-        self.tool(store, "restore", store.path("backup"), "--db", store.path("index"))
-        self.start(store, BIN)
-        self.tool(store, "verify", "--repair")
-        self.assert_whole(store)
+        store.run_larder("restore", store.path("backup"), "--db", store.path("index"))
+        self.restart_as(store, BIN)
+        store.run_larder("verify", "--repair")
+        self.assert_intact(store)
 
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     def test_log_in_etcd(self):
@@ -98,7 +95,7 @@ class EveryRelease:
         store.master.stop()
         self.assertIs(store.writer(), new)
         store.url = new.url
-        self.assert_whole(store)
+        self.assert_intact(store)
 
 
 class UpgradeTest(EveryRelease, ShardsTest):
@@ -117,27 +114,29 @@ class UpgradeTest(EveryRelease, ShardsTest):
     def as_earlier(self, master):
         """Returns the master's command line for the earlier release, without --s3."""
         argv = from_release(self.earlier, master.argv)
-        return argv[:argv.index("--s3")] + argv[argv.index("--s3") + 2:] if "--s3" in argv else argv
+        if "--s3" in argv:
+            at = argv.index("--s3")
+            del argv[at:at + 2]
+        return argv
 
     def assert_refuses_index(self, store):
-        done = subprocess.run(self.as_earlier(store.master), capture_output=True, text=True,
-                              timeout=20 * SLOW)
-        self.assertNotEqual(done.returncode, 0)
-        self.assertIn("open-failed", done.stderr)
+        self.assertIn("open-failed", run_command(*self.as_earlier(store.master), exit_status=FAILURE).stderr)
 
     def test_no_downgrade_after_versioning(self):
         store = self.versioned_store()
-        self.tool(store, "backup", store.path("backup"))
+        store.run_larder("backup", store.path("backup"))
+
+        # The earlier master refuses the index, and leaves it intact.
         store.master.stop()
         self.assert_refuses_index(store)
         store.start_master()
         self.assertEqual(self.expect(store.get("/bucket/key"), 200).body, b"new")
+
+        # The earlier release cannot restore the backup either, nor open the restored index.
         store.lose_index(store.master)
         restore = ["restore", store.path("backup"), "--db", store.path("index")]
-        done = subprocess.run([self.earlier + "/larder", *restore], capture_output=True, text=True)
-        self.assertNotEqual(done.returncode, 0)
-        self.assertIn("version 2", done.stderr)
-        self.tool(store, *restore)
+        self.assertIn("version 2", run_larder(*restore, programs=self.earlier, exit_status=FAILURE).stderr)
+        store.run_larder(*restore)
         self.assert_refuses_index(store)
 
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
@@ -158,10 +157,9 @@ class UpgradeTest(EveryRelease, ShardsTest):
         store.start_master()
         for volume in store.volumes:
             self.assertNotIn("batch_base", store.admin("/admin/health", volume))
-        done = store.larder("bench", "--op", "cycle", "--count", "300", "--clients", "32")
-        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        store.run_larder("bench", "--op", "cycle", "--count", "300", "--clients", "32")
         self.assertNotIn(" replicate ", store.master.log_text())
-        self.assert_whole(store)
+        self.assert_intact(store)
 
 
 class ShardedUpgradeTest(UpgradeTest):
@@ -177,7 +175,7 @@ class ShardedUpgradeTest(UpgradeTest):
     def test_s3_objects_and_uploads(self):
         store = self.new_store(volumes=2, subvolumes=2, start=False,
                                master_options=["--s3", str(free_port())])
-        self.start(store, self.earlier)
+        self.restart_as(store, self.earlier)
         store.wait_master_ready()
         s3, parts = endpoint_of(store.master), [b"a" * (5 << 20), b"end"]
         headers = {"x-amz-meta-owner": "ann", "cache-control": "max-age=7"}
@@ -189,7 +187,7 @@ class ShardedUpgradeTest(UpgradeTest):
                 self.expect(s3.put(key, part, uploadId=upload, partNumber=number), 200)
         self.expect(s3.complete("/bucket/completed", uploads["/bucket/completed"], parts), 200)
 
-        self.start(store, BIN)
+        self.restart_as(store, BIN)
         store.wait_master_ready()
         self.expect(s3.complete("/bucket/open", uploads["/bucket/open"], parts), 200)
         for key in uploads:
@@ -206,24 +204,26 @@ class ShardedUpgradeTest(UpgradeTest):
         store.wait_settled()
         own_keys = store.own_keys(shard)
         self.assertTrue(own_keys)
-        subprocess.run([self.earlier + "/larder", "backup", "-m", store.url, store.path("backup")],
-                       check=True)
-        self.start(store, BIN)
-        wait_for("the old shard makes the statement unknown",
+        run_larder("backup", "-m", store.url, store.path("backup"), programs=self.earlier)
+
+        # The shards are upgraded one after the other.
+        self.restart_as(store, BIN)
+        wait_for("the status cannot tell what the old shard survives",
                  lambda: "too old" in store.admin("/admin/status")["survives"]["text"])
         shard.stop()
         shard.argv = from_release(BIN, shard.argv)
         shard.start()
-        wait_for("both shards are up", lambda: store.larder("status").returncode == 0)
+        wait_for("both shards are up", lambda: store.run_larder("status", exit_status=ANY).exit_status == 0)
         self.assertEqual(store.own_keys(shard), own_keys)
-        self.assert_whole(store)
+        self.assert_intact(store)
 
+        # The second shard is restored from the earlier release's backup.
         store.lose_index(shard)
-        self.tool(store, "restore", store.path("backup"), "--shard", "2", "--db", shard.dir)
+        store.run_larder("restore", store.path("backup"), "--shard", "2", "--db", shard.dir)
         shard.start()
-        self.tool(store, "verify", "--repair")
+        store.run_larder("verify", "--repair")
         self.assertEqual(store.own_keys(shard), own_keys)
-        self.assert_whole(store)
+        self.assert_intact(store)
 
 
 class VersionedUpgradeTest(EveryRelease, HistoryTest, ShardsTest):
@@ -249,31 +249,34 @@ class VersionedUpgradeTest(EveryRelease, HistoryTest, ShardsTest):
         s3, objects = endpoint_of(store.master), {}
 
         def put(key):
+            """Stores an object with a checksum, and returns the names of its file's attributes."""
             crc = b64(zlib.crc32(key.encode()).to_bytes(4, "big"))
             self.ok(s3.put(key, key.encode(), {"x-amz-checksum-crc32": crc, "content-type": "text/odd"}))
             objects[key] = {"x-amz-checksum-crc32": crc, "content-type": "text/odd"}
             return sorted(os.listxattr(*files_of(store, key)))
 
         def assert_served():
-            self.tool(store, "scrub", "--wait")
-            self.tool(store, "verify", "--deep")
+            store.run_larder("scrub", "--wait")
+            store.run_larder("verify", "--deep")
             for key, headers in objects.items():
                 response = self.ok(s3.get(key, {"x-amz-checksum-mode": "ENABLED"}))
                 self.assertEqual(response.body, key.encode())
                 self.assertLessEqual(headers.items(), response.headers.items())
 
-        self.start(store, self.earlier)
+        self.restart_as(store, self.earlier)
         store.settle()
         self.ok(s3.put("/bucket"))
         self.assertEqual(put("/bucket/text"), ["user.larder." + name for name in self.ATTRIBUTES])
-        self.start(store, BIN)
+        self.restart_as(store, BIN)
         store.settle()
         self.assertEqual(put("/bucket/packed"), ["user.larder.info"])
         store.lose_index(store.master)
-        self.tool(store, "rebuild", "--db", store.path("index"), "--volumes", ",".join(store.names()),
-                  "--replicas", "1", "--subvolumes", "2")
+        store.run_larder("rebuild", "--db", store.path("index"), "--volumes", ",".join(store.names()),
+                         "--replicas", "1", "--subvolumes", "2")
         store.start_master()
         assert_served()
+
+        # The earlier volume server serves both forms too.
         volume = store.volumes[0]
         volume.stop()
         volume.argv = from_release(self.earlier, volume.argv)
@@ -284,7 +287,7 @@ class VersionedUpgradeTest(EveryRelease, HistoryTest, ShardsTest):
     def test_versions_locks_and_settings(self):
         store = self.new_store(**with_endpoint(volumes=2, subvolumes=2, start=False,
                                                volume_options=self.VOLUME_OPTIONS))
-        self.start(store, self.earlier)
+        self.restart_as(store, self.earlier)
         store.settle()
         self.enter(store.master)
         key = self.fill()[0]
@@ -296,6 +299,7 @@ class VersionedUpgradeTest(EveryRelease, HistoryTest, ShardsTest):
 
         def read_documents():
             return [self.ok(self.s3.get(path, **{name: ""})).body for path, name, _ in documents]
+
         before = read_documents()
 
         def assert_unchanged():
@@ -303,11 +307,13 @@ class VersionedUpgradeTest(EveryRelease, HistoryTest, ShardsTest):
             self.assert_histories()
             self.assertEqual(read_documents(), before)
             self.expect(self.s3.delete(key, versionId=list(self.histories[key])[-1]), 403)
-        self.start(store, BIN)
+
+        # Everything survives the upgrade, and then a rebuild.
+        self.restart_as(store, BIN)
         assert_unchanged()
         store.lose_index(store.master)
-        self.tool(store, "rebuild", "--db", store.path("index"), "--volumes", ",".join(store.names()),
-                  "--replicas", "2", "--subvolumes", "2")
+        store.run_larder("rebuild", "--db", store.path("index"), "--volumes", ",".join(store.names()),
+                         "--replicas", "2", "--subvolumes", "2")
         store.start_master()
         assert_unchanged()
 
@@ -343,10 +349,10 @@ class FailoverUpgradeTest(VersionedUpgradeTest):
         store.master.stop()
         self.assertIn("event=interrupted", store.master.log_text())
 
-        self.start(store, BIN)
-        self.assert_whole(store)
+        self.restart_as(store, BIN)
+        self.assert_intact(store)
         if os.environ.get("SOAK"):
-            wait_for("the audit resumes", lambda: "event=resumed" in store.master.log_text())
+            wait_for_log(store.master, "event=resumed")
 
 
 class NotifyingUpgradeTest(EveryRelease, ShardsTest):
@@ -356,36 +362,38 @@ class NotifyingUpgradeTest(EveryRelease, ShardsTest):
 
     def test_its_running_volume_is_saved_before_it_is_given_up(self):
         store = self.new_store(volumes=2, replicas=1, start=False)
-        self.start(store, self.earlier)
+        self.restart_as(store, self.earlier)
         store.settle()
         self.expect(store.put("/key", b"value"), 201)
         running = store.volume_of(store.places_with("/key")[0])
-        self.tool(store, "remove-volume", "--lost", running.address)
+        store.run_larder("remove-volume", "--lost", running.address)
         running.kill()
         self.assertEqual(self.expect(store.get("/key"), 200).body, b"value")
 
     def test_given_up_volume(self):
         store = self.new_store(volumes=3, replicas=2, subvolumes=2, start=False)
-        self.start(store, self.earlier)
+        self.restart_as(store, self.earlier)
         store.settle()
         names, lost = store.names(), store.volumes[-1]
         for key, value in VALUES.items():
             self.expect(store.put(key, value), 201)
+
+        # The earlier release gives up a volume.
         lists = [pathlib.Path(volume.dir, ".larder/members") for volume in store.volumes]
         wait_for("the volumes have the member list", lambda: all(path.exists() for path in lists))
         lost.kill()
-        self.tool(store, "remove-volume", "--lost", "--yes", lost.address)
+        store.run_larder("remove-volume", "--lost", "--yes", lost.address)
         wait_for("the other volumes know of the loss",
                  lambda: all("given_up" in path.read_text() for path in lists[:-1]))
 
-        self.start(store, BIN)
+        self.restart_as(store, BIN)
         store.wait_master_ready()
-        self.assertIn(b"has files from before the store", store.larder("add-volume", lost.address).stderr)
+        refusal = store.run_larder("add-volume", lost.address, exit_status=1).stderr
+        self.assertIn("has files from before the store", refusal)
         store.lose_index(store.master)
-        done = store.larder("rebuild", "--db", store.path("index"), "--volumes", ",".join(names),
-                            "--replicas", "2", "--subvolumes", "2")
-        self.assertEqual(done.returncode, 1)
-        self.assertIn(b"has given up the volume", done.stderr)
+        refusal = store.run_larder("rebuild", "--db", store.path("index"), "--volumes", ",".join(names),
+                                   "--replicas", "2", "--subvolumes", "2", exit_status=1).stderr
+        self.assertIn("has given up the volume", refusal)
 
 
 class CodingUpgradeTest(VersionedUpgradeTest):

@@ -14,6 +14,7 @@ class UpgradedUploads(S3Test):
         self.has(key, b"".join(PARTS))
 
     def test_a_downgrade_never_joins_stubs(self):
+        """On ext4, parts are written in place, and their own files are only stubs."""
         cluster = self.store(volumes=1, replicas=1, volume_options=ON_ANY_EXT4)
         [volume] = cluster.volumes
         self.put_in_parts(self.bucket + "/finished", PARTS)
@@ -36,6 +37,7 @@ class UpgradedUploads(S3Test):
         self.finish_after_each_server(build_release("dd3da6e7"), places_parts=True)
 
     def finish_after_each_server(self, release, places_parts):
+        """The release begins an upload for each server. One is finished after each server's upgrade."""
         options = with_endpoint(volumes=2, replicas=2, volume_options=ON_ANY_EXT4, start=False)
         cluster = self.new_cluster(**options)
         servers = cluster.volumes[0], cluster.master, cluster.volumes[1]
@@ -59,4 +61,4 @@ class UpgradedUploads(S3Test):
             self.finish(f"{self.bucket}/{server.name}", upload)
 
         self.wait_no_uploads(cluster)
-        cluster.larder("verify", "--deep").check_returncode()
+        cluster.run_larder("verify", "--deep")
