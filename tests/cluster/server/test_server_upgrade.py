@@ -2,24 +2,27 @@
 import contextlib
 import itertools
 import json
-import subprocess
+import os
 import threading
 
 from access import basic
 from access_logs import await_line, lines
 from client_keys import keyed
 from coding import content, labels_of
+from command_runner import ANY
 from failover import FailoverTest, roster
 from harness import build_release, fetch
 from histories import versioning
 from receivers import Receiver, document, rule
 from sessions import Session, policy, statement
 from supervised import LARDER, Endpoint, ServerTest, objects, wipe
+from waiting import wait_for
 
 ROOT = ("root", "root-password")
 VARIABLES = [f"LARDER_ROOT_USER={ROOT[0]}", f"LARDER_ROOT_PASSWORD={ROOT[1]}", "LARDER_BUCKETS=photos"]
 MINIO_VARIABLES = [f"MINIO_ROOT_USER={ROOT[0]}", f"MINIO_ROOT_PASSWORD={ROOT[1]}", "LARDER_BUCKETS=photos"]
 S3_URL = "https://s3.example"
+# The settings that a store gets, by their path and their S3 subresource.
 DOCUMENTS = {
     ("/photos", "quota"): b"<BucketQuota><Bytes>1000000000</Bytes></BucketQuota>",
     ("/photos", "object-lock"): b"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>"
@@ -37,25 +40,28 @@ class EarlierStore:
         for machine in machines:
             machine.program = program
 
-    def earlier_command(self, machine, *args):
+    def run_earlier_larder(self, machine, *args, **options):
         """The earlier release's own command writes its files, as it did for the operator."""
-        return subprocess.run([*machine.prefix, machine.program, "--store", machine.home, *args],
-                              stdout=subprocess.PIPE, text=True, check=True).stdout
+        return machine.run_larder(*args, programs=os.path.dirname(machine.program), **options)
 
     def add_key(self, machine, name, *options):
-        output = self.earlier_command(machine, "key", "add", name, "--json", *options)
+        output = self.run_earlier_larder(machine, "key", "add", name, "--json", *options).stdout
         [line] = [line for line in output.splitlines() if line.startswith("{")]
         return name, json.loads(line)["secret_key"]
 
     def await_key(self, machine, account, status):
-        machine.until(f"the access key {account[0]} gets {status}", lambda: fetch(
-            "GET", machine.url + "/admin/account", None, basic(":".join(account))).status == status)
+        def has_status():
+            response = fetch("GET", machine.url + "/admin/account", None, basic(":".join(account)))
+            return response.status == status
 
-    def furnish(self, machine):
+        wait_for(f"the access key {account[0]} gets {status}", has_status, every=0.1, ignoring=OSError)
+
+    def populate(self, machine):
         self.kept, self.removed = self.add_key(machine, "kept"), self.add_key(machine, "removed")
         self.await_key(machine, self.removed, 200)
-        self.earlier_command(machine, "key", "remove", "removed")
+        self.run_earlier_larder(machine, "key", "remove", "removed")
         self.await_key(machine, self.removed, 403)
+
         s3 = Endpoint(machine.settings["s3"], ROOT)
         self.patiently(lambda: versioning(s3, "/photos"), 200)
         self.versions = {self.expect(s3.put("/photos/held", body), 200).headers["x-amz-version-id"]: body
@@ -68,7 +74,7 @@ class EarlierStore:
         return [self.patiently(lambda path=path, name=name: s3.get(path, **{name: ""}), 200).body
                 for path, name in DOCUMENTS]
 
-    def assert_furnished(self, machine):
+    def assert_populated(self, machine):
         for account, status in (ROOT, 200), (self.kept, 200), (self.removed, 403):
             self.await_key(machine, account, status)
         s3 = Endpoint(machine.settings["s3"], ROOT)
@@ -76,6 +82,8 @@ class EarlierStore:
         for version, body in self.versions.items():
             response = self.patiently(lambda version=version: s3.get("/photos/held", versionId=version), 200)
             self.assertEqual(response.body, body)
+
+        # The legal hold still protects the latest version.
         self.patiently(lambda: s3.delete("/photos/held", versionId=list(self.versions)[-1]), 403)
 
 
@@ -87,18 +95,18 @@ class OneMachine(EarlierStore, ServerTest):
         self.use_earlier(store)
         store.start("a", "b", "--state-file", "has-store", "--zone", "cellar", env=VARIABLES)
         stored = self.fill(store, objects(5))
-        self.furnish(store)
+        self.populate(store)
         before = store.record()
         store.stop()
 
         store.program = LARDER
         self.assert_refused(store, ["c", "--state-file", "has-store"], "this machine has had a store")
         store.start("b", "a", "--state-file", "has-store")
-        self.assert_furnished(store)
+        self.assert_populated(store)
         self.assert_readable(store, stored)
         for name in "store", "machine", "replicas", "settings":
             self.assertEqual(store.record()[name], before[name])
-        store.larder("verify", "--deep")
+        store.run_larder("verify", "--deep")
 
         # The store still knows which access key is the root key, so a new name removes it.
         store.stop()
@@ -114,10 +122,12 @@ class NotifyingMachine(EarlierStore, ServerTest):
         receiver, store = Receiver(self, 503), self.local_machine()
         store.env = [f"MINIO_NOTIFY_WEBHOOK_ENDPOINT_APP={receiver.url}",
                      "MINIO_NOTIFY_WEBHOOK_AUTH_TOKEN_APP=token"]
+
+        # The earlier release logs two changes, and cannot deliver their events.
         self.use_earlier(store)
         store.start("a", env=MINIO_VARIABLES)
         scraper = self.add_key(store, "scraper", "--permissions", "metrics")
-        self.furnish(store)
+        self.populate(store)
         s3 = Endpoint(store.settings["s3"], ROOT)
         session = Session.of(Endpoint(store.settings["s3"], self.kept),
                              Policy=policy(statement("s3:GetObject", "arn:aws:s3:::photos/new/*")))
@@ -125,15 +135,16 @@ class NotifyingMachine(EarlierStore, ServerTest):
         rules = self.expect(s3.get("/photos", notification=""), 200).body
         self.expect(s3.put("/photos/new/a", b"queued", {"x-amz-meta-owner": "ann"}), 200)
         self.expect(s3.delete("/photos/new/a"), 204)
-        refused = store.until("the receiver refuses the first event", lambda: receiver.posts)[0]
+        refused = wait_for("the receiver refuses the first event", lambda: receiver.posts)[0]
         log = store.home / "access-log"
         await_line(log, "changes", operation="DeleteObject", object="new/a")
         store.stop()
         logged, targets = lines(log, "changes"), (store.home / "minio-webhooks").read_text()
 
+        # After the upgrade, the webhook and its rules are the same.
         store.program, receiver.status = LARDER, 200
         self.assertNotIn("are ignored", store.start("a", env=MINIO_VARIABLES))
-        self.assert_furnished(store)
+        self.assert_populated(store)
         self.assertEqual((store.home / "minio-webhooks").read_text(), targets)
         self.assertEqual(self.expect(s3.get("/photos", notification=""), 200).body, rules)
 
@@ -148,9 +159,11 @@ class NotifyingMachine(EarlierStore, ServerTest):
         self.assertEqual((events[0].json, events[0].headers["authorization"]), (refused.json, "Bearer token"))
         self.assertLess(events[1].sequencer, events[2].sequencer)
 
-        store.until("the access log grows", lambda: len(lines(log, "changes")) > len(logged))
+        # The access log continues.
+        wait_for("the access log grows", lambda: len(lines(log, "changes")) > len(logged), ignoring=OSError)
         self.assertEqual(lines(log, "changes")[:len(logged)], logged)
 
+        # The session and the metrics key keep their permissions.
         temporary = Endpoint(store.settings["s3"], session.account)
         token = {"x-amz-security-token": session.token}
         self.assertEqual(self.expect(temporary.get("/photos/new/a", token), 200).body, b"upgraded")
@@ -169,35 +182,41 @@ class CodedMachine(EarlierStore, ServerTest):
         (store / "policy.json").write_text(policy(statement("s3:*", "arn:aws:s3:::photos/ann/*"),
                                                   statement("s3:DeleteObject", "*", "Deny")))
 
-        def await_fragments(key):
+        def recorded_labels(key):
+            record = json.loads(store.request("GET", key + "?record").body)
+            return sorted(record.get("labels", []))
+
+        def put_and_await_fragments(key):
             self.patiently(lambda: Endpoint(store.settings["s3"], ROOT).put(key, large), 200)
-            store.until(f"{key} is converted", lambda: labels_of("2+1") == sorted(
-                json.loads(store.request("GET", key + "?record").body).get("labels", [])))
+            wait_for(f"{key} is converted", lambda: recorded_labels(key) == labels_of("2+1"),
+                     every=0.1, ignoring=OSError)
 
         self.use_earlier(store)
-        store.start(*"abc", "--erasure", "2+1")
-        self.earlier_command(store, "key", "policy", "set", "home", store / "policy.json")
+        store.start("a", "b", "c", "--erasure", "2+1")
+        self.run_earlier_larder(store, "key", "policy", "set", "home", store / "policy.json")
         ann = self.add_key(store, "ann", "--policy", "home")
         job = self.add_key(store, "job", "--parent", "ann")
-        self.furnish(store)
-        await_fragments("/photos/ann/large")
+        self.populate(store)
+        put_and_await_fragments("/photos/ann/large")
         store.stop()
 
         store.program = LARDER
-        self.assertNotIn("ignored", store.start(*"abc"))
-        self.assert_furnished(store)
+        self.assertNotIn("ignored", store.start("a", "b", "c"))
+        self.assert_populated(store)
+
         for account in ann, job:
             s3 = Endpoint(store.settings["s3"], account)
             self.assertTrue(self.expect(s3.get("/photos/ann/large"), 200).body == large)
             self.expect(s3.put("/photos/ann/new", b"allowed"), 200)
             self.expect(s3.delete("/photos/ann/large"), 403)
             self.expect(s3.get("/photos/held"), 403)
+
         for asking, is_allowed in (origin, True), ("https://other.example", False):
             preflight = fetch("OPTIONS", store.settings["s3"] + "/photos/a", None,
                               {"Origin": asking, "Access-Control-Request-Method": "PUT"})
             self.assertEqual(preflight.status == 200, is_allowed, asking)
-        await_fragments("/photos/later")
-        store.larder("verify", "--deep")
+        put_and_await_fragments("/photos/later")
+        store.run_larder("verify", "--deep")
 
 
 class ThreeMachines(EarlierStore, FailoverTest):
@@ -230,12 +249,13 @@ class ThreeMachines(EarlierStore, FailoverTest):
         self.use_earlier(*machines)
         first.env, first.more["master"] = VARIABLES, ["--repair-share=50"]
         self.start_cluster(*machines)
-        self.furnish(second)
+        self.populate(second)
         first.env, first.more["master"] = [], []
         before = roster(first)
         self.assertEqual((first.record()["format"], before["options"]["repair-share"]), (2, "50"))
         seats = [machine.record()["seat"] for machine in machines]
 
+        # Each machine is upgraded while clients write through another one.
         for machine, other in (second, third), (first, second), (third, first):
             with self.writing(other):
                 machine.stop()
@@ -245,7 +265,7 @@ class ThreeMachines(EarlierStore, FailoverTest):
                 self.await_cluster(*machines)
             self.assert_serves(machine)
             for each in machines:
-                self.assert_furnished(each)
+                self.assert_populated(each)
 
         # The cluster is still the same one, with the same members of etcd.
         for name in "log", "seats", "options", "replicas":
@@ -253,8 +273,9 @@ class ThreeMachines(EarlierStore, FailoverTest):
         for machine, seat in zip(machines, seats, strict=True):
             self.assertEqual(machine.record()["seat"]["peers"], seat["peers"])
             self.assertFalse((machine / "a/index.old").exists())
-        first.until("the store is intact", lambda: "all is well" in first.larder(
-            "verify", "--deep", status=None))
+        wait_for("the store is intact",
+                 lambda: "all is well" in first.run_larder("verify", "--deep", exit_status=ANY).stdout,
+                 every=0.1)
 
 
 class EncryptingMachines(ThreeMachines):
@@ -262,13 +283,14 @@ class EncryptingMachines(ThreeMachines):
 
     EARLIER = "4fd1e56f"
 
-    def furnish(self, machine):
-        super().furnish(machine)
+    def populate(self, machine):
+        super().populate(machine)
         s3 = Endpoint(machine.settings["s3"], ROOT)
-        machine.until("the upload works", lambda: s3.put("/photos/secret", b"text", keyed()).status == 200)
+        wait_for("the upload works", lambda: s3.put("/photos/secret", b"text", keyed()).status == 200,
+                 every=0.1, ignoring=OSError)
 
-    def assert_furnished(self, machine):
-        super().assert_furnished(machine)
+    def assert_populated(self, machine):
+        super().assert_populated(machine)
         s3 = Endpoint(machine.settings["s3"], ROOT)
         self.assertEqual(self.patiently(lambda: s3.get("/photos/secret", keyed()), 200).body, b"text")
 
@@ -306,7 +328,7 @@ class ListedMachines(EarlierStore, FailoverTest):
             self.await_cluster(*machines)
             self.await_key(machine, ROOT, 200)
             self.assert_serves(machine)
-            self.assertIn(S3_URL + "/photos/0?", machine.larder("share", "/photos/0"))
+            self.assertIn(S3_URL + "/photos/0?", machine.run_larder("share", "/photos/0").stdout)
             for name in "store", "log", "minio_root", "options", "replicas":
                 self.assertEqual(roster(machine)[name], before[name])
         self.assert_serves(third)
