@@ -1,39 +1,35 @@
 """A copy keeps running through routine administration and an upgrade, and a failure shows at once."""
 import base64
-import contextlib
 import json
 import os
 import re
-import select
-import socket
-import socketserver
-import subprocess
 
+from block_devices import works
+from command_runner import run_command
 from following import Follower
 from harness import build_release, free_port
-from lossy_relay import Loopback
 from offsite_drill import Host, needs_rclone, new_directory
 from supervised import LARDER, Endpoint, ServerTest, objects
+from tcp_relay import TcpRelay
 
 EARLIER = "dd3da6e7"
 ROOT_KEY = ["LARDER_ROOT_USER=owner", "LARDER_ROOT_PASSWORD=for-this-test"]
-NIGHT = r"(?m)^  (\d{4}-\S+Z)$"
+NIGHT = r"(?m)^  (\d{4}-\S+Z)$"  # This is how `larder offsite status` lists a night that it has kept.
 
 
-def tunnel(test, host, port, alter=bytes):
-    """Returns the URL of a TCP tunnel, which passes all data through `alter`."""
-    class Handler(socketserver.BaseRequestHandler):
-        def handle(self):
-            with contextlib.suppress(OSError), socket.create_connection((host, port)) as upstream:
-                peers = {self.request: upstream, upstream: self.request}
-                while True:
-                    ready = select.select(list(peers), [], [])[0][0]
-                    data = ready.recv(1 << 16)
-                    if not data:
-                        return
-                    peers[ready].sendall(alter(data))
+class MisleadingRelay(TcpRelay):
+    """Stands in front of a master, and replaces the direct S3 address in its responses with `wrong_url`."""
 
-    return "http://" + Loopback(test, Handler).address
+    def __init__(self, store, wrong_url):
+        self.wrong_url, self.has_misled = wrong_url, False
+        super().__init__(store.port, store.host)
+
+    def on_response(self, connection, data):
+        return re.sub(rb'"s3_direct":"[^"]*"', self.mislead, data)
+
+    def mislead(self, match):
+        self.has_misled = True
+        return f'"s3_direct":"{self.wrong_url}"'.encode().ljust(len(match[0]))  # The length must not change.
 
 
 @needs_rclone
@@ -53,11 +49,15 @@ class CopyTest(ServerTest):
     def restore(self, *options):
         return self.host.larder("offsite", "restore", "--yes", "--store", self.store.home, *options)
 
-    def night(self, **how):
+    def run_night(self, **how):
         return self.host.larder("offsite", "run", "--once", **how)
 
-    def status(self, **how):
+    def copy_status(self, **how):
         return self.host.larder("offsite", "status", **how)
+
+    def store_status(self):
+        """Returns both streams, because tests also check that a warning is in neither."""
+        return self.store.run_larder("status").output
 
     def start_service(self):
         stamp = self.host.home / "stamp"
@@ -71,22 +71,25 @@ class CopyTest(ServerTest):
     def change_store(self):
         """Deletes one object, and adds another."""
         oldest, new = next(iter(self.stored)), "/photos/" + os.urandom(4).hex()
-        self.store.larder("rm", oldest)
-        self.store.larder("put", new, "-", data=b"new")
+        self.store.run_larder("rm", oldest)
+        self.store.run_larder("put", new, "-", data=b"new")
         del self.stored[oldest]
         self.stored[new] = b"new"
 
     def assert_night_follows(self):
+        """Checks that the next nightly run copies a new change."""
         self.change_store()
-        self.night()
+        self.run_night()
         self.assertEqual(self.copied(), self.stored)
 
     def saved_key(self):
+        """Returns the access key and the secret key that the copy's configuration has."""
         text = json.loads((self.host.home / "offsite.json").read_text())["token"]
         token = json.loads(base64.b64decode(text.partition(":")[2]))
         return token["access_key"], token["secret_key"]
 
     def access_of(self, account):
+        """Returns the statuses that the account gets for a GET, a PUT and a DELETE."""
         s3, key = Endpoint(self.store.settings["s3"], account), next(iter(self.stored))
         return [s3.request(method, key).status for method in ("GET", "PUT", "DELETE")]
 
@@ -100,7 +103,7 @@ class Credentials(CopyTest):
         self.set_up_copy("--nightly", "--name", "usb")
         leaked, site = self.saved_key(), Host(self)
         site.larder("offsite", "setup", site.home / "copy", "--nightly", "--name", "far",
-                    data=self.store.larder("offsite", "token"))
+                    data=self.store.run_larder("offsite", "token").stdout)
 
         self.assertRegex(self.rotate_all(), r"copies are locked out.*: far\.")
         self.assert_night_follows()
@@ -119,22 +122,22 @@ class Credentials(CopyTest):
         saved = self.saved_key()
 
         for change in ["--status", "disabled"], ["--status", "enabled", "--permissions", "read,write"]:
-            self.store.larder("key", "add", saved[0], "--update", *change)
+            self.store.run_larder("key", "add", saved[0], "--update", *change)
             self.rotate_all()
-            self.night(exit_status=1)
+            self.run_night(exit_status=1)
             self.assertEqual(self.saved_key(), saved)
 
     def test_a_removed_access_key_stays_removed_and_the_store_warns(self):
         self.start_store()
         self.set_up_copy("--nightly")
-        self.store.larder("key", "remove", self.saved_key()[0])
+        self.store.run_larder("key", "remove", self.saved_key()[0])
 
-        self.assertIn("Run 'larder offsite setup'", self.night(exit_status=1))
-        self.assertNotIn("offsite-", self.store.larder("key", "list"))
-        self.assertIn("last attempt failed", self.store.larder("status"))
+        self.assertIn("Run 'larder offsite setup'", self.run_night(exit_status=1))
+        self.assertNotIn("offsite-", self.store.run_larder("key", "list").output)
+        self.assertIn("last attempt failed", self.store_status())
 
         self.set_up_copy("--nightly")
-        self.assertNotIn("last attempt failed", self.store.larder("status"))
+        self.assertNotIn("last attempt failed", self.store_status())
 
     def test_a_continuous_copy_follows_its_store_to_tls_and_access_keys(self):
         self.start_store(tls=False)  # The store gets TLS below.
@@ -147,8 +150,8 @@ class Credentials(CopyTest):
                          "--root-password-file", self.host.home / "password")
         self.change_store()
         service.wait("the copy continues", lambda: service.log().count("The copy is complete") == 2)
-        service.wait("the copy has the change", lambda: sorted(os.listdir(self.target / "photos"))
-                     == sorted(map(os.path.basename, self.stored)))
+        names = sorted(map(os.path.basename, self.stored))
+        service.wait("the copy has the change", lambda: sorted(os.listdir(self.target / "photos")) == names)
         service.stop()
 
         self.assertEqual(self.access_of(self.saved_key()), [200, 403, 403])
@@ -160,26 +163,23 @@ class Addresses(CopyTest):
         self.start_store("--s3-url", f"https://localhost:{free_port()}")
         self.set_up_copy("--nightly")
 
-        self.store.larder("rm", "photos/0")
+        self.store.run_larder("rm", "photos/0")
         self.restore()
         self.assert_readable(self.store, self.stored)
 
     def test_the_proxy_is_used_if_the_direct_address_leads_to_another_store(self):
-        """The stores have no TLS, so that a tunnel can replace the address."""
+        """The stores have no TLS, so that a relay can replace the address."""
         self.start_store(tls=False)
-        self.store.restart("a", "--s3-url", tunnel(self, self.store.host, self.store.port + 10))
+        proxy = self.enterContext(TcpRelay(self.store.port + 10, self.store.host))
+        self.store.restart("a", "--s3-url", proxy.url)
+
         other = Host(self).start_open_store().server
         self.fill(other, {key: b"of the other store" for key in self.stored})
-        wrong_url, replaced = tunnel(self, other.host, other.port + 10), []
+        other_s3 = self.enterContext(TcpRelay(other.port + 10, other.host))
 
-        def mislead(found):
-            replaced.append(found)
-            return f'"s3_direct":"{wrong_url}"'.encode().ljust(len(found[0]))
-
-        master = tunnel(self, self.store.host, self.store.port,
-                        lambda data: re.sub(rb'"s3_direct":"[^"]*"', mislead, data))
-        self.host.larder("offsite", "setup", self.target, "--nightly", "--master", master)
-        self.assertTrue(replaced)
+        master = self.enterContext(MisleadingRelay(self.store, wrong_url=other_s3.url))
+        self.host.larder("offsite", "setup", self.target, "--nightly", "--master", master.url)
+        self.assertTrue(master.has_misled)
         self.assertEqual(self.copied(), self.stored)
 
 
@@ -189,37 +189,39 @@ class Status(CopyTest):
         self.assertNotIn("event=", self.set_up_copy("--nightly", "--name", "usb"))
 
         self.target.rename(self.target.with_name("away"))
-        self.night(exit_status=1)
+        self.run_night(exit_status=1)
         self.target.with_name("away").rename(self.target)
-        self.assertRegex(self.status(exit_status=1), "(?s)Result: +FAILED.*not mounted")
-        self.assertRegex(self.store.larder("status"), "warning: the offsite copy usb .*last attempt failed")
+        self.assertRegex(self.copy_status(exit_status=1), "(?s)Result: +FAILED.*not mounted")
+        self.assertRegex(self.store_status(), "warning: the offsite copy usb .*last attempt failed")
         self.assertIn(b'larder_offsite_failing{copy="usb"} 1',
                       self.store.request("GET", "/admin/metrics").body)
 
-        self.night()
-        self.assertRegex(self.status(), "Result: +complete")
-        self.assertNotIn("attempt failed", self.store.larder("status"))
+        self.run_night()
+        self.assertRegex(self.copy_status(), "Result: +complete")
+        self.assertNotIn("attempt failed", self.store_status())
 
         # A failure also shows if the index has forgotten the copy.
         self.store.stop()
-        self.store.larder("rebuild", "--yes")
+        self.store.run_larder("rebuild", "--yes")
         self.store.start("a", env=ROOT_KEY)
-        self.assertRegex(self.status(exit_status=1), "(?s)no record of this copy.*offsite run --once")
+        self.assertRegex(self.copy_status(exit_status=1), "(?s)no record of this copy.*offsite run --once")
 
         self.target.rename(self.target.with_name("away"))
-        self.night(exit_status=1)
-        self.assertRegex(self.store.larder("status"), "warning: the offsite copy usb .*last attempt failed")
+        self.run_night(exit_status=1)
+        self.assertRegex(self.store_status(), "warning: the offsite copy usb .*last attempt failed")
 
     def test_a_continuous_copy_shows_what_it_withholds(self):
         self.start_store()
         self.set_up_copy()
+
+        # Without its history, the copy does not dare to delete an object that the store lacks.
         for history in (self.host.home / ".local/state/larder").glob("follow-*"):
             history.unlink()
-        self.store.larder("rm", "photos/2")
+        self.store.run_larder("rm", "photos/2")
 
         service = Follower(self, [LARDER, "offsite", "run"], self.host.env, self.host.home / "stamp")
-        service.wait("the store warns", lambda: "attempt failed" in self.store.larder("status"))
-        self.assertRegex(self.status(exit_status=1), "deletions_withheld.*--allow-deletions 1")
+        service.wait("the store warns", lambda: "attempt failed" in self.store_status())
+        self.assertRegex(self.copy_status(exit_status=1), "deletions_withheld.*--allow-deletions 1")
 
         # The errors of an outage disappear when it ends, and the advice stays.
         outage, outcome = "check the history of SOURCE", next(self.host.home.rglob("offsite.outcome"))
@@ -230,7 +232,7 @@ class Status(CopyTest):
         service.wait("the advice is back", lambda: "--allow-deletions 1" in outcome.read_text())
 
         self.fill(self.store, {"/photos/2": self.stored["/photos/2"]})
-        service.wait("the warning ends", lambda: "attempt failed" not in self.store.larder("status"))
+        service.wait("the warning ends", lambda: "attempt failed" not in self.store_status())
         service.stop()
 
     def test_a_rebuilt_store_learns_of_its_continuous_copy(self):
@@ -239,9 +241,9 @@ class Status(CopyTest):
         service = self.start_service()
 
         self.store.stop()
-        self.store.larder("rebuild", "--yes")
+        self.store.run_larder("rebuild", "--yes")
         self.store.start("a", env=ROOT_KEY)
-        service.wait("the copy reports", lambda: "last succeeded" in self.store.larder("status"))
+        service.wait("the copy reports", lambda: "last succeeded" in self.store_status())
         service.stop()
 
     def test_only_keep_changes_the_period(self):
@@ -253,14 +255,15 @@ class Status(CopyTest):
     def test_a_mistake_in_the_configuration_is_located(self):
         self.host = Host(self)
         (self.host.home / "offsite.json").write_text('{"name": "usb",\n"nightly": true,}')
-        self.assertRegex(self.status(exit_status=1), "not valid JSON.*line 2")
+        self.assertRegex(self.copy_status(exit_status=1), "not valid JSON.*line 2")
 
     def test_a_name_that_is_not_utf8_is_reported_and_the_rest_is_copied(self):
         self.start_store()
         files = new_directory(self)
         (files / os.fsdecode(b"M\xfcller")).write_text("Latin-1")
-        self.assertIn("/archive/M%FCller is not UTF-8", self.store.larder("sync", files, "archive/"))
-        self.assertIn("M%FCller", self.store.larder("ls", "s3://archive/"))
+        finished = self.store.run_larder("sync", files, "archive/")
+        self.assertIn("/archive/M%FCller is not UTF-8", finished.output)
+        self.assertIn("M%FCller", self.store.run_larder("ls", "s3://archive/").stdout)
 
         self.assertRegex(self.set_up_copy("--nightly", exit_status=1), "/archive/M%FCller.*larder mv")
         self.assertEqual(self.copied(), self.stored)
@@ -269,7 +272,7 @@ class Status(CopyTest):
 class Export(CopyTest):
     def test_the_access_keys_go_to_a_pipe_but_not_to_a_redirection(self):
         self.start_store()
-        self.store.larder("key", "add", "app")
+        self.store.run_larder("key", "add", "app")
         self.host.env["LARDER_STORE"] = str(self.store.home)
 
         for line in "key export - | cat", "key export >(cat)":
@@ -282,18 +285,18 @@ class Export(CopyTest):
 class TwoDisks(CopyTest):
     def new_disk(self):
         disk = new_directory(self)
-        if subprocess.run(["mount", "-t", "tmpfs", "usb", disk], capture_output=True).returncode:
+        if not works("mount", "-t", "tmpfs", "usb", disk):
             self.skipTest("needs root and mounts")
-        self.addCleanup(subprocess.run, ["umount", "--lazy", disk], check=True)
+        self.addCleanup(run_command, "umount", "--lazy", disk)
         return disk
 
     def unplug(self):
         if self.target.parent.is_mount():
-            subprocess.run(["umount", "--lazy", self.target.parent], check=True)
+            run_command("umount", "--lazy", self.target.parent)
 
     def plug(self, disk):
         self.unplug()
-        subprocess.run(["mount", "--bind", disk, self.target.parent], check=True)
+        run_command("mount", "--bind", disk, self.target.parent)
 
     def reboot(self):
         """Restarts the store, and makes the saved boot IDs those of an earlier boot."""
@@ -347,7 +350,7 @@ class Upgrade(CopyTest):
         self.store.start("a", env=ROOT_KEY)
 
         with self.subTest("it restores before its first night"):
-            self.store.larder("rm", "photos/0")
+            self.store.run_larder("rm", "photos/0")
             self.restore()
             self.assert_readable(self.store, self.stored)
 
@@ -358,11 +361,11 @@ class Upgrade(CopyTest):
         with self.subTest("it keeps nights only when asked"):
             self.set_up_copy("--nightly")
             self.assertEqual(list(self.target.glob("@larder/nights/*")), [])
-            advice = re.search("run: larder (.*)", self.status())[1]
+            advice = re.search("run: larder (.*)", self.copy_status())[1]
             self.host.larder(*advice.replace("TARGET", str(self.target)).split())
 
-            before, night = dict(self.stored), re.findall(NIGHT, self.status())[-1]
+            before, night = dict(self.stored), re.findall(NIGHT, self.copy_status())[-1]
             self.assert_night_follows()
             self.restore("--at", night)
             for key, content in before.items():
-                self.assertEqual(self.store.larder("get", key).encode(), content)
+                self.assertEqual(self.store.run_larder("get", key).stdout_bytes, content)

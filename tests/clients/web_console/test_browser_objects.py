@@ -1,13 +1,8 @@
 """Interrupted transfers, players, renames and the keyboard, in Chromium with TLS and a limited access key."""
 import base64
-import contextlib
 import os
 import pathlib
-import select
-import socket
-import socketserver
 import tempfile
-import threading
 import time
 
 import sample_media
@@ -15,42 +10,30 @@ from access import basic, file_with
 from browser import ENTER, TAB, BrowserCase
 from certificates import Authority
 from console import Console
-from harness import SLOW, poll
+from harness import SLOW
+from tcp_relay import Disconnect, TcpRelay
+from waiting import wait_for
 
 MIB = 1 << 20
 ACCOUNTS = file_with("team team-secret read,write /team/\n")
 TEAM = basic("team:team-secret")
 
 
-class Link(socketserver.ThreadingTCPServer):
-    """Forwards connections to `port`, and counts the bytes that the browser receives. If `before_cut` is set,
-    it is called once when a connection has received 3 MiB, and that connection is then closed."""
-    daemon_threads = True
-    request_queue_size = 64
+class CuttingRelay(TcpRelay):
+    """Counts the bytes that the browser receives. Once a connection has received 3 MiB, the relay calls
+    before_cut() and closes that connection. This happens only once."""
 
-    def __init__(self, port):
-        super().__init__(("127.0.0.1", 0), Forwarder)
-        self.port, self.received, self.before_cut = port, 0, None
-        threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
+    def __init__(self, target_port, before_cut):
+        self.before_cut, self.has_cut, self.received = before_cut, False, 0
+        super().__init__(target_port)
 
-
-class Forwarder(socketserver.BaseRequestHandler):
-    def handle(self):
-        link, received = self.server, 0
-        with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", link.port)) as console:
-            other = {self.request: console, console: self.request}
-            while received < 3 * MIB or not link.before_cut:
-                ready = select.select(list(other), [], [])[0][0]
-                data = ready.recv(1 << 16)
-                if not data:
-                    return
-                other[ready].sendall(data)
-                if ready is console:
-                    received += len(data)
-                    link.received += len(data)
-
-            link.before_cut()
-            link.before_cut = None
+    def on_response(self, connection, data):
+        if connection.bytes_to_client >= 3 * MIB and not self.has_cut:
+            self.before_cut()
+            self.has_cut = True
+            raise Disconnect
+        self.received += len(data)
+        return data
 
 
 class ObjectsTest(BrowserCase):
@@ -78,13 +61,15 @@ class ObjectsTest(BrowserCase):
     def stored(self, key):
         return self.expect(self.cluster.get(key, **TEAM), 200).body
 
-    def wait_for(self, expression):
+    def await_javascript(self, expression):
+        """Waits until the expression is true in the page."""
         self.browser.until(expression, lambda: self.browser.value(expression))
 
     def devtools(self, command, **parameters):
         return self.browser.do("goog/cdp/execute", cmd=command, params=parameters)
 
     def expect_to_fit(self):
+        """Checks that the page needs no horizontal scrolling, on a phone and in a window."""
         for width in 340, 1000:
             self.browser.emulate("setDeviceMetricsOverride", width=width, height=800, deviceScaleFactor=1,
                                  mobile=True)
@@ -94,14 +79,17 @@ class ObjectsTest(BrowserCase):
     # --- Uploads ---
 
     def pick(self, files):
+        """Chooses files with these names and contents for an upload."""
         folder = pathlib.Path(tempfile.mkdtemp(dir=self.home))
         for name, body in files.items():
             (folder / name).write_bytes(body)
         self.type("#picker", "\n".join(str(folder / name) for name in files))
 
     def expect_uploaded(self, folder, files):
-        poll("the uploads end", 300 * SLOW, every=0.5,
-             condition=lambda: self.browser.value("uploads.querySelector('button').innerText") == "Close")
+        button_label = "uploads.querySelector('button').innerText"
+        # The browser can take minutes for 200 uploads.
+        wait_for("the uploads end", lambda: self.browser.value(button_label) == "Close",
+                 within=300 * SLOW, every=0.5)
         self.assertEqual(self.browser.value("uploads.querySelector('p').innerText"), f"{len(files)} uploaded")
         for name, body in files.items():
             self.assertTrue(self.stored(folder + name) == body, name)
@@ -126,11 +114,13 @@ class ObjectsTest(BrowserCase):
     def test_200_uploads_survive_ten_seconds_offline(self):
         files = {f"{number:03}.bin": os.urandom(3 * MIB if number == 3 else number) for number in range(200)}
         self.open("/keys?prefix=/team/many/")
+
+        # The fourth file is the only one with a second piece. That piece waits until release() is called.
         self.intercept(f"""
             if (url.endsWith('offset={MIB}') && !window.release) await new Promise(go => window.release = go);
             return send();""")
         self.pick(files)
-        self.wait_for("Boolean(window.release)")
+        self.await_javascript("Boolean(window.release)")
 
         self.addCleanup(self.set_offline, False)
         self.set_offline(True)
@@ -170,7 +160,7 @@ class ObjectsTest(BrowserCase):
         self.browser.value("void (performance.now = () => 0)")  # This stops the page's refresh.
         self.intercept("if (count === 2) await new Promise(go => window.release = go); return send();")
         self.pick({"a": b"a"})
-        self.wait_for("Boolean(window.release)")
+        self.await_javascript("Boolean(window.release)")
 
         self.cluster.master.kill()
         self.browser.value("release()")
@@ -196,16 +186,14 @@ class ObjectsTest(BrowserCase):
 
     def download_with_a_cut(self, name, meanwhile):
         """Returns the saved content, and the number of bytes that were transferred."""
-        link = self.enterContext(Link(self.console.port))
-        self.addCleanup(link.shutdown)
-        link.before_cut = meanwhile
-        self.open("/object?key=/team/" + name, "https://127.0.0.1:%d" % link.server_address[1])
+        relay = self.enterContext(CuttingRelay(self.console.port, before_cut=meanwhile))
+        self.open("/object?key=/team/" + name, "https://" + relay.address)
         self.click("#actions .primary")
 
         file = self.browser.downloads / name
         self.browser.until("the download ends", lambda: file.exists() and file.stat().st_size)
-        self.assertIsNone(link.before_cut)
-        return file.read_bytes(), link.received
+        self.assertTrue(relay.has_cut)
+        return file.read_bytes(), relay.received
 
     def test_a_download_resumes(self):
         body = os.urandom(6 * MIB)
@@ -236,10 +224,10 @@ class ObjectsTest(BrowserCase):
         pictures = [self.picture("red")] * 100 + [self.picture("blue")] * 100
         self.put("/team/film.webm", sample_media.video(pictures, 100_000))
         self.open("/object?key=/team/film.webm")
-        self.wait_for("(window.player = document.querySelector('video')).duration === 200")
+        self.await_javascript("(window.player = document.querySelector('video')).duration === 200")
 
         self.browser.value("(player.muted = true, player.currentTime = 100, player.play())")
-        self.wait_for("player.currentTime > 100.2")
+        self.await_javascript("player.currentTime > 100.2")
         self.assertEqual(self.browser.value("player.played.start(0)"), 100)
         red, _, blue, _ = self.browser.do("execute/sync", args=[], script="""
             const pen = document.createElement('canvas').getContext('2d');
@@ -251,7 +239,7 @@ class ObjectsTest(BrowserCase):
     def test_sound_has_a_player(self):
         self.put("/team/quiet.wav", sample_media.silence(3))
         self.open("/object?key=/team/quiet.wav")
-        self.wait_for("document.querySelector('audio').duration === 3")
+        self.await_javascript("document.querySelector('audio').duration === 3")
         self.expect_to_fit()
 
     def test_an_unplayable_video_is_explained(self):

@@ -2,23 +2,21 @@
 import contextlib
 import json
 import re
-import select
 import shutil
-import socket
-import socketserver
 import threading
 import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import BIN, SLOW, build_release, fetch, from_release
+from harness import BIN, build_release, fetch, from_release
 from locks import MODE, LockTest, configuration
 from masters import MastersTest
 from s3 import S3Test, endpoint_of, with_endpoint
 from s3_stores import S3Masters
 from shards import ShardsTest, owner
+from tcp_relay import TcpRelay
 from timing import racing
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
 VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 LOOKUP = re.compile(rb"(GET|HEAD|POST) /(?!admin/shards)")
@@ -30,7 +28,10 @@ PROTECTIONS = {
     "quota": b"<BucketQuota><Bytes>1000000</Bytes></BucketQuota>",
     "publicAccessBlock": b"<PublicAccessBlockConfiguration><IgnorePublicAcls>true</IgnorePublicAcls>"
                          b"</PublicAccessBlockConfiguration>"}
-RELEASE_1_4 = "7081097b"
+RELEASE_1_4, RELEASE_1_5 = "7081097b", "4fd1e56f"
+SERVER_ERROR = b"HTTP/1.1 500 Failed\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
+# A bucket's settings and its marker have keys of their own, and so may belong to different shards.
+SETTINGS_KEY, MARKER_KEY = "/admin/s3/c", "/admin/s3/b"
 
 
 def policy(bucket, prefix=""):
@@ -38,31 +39,28 @@ def policy(bucket, prefix=""):
             '"Action":"s3:GetObject", "Resource":"arn:aws:s3:::%s/%s*"}]}' % (bucket[1:], prefix)).encode()
 
 
-class Gate(socketserver.ThreadingTCPServer):
-    """Relays connections to a shard's `port`. Once `admit` is set and the shard has received a deletion
-    mark, each request that matches `pattern` is refused unless admit() returns true."""
-    daemon_threads = True
-
-    def __init__(self):
-        super().__init__(("127.0.0.1", 0), Relay)
-        self.port, self.admit, self.pattern, self.marked = None, None, LOOKUP, False
-        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
+def first_name(pattern, is_suitable):
+    """Returns the first suitable name that has a number in place of the pattern's {}."""
+    return next(filter(is_suitable, map(pattern.format, range(999))))
 
 
-class Relay(socketserver.BaseRequestHandler):
-    def handle(self):
-        gate = self.server
-        with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", gate.port)) as upstream:
-            other = {self.request: upstream, upstream: self.request}
-            while data := (ready := select.select(list(other), [], [])[0][0]).recv(1 << 16):
-                admit = gate.admit
-                if admit and ready is self.request and b'"deleting"' in data:
-                    gate.marked = True
-                if admit and gate.marked and gate.pattern.match(data) and not admit():
-                    self.request.sendall(b"HTTP/1.1 500 Failed\r\nContent-Length: 0\r\n"
-                                         b"Connection: close\r\n\r\n")
-                    return
-                other[ready].sendall(data)
+def shard_of(key):
+    return owner(key, [1, 2])
+
+
+class Gate(TcpRelay):
+    """Stands in front of a shard. Once `admit` is set and the shard has received a deletion mark, each
+    request that matches `pattern` is refused unless admit() returns true."""
+
+    admit, pattern, marked = None, LOOKUP, False
+
+    def on_request(self, connection, data):
+        admit = self.admit
+        if admit and b'"deleting"' in data:
+            self.marked = True
+        if admit and self.marked and self.pattern.match(data) and not admit():
+            connection.respond_and_close(SERVER_ERROR)
+        return data
 
 
 class FailedDeletionTest(S3Test, ShardsTest):
@@ -70,11 +68,11 @@ class FailedDeletionTest(S3Test, ShardsTest):
         """Returns a store, the gate of its shard 2, and a bucket whose policy is stored by shard 1."""
         store = self.new_store(**with_endpoint(volumes=1))
         self.enter(store.master)
+
         gate = self.enterContext(Gate())
-        self.addCleanup(gate.shutdown)
-        shard = store.new_shard(["--advertise", "127.0.0.1:%d" % gate.server_address[1]])
-        gate.port = shard.port
-        with racing():  # The next two lines wait for the shard.
+        shard = store.new_shard(["--advertise", gate.address])
+        gate.target_port = shard.port
+        with racing():  # wait_settled() and wait_connected() wait for the shard.
             shard.start()
         store.wait_settled()
         if release:
@@ -82,8 +80,9 @@ class FailedDeletionTest(S3Test, ShardsTest):
             shard.argv = from_release(build_release(release), shard.argv)
             shard.start()
         store.wait_connected()
-        bucket = next(name for name in map("/kept-{}".format, range(999))
-                      if [owner("/admin/s3/" + kind + name, [1, 2]) for kind in "cb"] == [1, marker_shard])
+
+        bucket = first_name("/kept-{}", lambda name: shard_of(SETTINGS_KEY + name) == 1
+                            and shard_of(MARKER_KEY + name) == marker_shard)
         self.patiently(lambda: self.s3.put(bucket), 200)
         self.patiently(lambda: self.s3.put(bucket, policy(bucket), policy=""), 204)
         self.ok(self.s3.put(bucket, VERSIONING, versioning=""))
@@ -99,11 +98,12 @@ class FailedDeletionTest(S3Test, ShardsTest):
         self.assertIn(b"Enabled", self.ok(self.s3.get(bucket, versioning="")).body)
 
     def test_a_policy_that_was_stored_meanwhile_stays(self):
-        bucket = self.interrupt(lambda bucket: self.s3.put(bucket, policy(bucket, "narrower/"), policy=""))
+        bucket = self.change_during_failed_deletion(
+            lambda bucket: self.s3.put(bucket, policy(bucket, "narrower/"), policy=""))
         self.assertEqual(self.ok(self.s3.get(bucket, policy="")).body, policy(bucket, "narrower/"))
 
     def test_a_policy_that_was_deleted_meanwhile_does_not_return(self):
-        bucket = self.interrupt(lambda bucket: self.s3.delete(bucket, policy=""))
+        bucket = self.change_during_failed_deletion(lambda bucket: self.s3.delete(bucket, policy=""))
         self.refused(self.s3.get(bucket, policy=""), 404, "NoSuchBucketPolicy")
 
     def protect(self, bucket):
@@ -117,13 +117,12 @@ class FailedDeletionTest(S3Test, ShardsTest):
                 for name in ("policy", "versioning", *PROTECTIONS)]
 
     @staticmethod
-    def keys(bucket):
-        """Returns a key of each shard."""
-        return [next(key for key in map((bucket + "/{}").format, range(999)) if owner(key, [1, 2]) == shard)
-                for shard in (1, 2)]
+    def key_per_shard(bucket):
+        return [first_name(bucket + "/{}", lambda key: shard_of(key) == 1),
+                first_name(bucket + "/{}", lambda key: shard_of(key) == 2)]
 
-    def accepts_locked_uploads(self, bucket):
-        for key in self.keys(bucket):
+    def assert_uploads_are_locked(self, bucket):
+        for key in self.key_per_shard(bucket):
             self.patiently(lambda key=key: self.s3.put(key, b"value"), 200)
             self.assertEqual(self.ok(self.s3.head(key)).headers[MODE], "COMPLIANCE")
 
@@ -135,25 +134,27 @@ class FailedDeletionTest(S3Test, ShardsTest):
         def hold_once():
             gate.admit = None
             searching.set()
-            resumed.wait(60 * SLOW)
+            resumed.wait()
             gate.admit = None if succeeds else lambda: False
             return succeeds
+
         gate.pattern, gate.admit = SEARCH, hold_once
         with ThreadPoolExecutor() as pool:
             deletion = pool.submit(endpoint_of(store.master).delete, bucket)
             try:
-                self.assertTrue(searching.wait(60 * SLOW))
+                wait_for("the deletion searches for objects", searching.is_set)
                 yield deletion
             finally:
                 resumed.set()
-        wait_for("the search to resume", lambda: succeeds or gate.admit)
+
+        wait_for("the search has resumed", lambda: succeeds or gate.admit)
         gate.admit, gate.marked = None, False
 
     def test_no_upload_escapes_the_lock(self):
         store, gate, bucket = self.start(marker_shard=1)
         settings = self.protect(bucket)
         self.expect(fetch("PUT", store.master.url + "/other/source", b"value", follow=True), 201)
-        uploads = {key: self.upload(key, [b"part"]) for key in self.keys(bucket)}
+        uploads = {key: self.upload(key, [b"part"]) for key in self.key_per_shard(bucket)}
 
         # While the deletion is in progress, every write is refused and the settings remain.
         with self.paused_deletion(store, gate, bucket) as deletion:
@@ -175,7 +176,7 @@ class FailedDeletionTest(S3Test, ShardsTest):
 
     def test_an_upload_that_the_first_search_missed_keeps_the_bucket(self):
         store, gate, bucket = self.start(marker_shard=1)
-        settings, key = self.protect(bucket), self.keys(bucket)[0]
+        settings, key = self.protect(bucket), self.key_per_shard(bucket)[0]
         gate.marked = True  # Holds the first search instead.
         with self.paused_deletion(store, gate, bucket, succeeds=True) as deletion:
             self.ok(self.s3.put(key, b"value"))
@@ -190,7 +191,7 @@ class FailedDeletionTest(S3Test, ShardsTest):
         gate.pattern, gate.admit = re.compile(rb"DELETE "), lambda: False
         self.expect(self.s3.delete(bucket), 503)
         self.assertEqual(self.settings(bucket), settings)
-        self.accepts_locked_uploads(bucket)
+        self.assert_uploads_are_locked(bucket)
 
     def test_a_crash_leaves_the_bucket_as_it_was(self):
         store, gate, bucket = self.start(marker_shard=1)
@@ -198,26 +199,26 @@ class FailedDeletionTest(S3Test, ShardsTest):
         with self.paused_deletion(store, gate, bucket):
             store.master.kill()
         store.master.start()
-        self.accepts_locked_uploads(bucket)
+        self.assert_uploads_are_locked(bucket)
         self.assertEqual(self.settings(bucket), settings)
 
     def test_a_shard_of_1_4_0_respects_the_deletion(self):
         store, gate, bucket = self.start(marker_shard=2, release=RELEASE_1_4)
         settings = self.protect(bucket)
         with self.paused_deletion(store, gate, bucket):
-            self.expect(self.s3.put(self.keys(bucket)[1], b"value"), 503)
+            self.expect(self.s3.put(self.key_per_shard(bucket)[1], b"value"), 503)
         self.assertEqual(self.settings(bucket), settings)
         self.expect(self.s3.delete(bucket), 204)
 
-        bucket = next(name for name in map("/old-{}".format, range(999))
-                      if owner("/admin/s3/c" + name, [1, 2]) == 2)
+        # If the earlier release stores a locked bucket's settings, the deletion is refused.
+        bucket = first_name("/old-{}", lambda name: shard_of(SETTINGS_KEY + name) == 2)
         self.ok(self.s3.put(bucket, None, {"x-amz-bucket-object-lock-enabled": "true"}))
         self.ok(self.s3.put(bucket, RETENTION, object_lock=""))
         self.assertIn(b"Upgrade all shards", self.expect(self.s3.delete(bucket), 503).body)
-        self.accepts_locked_uploads(bucket)
+        self.assert_uploads_are_locked(bucket)
 
-    def interrupt(self, change):
-        """Makes the change during a DeleteBucket, which then fails."""
+    def change_during_failed_deletion(self, change):
+        """Calls change(bucket) during a DeleteBucket, which then fails. Returns the bucket."""
         store, gate, bucket = self.start(marker_shard=1)
         with self.paused_deletion(store, gate, bucket) as deletion:
             self.expect(change(bucket), 204)
@@ -227,6 +228,8 @@ class FailedDeletionTest(S3Test, ShardsTest):
 
 
 class LeftMarkTest(LockTest, MastersTest):
+    """A master undoes a deletion that another master has left unfinished."""
+
     cluster_class = S3Masters
 
     def leave_mark(self, master):
@@ -239,36 +242,36 @@ class LeftMarkTest(LockTest, MastersTest):
         self.ok(self.s3.head(self.bucket))
 
     def await_undo(self, master):
-        wait_for("the deletion to be undone", lambda: "event=deletion-undone" in master.log_text())
+        wait_for_log(master, "event=deletion-undone")
         self.ok(self.s3.head(self.bucket))
         self.is_locked(self.put())
 
     def test_a_rebuild_finds_the_mark(self):
-        c = self.store(volumes=1)
-        self.leave_mark(c.master)
-        c.master.kill()
-        shutil.rmtree(c.path("index"))
-        done = c.larder("rebuild", "--db", c.path("index"), "--replicas", "1", "--subvolumes", "2",
-                        "--volumes", c.names()[0], master=False)
-        self.assertEqual(done.returncode, 0, done)
-        c.start_master()
-        self.await_undo(c.master)
+        cluster = self.store(volumes=1)
+        self.leave_mark(cluster.master)
+
+        cluster.master.kill()
+        shutil.rmtree(cluster.path("index"))
+        cluster.run_larder("rebuild", "--db", cluster.path("index"), "--replicas", "1", "--subvolumes", "2",
+                           "--volumes", cluster.names()[0], master=False)
+        cluster.start_master()
+        self.await_undo(cluster.master)
 
     def test_an_upgraded_master_finds_the_mark_of_1_5_0(self):
-        c = self.store(volumes=1)
-        c.master.stop()
-        c.master.argv = from_release(build_release("4fd1e56f"), c.master.argv)
-        c.start_master()
-        self.leave_mark(c.master)
+        cluster = self.store(volumes=1)
+        cluster.master.stop()
+        cluster.master.argv = from_release(build_release(RELEASE_1_5), cluster.master.argv)
+        cluster.start_master()
+        self.leave_mark(cluster.master)
 
-        c.master.kill()
-        c.master.argv = from_release(BIN, c.master.argv)
-        c.start_master()
-        self.await_undo(c.master)
+        cluster.master.kill()
+        cluster.master.argv = from_release(BIN, cluster.master.argv)
+        cluster.start_master()
+        self.await_undo(cluster.master)
 
     def test_a_new_leader_finds_the_mark(self):
-        c = self.new_masters(masters=2, volumes=1)
-        leader, follower = c.writer(), c.followers()[0]
+        cluster = self.new_masters(masters=2, volumes=1)
+        leader, follower = cluster.writer(), cluster.followers()[0]
         self.enter(follower)
         self.leave_mark(leader)
         leader.stop()

@@ -1,14 +1,14 @@
 """While a commit is held up, only the reads that it may concern wait for it."""
 import base64
+import collections
 import contextlib
 import json
 import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
-from http.server import BaseHTTPRequestHandler
 
 from harness import SLOW, Raw, fetch, free_port, start_together
-from lossy_relay import Loopback
+from http_relay import HttpRelay
 from masters import MastersTest, base64_of
 from s3 import endpoint_of, text
 from timing import no_stalls
@@ -18,15 +18,18 @@ LOG = base64_of(b"/larder/log/").encode()
 DELETED = "/plain/only"  # Its bucket has no marker, so the bucket exists only as long as this key does.
 
 
-class HoldingRelay(Loopback):
+def changes_deleted_key(transaction):
+    puts = [put for operation in json.loads(transaction).get("success", []) for put in operation.values()]
+    return any(b"!e" + DELETED.encode() in base64.b64decode(put.get("value", "")) for put in puts)
+
+
+class HoldingRelay(HttpRelay):
     """Forwards requests to etcd. Once it is armed, it lets the next change of DELETED into the log, but
     then withholds every response about the log, so that no master can apply the change."""
 
-    def __init__(self, test, url):
-        self.url, self.armed, self.released = url, False, threading.Event()
-        self.holding = threading.Event()
-        super().__init__(test, Relayed)
-        test.addCleanup(self.release)
+    def __init__(self, etcd):
+        self.armed, self.holding, self.released = False, threading.Event(), threading.Event()
+        super().__init__(etcd.address)
 
     def arm(self):
         self.released.clear()
@@ -37,104 +40,119 @@ class HoldingRelay(Loopback):
         self.holding.clear()
         self.released.set()
 
-
-def changes_key(body):
-    puts = [put for op in json.loads(body).get("success", []) for put in op.values()]
-    return any(b"!e" + DELETED.encode() in base64.b64decode(put.get("value", "")) for put in puts)
-
-
-class Relayed(BaseHTTPRequestHandler):
-    def do_POST(self):
-        relay, body = self.server, self.rfile.read(int(self.headers["Content-Length"]))
-        response = fetch("POST", relay.url + self.path, body)
-        if relay.armed and LOG in body:
-            if changes_key(body):
-                relay.holding.set()
-            if relay.holding.is_set() or json.loads(response.body).get("kvs"):  # A fetch may be first.
-                relay.released.wait()
-        with contextlib.suppress(OSError):
-            self.send_response(response.status)
-            self.send_header("Content-Length", str(len(response.body)))
-            self.end_headers()
-            self.wfile.write(response.body)
-
-    def log_message(self, *_):
-        pass
+    def respond(self, request):
+        response = self.forward(request)
+        if self.armed and LOG in request.body:
+            if changes_deleted_key(request.body):
+                self.holding.set()
+            if self.holding.is_set() or json.loads(response.body).get("kvs"):  # A fetch may be first.
+                self.released.wait()
+        return response
 
 
-def native(master, method, path):
-    return master.port, method, ("%s %s HTTP/1.1\r\nHost: a\r\n\r\n" % (method, path)).encode()
+Read = collections.namedtuple("Read", "port method head")
 
 
-def s3(master, method, path, **query):
+def native_read(master, method, path):
+    return Read(master.port, method, f"{method} {path} HTTP/1.1\r\nHost: a\r\n\r\n".encode())
+
+
+def s3_read(master, method, path, **query):
     endpoint = endpoint_of(master)
-    return endpoint.port, method, endpoint.request_head(method, path, **query)
+    return Read(endpoint.port, method, endpoint.request_head(method, path, **query))
+
+
+def is_missing(response):
+    return response.status == 404
+
+
+def is_empty_listing(response):
+    return not json.loads(response.body)["keys"]
 
 
 def lacks_bucket(response):
     return text(response, "Code") == "NoSuchBucket"
 
 
-def status_soon(port, method, head):
+def concerned_reads(master):
+    """Returns the reads that the deletion concerns, each with a check that its response reflects that."""
+    return [(native_read(master, "GET", DELETED), is_missing),
+            (native_read(master, "GET", "/plain/?list"), is_empty_listing),
+            (s3_read(master, "GET", DELETED), lacks_bucket),
+            (s3_read(master, "GET", "/plain/missing"), lacks_bucket)]
+
+
+def unconcerned_reads(master):
+    """Returns reads in another bucket, each with its expected status."""
+    return [(s3_read(master, "GET", "/bucket/other"), 200),
+            (s3_read(master, "HEAD", "/bucket/other"), 200),
+            (s3_read(master, "GET", "/bucket/other", tagging=""), 200),
+            (s3_read(master, "GET", "/bucket/missing"), 404),
+            (native_read(master, "GET", "/bucket/other"), 302),
+            (native_read(master, "HEAD", "/bucket/other?relay"), 200)]
+
+
+def status_soon(read):
     """Returns the status, or None if the request seems to wait."""
-    with contextlib.suppress(TimeoutError), Raw(port, 0.1 * SLOW) as connection:
-        return connection.send(head).answer(method).status
+    with contextlib.suppress(TimeoutError), Raw(read.port, 0.1 * SLOW) as connection:
+        return connection.send(read.head).answer(read.method).status
     return None
 
 
 @no_stalls
 class ReadsBesideCommitsTest(MastersTest):
     def setUp(self):
-        c = self.cluster = self.new_masters(masters=2, volumes=1, replicas=1, start=False)
-        self.relay = HoldingRelay(self, c.etcds[0].url)
-        for master in c.masters:
-            master.argv[master.argv.index("--cluster") + 1] = "http://" + self.relay.address
+        cluster = self.cluster = self.new_masters(masters=2, volumes=1, replicas=1, start=False)
+        self.relay = self.enterContext(HoldingRelay(cluster.etcds[0]))
+        for master in cluster.masters:
+            master.argv[master.argv.index("--cluster") + 1] = self.relay.url
             master.argv += ["--s3", str(free_port())]
-        start_together(c.volumes)
-        c.start_master()
-        wait_for("there is a bucket", lambda: endpoint_of(c.master).put("/bucket").status in (200, 409))
-        self.expect(endpoint_of(c.master).put("/bucket/other", b"value"), 200)
+        start_together(cluster.volumes)
+        cluster.start_master()
 
-    def reads_pass(self, deletion):
+        endpoint = endpoint_of(cluster.master)
+        wait_for("there is a bucket", lambda: endpoint.put("/bucket").status in (200, 409))
+        self.expect(endpoint.put("/bucket/other", b"value"), 200)
+
+    def unconcerned_reads_pass(self, deletion):
         """Returns whether each read of another object is served before the leader gives up the commit. A
         read also waits if the leader's read lease has just run out, so it gets several attempts."""
         for master in self.cluster.masters:
-            for request, status in ((s3(master, "GET", "/bucket/other"), 200),
-                                    (s3(master, "HEAD", "/bucket/other"), 200),
-                                    (s3(master, "GET", "/bucket/other", tagging=""), 200),
-                                    (s3(master, "GET", "/bucket/missing"), 404),
-                                    (native(master, "GET", "/bucket/other"), 302),
-                                    (native(master, "HEAD", "/bucket/other?relay"), 200)):
-                while status_soon(*request) != status:
+            for read, status in unconcerned_reads(master):
+                while status_soon(read) != status:
                     if deletion.done():
                         return False
         return True
 
     def hold_a_deletion(self):
-        c = self.cluster
-        c.put_soon(c.writer(), DELETED, "value", seconds=60)
-        for master in c.masters:
-            wait_for("%s is up to date" % master.name,
-                     lambda m=master: c.get_at(m, "/", "list").status == 200)
-        url = c.url_at(c.writer(), DELETED)
+        """Checks that the concerned reads wait for the deletion, and returns whether the others passed it."""
+        cluster = self.cluster
+        cluster.put_soon(cluster.writer(), DELETED, "value", seconds=60)
+        for master in cluster.masters:
+            wait_for(f"{master.name} is up to date",
+                     lambda master=master: cluster.get_at(master, "/", "list").status == 200)
+        url = cluster.url_at(cluster.writer(), DELETED)
+
         with ThreadPoolExecutor(1) as pool, contextlib.ExitStack() as stack:
             stack.callback(self.relay.release)
             self.relay.arm()
             deletion = pool.submit(fetch, "DELETE", url)
-            self.assertTrue(self.relay.holding.wait(60 * SLOW))
-            waiting = [(stack.enter_context(Raw(port, 60 * SLOW)).send(head), is_right)
-                       for master in c.masters for (port, _, head), is_right in (
-                           (native(master, "GET", DELETED), lambda r: r.status == 404),
-                           (native(master, "GET", "/plain/?list"), lambda r: not json.loads(r.body)["keys"]),
-                           (s3(master, "GET", DELETED), lacks_bucket),
-                           (s3(master, "GET", "/plain/missing"), lacks_bucket))]
-            passed = self.reads_pass(deletion)
+            wait_for("the relay holds the commit", self.relay.holding.is_set, every=0.001)
+
+            waiting = []
+            for master in cluster.masters:
+                for read, reflects_deletion in concerned_reads(master):
+                    connection = stack.enter_context(Raw(read.port, 60 * SLOW))
+                    connection.send(read.head)
+                    waiting.append((connection, reflects_deletion))
+            have_passed = self.unconcerned_reads_pass(deletion)
             self.relay.release()
+
             # No index had the deletion when these reads arrived, so only one that has waited knows of it.
-            for connection, is_right in waiting:
+            for connection, reflects_deletion in waiting:
                 response = connection.answer()
-                self.assertTrue(response.status == 503 or is_right(response), response.body)
-        return passed
+                self.assertTrue(response.status == 503 or reflects_deletion(response), response.body)
+        return have_passed
 
     def test_only_the_reads_that_a_commit_concerns_wait(self):
         self.assertTrue(any(self.hold_a_deletion() for _ in range(5)), "reads of other objects have waited")

@@ -1,43 +1,41 @@
 """A follower serves a read whose files the leader removes after the follower has looked them up."""
-import contextlib
-import select
-import socket
-import socketserver
 import unittest
 
 from harness import free_port, start_together
-from lossy_relay import Loopback
 from masters import MastersTest
 from s3 import endpoint_of
+from tcp_relay import TcpRelay
 from waiting import wait_for
 
 FILE = b"L2J1Y2tldC9r"  # The names of the files of /bucket/k begin with this.
 
 
-class Overtaken(socketserver.BaseRequestHandler):
-    """Forwards a connection to the volume server. Before a GET of FILE, it runs the relay's next change."""
+class OvertakingRelay(TcpRelay):
+    """Stands in front of a volume server. Before each GET of FILE, it calls one of the pending `changes`."""
 
-    def handle(self):
-        relay = self.server
-        with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", relay.port)) as upstream:
-            while data := (ready := select.select([self.request, upstream], [], [])[0][0]).recv(1 << 16):
-                if ready is self.request and b"GET /" in data and FILE in data and relay.changes:
-                    relay.changes.pop()()
-                (upstream if ready is self.request else self.request).sendall(data)
+    def __init__(self, target_port):
+        self.changes = []
+        super().__init__(target_port)
+
+    def on_request(self, connection, data):
+        if b"GET /" in data and FILE in data and self.changes:
+            change = self.changes.pop()
+            change()
+        return data
 
 
 class ReadsThatRace(MastersTest):
     def test_a_read_that_a_deletion_overtakes_finds_no_object(self):
-        c = self.new_masters(masters=2, volumes=1, replicas=1, start=False)
-        relay = Loopback(self, Overtaken)
-        relay.port, relay.changes = c.volumes[0].port, []
-        for master in c.masters:
+        cluster = self.new_masters(masters=2, volumes=1, replicas=1, start=False)
+        relay = self.enterContext(OvertakingRelay(cluster.volumes[0].port))
+        for master in cluster.masters:
             master.argv[master.argv.index("--volumes") + 1] = relay.address
             master.argv += ["--s3", str(free_port())]
-        start_together(c.volumes)
-        c.start_master()
-        wait_for("there is a bucket", lambda: endpoint_of(c.master).put("/bucket").status in (200, 409))
-        leader, follower = endpoint_of(c.writer()), endpoint_of(c.followers()[0])
+        start_together(cluster.volumes)
+        cluster.start_master()
+
+        wait_for("there is a bucket", lambda: endpoint_of(cluster.master).put("/bucket").status in (200, 409))
+        leader, follower = endpoint_of(cluster.writer()), endpoint_of(cluster.followers()[0])
 
         # The relay deletes the key just as the follower asks for its file.
         for _ in range(10):  # The follower sometimes learns of the deletion in time anyway.

@@ -1,21 +1,20 @@
 """Policies from MinIO grant no more than they did there, and never reach a master that cannot read them."""
-
-import http.server
+import itertools
 import json
-import threading
 
 import mc_admin
 from access import Secret, file_with
 from harness import build_release, fetch, free_port, from_release
+from http_relay import Response
 from imported_users import SECRET, policy, statement
-from importing import ImportTest, Relay
+from importing import ImportTest, SourceRelay
 from masters import MastersTest
 from s3 import S3, S3Test, endpoint_of, text, with_endpoint
 from s3_stores import ANN, ROOT, Guarded, S3Masters, basic, credentials
 from sessions import Session
 from shards import ShardsTest
 from timing import racing
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
 EARLIER = "bcd1197c"
 PUBLIC = {"x-amz-acl": "public-read"}
@@ -56,12 +55,13 @@ class Accounts(S3Test):
         self.guard = ["--credentials", file_with("%s %s keys\n" % ROOT), *secret]
         return {"volumes": 1, "master_options": self.guard, "volume_options": secret}
 
-    def post(self, **request):
+    def add(self, **request):
+        """Adds an access key or a policy."""
         body = json.dumps({"action": "add", **request}).encode()
         return fetch("POST", self.master.url + "/admin/accounts", body, basic(ROOT), follow=True)
 
     def add_policy(self, name, *statements, **more):
-        return self.post(policy=name, document=json.dumps(policy(*statements)), **more)
+        return self.add(policy=name, document=json.dumps(policy(*statements)), **more)
 
 
 class Users(Accounts):
@@ -71,21 +71,23 @@ class Users(Accounts):
         self.anonymous, self.name = S3(self.s3.port), self.bucket[1:]
 
     def user(self, name, *statements):
+        """Returns the S3 client of a new access key, whose policy is in MinIO's dialect."""
         self.ok(self.add_policy(name, *statements, dialect="minio"))
-        self.ok(self.post(access_key=name, secret_key=SECRET, policies=[name]))
+        self.ok(self.add(access_key=name, secret_key=SECRET, policies=[name]))
         return S3(self.s3.port, (name, SECRET))
 
     def test_an_edit_with_mc_keeps_the_meaning(self):
-        before, after = (policy(statement("Allow", "DeleteObject"), *more)
-                         for more in ([statement("Allow", "GetObject")], []))
+        """Only in MinIO's dialect does the permission DeleteObject also cover the deletion of a version."""
+        before = policy(statement("Allow", "DeleteObject"), statement("Allow", "GetObject"))
+        after = policy(statement("Allow", "DeleteObject"))
         self.ok(self.s3.put(self.bucket, VERSIONING, versioning=""))
 
         for name, meaning, status in ("aws", {}, 403), ("minio", {"dialect": "minio"}, 204):
             job = name + "-job"
-            self.ok(self.post(policy=name, document=json.dumps(before), **meaning))
-            self.ok(self.post(access_key=name, secret_key=SECRET, policies=[name]))
-            self.ok(self.post(access_key=job, secret_key=SECRET, parent=ROOT[0],
-                              document=json.dumps(before), **meaning))
+            self.ok(self.add(policy=name, document=json.dumps(before), **meaning))
+            self.ok(self.add(access_key=name, secret_key=SECRET, policies=[name]))
+            self.ok(self.add(access_key=job, secret_key=SECRET, parent=ROOT[0],
+                             document=json.dumps(before), **meaning))
 
             self.ok(mc_admin.call(self.s3, "PUT", "add-canned-policy", json.dumps(after).encode(), name=name))
             self.expect(mc_admin.call(self.s3, "POST", "update-service-account", {"newPolicy": after},
@@ -102,7 +104,7 @@ class Users(Accounts):
         self.ok(self.s3.put(self.bucket, ACLS_ON, ownershipControls=""))
         self.ok(self.s3.put(original, b"v", PUBLIC))
         user = self.user("careful", statement("Allow", "*"), statement("Deny", "PutBucketPolicy"))
-        self.ok(self.post(access_key="job", secret_key=SECRET, parent="careful"))
+        self.ok(self.add(access_key="job", secret_key=SECRET, parent="careful"))
 
         def stays_private(response):
             self.expect(response, 200, 201)
@@ -138,55 +140,56 @@ class Users(Accounts):
         self.expect(self.user("nothing").get(self.bucket), 403)
 
 
-class MinioRelay(Relay):
-    """Claims to be MinIO, and supplies a bucket policy that does not govern the real source."""
+class MinioRelay(SourceRelay):
+    """Claims to be MinIO, and supplies a bucket `policy` that does not govern the real source."""
 
-    def send_header(self, name, value):
-        if name.lower() != "server":
-            super().send_header(name, value)
-
-    def end_headers(self):
-        super().send_header("Server", "MinIO")
-        super().end_headers()
-
-    def do_GET(self):
-        if not self.path.endswith("?policy="):
-            return super().do_GET()
-        self.send_response_only(200)
-        self.send_header("Content-Length", str(len(self.server.policy)))
-        self.end_headers()
-        self.wfile.write(self.server.policy)
+    def respond(self, request):
+        wants_policy = request.method == "GET" and request.path.endswith("?policy=")
+        response = Response(200, self.policy) if wants_policy else super().respond(request)
+        del response.headers["Server"]
+        response.headers["Server"] = "MinIO"
+        return response
 
 
 class Translation(ImportTest):
+    """`larder import` translates a bucket policy from MinIO's dialect."""
+
     def setUp(self):
         self.store(volumes=1)
         self.source, self.source_bucket = self.s3, self.bucket
         self.master_url = self.store(*credentials(self), account=ROOT, volumes=1).url
         self.anonymous, self.name = S3(self.s3.port), self.source_bucket[1:]
+
+        # The destination already has the bucket, and two objects.
         self.ok(self.s3.put(self.source_bucket))
         self.ok(self.s3.put(self.source_bucket, VERSIONING, versioning=""))
         self.open, self.private = self.source_bucket + "/open/a", self.source_bucket + "/private/a"
         self.ok(self.s3.put(self.open, b"v"))
         self.version = self.ok(self.s3.put(self.private, b"v")).headers["x-amz-version-id"]
-        self.minio = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), MinioRelay))
-        self.minio.source, self.minio.alter = self.source.host, lambda line, body: body
-        threading.Thread(target=self.minio.serve_forever, args=(0.01,)).start()
-        self.addCleanup(self.minio.shutdown)
 
-    def carry(self, statements, *options, errors=0):
-        """The status is always 1, because this source cannot search its drives for hidden objects."""
+        self.minio = self.enterContext(MinioRelay(self.source.host))
+
+    def import_policy(self, statements, *options, errors=0):
+        """Imports from a source whose bucket has this policy, and returns the output. The exit status is
+        always 1, because this source cannot search its drives for hidden objects."""
         self.minio.policy = json.dumps(policy(*statements)).encode()
-        url = "http://127.0.0.1:%d" % self.minio.server_port
-        return self.run_import(*options, url=url, status=1, errors=errors)
+        return self.run_import(*options, url=self.minio.url, status=1, errors=errors)
+
+    def set_own_policy(self, *statements):
+        """Stores a policy in the destination, without any translation."""
+        document = json.dumps(policy(*statements)).encode()
+        self.expect(self.s3.put(self.source_bucket, document, policy=""), 204)
 
     def test_a_deny_stops_strangers_and_covers_versions(self):
         statements = [for_all("Allow", "*", self.name + "/*"),
                       for_all("Deny", "GetObject DeleteObject", self.name + "/private/*")]
-        self.expect(self.s3.put(self.source_bucket, json.dumps(policy(*statements)).encode(), policy=""), 204)
-        self.assertIn("larder's setting differs", self.carry(statements, errors=1))
-        self.carry(statements, "--replace-settings")
-        self.assertNotIn("the policy", self.carry(statements))
+        self.set_own_policy(*statements)
+
+        # The same text means something else in larder, so the import replaces it. After that, they agree.
+        self.assertIn("larder's setting differs", self.import_policy(statements, errors=1))
+        self.import_policy(statements, "--replace-settings")
+        self.assertNotIn("the policy", self.import_policy(statements))
+
         self.ok(self.s3.get(self.private))
         self.ok(self.anonymous.get(self.open))
         self.expect(self.anonymous.put(self.open, None, PUBLIC, acl=""), 403)
@@ -196,15 +199,15 @@ class Translation(ImportTest):
 
     def test_a_policy_that_locks_out_the_import_is_replaced(self):
         statements = [for_all("Deny", "*", self.name + "*")]
-        self.expect(self.s3.put(self.source_bucket, json.dumps(policy(*statements)).encode(), policy=""), 204)
+        self.set_own_policy(*statements)
         self.expect(self.s3.get(self.source_bucket), 403)
-        self.carry(statements, "--replace-settings")
+        self.import_policy(statements, "--replace-settings")
         self.ok(self.s3.get(self.private))
         self.expect(self.anonymous.get(self.private), 403)
 
     def test_a_new_deny_precedes_the_objects_that_it_hides(self):
         everything, private = (for_all("Allow", "GetObject", self.name + path) for path in ("/*", "/priv*"))
-        self.carry([everything], "--replace-settings")
+        self.import_policy([everything], "--replace-settings")
         self.ok(self.source.put(self.source_bucket + "/private/new", b"v"))
         statuses = set()
 
@@ -214,15 +217,16 @@ class Translation(ImportTest):
             return body
 
         self.minio.alter = probe
-        self.carry([everything, {**private, "Effect": "Deny"}], "--replace-settings")
+        self.import_policy([everything, {**private, "Effect": "Deny"}], "--replace-settings")
         self.assertEqual(statuses, {403})
 
     def test_a_refused_policy_leaves_the_earlier_deny(self):
         objects = self.name + "/*"
-        earlier = policy(for_all("Allow", "GetObject", objects), for_all("Deny", "DeleteObject", objects))
-        self.expect(self.s3.put(self.source_bucket, json.dumps(earlier).encode(), policy=""), 204)
+        self.set_own_policy(for_all("Allow", "GetObject", objects), for_all("Deny", "DeleteObject", objects))
+
         unencrypted = {"Null": {"s3:x-amz-server-side-encryption": [True]}}
-        self.carry([for_all("Allow", "PutObject", objects, Condition=unencrypted)], "--replace-settings")
+        refused = for_all("Allow", "PutObject", objects, Condition=unencrypted)
+        self.import_policy([refused], "--replace-settings")
         self.expect(self.anonymous.get(self.open), 403)
         self.expect(self.s3.delete(self.open), 403)
 
@@ -231,14 +235,18 @@ class Translation(ImportTest):
         free, private = (for_all("Allow", "GetObject", self.name + path) for path in ("/open/*", "/priv*"))
         for limited in ([{**private, "Condition": {"IpAddress": local}}],
                         [private, {**private, "Effect": "Deny", "Condition": {"NotIpAddress": local}}]):
-            self.assertIn("--trust-source-ip", self.carry([free, *limited], "--replace-settings", errors=1))
+            output = self.import_policy([free, *limited], "--replace-settings", errors=1)
+            self.assertIn("--trust-source-ip", output)
             self.ok(self.anonymous.get(self.open))
             self.expect(self.anonymous.get(self.private), 403)
-            self.carry([free, *limited], "--replace-settings", "--trust-source-ip")
+
+            self.import_policy([free, *limited], "--replace-settings", "--trust-source-ip")
             self.ok(self.anonymous.get(self.private))
 
 
 class MixedReleases(Accounts):
+    """A policy with CONDITION is refused while any master runs RELEASE, which is built from COMMIT."""
+
     COMMIT, RELEASE, CONDITION = EARLIER, "1.3.0", UNSIGNED
 
     def restart(self, master, argv):
@@ -255,24 +263,29 @@ class MixedReleases(Accounts):
 
     def check_upgrade(self, other, key):
         """`other` runs the earlier release at first."""
-        current, unsigned = other.argv, statement("Deny", "*", Condition=self.CONDITION)
+        current = other.argv
+        conditional_deny = statement("Deny", "*", Condition=self.CONDITION)
         advice = b"after " + self.RELEASE.encode()
         self.restart(other, from_release(build_release(self.COMMIT), current))
         old = endpoint_of(other, account=ROOT)
         wait_for("the earlier release serves", lambda: old.put(key, b"v").status == 200)
-        # The leader learns of the earlier release from its next announcement.
-        number = iter(range(10000))
+
+        # The leader learns of the earlier release from its next announcement, and then refuses the condition.
+        numbers = itertools.count()
 
         def is_noticed():
             self.keep_from_leading(other)
-            return advice in self.add_policy(f"unused{next(number)}", unsigned).body
+            return advice in self.add_policy(f"unused{next(numbers)}", conditional_deny).body
+
         wait_for("the earlier release is noticed", is_noticed, every=0.2)
         self.assertIn(advice, self.expect(self.put_policy(), 501).body)
         self.ok(old.get(key))
+
+        # After the upgrade, both kinds of policies may have the condition.
         self.restart(other, current)
         wait_for("the policy is accepted", lambda: self.put_policy().status == 204)
         wait_for("the upgraded master serves", lambda: old.get(key).status == 200)
-        self.ok(self.add_policy("unsigned", unsigned))
+        self.ok(self.add_policy("unsigned", conditional_deny))
 
 
 class Followers(MixedReleases, MastersTest):
@@ -288,8 +301,8 @@ class Followers(MixedReleases, MastersTest):
             self.cluster.wait_master_ready()
 
     def test_new_conditions_wait_for_every_master(self):
-        c = self.cluster = self.new_masters(masters=2, **self.options())
-        self.master, follower = c.leader_and_follower(ROOT)
+        self.cluster = self.new_masters(masters=2, **self.options())
+        self.master, follower = self.cluster.leader_and_follower(ROOT)
         self.enter(self.master, account=ROOT)
         self.check_upgrade(follower, self.bucket + "/k")
 
@@ -302,11 +315,13 @@ class Shards(MixedReleases, ShardsTest):
         self.enter(self.master, account=ROOT)
         second = store.join([*self.guard, "--s3", str(free_port())])
         self.check_upgrade(second, store.key_of(second, self.bucket + "/k"))
+
+        # Once such a policy exists, a shard of the earlier release cannot join.
         late = store.new_shard(self.guard)
         late.argv = from_release(build_release(self.COMMIT), late.argv)
         with racing():
             late.start(wait=False)
-        wait_for("the earlier release cannot join", lambda: self.RELEASE + " cannot read" in late.log_text())
+        wait_for_log(late, self.RELEASE + " cannot read")
 
 
 class ConditionalWrites:

@@ -2,7 +2,7 @@
 import os
 
 from coding import needs_replicas
-from harness import SLOW, file_path, poll, start_together
+from harness import file_path, start_together
 from masters import MastersTest
 from replicas import metric
 from s3 import MIB, PART, S3Test, with_endpoint
@@ -15,7 +15,7 @@ BODY = PART[:20000]  # It is too large for a batch, so its replica would otherwi
 READS = 20
 
 
-def move(volume, host):
+def move_to_host(volume, host):
     volume.argv += ["--listen", host]
     volume.address = f"{host}:{volume.port}"
     volume.url = "http://" + volume.address
@@ -31,21 +31,25 @@ class LocalReads(S3Test, MastersTest):
 
     cluster_class = S3Masters
 
-    def new_single(self):
-        c = self.new_cluster(**with_endpoint(subvolumes=1, start=False))
-        c.master.argv += ["--advertise", c.master.address]
-        return c
+    def new_single_master(self):
+        """Returns a stopped cluster with one master, which knows the address of its machine."""
+        cluster = self.new_cluster(**with_endpoint(subvolumes=1, start=False))
+        cluster.master.argv += ["--advertise", cluster.master.address]
+        return cluster
 
-    def start(self, c, local_address=None):
-        self.cluster, (self.local, *self.remote) = c, c.volumes
+    def start(self, cluster, local_address=None):
+        """Starts the cluster, and stores `object_key`. The masters reach `local` at `local_address`."""
+        self.cluster = cluster
+        self.local, *self.remote = cluster.volumes
         for number, volume in enumerate(self.remote, 2):
-            move(volume, f"127.0.0.{number}")
-        names = ",".join([local_address or self.local.address, *c.names()[1:]])
-        for master in c.first_masters():
+            move_to_host(volume, f"127.0.0.{number}")
+        names = ",".join([local_address or self.local.address, *cluster.names()[1:]])
+        for master in cluster.first_masters():
             master.argv[master.argv.index("--volumes") + 1] = names
-        start_together(c.volumes)
-        c.start_master()
-        self.enter(c.first_masters()[-1])
+        start_together(cluster.volumes)
+        cluster.start_master()
+
+        self.enter(cluster.first_masters()[-1])
         self.object_key = self.bucket + "/k"
         self.ok(self.s3.put(self.object_key, BODY))
 
@@ -57,38 +61,49 @@ class LocalReads(S3Test, MastersTest):
             self.assertEqual(self.s3.get(self.object_key, {"Range": "bytes=5-9"}).body, BODY[5:10])
         return reads_at(others) == before
 
-    def prefers(self, volume):
+    def await_preference_for(self, volume):
         """This may take several rounds, because a late health check suspends the preference."""
         wait_for(f"all reads go to {volume.name}", lambda: self.reads_only_from(volume), every=0.2)
 
     def test_a_follower(self):
         self.start(self.new_masters(masters=2, start=False))
-        self.prefers(self.local)
-        redirects = (self.cluster.get_at(self.cluster.masters[1], self.object_key, follow=False)
-                     for _ in range(10000))
-        seen = set()
-        poll("native reads are redirected to every replica", 30 * SLOW, every=0.01, condition=lambda: (
-            seen.add(self.cluster.volume_of(next(redirects).headers["location"])) or len(seen) == 3))
+        self.await_preference_for(self.local)
+
+        # Native reads are not affected, because the client may be on any machine.
+        follower, targets = self.cluster.masters[1], set()
+
+        def has_redirected_to_all():
+            redirect = self.cluster.get_at(follower, self.object_key, follow=False)
+            targets.add(self.cluster.volume_of(redirect.headers["location"]))
+            return len(targets) == 3
+
+        wait_for("native reads are redirected to every replica", has_redirected_to_all, every=0.01)
 
     def test_a_change_of_address(self):
-        self.start(c := self.new_single())
-        self.prefers(self.local)
+        self.start(self.new_single_master())
+        self.await_preference_for(self.local)
+
+        # The local volume moves to another machine, and a remote volume takes its place.
         for volume, host in (self.local, "127.0.0.4"), (self.remote[0], "127.0.0.1"):
             volume.stop()
-            move(volume, host)
-            volume.argv += ["--master", c.master.address]
+            move_to_host(volume, host)
+            volume.argv += ["--master", self.cluster.master.address]
             volume.start()
-        self.prefers(self.remote[0])
+        self.await_preference_for(self.remote[0])
 
     @real_timeouts
     def test_a_frozen_or_missing_replica(self):
-        self.start(self.new_single())
+        self.start(self.new_single_master())
         self.cluster.settle()
-        self.prefers(self.local)
+        self.await_preference_for(self.local)
+
+        # Another volume serves the read while the local volume is frozen.
         self.local.pause()
         self.assertEqual(self.patiently(lambda: self.s3.get(self.object_key), 200).body, BODY)
         self.local.resume()
-        self.prefers(self.local)
+        self.await_preference_for(self.local)
+
+        # The same happens if the local file is missing.
         os.unlink(self.local.dir + file_path(self.object_key))
         self.has(self.object_key, BODY)
 
@@ -101,33 +116,34 @@ class LocalReads(S3Test, MastersTest):
         return downloads
 
     def test_slow_clients_do_not_make_a_volume_busy(self):
-        self.start(self.new_single())
+        self.start(self.new_single_master())
         self.ok(self.s3.put(self.bucket + "/large", PART * 3))
         self.begin_downloads(self.bucket + "/large", 1000)
-        self.prefers(self.local)
+        self.await_preference_for(self.local)
 
     @no_stalls
     def test_a_busy_volume(self):
-        c, downloads = self.new_single(), []
-        relay = StallingRelay(c.volumes[0].port, MIB)
-        self.addCleanup(relay.close)
-        self.start(c, relay.url.removeprefix("http://"))
+        cluster, downloads = self.new_single_master(), []
+        relay = self.enterContext(StallingRelay(cluster.volumes[0].port, limit=MIB))
+        self.start(cluster, relay.address)
         self.ok(self.s3.put(self.bucket + "/large", PART[:2 * MIB]))
+
+        # Downloads pile up at the local volume until the master turns to another volume.
         before = reads_at(self.remote)
         while reads_at(self.remote) == before:
             self.assertLess(len(downloads), 40, "all reads wait for the local volume")
             downloads += self.begin_downloads(self.bucket + "/large", MIB // 2)
+
         relay.release()
         for download in downloads:
             download.close()
-        self.prefers(self.local)
+        self.await_preference_for(self.local)
 
     @no_stalls
     def test_without_a_local_replica_a_large_read_avoids_a_volume_that_has_a_reader(self):
-        c = self.new_cluster(**with_endpoint(subvolumes=1, start=False))
-        relay = StallingRelay(c.volumes[0].port, MIB)
-        self.addCleanup(relay.close)
-        self.start(c, relay.url.removeprefix("http://"))
+        cluster = self.new_cluster(**with_endpoint(subvolumes=1, start=False))
+        relay = self.enterContext(StallingRelay(cluster.volumes[0].port, limit=MIB))
+        self.start(cluster, relay.address)
         key, body = self.bucket + "/large", PART[:2 * MIB]
         self.ok(self.s3.put(key, body))
 
@@ -140,6 +156,7 @@ class LocalReads(S3Test, MastersTest):
                 return True
             download.close()
             return False
+
         wait_for("a download waits for the first volume", stalls_at_the_relay)
 
         before = reads_at([self.local])

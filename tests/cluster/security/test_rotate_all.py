@@ -1,13 +1,15 @@
 """`larder key rotate-all` replaces all secret keys, survives interruptions, and the old ones stay revoked."""
-import json
 import os
 import pathlib
+import queue
 import shutil
+import signal
 import subprocess
 import urllib.request
 
 from access import Secret, basic, file_with
-from harness import BIN, SLOW, build_release, fetch, from_release
+from command_runner import run_larder
+from harness import SLOW, build_release, fetch, from_release
 from lossy_relay import LossyRelay
 from masters import MastersTest
 from s3 import endpoint_of
@@ -21,22 +23,31 @@ from waiting import wait_for
 
 ROOT_KEY = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=the-old-password"]
 OLD_ROOT, ROTATE = "root:the-old-password", "POST /admin/accounts?rotate"
+RELEASE_1_4, RELEASE_1_6 = "7081097b", "dd3da6e7"
 
 
 def saved(path):
+    """Returns the credentials in a file that `rotate-all` has written, each as ACCESS_KEY:SECRET_KEY."""
     return [line.replace(" ", ":") for line in path.read_text().splitlines()[1:]]
 
 
 def statuses(server, users):
+    """Returns 200 for each of the credentials that the server accepts, and 403 for the others."""
     return [fetch("GET", server.url + "/admin/account", None, basic(user)).status for user in users]
 
 
-def user_of(output):
-    return "{access_key}:{secret_key}".format(**json.loads(output))
+def user_of(added):
+    """Returns the credentials that `larder key add --json` has printed."""
+    return "{access_key}:{secret_key}".format(**added.json())
 
 
-def add(store, name, *options):
-    return user_of(store.larder("key", "add", name, "--json", *options))
+def variables_of(user):
+    access_key, secret_key = user.split(":")
+    return {"LARDER_ACCESS_KEY": access_key, "LARDER_SECRET_KEY": secret_key}
+
+
+def add_key(store, name, *options):
+    return user_of(store.run_larder("key", "add", name, "--json", *options))
 
 
 class OneMachine(ServerTest):
@@ -49,53 +60,68 @@ class OneMachine(ServerTest):
         store = self.local_machine()
         store.start("a", env=ROOT_KEY)
         file, mirror = store / "keys", store / "a/security/credentials"
-        old = [OLD_ROOT, add(store, "app", "--policy", "readonly"), add(store, "job", "--parent", "app")]
-        store.larder("key", "add", "anonymous", "--bucket", "public")
-        listed, old_mirror = store.larder("key", "list"), mirror.read_text()
-        store.larder("backup", store / "backup")
+        app = add_key(store, "app", "--policy", "readonly")
+        job = add_key(store, "job", "--parent", "app")
+        old = [OLD_ROOT, app, job]
+        store.run_larder("key", "add", "anonymous", "--bucket", "public")
+        listed, old_mirror = store.run_larder("key", "list").stdout, mirror.read_text()
+        store.run_larder("backup", store / "backup")
 
+        # An unsuitable place for the new secret keys is refused, and nothing is rotated.
         (store / "link").symlink_to(store / "a/security")
         (store / "notes").write_text("precious")
         for name, cause in (("a/keys", "data directory"), ("link/keys", "data directory"),
                             ("notes", "has not written"), ("link", "not a regular"), ("no/keys", "No such")):
-            self.assertIn(cause, store.larder("key", "rotate-all", store / name, status=1))
+            self.assertIn(cause, store.run_larder("key", "rotate-all", store / name, exit_status=1).stderr)
         self.assertEqual(statuses(store, old), [200] * 3)
 
+        # A rotation replaces only the secret keys, and makes their file private.
         file.touch(0o644)
-        said = store.larder("key", "rotate-all", file)
+        said = store.run_larder("key", "rotate-all", file).output
         for part in ("Rotated 3 access keys", "LARDER_ROOT_PASSWORD", "bucket policies", listed):
             self.assertIn(part, said)
         new = saved(file)
-        self.assertEqual((file.stat().st_mode & 0o777, store.larder("key", "list")), (0o600, listed))
+        self.assertEqual(file.stat().st_mode & 0o777, 0o600)
+        self.assertEqual(store.run_larder("key", "list").stdout, listed)
         self.assertEqual(statuses(store, old + new), [403] * 3 + [200] * 3)
 
+        # A failed rotation leaves the file alone.
         store.stop()
-        store.larder("key", "rotate-all", file, status=1)
+        store.run_larder("key", "rotate-all", file, exit_status=1)
         self.assertEqual(saved(file), new)
+
+        # An old mirror of the access keys does not bring the old secret keys back.
         mirror.write_text(old_mirror)
         start()
-        store.until("the mirror is current", lambda: "the-old-password" not in mirror.read_text())
+        wait_for("the mirror is current", lambda: "the-old-password" not in mirror.read_text(),
+                 ignoring=OSError)
+
+        # Neither does an index that is restored from an old backup, or rebuilt.
         for restores in (True, False):
             store.stop()
             shutil.rmtree(store / "a/index")
             if restores:
-                store.larder("restore", store / "backup", "--db", store / "a/index")
+                store.run_larder("restore", store / "backup", "--db", store / "a/index")
                 start()
             else:
                 start("--replace", "a")
-            store.larder("verify", "--repair")
-            store.until("only the new secret keys work",
-                        lambda: statuses(store, old + new) == [403] * 3 + [200] * 3)
+            store.run_larder("verify", "--repair")
+            wait_for("only the new secret keys work",
+                     lambda: statuses(store, old + new) == [403] * 3 + [200] * 3, ignoring=OSError, every=0.1)
 
     def test_a_disk_with_the_old_mirror_returns(self):
         store = self.local_machine()
         store.start("a", "b", "c", "--replicas", "2", env=ROOT_KEY)
-        old = [OLD_ROOT, add(store, "app")]
+        old = [OLD_ROOT, add_key(store, "app")]
         store.stop()
+
+        # Disk b misses the rotation.
         store.start("a", "b", "c", "--without", "b", env=ROOT_KEY)
-        store.larder("key", "rotate-all", store / "keys")
+        store.run_larder("key", "rotate-all", store / "keys")
         store.stop()
         self.assertIn("the-old-password", (store / "b/security-copy/credentials").read_text())
+
+        # It returns just when the current mirror is lost.
         (store / "a/security/credentials").unlink()
         with racing():
             store.start("a", "b", "c", env=ROOT_KEY)
@@ -106,12 +132,14 @@ class OneMachine(ServerTest):
         (store / "own").write_text("owner old-secret keys\n")
         (store / "hooks").write_text(f"audit http://{store.host}:{store.port}/ a-token\n")
         store.start("a", "--credentials", "own", "--webhooks", "hooks")
-        report = json.loads(store.larder("key", "rotate-all", store / "keys", "--json"))
+
+        report = store.run_larder("key", "rotate-all", store / "keys", "--json").json()
         self.assertEqual(report, {
             "file": str(store / "keys"), "rotated": 1,
             "unchanged": [{"secret": "credentials_file", "name": str(store / "own")},
                           {"secret": "webhook_tokens", "name": "audit"}, {"secret": "offsite_credentials"}],
-            "access_keys": json.loads(store.larder("key", "list", "--json"))})
+            "access_keys": store.run_larder("key", "list", "--json").json()})
+
         with racing():
             store.restart("a")
         self.assertEqual(statuses(store, ["owner:old-secret", *saved(store / "keys")]), [403, 200])
@@ -122,33 +150,31 @@ class OneMachine(ServerTest):
         self.expect(store.request("PUT", "/photos/a", b"kept"), 201)
         store.stop()
         shutil.rmtree(store / "a/security")
+
         with racing():
             store.start("a")
-            store.larder("key", "discard", "--force")
-        owner = add(store, "owner", "--permissions", "keys")
+            store.run_larder("key", "discard", "--force")
+        owner = add_key(store, "owner", "--permissions", "keys")
         self.assertEqual(statuses(store, [OLD_ROOT, owner]), [403, 200])
-        self.assertEqual(store.larder("get", "/photos/a", "-"), "kept")
+        self.assertEqual(store.run_larder("get", "/photos/a", "-").stdout_bytes, b"kept")
 
 
 class SeparateMasters:
+    """Shared by the tests whose masters run without `larder server`."""
+
     def options(self):
         secret = Secret().options
         return {"volumes": 1, "volume_options": secret,
                 "master_options": ["--credentials", file_with("%s %s keys\n" % ROOT), *secret]}
 
-    def launch(self, url, user, *args, options=("--json",), wrapper=()):
-        name, secret = user.split(":")
-        self.command = subprocess.Popen(
-            [*wrapper, BIN + "/larder", "key", *args, *options, "-m", url], text=True,
-            stdout=subprocess.PIPE, stderr=None if options else subprocess.STDOUT,
-            env={**os.environ, "LARDER_ACCESS_KEY": name, "LARDER_SECRET_KEY": secret})
-        return self.command
+    def key_command(self, url, user, *args, **options):
+        """Runs `larder key` with the credentials `user`."""
+        return run_larder("key", *args, "-m", url, variables=variables_of(user), **options)
 
-    def key(self, *args, status=0, **how):
-        command = self.launch(*args, **how)
-        output, _ = command.communicate(timeout=120 * SLOW)
-        self.assertEqual(command.returncode, status)
-        return output
+    def add_key(self, server, name):
+        """Returns the credentials of a new access key that may manage access keys."""
+        return user_of(self.key_command(server.url, ":".join(ROOT), "add", name, "--permissions", "keys",
+                                        "--json"))
 
     def watch(self, server, user):
         request = urllib.request.Request(server.url + "/?watch", headers=basic(user))
@@ -170,16 +196,20 @@ class TwoMasters(SeparateMasters, MastersTest):
             response = self.expect(fetch(method, follower.url + path, body, basic(user), follow=False), 307)
             return method, response.headers["location"], body
 
-        c = self.new_masters(masters=2, etcds=1, **self.options())
-        leader, follower = c.leader_and_follower(ROOT)
-        old = user_of(self.key(leader.url, ":".join(ROOT), "add", "app", "--permissions", "keys"))
+        cluster = self.new_masters(masters=2, etcds=1, **self.options())
+        leader, follower = cluster.leader_and_follower(ROOT)
+        old = self.add_key(leader, "app")
         s3 = endpoint_of(leader, account=tuple(old.split(":")))
         self.expect(s3.put("/bucket"), 200)
+
+        # The old secret key obtains a session, tickets, requests whose bodies are delayed, and watches.
         session = Session.of(s3)
         self.expect(session.get("/bucket"), 200)
+
         requests = [("POST", "/admin/accounts", b'{"action":"add","access_key":"extra"}'),
                     ("PUT", "/bucket/a", b"a")]
         tickets = [redirect(old, *request) for request in requests]
+
         public = policy(statement("s3:GetObject", "arn:aws:s3:::bucket/*", Principal="*")).encode()
         delayed = []
         for method, query, body in (("PUT", "policy", public),
@@ -189,9 +219,11 @@ class TwoMasters(SeparateMasters, MastersTest):
             self.expect(connection.answer(), 100)
             delayed.append((connection, body))
 
-        watches = [self.watch(master, old) for master in c.masters]
-        file = pathlib.Path(c.path("keys"))
-        self.key(follower.url, old, "rotate-all", file)
+        watches = [self.watch(master, old) for master in cluster.masters]
+
+        # The rotation ends all of them, while the new secret key gets tickets that work.
+        file = pathlib.Path(cluster.path("keys"))
+        self.key_command(follower.url, old, "rotate-all", file, "--json")
         responses = [connection.send(body).answer() for connection, body in delayed]
         for response in responses + [fetch(*ticket) for ticket in tickets]:
             self.assertIn(b"have been rotated", self.expect(response, 503).body)
@@ -204,37 +236,45 @@ class TwoMasters(SeparateMasters, MastersTest):
 
 class TwoShards(SeparateMasters, ShardsTest):
     def test_interruptions_of_a_caller_who_is_rotated_too(self):
-        def add_key(name):
-            return user_of(self.key(store.master.url, ":".join(ROOT), "add", name, "--permissions", "keys"))
-
         store = self.new_store(Guarded, **self.options())
-        caller, file = add_key("caller"), pathlib.Path(store.path("keys"))
-        relay = LossyRelay(self, store.master.port)
-        rotate = (relay.address, caller, "rotate-all", file)
+        caller, file = self.add_key(store.master, "caller"), pathlib.Path(store.path("keys"))
+        relay = self.enterContext(LossyRelay(store.master.port))
 
-        relay.lose(ROTATE, lambda: self.command.kill())
-        self.key(*rotate, status=-9)
+        def rotate(*args, **options):
+            return self.key_command(relay.address, caller, "rotate-all", file, *args, **options)
+
+        # A run that is killed before it gets the response has already saved the new secret keys.
+        started = queue.SimpleQueue()
+        relay.lose_response(ROTATE, meanwhile=lambda: started.get().kill())
+        process = subprocess.Popen([LARDER, "key", "rotate-all", file, "--json", "-m", relay.address],
+                                   env=os.environ | variables_of(caller), stdout=subprocess.DEVNULL)
+        self.addCleanup(process.kill)
+        started.put(process)
+        wait_for("the command has ended", lambda: process.poll() is not None)
+        self.assertEqual(process.returncode, -signal.SIGKILL)
         first = saved(file)
         self.assertEqual(statuses(store.master, [caller, *first]), [403, 200])
 
         # A run that is killed after its rename leaves only the renamed file.
-        relay.cut(ROTATE)
+        relay.lose_request(ROTATE)
         file.rename(file.with_name("keys.old-1"))
-        self.key(*rotate)
+        rotate("--json")
 
+        # If a response is lost, the run also rotates an access key that was added meanwhile.
         old = [caller, *first, *saved(file)]
-        relay.lose(ROTATE, lambda: old.append(add_key("late")))
-        report = json.loads(self.key(*rotate))
+        relay.lose_response(ROTATE, meanwhile=lambda: old.append(self.add_key(store.master, "late")))
+        report = rotate("--json").json()
         self.assertEqual(report["unchanged"],
                          [{"secret": "secret_key", "name": ROOT[0]}, {"secret": "offsite_credentials"}])
         self.assertEqual(statuses(store.master, old + saved(file)), [403] * 4 + [200] * 2)
         self.assertEqual([saved(file.with_name(f"keys.old-{n}"))[0] for n in (1, 2)], old[1:3])
 
+        # A rotation through either shard takes effect on both.
         store.join(store.master_options)
         for through in store.shards:
             old = saved(file)
             watches = [self.watch(shard, old[0]) for shard in store.shards]
-            said = self.key(through.url, caller, "rotate-all", file, options=())
+            said = self.key_command(through.url, caller, "rotate-all", file).output
             self.assertIn("Rotated 2 access keys, but NOT the 1 in", said)
             self.expect(fetch("PUT", f"{through.url}/{through.name}", b"a", basic(saved(file)[0]),
                               follow=True), 201)
@@ -244,14 +284,15 @@ class TwoShards(SeparateMasters, ShardsTest):
                 self.assertEqual(statuses(shard, old + saved(file)), [403, 403, 200, 200])
 
         # A full disk leaves the secret keys in force only in a renamed file.
-        in_force, full_disk = saved(file), ["sh", "-c", 'trap "" XFSZ; ulimit -f 0; exec "$@"', "sh"]
-        self.assertIn(f"{file}.old-*", self.key(*rotate, status=1, options=(), wrapper=full_disk))
+        in_force = saved(file)
+        full_disk = ["sh", "-c", 'trap "" XFSZ; ulimit -f 0; exec "$@"', "sh"]
+        self.assertIn(f"{file}.old-*", rotate(prefix=full_disk, exit_status=1).output)
         self.assertIn(in_force, map(saved, file.parent.glob("keys.old-*")))
 
 
 class Release16(ServerTest):
     def test_a_downgrade_keeps_the_demand_for_a_rotation(self):
-        def run(program):
+        def restart_with(program):
             store.stop()
             store.program = program
             store.start("a", "--secret", "secret", env=ROOT_KEY)
@@ -261,27 +302,29 @@ class Release16(ServerTest):
             self.assertEqual(health.status, 200)
             return b"the old secret keys still work" in health.body
 
-        earlier, root = build_release("dd3da6e7") + "/larder", OLD_ROOT
+        earlier, root = build_release(RELEASE_1_6) + "/larder", OLD_ROOT
         store = self.local_machine()
         store.start("a", env=ROOT_KEY)
+
+        # A new cluster secret makes the store demand a rotation.
         write_secret(store)
-        run(LARDER)
-        old = [OLD_ROOT, add(store, "app")]
-        store.until("the status warns", warns)
+        restart_with(LARDER)
+        old = [OLD_ROOT, add_key(store, "app")]
+        wait_for("the status warns", warns, ignoring=OSError, every=0.1)
 
         # The earlier release opens the access keys, and stores them again with the demand.
-        run(earlier)
-        old.append(add(store, "later"))
+        restart_with(earlier)
+        old.append(add_key(store, "later"))
         self.assertEqual(statuses(store, old), [200] * 3)
-        run(LARDER)
-        store.until("the status still warns", warns)
+        restart_with(LARDER)
+        wait_for("the status still warns", warns, ignoring=OSError, every=0.1)
 
         # Its rotation meets the demand.
-        run(earlier)
-        store.larder("key", "rotate-all", store / "keys")
+        restart_with(earlier)
+        store.run_larder("key", "rotate-all", store / "keys")
         new = saved(store / "keys")
         root = next(user for user in new if user.startswith("root:"))
-        run(LARDER)
+        restart_with(LARDER)
         self.assertEqual(statuses(store, old + new), [403] * 3 + [200] * 3)
         self.assertFalse(warns())
 
@@ -289,53 +332,51 @@ class Release16(ServerTest):
 class Release14(SeparateMasters, MastersTest, ShardsTest):
     cluster_class = S3Masters
 
-    def run_release(self, server):
+    def downgrade(self, server):
         server.stop()
-        server.argv = from_release(build_release("7081097b"), server.argv)
+        server.argv = from_release(build_release(RELEASE_1_4), server.argv)
         with racing():
             server.start()
 
     def rotate(self, server, file):
-        self.key(server.url, ":".join(ROOT), "rotate-all", file)
+        self.key_command(server.url, ":".join(ROOT), "rotate-all", file, "--json")
         return saved(pathlib.Path(file))[0]
-
-    def add(self, server, name):
-        return user_of(self.key(server.url, ":".join(ROOT), "add", name, "--permissions", "keys"))
 
     def check_redirect(self, server, key, old, new):
         def is_stored():
             response = fetch("PUT", server.url + key, b"a", basic(new), follow=False)
             return response.status == 307 and fetch("PUT", response.headers["location"], b"a").status == 201
+
         wait_for("the other release accepts the ticket", is_stored)
         self.assertEqual(statuses(server, [old, new]), [403, 200])
 
     def test_as_follower_and_as_leader(self):
-        c = self.new_masters(masters=2, etcds=1, **self.options())
-        current, released = c.leader_and_follower(ROOT)
-        self.run_release(released)
-        old = self.add(current, "app")
+        cluster = self.new_masters(masters=2, etcds=1, **self.options())
+        current, released = cluster.leader_and_follower(ROOT)
+        self.downgrade(released)
+        old = self.add_key(current, "app")
 
         # As a follower, the earlier release obeys a rotation.
-        new = self.rotate(current, c.path("keys"))
+        new = self.rotate(current, cluster.path("keys"))
         self.check_redirect(released, "/a", old, new)
 
         # As the leader, it makes a rotation fail and leaves the secret keys as they were.
         current.stop()
         wait_for("the earlier release leads",
                  lambda: fetch("DELETE", released.url + "/k", None, basic(new), follow=False).status == 404)
-        self.add(released, "other")
+        self.add_key(released, "other")
         current.start()
-        self.assertIn("upgrade all masters",
-                      self.key(current.url, new, "rotate-all", c.path("keys"), status=1, options=()))
+        refusal = self.key_command(current.url, new, "rotate-all", cluster.path("keys"), exit_status=1).output
+        self.assertIn("upgrade all masters", refusal)
         self.check_redirect(current, "/b", old, new)
 
     def test_as_shard(self):
         store = self.new_store(Guarded, **self.options())
         current, released = store.master, store.join(store.master_options)
-        self.run_release(released)
+        self.downgrade(released)
         store.wait_connected()
-        old = self.add(current, "app")
+        old = self.add_key(current, "app")
         new = self.rotate(current, store.path("keys"))
-        self.add(released, "other")
+        self.add_key(released, "other")
         self.check_redirect(released, store.key_of(current), old, new)
         self.check_redirect(current, store.key_of(released), old, new)

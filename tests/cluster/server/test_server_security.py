@@ -7,10 +7,15 @@ import ssl
 
 from access import basic
 from certificates import NEW_KEY, Authority, openssl
+from clocks import DAY
 from harness import curl, fetch
 from namespaces import NetworkTest
 from supervised import ServerTest, objects, wipe
 from timing import racing
+
+# The default ports of a store with two disks.
+MASTER_PORT, VOLUME_PORTS, S3_PORT, CONSOLE_PORT = 3000, (3001, 3002), 9000, 3080
+ALL_PORTS = (MASTER_PORT, *VOLUME_PORTS, S3_PORT, CONSOLE_PORT)
 
 
 def served_certificate(host, port, ca):
@@ -26,7 +31,9 @@ class LoopbackTest(ServerTest):
         store = self.local_machine(tls=False)  # This is the README's store.
         store.start("a", "b")
         stored = self.fill(store, objects(2))
-        added = store.larder("key", "add", "owner", "--permissions", "admin")
+
+        # The first access key closes the store and its console.
+        added = store.run_larder("key", "add", "owner", "--permissions", "admin").stdout
         self.assertIn(f"S3 endpoint:  http://{store.host}:{store.port + 10}\n", added)
         store.await_banner(2)
         self.expect(fetch("GET", store.url + "/photos/0"), 401)
@@ -34,7 +41,7 @@ class LoopbackTest(ServerTest):
         self.assert_readable(store, stored)
 
         # A key that is added just before the stop also survives the loss of its disk.
-        secret = re.search(r"Secret key: +(\S+)", store.larder("key", "add", "late"))[1]
+        secret = re.search(r"Secret key: +(\S+)", store.run_larder("key", "add", "late").stdout)[1]
         store.stop()
         wipe(store / "a")
         with racing():  # The store must not be open even for a moment.
@@ -58,15 +65,17 @@ class LoopbackTest(ServerTest):
         self.assertEqual(store.account(), ("owner", "owner-secret"))
         self.assertEqual(store.settings["secret"], str(store / "secret"))
         self.assertEqual([path.name for path in (store / "a/security").iterdir()], ["token"])
-        self.assertEqual(store.larder("get", "photos/0").encode(), stored["/photos/0"])
+        self.assertEqual(store.run_larder("get", "photos/0").stdout_bytes, stored["/photos/0"])
 
     def test_a_self_signed_certificate(self):
         store = self.local_machine()
         for name, host in (("other", "127.0.0.2"), ("own", store.host)):
             openssl("req", "-x509", *NEW_KEY, "-subj", "/CN=" + name, "-addext", "subjectAltName=IP:" + host,
                     "-keyout", store / f"{name}.key", "-out", store / f"{name}.pem")
+
         self.assert_refused(store, ["a", "--tls-cert", "other.pem", "--tls-key", "other.key"],
                             "is not valid for " + store.host)
+
         store.start("a", "--tls-cert", "own.pem", "--tls-key", "own.key")
         self.assert_readable(store, self.fill(store, objects(2)))
         self.assertTrue(store.url.startswith("https:"))
@@ -89,30 +98,35 @@ class LoopbackTest(ServerTest):
         store.start("a")
         served = served_certificate(store.host, store.port, authority.cert)
         start, end = (ssl.cert_time_to_seconds(served[name]) for name in ("notBefore", "notAfter"))
-        self.assertIn((end - start) // 86400, range(800, 826))
+        self.assertIn((end - start) // DAY, range(800, 826))
 
 
 class ExposedTest(NetworkTest):
     def test_from_the_defaults_to_a_secured_store(self):
+        # By default, the store listens only on loopback, and the examples in its banner work.
         store = self.host("store1")
         banner = store.start("a", "b")
-        for port in (3000, 9000, 3080):
+        for port in (MASTER_PORT, S3_PORT, CONSOLE_PORT):
             self.assertIn(f"http://127.0.0.1:{port}\n", banner)
-        for port in (3000, 3001, 3002, 9000, 3080):
+        for port in ALL_PORTS:
             self.assertRaises(ConnectionRefusedError, socket.create_connection, (store.host, port), 30)
         examples = "\n".join(re.findall(r"(?m)^  curl .*", banner))
         self.assertEqual(self.inside(store, "env", "no_proxy=*", "sh", "-ec", examples), "hello")
 
+        # On the network, it generates its secrets, and keeps them from the banner and from other users.
         banner = store.restart("a", "b", "--listen", "0.0.0.0")
         security = store / "a/security"
         for name in ("credentials", "secret", "ca.pem", "token"):
             self.assertIn(str(security / name), banner)
         self.assertNotIn(store.account()[1], banner)
         for path in (*security.iterdir(), *(store / "b/security-copy").iterdir()):
-            self.assertEqual(path.stat().st_mode & 0o077 == 0, path.name != "ca.pem", path)
+            is_private = path.stat().st_mode & 0o077 == 0
+            self.assertEqual(is_private, path.name != "ca.pem", path)
         for name in ("a/index", "a/volume", "b/volume"):
             self.assertEqual((store / name).stat().st_mode & 0o007, 0, name)
-        for port in (3000, 3001, 3002, 9000, 3080):
+
+        # Every port now has a certificate for the machine's names, and requests need credentials.
+        for port in ALL_PORTS:
             names = served_certificate(store.host, port, security / "ca.pem")["subjectAltName"]
             self.assertLessEqual({("DNS", "store1"), ("DNS", "localhost")}, set(names))
         for url in ("3000/greeting", "3001/", "9000/", "3080/keys"):
@@ -138,7 +152,9 @@ class ExposedTest(NetworkTest):
         self.assertEqual(first.url, "http://10.9.0.1:3000")
         self.expect(fetch("PUT", first.url + "/key", b"x"), 401)
         self.expect(fetch("GET", "http://10.9.0.1:3080/keys"), 401)
-        first.larder("put", "key", data=b"x")
+        first.run_larder("put", "key", data=b"x")
+
+        # A machine that joins must do without TLS too.
         self.copy_token(first, second)
         self.assert_refused(second, ["--token", "token", "--tls", "a"], "the token decides", status=2)
         self.assertIn("has joined the store", second.start("--token", "token", "a"))

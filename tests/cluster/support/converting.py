@@ -1,19 +1,15 @@
 """Stops or disturbs conversions at a chosen step, by means of a relay in front of each volume server."""
 import base64
 import concurrent.futures
-import contextlib
 import re
-import select
 import shutil
-import socket
-import socketserver
 import threading
 
 from coding import PAUSED, CodedTest, content, files_of, labels_in_record, labels_of, labels_on_disks
 from harness import SLOW, Cluster, fetch, md5
 from locks import HOLD, LATE, MODE, UNTIL, LockTest
-from lossy_relay import Loopback
 from s3 import texts, with_endpoint
+from tcp_relay import TcpRelay
 from tool_cases import BackupTest
 from waiting import wait_for
 
@@ -27,6 +23,8 @@ DECODE = r"(?s)PUT \S+NAME .*Larder-Converting"
 # The requests between the volume servers for the bytes of a new fragment.
 FIRST_DATA = r"(?si)GET \S+NAME[ ?].*Range: bytes=0-"
 PARITY_DATA = r"GET \S+NAME\S+&fragment=3"
+
+FLIPPED_BYTE = 10000  # This offset in a response lies beyond its headers.
 
 
 class Trap:
@@ -50,46 +48,33 @@ class Trap:
         self.released.set()
 
 
-class Relay(Loopback):
-    request_queue_size = 128
+class TrapRelay(TcpRelay):
+    """Stands in front of a volume server, and applies the first of the `traps` that matches a request."""
 
-    def __init__(self, test, port):
-        self.port, self.traps = port, test.traps
-        super().__init__(test, Connection)
+    def __init__(self, target_port, traps):
+        self.traps = traps
+        super().__init__(target_port)
 
+    def on_request(self, connection, data):
+        matching = (trap for trap in self.traps if not trap.released.is_set() and trap.pattern.match(data))
+        trap = connection.note = next(matching, None)
+        connection.bytes_to_client = 0
 
-class Connection(socketserver.BaseRequestHandler):
-    def handle(self):
-        address = ("127.0.0.1", self.server.port)
-        with contextlib.suppress(OSError), socket.create_connection(address) as volume:
-            for end in self.request, volume:
-                end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            self.forward(volume)
+        if trap and isinstance(trap.action, bytes):
+            connection.respond_and_close(trap.action)
+        if trap and trap.action == "hold":
+            trap.hold()
+        return data
 
-    def forward(self, volume):
-        trap, received = None, 0
-        while True:
-            ready = select.select([self.request, volume], [], [])[0][0]
-            data = bytearray(ready.recv(1 << 16))
-            if not data:
-                return
-            if ready is self.request:
-                traps = (t for t in self.server.traps if not t.released.is_set() and t.pattern.match(data))
-                trap, received = next(traps, None), 0
-                if trap and isinstance(trap.action, bytes):
-                    self.request.sendall(trap.action)
-                    return
-                if trap and trap.action == "hold":
-                    trap.hold()
-                volume.sendall(data)
-                continue
-            if trap and trap.action == "hold response":
-                trap.hold()
-            if trap and trap.action == "flip" and received <= 10000 < received + len(data):
-                data[10000 - received] ^= 1
-                trap.sprung.set()
-            received += len(data)
-            self.request.sendall(data)
+    def on_response(self, connection, data):
+        trap, offset = connection.note, FLIPPED_BYTE - connection.bytes_to_client
+        if trap and trap.action == "hold response":
+            trap.hold()
+        if trap and trap.action == "flip" and 0 <= offset < len(data):
+            data = bytearray(data)
+            data[offset] ^= 1
+            trap.sprung.set()
+        return data
 
 
 class ConversionTest(CodedTest, LockTest, BackupTest):
@@ -104,7 +89,7 @@ class ConversionTest(CodedTest, LockTest, BackupTest):
 
             def new_volume(self, **how):
                 volume = super().new_volume(**how)
-                volume.address = Relay(test, volume.port).address
+                volume.address = test.enterContext(TrapRelay(volume.port, test.traps)).address
                 return volume
 
         self.pool = self.enterContext(concurrent.futures.ThreadPoolExecutor(16))

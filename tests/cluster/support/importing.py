@@ -1,15 +1,12 @@
 """Runs `larder import`, and compares what two S3 stores hold."""
 
-import http.client
-import http.server
 import os
 import re
-import ssl
 import subprocess
-import threading
 
 from command_runner import LIMIT
 from harness import BIN, md5
+from http_relay import HttpRelay, Response
 from notifying import NotificationTest
 from s3 import b64, texts
 from s3_stores import ROOT
@@ -66,23 +63,21 @@ def hold(status):
     return f"<LegalHold><Status>{status}</Status></LegalHold>".encode()
 
 
-class Relay(http.server.BaseHTTPRequestHandler):
-    """Passes reads on to the source, and their bodies through the server's `alter`."""
+class SourceRelay(HttpRelay):
+    """Forwards only reads to the source. `alter` gets each request, as in "GET /bucket/key", and the body of
+    its response, and returns the body that the import receives."""
 
-    def do_GET(self):
-        connection = http.client.HTTPConnection(self.server.source)
-        connection.request(self.command, self.path, headers=dict(self.headers))
-        response = connection.getresponse()
-        body = self.server.alter(self.command + " " + self.path, response.read())
-        connection.close()
-        self.send_response_only(response.status)
-        for name, value in response.getheaders():
-            if name.lower() not in ("transfer-encoding", "connection"):
-                self.send_header(name, value)
-        self.end_headers()
-        self.wfile.write(body)
+    def __init__(self, source, alter=lambda request, body: body, certificate=None):
+        self.alter = alter
+        super().__init__(source, certificate=certificate)
 
-    do_HEAD = do_GET
+    def respond(self, request):
+        if request.method not in ("GET", "HEAD"):
+            return Response(501)
+
+        response = self.forward(request)
+        response.body = self.alter(f"{request.method} {request.path}", response.body)
+        return response
 
 
 class ImportTest(NotificationTest):
@@ -100,15 +95,8 @@ class ImportTest(NotificationTest):
         }
 
     def relay(self, alter, certificate=None):
-        server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Relay))
-        server.source, server.alter = self.source.host, alter
-        if certificate:
-            tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-            tls.load_cert_chain(*certificate)
-            server.socket = tls.wrap_socket(server.socket, server_side=True)
-        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
-        self.addCleanup(server.shutdown)
-        return "%s://127.0.0.1:%d" % ("https" if certificate else "http", server.server_port)
+        """Returns the URL of a new SourceRelay."""
+        return self.enterContext(SourceRelay(self.source.host, alter, certificate)).url
 
     def start_import(self, *args, url=None, programs=BIN):
         process = self.enterContext(

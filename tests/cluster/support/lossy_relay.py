@@ -1,61 +1,41 @@
-"""A TCP relay on loopback that loses a chosen response."""
-import contextlib
-import select
-import socket
-import socketserver
-import threading
+"""A TCP relay that loses a chosen request or its response."""
+from tcp_relay import Disconnect, TcpRelay
 
 
-class Loopback(socketserver.ThreadingTCPServer):
-    daemon_threads = True
+class LossyRelay(TcpRelay):
+    """Each method below watches for the requests that begin with the text `start`, and replaces the previous
+    method's fault. `count` is the number of such requests since then. Only the first request is affected."""
 
-    def __init__(self, test, handler):
-        super().__init__(("127.0.0.1", 0), handler)
-        self.address = "127.0.0.1:%d" % self.server_address[1]
-        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
-        test.addCleanup(self.server_close)
-        test.addCleanup(self.shutdown)
+    def __init__(self, target_port):
+        self.count_requests(None)
+        super().__init__(target_port)
 
+    def count_requests(self, start):
+        """Loses nothing."""
+        self._watch(start, loses=None)
 
-class LossyRelay(Loopback):
-    """Forwards connections to `port`."""
+    def lose_request(self, start):
+        """Closes the connection as soon as the request begins to arrive."""
+        self._watch(start, loses="request")
 
-    def __init__(self, test, port):
-        self.port = port
-        self.lose(None)
-        super().__init__(test, Relayed)
+    def lose_response(self, start, meanwhile=lambda: None, instead=b""):
+        """When the response arrives, calls meanwhile(), sends `instead`, and closes the connection."""
+        self._meanwhile, self._instead = meanwhile, instead
+        self._watch(start, loses="response")
 
-    def lose(self, start, meanwhile=lambda: None, instead=b""):
-        """When the response to the next request that begins with `start` arrives, the relay calls
-        meanwhile(), sends `instead`, and closes the connection. `count` counts all such requests."""
-        self.start, self.meanwhile, self.instead, self.count = start, meanwhile, instead, 0
-        self.cuts = False
+    def _watch(self, start, loses):
+        self.count, self._loses, self._start = 0, loses, start
 
-    def cut(self, start):
-        """Closes the connection as soon as the next request that begins with `start` arrives."""
-        self.lose(start)
-        self.cuts = True
+    def on_request(self, connection, data):
+        if self._start and data.startswith(self._start.encode()):
+            self.count += 1
+            connection.note = self._loses if self.count == 1 else None
+        if connection.note == "request":
+            raise Disconnect
+        return data
 
-
-class Relayed(socketserver.BaseRequestHandler):
-    def handle(self):
-        relay, doomed = self.server, False
-        with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", relay.port)) as upstream:
-            while True:
-                ready = select.select([self.request, upstream], [], [])[0][0]
-                data = ready.recv(1 << 16)
-                if not data:
-                    return
-                if ready is self.request:
-                    if relay.start and data.startswith(relay.start.encode()):
-                        relay.count += 1
-                        doomed = relay.count == 1
-                    if doomed and relay.cuts:
-                        return
-                    upstream.sendall(data)
-                elif doomed:
-                    relay.meanwhile()
-                    self.request.sendall(relay.instead)
-                    return
-                else:
-                    self.request.sendall(data)
+    def on_response(self, connection, data):
+        if connection.note == "response":
+            self._meanwhile()
+            connection.respond_and_close(self._instead)
+        return data

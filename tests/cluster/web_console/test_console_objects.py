@@ -1,10 +1,7 @@
 """Ranges, renames and times in the console, and the page that follows a sign-in."""
 import html
-import http.client
-import http.server
 import os
 import re
-import threading
 import time
 from unittest import mock
 
@@ -13,16 +10,20 @@ from console import Console
 from console_user import User, text_of
 from harness import ClusterTest, fetch
 from http11 import quote
+from http_relay import HttpRelay
 from s3 import endpoint_of, texts, with_endpoint
 
 ACCOUNTS = "root root-secret admin\nteam team-secret read,write /team/\nreader reader-secret read /team/\n"
 
 
 def action_of(page):
+    """Returns the path to which a page's form is sent, to confirm or continue a rename."""
     return html.unescape(re.search(r"action='(/rename[^']*)'", page.body.decode())[1])
 
 
 class TeamCase(ClusterTest):
+    """`user` has signed in to the console, and may write to the test's own `folder`."""
+
     OPTIONS = with_endpoint("--overwrite", "--credentials", file_with(ACCOUNTS), volumes=1, subvolumes=1)
 
     def setUp(self):
@@ -49,12 +50,14 @@ class PageTest(TeamCase):
 
     def test_ranges(self):
         self.put({"a": b"012345"})
-        for wanted, status, sent, body in (("2-", 206, "bytes 2-5/6", b"2345"),
-                                           ("0-", 206, "bytes 0-5/6", b"012345"),
-                                           ("-1", 206, "bytes 5-5/6", b"5"), ("6-", 416, "bytes */6", b""),
-                                           ("0-1,3-4", 200, None, b"012345"), ("x", 200, None, b"012345")):
+        for wanted, status, content_range, body in (("2-", 206, "bytes 2-5/6", b"2345"),
+                                                    ("0-", 206, "bytes 0-5/6", b"012345"),
+                                                    ("-1", 206, "bytes 5-5/6", b"5"),
+                                                    ("6-", 416, "bytes */6", b""),
+                                                    ("0-1,3-4", 200, None, b"012345"),
+                                                    ("x", 200, None, b"012345")):
             response = self.expect(self.download({"Range": "bytes=" + wanted}), status)
-            self.assertEqual((response.headers.get("content-range"), response.body), (sent, body))
+            self.assertEqual((response.headers.get("content-range"), response.body), (content_range, body))
 
     def test_a_range_never_continues_another_version(self):
         self.put({"a": b"old"}, {"Content-Type": "video/mp4"})
@@ -86,18 +89,17 @@ class PageTest(TeamCase):
         return User(self.console).post("/sign-in", next=page, **{"access-key": "team", "secret-key": secret})
 
     def test_a_sign_in_returns_to_the_requested_page(self):
-        def kept(form):
+        def next_page_of(form):
             return html.unescape(re.search(r"name=next value='([^']*)'", form.body.decode())[1])
 
         search = "/keys?prefix=/team/%C3%A9'/&filter=a"
         for requested, shown in (search, search), ("/download?key=/team/a", "/object?key=/team/a"):
-            again = self.sign_in("wrong", kept(self.console.get(requested)))
-            self.assertEqual(self.sign_in("team-secret", kept(again)).headers["location"], shown)
+            again = self.sign_in("wrong", next_page_of(self.console.get(requested)))
+            self.assertEqual(self.sign_in("team-secret", next_page_of(again)).headers["location"], shown)
 
     def test_a_sign_in_never_leads_to_another_site(self):
         for page in ("//other.test", "/\\other.test", "https://other.test", "/\t/other.test",
-                     "/a/..//other.test",
-                     "/keys?\r\nA: b", "/oauth_callback?begin", "/keys?" + "x" * 5000):
+                     "/a/..//other.test", "/keys?\r\nA: b", "/oauth_callback?begin", "/keys?" + "x" * 5000):
             self.assertEqual(self.sign_in("team-secret", page).headers["location"], "/keys")
 
 
@@ -107,35 +109,22 @@ class RenameTest(TeamCase):
         return self.user.post(f"/rename?{kind}={quote(self.folder + old)}", name=new)
 
     def finish(self, response):
+        """Continues a rename until its last round, and returns the last response."""
         while response.status == 200:
             response = self.user.post(action_of(response))
         return response
 
     def before_first(self, method, action):
         """Uses a console whose first request with this method reaches the master only after `action`."""
-        master, pending = self.cluster.master, {method: action}
+        pending = [action]
 
-        class Relay(http.server.BaseHTTPRequestHandler):
-            def do_GET(self):
-                pending.pop(self.command, lambda: None)()
-                connection = http.client.HTTPConnection("127.0.0.1", master.port)
-                connection.request(self.command, self.path, headers=dict(self.headers))
-                response = connection.getresponse()
+        def act_once(request):
+            if request.method == method and pending:
+                pending.clear()
+                action()
 
-                self.send_response_only(response.status)
-                for name, value in response.getheaders():
-                    if name.lower() not in ("transfer-encoding", "connection"):
-                        self.send_header(name, value)
-                self.end_headers()
-                self.wfile.write(response.read())
-                connection.close()
-
-            do_HEAD = do_PUT = do_DELETE = do_GET
-
-        relay = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Relay))
-        threading.Thread(target=relay.serve_forever, args=(0.02,)).start()
-        self.addCleanup(relay.shutdown)
-        console = self.enterContext(Console(self.cluster, "--login", "-m", f"127.0.0.1:{relay.server_port}"))
+        relay = self.enterContext(HttpRelay(self.cluster.master.address, before=act_once))
+        console = self.enterContext(Console(self.cluster, "--login", "-m", relay.address))
         self.user = User(console, "team", "team-secret")
 
     def test_headers_and_tags_move(self):
@@ -201,7 +190,7 @@ class RenameTest(TeamCase):
 
     def test_a_folder_takes_several_rounds(self):
         self.put({"d/": b"", "d/%41 +é": b"1", "d/sub/../b": b"2", "d2": b"3"})
-        self.before_first("PUT", lambda: time.sleep(3.1))
+        self.before_first("PUT", lambda: time.sleep(3.1))  # A round ends after three seconds.
 
         progress = self.expect(self.rename("d/", "e"), 200)
         self.expect(self.finish(progress), 303)

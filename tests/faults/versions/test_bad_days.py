@@ -2,7 +2,6 @@
 The final check is that of test_versions."""
 import os
 import shutil
-import subprocess
 import unittest
 
 import means  # The import makes the harness available, so it comes first.
@@ -10,6 +9,7 @@ from clocks import DAY, YEAR, Clock
 from lossy_relay import LossyRelay
 
 import secure
+from command_runner import run_command
 from ledger import COMPLIANCE, DONE, Version
 from power import disks_for
 from versioned import VersionedStore
@@ -26,12 +26,17 @@ class BadDaysTest(VersionedTest):
         store = VersionedStore()
         clock = Clock(store.path("clock"))
         clock.govern(*store.servers())
-        rounds = self.begin(store, 1, 10)
+        rounds = self.begin(store, short=1, full=10)
+
+        def is_locked_for_good(version):
+            if not version.id or version.may_be_gone or version.deleted:
+                return False
+            retention = version.acknowledged["retention"]
+            return retention and retention[0] == COMPLIANCE
 
         def locked_for_good():
-            return next((version for version in store.ledger if version.id and not version.may_be_gone
-                         and not version.deleted
-                         and (version.acknowledged["retention"] or [None])[0] == COMPLIANCE), None)
+            return next(filter(is_locked_for_good, store.ledger), None)
+
         with store.workload(self.seed) as load:
             self.work(load)
             locked = wait_for("a version is in compliance mode", locked_for_good)
@@ -52,7 +57,7 @@ class BadDaysTest(VersionedTest):
     def test_failed_writes(self):
         """Writes reach one volume and fail. That volume returns only for the rebuild."""
         store = VersionedStore()
-        rounds = self.begin(store, 1, 10)
+        rounds = self.begin(store, short=1, full=10)
         for number in range(rounds):
             witness, *others = self.rng.sample(store.volumes, 3)
             with store.workload(self.seed + number) as load:
@@ -62,7 +67,7 @@ class BadDaysTest(VersionedTest):
                 before = set(store.files(witness))
                 for volume in others:
                     volume.pause()
-                try:
+                try:  # The limit is short, because such a write may never come.
                     wait_for("a write has reached only one volume",
                              lambda before=before, witness=witness: set(store.files(witness)) - before,
                              within=0.2)
@@ -87,34 +92,39 @@ class BadDaysTest(VersionedTest):
         if secure.ON:
             means.skip("the relay cannot find a request in TLS")
         store = VersionedStore(volumes=1, replicas=1)
-        rounds = self.begin(store, 10, 50)
-        relay, load = LossyRelay(self, store.port), store.workload(self.seed)
+        rounds = self.begin(store, short=10, full=50)
+        relay = self.enterContext(LossyRelay(store.port))
+        load = store.workload(self.seed)
         client, key = VersionWorker(load, load.size), BUCKET + "/k00"
-        load.hot, load.mix, stored = [key], (40, 25, 0, 0, 0, 10, 0, 0, 0), []
+        load.hot = [key]
+        load.mix = (40, 25, 0, 0, 0, 10, 0, 0, 0)  # The clients only store, add delete markers, and read.
+        stored = []
 
         def store_key():
             """A native PUT gets 409 while another client writes the key."""
             stored.append(wait_for("the key is stored", lambda: client.put(key) == DONE))
+
         with load:
             for number in range(1, rounds + 1):
                 self.work(load, 15)
                 store_key()
-                relay.lose("DELETE %s " % key, store_key)
+                relay.lose_response(f"DELETE {key} ", meanwhile=store_key)
                 client.create(Version(key, None), *client.cli("rm", key, url=relay.address))
                 wait_for("the relay has stored the key", lambda number=number: len(stored) == 2 * number)
         self.end(store, "responses to deletes are lost", rounds)
 
     def test_lost_attributes(self):
         store = VersionedStore()
-        rounds = self.begin(store, 1, 1)
+        rounds = self.begin(store, short=1, full=1)
         volume = self.rng.choice(store.volumes)
 
         def copy_without_attributes():
             volume.stop()
-            subprocess.run(["cp", "-r", volume.dir, volume.dir + ".copy"], check=True)
+            run_command("cp", "-r", volume.dir, volume.dir + ".copy")
             shutil.rmtree(volume.dir)
             os.rename(volume.dir + ".copy", volume.dir)
             volume.start()
+
         store.while_index_is_lost = copy_without_attributes
         self.play("a disk loses its extended attributes", rounds, lambda: None)
 
@@ -124,7 +134,7 @@ class BadDaysTest(VersionedTest):
         folder = disks.place("shared")
         os.makedirs(folder)
         store = VersionedStore(volumes=1, replicas=1, place=lambda name: os.path.join(folder, name))
-        rounds = self.begin(store, 1, 10)
+        rounds = self.begin(store, short=1, full=10)
         ballast = os.path.join(folder, "ballast")
 
         def fill():
@@ -134,6 +144,7 @@ class BadDaysTest(VersionedTest):
                 excess = disk.f_bavail * disk.f_frsize - (15 << 20)
                 os.posix_fallocate(file.fileno(), file.tell(), max(1, excess))
             return any(part["state"] == "full" for part in store.states()[0]["subvolumes"].values())
+
         with store.workload(self.seed) as load:
             for _ in range(rounds):
                 self.work(load, 150)
