@@ -34,6 +34,7 @@ class Secret:
         self.options = ["--secret", self.path]
 
     def proof(self, kind, method, target, fields=(), life=900):
+        """Returns a signature or a ticket that is valid for `life` seconds."""
         path, _, query = target.partition("?")
         until = str(int(time.time()) + life)
         lines = [kind, until, "GET" if method == "HEAD" else method, query, *fields, "", ""]

@@ -17,5 +17,8 @@ def lines(directory, name=""):
 
 
 def await_line(directory, name, **fields):
-    return wait_for(f"{name} in {directory} has {fields}", lambda: next(
-        (line for line in lines(directory, name) if fields.items() <= line.items()), None))
+    """Waits for a line that has these fields, and returns it."""
+    def matching_line():
+        return next((line for line in lines(directory, name) if fields.items() <= line.items()), None)
+
+    return wait_for(f"{name} in {directory} has {fields}", matching_line)

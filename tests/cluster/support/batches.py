@@ -12,6 +12,7 @@ CLIENTS = 32
 
 
 def request(method, path, body=None, headers=None):
+    """Returns the bytes of one request in a batch."""
     headers = {"Host": "volume", **(headers or {})}
     if body is not None:
         headers["Content-Length"] = len(body)
@@ -20,6 +21,7 @@ def request(method, path, body=None, headers=None):
 
 
 def frames(requests):
+    """Returns the body of a batch."""
     return b"".join(b"%d %d\n%s" % (number, len(text), text) for number, text in enumerate(requests))
 
 
@@ -74,6 +76,7 @@ def batched_requests(volumes):
 
 
 def together(operation, keys):
+    """Applies an operation to all keys, with many clients at once."""
     with ThreadPoolExecutor(CLIENTS) as pool:
         return list(pool.map(operation, keys))
 

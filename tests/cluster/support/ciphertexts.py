@@ -13,6 +13,7 @@ FIELDS = "user.larder.fields"
 
 
 def label_of(path):
+    """Returns the Larder-Encrypted header that is stored with a file."""
     return re.search("Larder-Encrypted: (.*)", os.getxattr(path, FIELDS).decode())[1]
 
 
@@ -27,6 +28,7 @@ def larder_decrypt(*args, key=KEY, input=None, **options):
 
 class CiphertextTest(S3Test, BackupTest):
     def keyed_store(self, *master_options, volumes=1, **options):
+        """Starts a store that accepts objects with the client's key."""
         return self.store("--client-keys", "--sync=none", *master_options, volumes=volumes, subvolumes=1,
                           volume_options=["--sync=none"], **options)
 
@@ -42,6 +44,7 @@ class CiphertextTest(S3Test, BackupTest):
         return b"".join(part for _, part in sorted(dict(value).items()))
 
     def join(self, name, upload, parts, fields=None):
+        """Completes a multipart upload. `parts` maps each number to the other elements of its <Part>."""
         listed = "".join(f"<Part><PartNumber>{n}</PartNumber>{parts[n]}</Part>" for n in sorted(parts))
         document = f"<CompleteMultipartUpload>{listed}</CompleteMultipartUpload>".encode()
         answer = self.ok(self.s3.post(name, document, fields, uploadId=upload))
@@ -51,10 +54,12 @@ class CiphertextTest(S3Test, BackupTest):
         return self.s3.get(name, {**keyed(), "Range": f"bytes={first}-{last}"})
 
     def same(self, found, expected, what=""):
+        """Compares bytes without printing them."""
         self.assertTrue(found == expected, f"{what}: {len(found)} bytes differ from {len(expected)} expected")
 
-    def rebuild(self, c, status=0):
-        self.lose_index(c)
-        finished = c.run_larder(*rebuild_arguments(c), exit_status=status)
-        c.start_master()
+    def rebuild(self, cluster, status=0):
+        """Loses the index, rebuilds it, and returns the rebuild's output as bytes."""
+        self.lose_index(cluster)
+        finished = cluster.run_larder(*rebuild_arguments(cluster), exit_status=status)
+        cluster.start_master()
         return finished.stdout_bytes

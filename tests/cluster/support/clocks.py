@@ -26,6 +26,7 @@ class Clock:
             file.write(struct.pack("q", int(seconds)))
 
     def unset(self):
+        """Sets the clock to January 1970, as on a machine whose clock has no battery."""
         self.shift(DAY - time.time())
 
     def environment(self):

@@ -7,13 +7,18 @@ from waiting import wait_for
 
 def files_on(machine):
     """Returns the key, the label and the path of each file of a large object."""
-    return [(key.decode(), label, path)
-            for volume in machine.top.glob("*/volume") for path in volume.glob("??/??/*")
-            for key, label in [parse_path(str(path.relative_to(volume)))] if key.startswith(b"/large/")]
+    files = []
+    for volume in machine.top.glob("*/volume"):
+        for path in volume.glob("??/??/*"):
+            key, label = parse_path(str(path.relative_to(volume)))
+            if key.startswith(b"/large/"):
+                files.append((key.decode(), label, path))
+    return files
 
 
 class CodedPodsTest(OrchestratedTest):
     def install_coded(self, code, count, *master_options, pods=3):
+        """Installs pods with an erasure code, and stores `count` objects until only fragments are left."""
         machines = self.new_pods(pods)
         for machine in machines:
             machine.options = ["--erasure", code]
@@ -28,10 +33,12 @@ class CodedPodsTest(OrchestratedTest):
         return machines
 
     def has_share(self, machine, keys):
+        """Returns whether the machine has no replica of the keys, and one fragment per key and disk."""
         labels = [label for key, label, _ in files_on(machine) if key in keys]
         return "replica" not in labels and len(labels) == len(keys) * len(self.DISKS)
 
     def assert_held_up(self, machine):
+        """Checks that the machine's probe fails because the store could not survive another failure."""
         def is_held_up():
             code, text = probe(machine)
             self.assertNotEqual(code, 200)

@@ -12,17 +12,22 @@ CODED, REPLICAS = labels_of("2+1"), ["replica"] * 3
 
 def save(files):
     """Returns what put_back() needs to create the files again."""
-    return [(path, path.read_bytes(), {name: os.getxattr(path, name) for name in os.listxattr(path)},
-             path.stat().st_mtime_ns) for path in (pathlib.Path(file.path) for file in files)]
+    saved = []
+    for file in files:
+        path = pathlib.Path(file.path)
+        attributes = {name: os.getxattr(path, name) for name in os.listxattr(path)}
+        saved.append((path, path.read_bytes(), attributes, path.stat().st_mtime_ns))
+    return saved
 
 
 def put_back(saved, sealed=True):
-    for path, data, attributes, time in saved:
+    """Recreates the files from save(). Unless `sealed` is true, the fragments have no valid manifest."""
+    for path, data, attributes, modified_ns in saved:
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(data)
         for name, value in attributes.items():
             os.setxattr(path, name, value if sealed or name != MANIFEST else b"draft")
-        os.utime(path, ns=(time, time))
+        os.utime(path, ns=(modified_ns, modified_ns))
 
 
 def remove(files):
@@ -31,6 +36,8 @@ def remove(files):
 
 
 class Recovery(CodedTest, RebuildTest):
+    """`values` has the expected objects. If RESTORES is true, the tests restore instead of rebuilding."""
+
     RESTORES = False
 
     def begin(self, **options):
@@ -59,11 +66,13 @@ class Recovery(CodedTest, RebuildTest):
         return self.encode(*keys)
 
     def forget(self, key):
+        """Deletes a key, and waits until the index has no record of it."""
         self.expect(self.cluster.delete(key), 204)
         wait_for("the deletion has left no trace", lambda: not self.cluster.record(key))
         del self.values[key]
 
     def switch(self, code):
+        """Restarts the master with another erasure code."""
         master = self.cluster.master
         self.cluster.client.close()
         master.stop()
@@ -80,22 +89,24 @@ class Recovery(CodedTest, RebuildTest):
 
     def recover(self, backup, *without, status=0):
         """Loses the index, and restores the backup or, if that is None, rebuilds. Returns the output."""
-        c = self.cluster
+        cluster = self.cluster
         options = ["--without", ",".join(volume.address for volume in without)] if without else []
-        self.lose_index(c)
+        self.lose_index(cluster)
         if backup:
-            self.restore(c, backup)
+            self.restore(cluster, backup)
         else:
-            finished = c.run_larder(*self.rebuild_options(), *options, exit_status=status)
-        c.start_master(ready=not backup and not without)
+            finished = cluster.run_larder(*self.rebuild_options(), *options, exit_status=status)
+        cluster.start_master(ready=not backup and not without)
         if backup:
-            finished = c.run_larder("verify", "--repair", *options, exit_status=status)
+            finished = cluster.run_larder("verify", "--repair", *options, exit_status=status)
         return finished.output
 
     def is_intact(self):
+        """Checks that `larder verify` finds nothing wrong, and that all objects can be read."""
         self.assertTrue(self.verify(self.cluster)["ok"])
         for key, value in self.values.items():
             self.reads(self.cluster, key, value)
 
     def check(self, status, *options):
+        """Runs `larder verify`, and returns its standard output."""
         return self.cluster.run_larder("verify", "--settle", "1ms", *options, exit_status=status).stdout

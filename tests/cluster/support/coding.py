@@ -38,35 +38,38 @@ def parse_path(path):
     return key_of_path(stem[:6] + name)[0], label or "replica"
 
 
-def files_of(c, key):
+def files_of(cluster, key):
     """Returns the files of all versions of a key: the fragments by their numbers, and then the replicas."""
-    found = [File(label, volume, os.path.join(volume.dir, path))
-             for volume in c.volumes for path in c.files(volume)
-             for owner, label in [parse_path(path)] if owner == to_bytes(key)]
+    found = []
+    for volume in cluster.volumes:
+        for path in cluster.files(volume):
+            owner, label = parse_path(path)
+            if owner == to_bytes(key):
+                found.append(File(label, volume, os.path.join(volume.dir, path)))
     return sorted(found, key=lambda file: (file.label.zfill(7), file.path))
 
 
-def labels_on_disks(c, key):
-    return [file.label for file in files_of(c, key)]
+def labels_on_disks(cluster, key):
+    return [file.label for file in files_of(cluster, key)]
 
 
-def labels_in_record(c, key):
-    record = c.record(key)
+def labels_in_record(cluster, key):
+    record = cluster.record(key)
     labels = record.get("labels", ["replica"] * len(record["volumes"]))
     return sorted(labels, key=lambda label: label.zfill(7))
 
 
-def wait_labels(c, key, labels):
+def wait_labels(cluster, key, labels):
     """Waits until both the record and the disks have exactly these files."""
     wait_for(f"{key} has the files {labels}",
-             lambda: labels_in_record(c, key) == labels == labels_on_disks(c, key), every=0.1)
+             lambda: labels_in_record(cluster, key) == labels == labels_on_disks(cluster, key), every=0.1)
 
 
-def convert(c, key, code):
+def convert(cluster, key, code):
     """Converts an object with REBALANCE. Its replicas may still be on the disks afterwards."""
     def is_coded():
-        c.request("REBALANCE", key)
-        return labels_in_record(c, key) == labels_of(code)
+        cluster.request("REBALANCE", key)
+        return labels_in_record(cluster, key) == labels_of(code)
     wait_for("%s is converted" % key, is_coded, every=0.2)
 
 
@@ -77,14 +80,15 @@ class CodedTest(S3Test):
         options = {"volumes": len(labels_of(code)), "subvolumes": 1, **options}
         return self.store("--erasure", code, "--grace", "0", *PAUSED, *master_options, **options)
 
-    def put_coded(self, c, key, size=LARGE, **headers):
+    def put_coded(self, cluster, key, size=LARGE, **headers):
         """Stores a new key, and returns its bytes once only its fragments are left."""
         value = content(key, size)
-        self.expect(c.put(key, value, **headers), 201)
-        convert(c, key, self.code)
-        wait_labels(c, key, labels_of(self.code))
+        self.expect(cluster.put(key, value, **headers), 201)
+        convert(cluster, key, self.code)
+        wait_labels(cluster, key, labels_of(self.code))
         return value
 
-    def reads(self, c, key, value):
-        body = self.expect(c.get(key), 200).body
+    def reads(self, cluster, key, value):
+        """Checks that a GET of the key returns `value`."""
+        body = self.expect(cluster.get(key), 200).body
         self.assertEqual((len(body), md5(body)), (len(value), md5(value)), key)

@@ -27,6 +27,7 @@ class Console(Server):
         return fetch("GET", self.url + path, headers=headers)
 
     def links(self, path, beginning):
+        """Returns those links of a page that have this beginning."""
         found = re.findall(r"href='([^']*)'", self.get(path).body.decode())
         return [link for link in map(html.unescape, found) if link.startswith(beginning)]
 
@@ -39,4 +40,5 @@ class Console(Server):
         return html.unescape(re.sub(r"<[^>]*>", "", self.get(path).body.decode()))
 
     def shows(self, words):
+        """Waits until the overview has these words."""
         wait_for("the overview says " + words, lambda: words in self.text(), every=0.1, explain=self.text)

@@ -4,6 +4,7 @@ import concurrent.futures
 import re
 import shutil
 import threading
+from functools import partial
 
 from coding import PAUSED, CodedTest, content, files_of, labels_in_record, labels_of, labels_on_disks
 from harness import SLOW, Cluster, fetch, md5
@@ -93,13 +94,15 @@ class ConversionTest(CodedTest, LockTest, BackupTest):
                 return volume
 
         self.pool = self.enterContext(concurrent.futures.ThreadPoolExecutor(16))
-        c = Relayed(**with_endpoint("--erasure", "2+1", *PAUSED, *master_options, subvolumes=1, **options))
-        self.addCleanup(self._close, c)
+        options = with_endpoint("--erasure", "2+1", *PAUSED, *master_options, subvolumes=1, **options)
+        cluster = Relayed(**options)
+        self.addCleanup(self._close, cluster)
         self.addCleanup(self.release_all)
-        self.enter(c.master)
-        return c
+        self.enter(cluster.master)
+        return cluster
 
     def trap(self, request, key, action="hold"):
+        """Sets a Trap for a request of the conversion of `key`, and returns it."""
         self.traps.append(Trap(request, key, action))
         return self.traps[-1]
 
@@ -107,23 +110,23 @@ class ConversionTest(CodedTest, LockTest, BackupTest):
         for trap in self.traps:
             trap.release()
 
-    def stop_at(self, c, request, key, action="hold"):
+    def stop_at(self, cluster, request, key, action="hold"):
         """Begins a REBALANCE, and returns its future response once it has reached this request."""
         trap = self.trap(request, key, action)
-        response = self.pool.submit(fetch, "REBALANCE", c.key_url(key), timeout=300 * SLOW)
+        response = self.pool.submit(fetch, "REBALANCE", cluster.key_url(key), timeout=300 * SLOW)
         trap.wait()
         return response
 
-    def restart_with(self, c, *options, ready=True):
+    def restart_with(self, cluster, *options, ready=True):
         """Restarts the master with these options instead of its --erasure."""
-        c.client.close()
-        c.master.stop()
-        argv = c.master.argv
+        cluster.client.close()
+        cluster.master.stop()
+        argv = cluster.master.argv
         if "--erasure" in argv:
             at = argv.index("--erasure")
             del argv[at:at + 2]
         argv += options
-        c.start_master(ready)
+        cluster.start_master(ready)
 
     # --- One object for each point at which a conversion can be interrupted ---
 
@@ -131,7 +134,7 @@ class ConversionTest(CodedTest, LockTest, BackupTest):
              "proven": (SEAL, "hold"), "half-sealed": (SEAL_FIRST, "hold"),
              "sealed": (SEAL, "hold response")}
 
-    def stop_after_each_step(self, c):
+    def stop_after_each_step(self, cluster):
         """Stores two locked versions of each key, and stops the conversion of the newer one."""
         self.versions = {}
         self.keys = ["%s/%s" % (self.bucket, name) for name in [*self.STOPS, "committed"]]
@@ -141,38 +144,42 @@ class ConversionTest(CodedTest, LockTest, BackupTest):
                 version = self.ok(self.s3.put(key, value, {"x-amz-meta-color": "red", **lock}))
                 self.versions[key, version.headers["x-amz-version-id"]] = md5(value)
         self.before = self.observe()
+
         for key, (request, action) in zip(self.keys, self.STOPS.values(), strict=False):
-            self.stop_at(c, request, key, action)
-            self.assertEqual(labels_in_record(c, key), ["replica"] * 3)
-        self.expect(c.request("REBALANCE", self.keys[-1]), 204)
-        self.assertEqual(labels_in_record(c, self.keys[-1]), labels_of("2+1"))
+            self.stop_at(cluster, request, key, action)
+            self.assertEqual(labels_in_record(cluster, key), ["replica"] * 3)
+        self.expect(cluster.request("REBALANCE", self.keys[-1]), 204)
+        self.assertEqual(labels_in_record(cluster, self.keys[-1]), labels_of("2+1"))
 
     def observe(self):
         """Checks the bytes of all versions, and returns what else S3 shows of them."""
         listing = self.patiently(lambda: self.s3.get(self.bucket, versions=""), 200)
         seen = [texts(listing, "Version/" + name) for name in ("VersionId", "ETag", "Size", "LastModified")]
         for (key, version), digest in self.versions.items():
-            response = self.patiently(lambda k=key, v=version: self.s3.get(k, versionId=v), 200)
+            response = self.patiently(partial(self.s3.get, key, versionId=version), 200)
             self.assertEqual(md5(response.body), digest, key)
             seen.append([response.headers.get(name)
                          for name in ("etag", "last-modified", "x-amz-meta-color", MODE, UNTIL, HOLD)])
         return seen
 
-    def assert_nothing_lost(self, c):
+    def assert_nothing_lost(self, cluster):
         """Audits the store, finishes the conversions, and then does without a disk."""
-        c.run_larder("scrub", "--wait", "--master-only")
-        c.wait_idle()
+        cluster.run_larder("scrub", "--wait", "--master-only")
+        cluster.wait_idle()
         self.assertEqual(self.observe(), self.before)
         for key, version in self.versions:  # Each has a complete form.
-            files = [file for file in files_of(c, key) if version in file.path]
+            files = [file for file in files_of(cluster, key) if version in file.path]
             replicas = {file.volume for file in files if file.label == "replica"}
-            self.assertTrue(len(replicas) == 3 or {f.label for f in files} >= set(labels_of("2+1")), files)
-        c.run_larder("rebalance")
+            has_all_fragments = {file.label for file in files} >= set(labels_of("2+1"))
+            self.assertTrue(len(replicas) == 3 or has_all_fragments, files)
+
+        cluster.run_larder("rebalance")
         fragments = sorted(labels_of("2+1") * 2)  # Each key has two versions.
         wait_for("only fragments are left",
-                 lambda: all(labels_on_disks(c, key) == fragments for key in self.keys), every=0.1)
-        self.verify(c)
-        lost = files_of(c, self.keys[0])[0].volume
+                 lambda: all(labels_on_disks(cluster, key) == fragments for key in self.keys), every=0.1)
+        self.verify(cluster)
+
+        lost = files_of(cluster, self.keys[0])[0].volume
         lost.kill()
         shutil.rmtree(lost.dir)
         self.assertEqual(self.observe(), self.before)

@@ -13,11 +13,11 @@ LARGE = random.Random(2).randbytes(3 * MIB)
 
 def flip_in_file(path, at):
     """Flips a bit as a failing disk would. The file's times are restored as far as possible."""
-    is_ = os.stat(path)
-    with open(path, "r+b", buffering=0) as f:
-        byte = os.pread(f.fileno(), 1, at)[0]
-        os.pwrite(f.fileno(), bytes([byte ^ 1 << at % 8]), at)
-    os.utime(path, ns=(is_.st_atime_ns, is_.st_mtime_ns))
+    before = os.stat(path)
+    with open(path, "r+b", buffering=0) as file:
+        byte = os.pread(file.fileno(), 1, at)[0]
+        os.pwrite(file.fileno(), bytes([byte ^ 1 << at % 8]), at)
+    os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
 
 
 def spoil(path, hidden):
@@ -28,16 +28,17 @@ def spoil(path, hidden):
     return hidden
 
 
-def forget_checksums(c):
+def forget_checksums(cluster):
     """Leaves the volumes as an earlier release would have written them."""
-    for volume in c.volumes:
+    for volume in cluster.volumes:
         for folder in glob.glob(volume.dir + "/*/.larder/checksums"):
             shutil.rmtree(folder)
 
 
-def files(c, key):
-    return [c.volume_of(place).dir + place[len(c.volume_of(place).address):] + file_path(key)
-            for place in c.places_with(key)]
+def files(cluster, key):
+    """Returns the paths of a key's replicas."""
+    return [cluster.volume_of(place).dir + place[len(cluster.volume_of(place).address):] + file_path(key)
+            for place in cluster.places_with(key)]
 
 
 def strip(*paths):
@@ -51,18 +52,20 @@ def strip(*paths):
 
 
 def attributes(path):
+    """Returns a file's extended attributes, by the last part of their names."""
     return {name.rpartition(".")[2]: os.getxattr(path, name).decode() for name in os.listxattr(path)}
 
 
-def url_of(c, path):
-    volume = next(v for v in c.volumes if path.startswith(v.dir + "/"))
+def url_of(cluster, path):
+    """Returns the URL at which a volume server serves the file."""
+    volume = next(volume for volume in cluster.volumes if path.startswith(volume.dir + "/"))
     return volume.url + path[len(volume.dir):]
 
 
-def start(c):
+def start(cluster):
     """Starts a cluster whose volume servers know their master, and scrub only on demand."""
-    for volume in c.volumes:
-        volume.argv += ["--master", c.url, "--base", volume.url]
-    start_together(c.volumes)
-    c.start_master()
-    return c
+    for volume in cluster.volumes:
+        volume.argv += ["--master", cluster.url, "--base", volume.url]
+    start_together(cluster.volumes)
+    cluster.start_master()
+    return cluster

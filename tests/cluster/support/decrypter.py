@@ -10,6 +10,7 @@ HEAD = struct.Struct(">BBHI16s16s")
 
 
 def derive(secret, salt, purpose, context):
+    """Derives a key with HKDF-SHA256."""
     info = purpose + hashlib.sha256(context).digest()
     return hmac.digest(hmac.digest(salt, secret, "sha256"), info + b"\1", "sha256")
 
@@ -34,6 +35,7 @@ def split(stored):
 
 
 def open_segment(key, name, object_id, frames):
+    """Returns a segment's part number and its text."""
     _, _, part, _, _, salt = HEAD.unpack_from(frames[0])
     segment_key, texts = derive(key, object_id + salt, b"larder frames 1", name), []
     for position, frame in enumerate(frames):
@@ -56,6 +58,7 @@ def parts_in(runs):
 
 
 def decrypt(key, name, stored, label):
+    """Returns the text of an object, given its name, its file's bytes and its Larder-Encrypted header."""
     version, object_id, check, digest, *joined = label.split(" ", 5)
     name, object_id = name.encode(), bytes.fromhex(object_id)
     assert (version, digest) == ("1", hashlib.sha256(name).hexdigest()[:16])

@@ -54,8 +54,9 @@ class DepositTest(S3Test, MastersTest):
 
     cluster_class = SecretMasters
 
-    def use(self, c, **options):
-        self.cluster, self.leader, self.follower = c, c.writer(), c.followers()[0]
+    def use(self, cluster, **options):
+        """Makes `s3` a client of the cluster's follower."""
+        self.cluster, self.leader, self.follower = cluster, cluster.writer(), cluster.followers()[0]
         self.enter(self.follower, **options)
         self.object_key = self.bucket + "/k"
 
@@ -92,16 +93,19 @@ class DepositTest(S3Test, MastersTest):
         def responses():
             name = 'larder_volume_request_duration_seconds_count{kind="post"}'
             return sum(metric(volume, name) for volume in self.cluster.volumes)
+
         connection = self.held(key, body)
         self.leader.pause()
-        waiting, responded = count(
-            self.cluster.volumes) + self.cluster.replicas, responses() + self.cluster.replicas
+        waiting = count(self.cluster.volumes) + self.cluster.replicas
+        responded = responses() + self.cluster.replicas
+
         connection.send(body[-1:])
         wait_for("the volume servers have confirmed the deposits",
                  lambda: count(self.cluster.volumes) >= waiting and responses() >= responded)
         return connection
 
     def at_leader(self):
+        """Returns an S3 client of the leader."""
         return endpoint_of(self.leader, account=self.s3.account)
 
     def verify(self):

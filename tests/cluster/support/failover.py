@@ -106,9 +106,11 @@ class FailoverTest(NetworkTest):
         return [self.host(f"store{self.hosts + 1}") for _ in range(count)]
 
     def found(self, first, *options):
+        """Founds a store on this machine."""
         return first.start("a", "--listen", "0.0.0.0", *options)
 
     def join(self, machine, source, *options):
+        """Lets a machine join the store of `source`."""
         self.copy_token(source, machine)
         return machine.start("--token", "token", "a", *options)
 
@@ -201,5 +203,6 @@ class FailoverTest(NetworkTest):
             os.rename(directory / "new", directory / "etcd")
 
     def move(self, machine, host):
+        """Gives the machine another IP address."""
         ip([f"addr del {machine.host}/24 dev eth0", f"addr add {host}/24 dev eth0"], machine.prefix)
         machine.host = host

@@ -41,6 +41,7 @@ class HistoryTest(S3Test):
         return self.note(key, response, data)
 
     def note(self, key, response, data):
+        """Records the version that a response has created, and returns its ID."""
         version = response.headers.get("x-amz-version-id", "null")
         self.histories[key].pop(version, None)
         self.histories[key][version] = data
@@ -72,7 +73,9 @@ class HistoryTest(S3Test):
                      "version-id-marker": text(page, "NextVersionIdMarker")}
 
     def assert_histories(self):
-        self.assertEqual(self.listed(), sorted((k, v) for k, h in self.histories.items() for v in h))
+        expected = sorted((key, version) for key, history in self.histories.items() for version in history)
+        self.assertEqual(self.listed(), expected)
+
         for key, history in self.histories.items():
             for version, data in history.items():
                 response = self.expect(self.s3.get(key, versionId=version), 405 if data is None else 200)

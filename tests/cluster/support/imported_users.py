@@ -25,6 +25,7 @@ def export(**parts):
 
 
 def users(**policies):
+    """Returns the parts of an export for these users. Each value names the policies of its user."""
     return {"users": dict.fromkeys(policies, USER),
             "user_mappings": {name: {"policy": names} for name, names in policies.items()}}
 
@@ -64,6 +65,7 @@ class ImportsUsers:
         return output
 
     def accounts(self, **request):
+        """Lists the access keys, or sends `request` to change them. Returns the JSON of the response."""
         body = json.dumps(request).encode() if request else None
         response = fetch("POST" if request else "GET", self.master.url + "/admin/accounts", body, basic(ROOT))
         return json.loads(self.expect(response, 200).body)

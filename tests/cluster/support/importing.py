@@ -113,6 +113,7 @@ class ImportTest(NotificationTest):
         return process
 
     def finish(self, process):
+        """Waits for a process from start_import(), and returns its output."""
         return process.communicate(timeout=LIMIT)[0]
 
     def run_import(self, *args, status=0, url=None, programs=BIN, **counts):
@@ -132,12 +133,14 @@ class ImportTest(NotificationTest):
         self.expect(self.source.put(path, body, headers, **query), 200, 204)
 
     def give_parts(self, key, parts, headers=None):
+        """Stores a multipart object in the source."""
         upload = texts(self.ok(self.source.post(key, b"", headers, uploads="")), "UploadId")[0]
         for number, part in enumerate(parts, 1):
             self.give(key, part, uploadId=upload, partNumber=number)
         self.ok(self.source.complete(key, upload, parts))
 
     def view(self, s3, key):
+        """Returns what an import must preserve: an object's MD5, headers and tags."""
         response, tags = self.ok(s3.get(key)), self.ok(s3.get(key, tagging=""))
         headers = {
             name: value

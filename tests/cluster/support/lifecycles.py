@@ -12,6 +12,7 @@ TAGGED = {"x-amz-tagging": "temp=a%20b&other=1"}
 
 
 def days(count):
+    """Returns the action that expires objects after that many days."""
     return "<Expiration><Days>%d</Days></Expiration>" % count
 
 
@@ -21,6 +22,7 @@ def noncurrent(**numbers):
 
 
 def abort(count):
+    """Returns the action that aborts multipart uploads after that many days."""
     return ("<AbortIncompleteMultipartUpload><DaysAfterInitiation>%d</DaysAfterInitiation>"
             "</AbortIncompleteMultipartUpload>" % count)
 
@@ -43,6 +45,7 @@ class LifecycleTest(S3Test):
         return self.ok(self.s3.put(self.bucket + "/" + name, body, headers)).headers.get("x-amz-version-id")
 
     def listed(self, path="Version/Key"):
+        """Returns the texts at a path in the listing of the bucket's versions."""
         return texts(self.ok(self.s3.get(self.bucket, versions="")), path)
 
     def wait_listed(self, expected, path="Version/Key"):

@@ -17,6 +17,8 @@ def versioning(status):
 
 
 class LockTest(S3Test):
+    """Each test has a `bucket` with object lock. Most methods act on its `object_key`."""
+
     def enter(self, master, **options):
         self.s3, self.bucket = endpoint_of(master, **options), "/bucket-%03d" % next(self._buckets)
         self.object_key = self.bucket + "/k"
@@ -25,6 +27,7 @@ class LockTest(S3Test):
                        200)
 
     def put(self, fields=None):
+        """Stores a version, and returns its ID."""
         return self.ok(self.s3.put(self.object_key, b"value", fields)).headers["x-amz-version-id"]
 
     def retain(self, mode, until, fields=None, **query):
@@ -37,10 +40,12 @@ class LockTest(S3Test):
                            legal_hold="", **query)
 
     def lock_of(self, key, **query):
+        """Returns a version's retention mode, retention date and legal hold."""
         headers = self.ok(self.s3.head(key, **query)).headers
         return tuple(headers.get(name) for name in (MODE, UNTIL, HOLD))
 
     def batch_errors(self, version, fields=None):
+        """Tries to delete a version with DeleteObjects, and returns the error codes."""
         batch = "<Delete><Object><Key>k</Key><VersionId>%s</VersionId></Object></Delete>" % version
         return texts(self.ok(self.s3.post(self.bucket, batch.encode(), fields, delete="")), "Error/Code")
 
@@ -48,5 +53,6 @@ class LockTest(S3Test):
         self.refused(answer, 403, "AccessDenied")
 
     def is_locked(self, version, fields=None):
+        """Checks that a version cannot be deleted, and is intact."""
         self.denied(self.s3.delete(self.object_key, fields, versionId=version))
         self.assertEqual(self.ok(self.s3.get(self.object_key, versionId=version)).body, b"value")

@@ -41,6 +41,7 @@ class NotificationTest(LifecycleTest):
         return sorted(receiver.events(self.bucket + "/"), key=lambda event: event.sequencer)
 
     def wait_problem(self, master, text, is_reported=True):
+        """Waits until the master's status has the text, or until it lacks the text."""
         def matches():
             return (text.encode() in fetch("GET", master.url + "/admin/status").body) == is_reported
         wait_for("the status %s '%s'" % ("has" if is_reported else "lacks", text), matches, every=0.05)

@@ -44,6 +44,7 @@ def xml(path, content):
 
 
 def configure(s3, bucket, settings):
+    """Creates a bucket. `settings` maps names such as "policy" to their documents."""
     succeeded(s3.put("/" + bucket))
     for name, document in settings.items():
         succeeded(s3.put("/" + bucket, document.encode(), **{name: ""}))
@@ -125,6 +126,7 @@ class Host:
         return self.run("larder", *args, **how)
 
     def token(self, *options):
+        """Returns a new token for a copy of this store, as a line of input."""
         return re.search(r"larder-offsite-\d+:\S+", self.larder("offsite", "token", *options))[0] + "\n"
 
     def add_key(self, name, *options):
@@ -154,6 +156,7 @@ class DrillSteps:
     """The test case supplies copy_again(), and a directory `safe` that all hosts share."""
 
     def stock(self, store, stored_kinds):
+        """Fills a store with access keys, objects and bucket settings, and exports the access keys."""
         s3 = store.s3
         self.app = store.add_key("app")
         self.guest = store.add_key("guest", "--bucket", "site")
@@ -186,6 +189,7 @@ class DrillSteps:
         return {key: response.body for key, response in responses.items() if response.status != 404}
 
     def check_next_copy(self, store, host, target, unit):
+        """Checks that a new object reaches the target once the host's unit has run again."""
         key = "/Native_Name/late"
         succeeded(store.s3.put(key, key.encode()))
         self.plain.append(key)

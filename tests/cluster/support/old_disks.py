@@ -18,6 +18,7 @@ def snapshot(*directories):
 
 class OldDiskTest(Recovery):
     def one_replica(self, *master_options, subvolumes=1):
+        """Starts a store with a single volume."""
         self.cluster = self.store("--grace", "0s", "--overwrite", *master_options, volumes=1,
                                   subvolumes=subvolumes)
         self.values = {}
@@ -30,15 +31,15 @@ class OldDiskTest(Recovery):
 
     def give_up(self, *volumes):
         """Replaces volumes with others of new names, and returns a directory with the old disks."""
-        c = self.cluster
+        cluster = self.cluster
         for volume in volumes:
-            c.run_larder("add-volume", c.new_volume().address)
+            cluster.run_larder("add-volume", cluster.new_volume().address)
             volume.stop()
         for volume in volumes:
-            c.run_larder("remove-volume", "--lost", "--yes", volume.address)
-            c.volumes.remove(volume)
-            os.renames(volume.dir, c.path("mount/larder/" + volume.name))
-        return c.path("mount")
+            cluster.run_larder("remove-volume", "--lost", "--yes", volume.address)
+            cluster.volumes.remove(volume)
+            os.renames(volume.dir, cluster.path("mount/larder/" + volume.name))
+        return cluster.path("mount")
 
     def copy_of(self, volume, name="old"):
         return shutil.copytree(volume.dir, self.cluster.path(name),
@@ -49,6 +50,7 @@ class OldDiskTest(Recovery):
             os.unlink(os.path.join(volume.dir, path))
 
     def recovers(self, status, *arguments):
+        """Runs `larder recover`, checks that its verdict matches `status`, and returns its output."""
         finished = self.cluster.run_larder("recover", *arguments, exit_status=status)
         said = finished.stderr + finished.stdout
         self.assertEqual("You may erase" in said, status == 0 and "--dry-run" not in arguments, said)
@@ -84,6 +86,7 @@ class OldDiskTest(Recovery):
         wait_for("the disks have saved their owners", are_saved, ignoring=FileNotFoundError)
 
     def survives_a_rebuild(self, *deleted):
+        """Checks that the objects are intact before and after a rebuild, and that no deleted key returns."""
         self.is_intact()
         self.rebuild(self.cluster)
         self.is_intact()

@@ -41,6 +41,7 @@ class OrchestratedTest(FailoverTest):
                  explain=lambda: {machine.host: probe(machine) for machine in machines})
 
     def install(self, machines):
+        """Starts the machines as the pods of a new store, and waits until all pass the probe."""
         self.pods = machines
         self.launch(*machines)
         for machine in machines:
@@ -53,6 +54,7 @@ class OrchestratedTest(FailoverTest):
         self.launch(machine)
 
     def replace(self, machine):
+        """Restarts a pod with empty disks."""
         machine.stop()
         for disk in self.DISKS:
             wipe(machine / disk)

@@ -24,6 +24,7 @@ def is_on_ext4(volume):
 
 
 def uploads_on(volume):
+    """Returns the directories of the uploads that have parts in place."""
     return [path for disk in ("", "/sv*")
             for path in glob.glob(glob.escape(volume.dir) + disk + "/.larder/parts/*")]
 

@@ -20,18 +20,18 @@ class RebuildTest(LockTest, BackupTest):
     def tags(self, key):
         return texts(self.read_back(key, tagging=""), "TagSet/Tag/Value")
 
-    def start_volumes(self, c, volumes):
+    def start_volumes(self, cluster, volumes):
         for volume in volumes:
             volume.start()
         for volume in volumes:
-            wait_state(c, volume, "up")
+            wait_state(cluster, volume, "up")
 
-    def rebuild(self, c, status=0):
+    def rebuild(self, cluster, status=0):
         """Loses the index, starts the volumes that are down, and returns the rebuild's output."""
-        self.lose_index(c)
-        for volume in c.volumes:
+        self.lose_index(cluster)
+        for volume in cluster.volumes:
             if not volume.running():
                 volume.start()
-        finished = c.run_larder(*rebuild_arguments(c), exit_status=status)
-        c.start_master()
+        finished = cluster.run_larder(*rebuild_arguments(cluster), exit_status=status)
+        cluster.start_master()
         return finished.stdout

@@ -80,5 +80,6 @@ def confirm(cluster, objects, volumes=None):
 
 
 def metric(server, name):
+    """Returns the value of one of a server's metrics."""
     text = fetch("GET", server.url + "/admin/metrics").body.decode()
     return int(re.search(r"^%s (\d+)$" % name, text, re.M)[1])

@@ -31,6 +31,7 @@ def etag(value):
 
 
 def joined_etag(parts):
+    """Returns the ETag of a multipart object."""
     return '"%s-%d"' % (md5(b"".join(hashlib.md5(p).digest() for p in parts)), len(parts))
 
 
@@ -41,6 +42,7 @@ def texts(answer, path):
 
 
 def text(answer, path):
+    """Returns the text of the first element at a path below the root, or None."""
     return next(iter(texts(answer, path)), None)
 
 
@@ -143,16 +145,18 @@ def with_endpoint(*master_options, **options):
 
 
 def endpoint_of(master, **options):
+    """Returns a client of a master's S3 endpoint."""
     return S3(int(master.argv[master.argv.index("--s3") + 1]), **options)
 
 
-def files_of(c, prefix):
+def files_of(cluster, prefix):
     """Returns the files of the keys with this prefix, in the order of the volumes."""
-    return [os.path.join(volume.dir, name) for volume in c.volumes for name in c.files(volume)
+    return [os.path.join(volume.dir, name) for volume in cluster.volumes for name in cluster.files(volume)
             if key_of_path(name.partition("/")[2].partition(".")[0])[0].startswith(prefix.encode())]
 
 
 def damage(path):
+    """Overwrites the first bytes of a file."""
     with open(path, "r+b") as file:
         file.write(b"rot")
 
@@ -173,11 +177,13 @@ class S3Test(ClusterTest):
             self.enter(self.cluster.master)
 
     def store(self, *master_options, account=None, **options):
-        c = self.new_cluster(**with_endpoint(*master_options, **options))
-        self.enter(c.master, account=account)
-        return c
+        """Starts a store with an S3 endpoint, enters it, and returns its Cluster."""
+        cluster = self.new_cluster(**with_endpoint(*master_options, **options))
+        self.enter(cluster.master, account=account)
+        return cluster
 
     def enter(self, master, **options):
+        """Makes `s3` a client of this master, and creates a new `bucket`."""
         self.s3, self.bucket = endpoint_of(master, **options), "/bucket-%03d" % next(self._buckets)
         self.ok(self.s3.put(self.bucket))
 
@@ -185,10 +191,12 @@ class S3Test(ClusterTest):
         return self.expect(answer, 200)
 
     def refused(self, answer, status, code):
+        """Checks that a response is the S3 error with this HTTP status and code."""
         self.assertEqual(text(self.expect(answer, status), "Code"), code, answer)
         self.assertEqual(text(answer, "RequestId"), answer.headers["x-amz-request-id"])
 
     def has(self, key, value, fields=None):
+        """Checks that a GET of the key returns `value`, and the headers in `fields`."""
         answer = self.ok(self.s3.get(key))
         self.assertEqual((len(answer.body), md5(answer.body)), (len(value), md5(value)), key)
         self.assertEqual({name: answer.headers.get(name) for name in fields or {}}, fields or {})
@@ -212,7 +220,7 @@ class S3Test(ClusterTest):
         self.expect(connection.answer(), 100)
         return connection.send(value[:-1])
 
-    def wait_no_uploads(self, c):
+    def wait_no_uploads(self, cluster):
         prefixes = ["/admin/s3/p" + self.bucket, "/admin/s3/u" + self.bucket]  # The parts, and the uploads.
         wait_for("the files of uploads are gone",
-                 lambda: not any(files_of(c, prefix) for prefix in prefixes), every=0.1)
+                 lambda: not any(files_of(cluster, prefix) for prefix in prefixes), every=0.1)

@@ -17,6 +17,7 @@ FIELDS = {"content-type": "text/odd", "x-amz-meta-colour": "blue", "cache-contro
 
 
 def credentials(test):
+    """Returns the options of a master that has the access keys ROOT, ANN and READER."""
     file = tempfile.NamedTemporaryFile("w")
     test.addCleanup(file.close)
     file.write("%s %s admin\n%s %s read,write /home/ann/\n%s %s read\n" % (*ROOT, *ANN, *READER))
@@ -42,6 +43,8 @@ def basic(account):
 
 
 class Guarded(Shards):
+    """A store with shards that needs credentials. It reads the admin pages as ROOT."""
+
     def admin(self, path, server=None):
         return json.loads(self.client.request("GET", (server or self).url + path, None, basic(ROOT)).body)
 
@@ -56,9 +59,11 @@ class ShardedS3Test(S3Test, ShardsTest):
         return store
 
     def keys_at(self, name, names):
+        """Yields keys in the bucket that belong to the shard `name`, if the store has the shards `names`."""
         return (key for key in map((self.bucket + "/k{:03}").format, range(999)) if owner(key, names) == name)
 
     def use_all(self, names):
+        """Sends the common S3 requests for a key of each of these shards, and then deletes the bucket."""
         keys = [next(self.keys_at(name, names)) for name in names]
         for key in keys:
             self.refused(self.s3.get(key), 404, "NoSuchKey")

@@ -26,22 +26,27 @@ def for_sts(s3):
 
 
 def ask(s3, **parameters):
+    """Sends AssumeRole, and returns the response."""
     return for_sts(s3).post("/", urlencode({"Action": "AssumeRole", **parameters}).encode(), FORM)
 
 
 class Session(S3):
+    """An S3 client with a temporary access key."""
+
     def __init__(self, port, key, secret, token):
         super().__init__(port, (key, secret))
         self.key, self.secret, self.token = key, secret, token
 
     @classmethod
     def of(cls, parent, **parameters):
+        """Returns a new session of the client `parent`."""
         answer = ask(parent, **parameters)
         assert answer.status == 200, answer
         return cls(parent.port, *(text(answer, "*/Credentials/" + name)
                                   for name in ("AccessKeyId", "SecretAccessKey", "SessionToken")))
 
     def but(self, **changes):
+        """Returns a copy with another port, key, secret or token."""
         return Session(**{name: changes.get(name, getattr(self, name))
                           for name in ("port", "key", "secret", "token")})
 

@@ -24,6 +24,8 @@ UNCLAIMED = ("unknown", "read-only", "down")
 
 
 class Unsettled(Exception):
+    """The barrier cannot pass yet."""
+
     pass
 
 
@@ -59,6 +61,8 @@ def master_at(name, url, secret=None, credentials=None):
 
 
 class Barrier:
+    """One wait at the barrier. `healthy` is true for settle(), and false for catch_up()."""
+
     def __init__(self, healthy):
         self.healthy, self.began, self.client = healthy, time.monotonic(), Client()
         self.heads = {}  # By leader: the sequence number that its followers must reach.

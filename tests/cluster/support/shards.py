@@ -14,6 +14,11 @@ def owner(key, names):
     return max(names, key=lambda name: hashlib.md5(to_bytes(key) + b"%d" % name).digest())
 
 
+def _is_own(key, shard_map):
+    """Returns whether a key belongs to the shard that has reported this map."""
+    return owner(key, [shard["name"] for shard in shard_map["shards"]]) == shard_map["self"]
+
+
 class Joining:
     """Lets shards join a Cluster or Masters, whose own master is the first shard."""
 
@@ -75,8 +80,9 @@ class Joining:
         """Waits until all running masters have the same shard map, and no keys are moving."""
         def settled():
             maps = [self.map(server) for server in self.running_masters()]
-            return all(m["self"] and m["number"] == maps[0]["number"] and not m["joins"] + m["leaves"]
-                       for m in maps)
+            return all(own["self"] and own["number"] == maps[0]["number"]
+                       and not own["joins"] + own["leaves"] for own in maps)
+
         wait_for("no keys move", settled, within=seconds * SLOW)
 
     def wait_connected(self):
@@ -92,14 +98,13 @@ class Joining:
     def owner(self, key):
         """Returns a master of the shard that owns a key. No keys may be moving."""
         maps = {server: self.map(server) for server in self.running_masters()}
-        return next(server for server, m in maps.items()
-                    if m["self"] == owner(key, [shard["name"] for shard in m["shards"]]))
+        return next(server for server, shard_map in maps.items() if _is_own(key, shard_map))
 
     def key_of(self, server, prefix="/key"):
         """Returns a key that this master's shard owns."""
-        m = self.map(server)
-        keys = ("%s%d" % (prefix, n) for n in range(10000))
-        return next(key for key in keys if owner(key, [s["name"] for s in m["shards"]]) == m["self"])
+        shard_map = self.map(server)
+        keys = (f"{prefix}{number}" for number in range(10000))
+        return next(key for key in keys if _is_own(key, shard_map))
 
     def at(self, server, method, key, body=None, query="", headers=None, follow=True):
         url = server.url + quote(key) + ("?" + query if query else "")

@@ -27,6 +27,7 @@ class SnapshotTest(FailoverTest):
         run_command("cp", "-a", machine.root / name, machine / "a")
 
     def add_key(self, machine):
+        """Creates the access key "leaked", and keeps its credentials for assert_revoked()."""
         machine.run_larder("key", "add", "leaked")
         lines = machine.seen(machine.settings["accounts"]).read_text().splitlines()
         self.leaked = next(":".join(line.split()[:2]) for line in lines if line.startswith("leaked "))
@@ -68,6 +69,7 @@ class SnapshotTest(FailoverTest):
                      every=0.1)
 
     def assert_set_aside(self, machine):
+        """Checks that the machine has kept what write_apart() stored, in a renamed volume."""
         machine.await_output("was used apart from the store")
         [kept] = (machine / "a").glob("volume.old-*")
         self.assertIn(f"was renamed to {kept.name}", machine.output())

@@ -128,6 +128,7 @@ class Machine:
         wait_for(f"larder server prints '{text}'", has_appeared)
 
     def await_banner(self, count=1):
+        """Waits until the store has started for the `count`th time, and returns the output."""
         self.await_output(" status\n", count)
         self.home = pathlib.Path(re.findall(r"--store (\S+) status\n", self.output())[-1])
         self.read_settings()
@@ -293,6 +294,7 @@ class Machine:
         return self.admin("volumes")["volumes"]
 
     def record(self):
+        """Returns the machine's members.json."""
         return json.loads(self.seen(self.home / "members.json").read_text())
 
     def holds(self, disk, keys):
@@ -348,6 +350,7 @@ class ServerTest(ClusterTest):
         machine.close()
 
     def fill(self, machine, stored):
+        """Stores the objects of a dictionary, and returns that dictionary."""
         for key, body in stored.items():
             self.soon(lambda key=key, body=body: machine.request("PUT", key, body), 201)
         return stored

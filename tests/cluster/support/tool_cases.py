@@ -19,63 +19,71 @@ def rebuild_arguments(cluster):
             "--subvolumes", str(cluster.subvolumes), "--volumes", ",".join(cluster.names())]
 
 
+def volumes_of(cluster):
+    return cluster.admin("/admin/volumes")["volumes"]
+
+
 class ToolTest(ClusterTest):
-    def run_tool(self, c, status, *args, **options):
-        done = c.larder(*args, **options)
+    def run_tool(self, cluster, status, *args, **options):
+        done = cluster.larder(*args, **options)
         if done.returncode != status:
             raise AssertionError("larder %s: exit status %d, not %d\n%s%s" % (
                 " ".join(args), done.returncode, status, done.stdout.decode(),
                 done.stderr.decode()))
         return done
 
-    def verify(self, c, status=0):
-        c.wait_idle()
-        return c.run_larder("verify", "--deep", "--json", exit_status=status).json()
+    def verify(self, cluster, status=0):
+        """Waits until the janitor is idle, and returns the JSON of `larder verify --deep`."""
+        cluster.wait_idle()
+        return cluster.run_larder("verify", "--deep", "--json", exit_status=status).json()
 
-    def records(self, c):
+    def records(self, cluster):
         """{key: (state, generation, naming, md5, volumes)} of all keys, and the tombstones."""
         found, start = {}, ""
         while True:
-            page = c.admin("/admin/keys?limit=50&start=" + start)
-            for r in page["records"]:
-                found[r["key"]] = (r["state"], r.get("generation"), r.get("naming"),
-                                   r.get("md5"), sorted(r["volumes"]), r.get("tombstone"))
+            page = cluster.admin("/admin/keys?limit=50&start=" + start)
+            for record in page["records"]:
+                found[record["key"]] = (record["state"], record.get("generation"), record.get("naming"),
+                                        record.get("md5"), sorted(record["volumes"]), record.get("tombstone"))
             start = page["next"]
             if not start:
                 return found
 
-    def path_at(self, c, place, key, generation=0):
+    def path_at(self, cluster, place, key, generation=0):
+        """Returns the path of a key's file at a place such as HOST:PORT/sv00."""
         parts = place.split("/")[1:]
-        return "/".join([c.volume_of(place).dir, *parts]) + file_path(key, generation)
+        return "/".join([cluster.volume_of(place).dir, *parts]) + file_path(key, generation)
 
 
 class BackupTest(ToolTest):
-    def backup(self, c, name="backup", status=0, **options):
-        path = c.path(name)
-        return path, as_completed_process(c.run_larder("backup", path, exit_status=status, **options))
+    def backup(self, cluster, name="backup", status=0, **options):
+        """Returns the path of a new backup, and the command's CompletedProcess."""
+        path = cluster.path(name)
+        return path, as_completed_process(cluster.run_larder("backup", path, exit_status=status, **options))
 
     def read(self, path):
-        with open(path, "rb") as f:
-            return f.read()
+        with open(path, "rb") as file:
+            return file.read()
 
-    def restore(self, c, path, directory="index", status=0, **options):
-        finished = c.run_larder("restore", path, "--db", c.path(directory), exit_status=status, **options)
+    def restore(self, cluster, path, directory="index", status=0, **options):
+        finished = cluster.run_larder("restore", path, "--db", cluster.path(directory),
+                                      exit_status=status, **options)
         return as_completed_process(finished)
 
-    def lose_index(self, c):
-        c.client.close()
-        c.master.kill()
-        shutil.rmtree(c.path("index"))
+    def lose_index(self, cluster):
+        cluster.client.close()
+        cluster.master.kill()
+        shutil.rmtree(cluster.path("index"))
 
-    def start_restored(self, c, path):
-        self.restore(c, path)
-        c.start_master(ready=False)
-        self.assertTrue(c.admin("/admin/status")["restored"])
-        wait_for("all volumes are up",
-                 lambda: all(v["state"] == "up" for v in c.admin("/admin/volumes")["volumes"]))
+    def start_restored(self, cluster, path):
+        self.restore(cluster, path)
+        cluster.start_master(ready=False)
+        self.assertTrue(cluster.admin("/admin/status")["restored"])
+        wait_for("all volumes are up", lambda: all(volume["state"] == "up" for volume in volumes_of(cluster)))
 
-    def repair(self, c, *args, status=0):
-        return c.run_larder("verify", "--repair", *args, exit_status=status).stdout
+    def repair(self, cluster, *args, status=0):
+        """Runs `larder verify --repair`, and returns its standard output."""
+        return cluster.run_larder("verify", "--repair", *args, exit_status=status).stdout
 
 
 class BenchTest(ClusterTest):
@@ -86,19 +94,19 @@ class BenchTest(ClusterTest):
 
 
 class OperatorTest(ClusterTest):
-    def tool(self, c, code, *args):
-        done = c.larder(*args)
+    def tool(self, cluster, code, *args):
+        done = cluster.larder(*args)
         text = (done.stdout + done.stderr).decode()
         self.assertEqual(done.returncode, code, text)
         return text
 
-    def volume(self, c, name):
+    def volume(self, cluster, name):
         """Returns the master's description of a volume, or None if it has no volume of that name."""
-        return next((v for v in c.admin("/admin/volumes")["volumes"] if v["name"] == name), None)
+        return next((volume for volume in volumes_of(cluster) if volume["name"] == name), None)
 
 
-def run(test, c, code, *args):
-    done = c.larder(*args, timeout=60)
+def run(test, cluster, code, *args):
+    done = cluster.larder(*args, timeout=60)
     said = (done.stdout + done.stderr).decode()
     test.assertEqual(done.returncode, code, said)
     return said

@@ -48,6 +48,7 @@ class VolumeTest(ClusterTest):
         return file_path("/%s/%s" % (self._testMethodName, name))
 
     def ask(self, method, path, headers=None, body=None):
+        """Sends a request to `volume`, as its master would."""
         return fetch(method, self.volume.url + path, body, {"Larder-Internal": "1", **(headers or {})})
 
     def put(self, name, data):
@@ -55,6 +56,7 @@ class VolumeTest(ClusterTest):
         return self.path(name)
 
     def copy(self, source, checksum, to, **headers):
+        """Tells the volume server to copy one of its own files."""
         headers = {"Larder-Copy-" + name: value for name, value in {"Timeout": "60000", **headers}.items()}
         return self.ask("PUT", to, {"Larder-Copy-From": "%s %s" % (checksum, source),
                                     "Content-Type": "text/plain", "x-amz-meta-to": "copy", **headers})
@@ -63,6 +65,7 @@ class VolumeTest(ClusterTest):
         return [(md5(data), self.put("part%d" % i, data)) for i, data in enumerate(parts)]
 
     def join(self, parts, to, later=True):
+        """Joins the results of put_parts() into one file. With `later`, its MD5 stays pending."""
         headers = {"Larder-Joined": JOINED, **({"Larder-MD5": "later"} if later else {})}
         return self.ask("POST", to, headers, "\n".join("%s %s" % part for part in parts).encode())
 
@@ -74,6 +77,7 @@ class VolumeTest(ClusterTest):
         return path, response.headers["larder-digest"]
 
     def compute(self, path):
+        """Tells the volume server to compute a pending MD5."""
         return self.ask("POST", path, {"Larder-MD5": "compute"})
 
     def expect_content(self, path, data):

@@ -10,12 +10,12 @@ from waiting import wait_for
 class Watch:
     """A watch whose own thread appends (id, event, data) to self.events."""
 
-    def __init__(self, c, prefix="/", since=None, headers=(), read=True, window=None):
+    def __init__(self, cluster, prefix="/", since=None, headers=(), read=True, window=None):
         self.events, self.comments, self.last_id, self.ended = [], 0, None, False
         self.sock = socket.socket()
         if window:
             self.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, window)
-        self.sock.connect(("127.0.0.1", c.port))
+        self.sock.connect(("127.0.0.1", cluster.port))
         query = "?watch" + ("" if since is None else "&since=%d" % since)
         lines = ["GET %s%s HTTP/1.1" % (quote(prefix), query), "Host: x", *headers, "", ""]
         self.sock.sendall("\r\n".join(lines).encode())

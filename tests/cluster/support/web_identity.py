@@ -44,6 +44,7 @@ class WebIdentityTest(S3Test):
                 "master_options": [*self.security, *self.issuer.options(*more)]}
 
     def serve(self, *more, **how):
+        """Starts a store that trusts the issuer. `more` are further options of its master."""
         options = self.options(*more)
         self.cluster = self.new_cluster(**with_endpoint(*options.pop("master_options"), **options, **how))
         if self.cluster.master.running():
@@ -51,6 +52,7 @@ class WebIdentityTest(S3Test):
         return self.cluster
 
     def furnish(self, master):
+        """Enters the store as the root user, and stores `object`."""
         self.master = master
         self.enter(master, account=ROOT)
         self.object = self.bucket + "/a"
@@ -89,9 +91,11 @@ class WebIdentityTest(S3Test):
             self.assertIn(word, failed_check(text(response, "Error/Message")))
 
     def invalid(self, token, *words):
+        """Checks that the token is refused as invalid, with these words in the message."""
         self.sts_refused(self.exchange(token), 400, "InvalidIdentityToken", *words)
 
     def unmatched(self, token):
+        """Checks that the token is refused because it matches no policy."""
         self.sts_refused(self.exchange(token), 403, "AccessDenied", "--oidc-policies")
 
     def abilities(self, session):
@@ -101,6 +105,7 @@ class WebIdentityTest(S3Test):
                        if self.expect(response, 200, 403).status == 200)
 
     def ended(self, session):
+        """Checks that the session can neither read nor write."""
         self.assertEqual(self.abilities(session), "")
 
 
