@@ -262,7 +262,7 @@ class Status(CopyTest):
         files = new_directory(self)
         (files / os.fsdecode(b"M\xfcller")).write_text("Latin-1")
         finished = self.store.run_larder("sync", files, "archive/")
-        self.assertIn("/archive/M%FCller is not UTF-8", finished.output)
+        self.assertIn("/archive/M%FCller is not UTF-8", finished.stderr)
         self.assertIn("M%FCller", self.store.run_larder("ls", "s3://archive/").stdout)
 
         self.assertRegex(self.set_up_copy("--nightly", exit_status=1), "/archive/M%FCller.*larder mv")

@@ -77,7 +77,7 @@ class OneMachine(ServerTest):
 
         # A rotation replaces only the secret keys, and makes their file private.
         file.touch(0o644)
-        said = store.run_larder("key", "rotate-all", file).output
+        said = store.run_larder("key", "rotate-all", file).stdout
         for part in ("Rotated 3 access keys", "LARDER_ROOT_PASSWORD", "bucket policies", listed):
             self.assertIn(part, said)
         new = saved(file)
@@ -274,7 +274,7 @@ class TwoShards(SeparateMasters, ShardsTest):
         for through in store.shards:
             old = saved(file)
             watches = [self.watch(shard, old[0]) for shard in store.shards]
-            said = self.key_command(through.url, caller, "rotate-all", file).output
+            said = self.key_command(through.url, caller, "rotate-all", file).stdout
             self.assertIn("Rotated 2 access keys, but NOT the 1 in", said)
             self.expect(fetch("PUT", f"{through.url}/{through.name}", b"a", basic(saved(file)[0]),
                               follow=True), 201)
@@ -286,7 +286,7 @@ class TwoShards(SeparateMasters, ShardsTest):
         # A full disk leaves the secret keys in force only in a renamed file.
         in_force = saved(file)
         full_disk = ["sh", "-c", 'trap "" XFSZ; ulimit -f 0; exec "$@"', "sh"]
-        self.assertIn(f"{file}.old-*", rotate(prefix=full_disk, exit_status=1).output)
+        self.assertIn(f"{file}.old-*", rotate(prefix=full_disk, exit_status=1).stderr)
         self.assertIn(in_force, map(saved, file.parent.glob("keys.old-*")))
 
 
@@ -366,7 +366,7 @@ class Release14(SeparateMasters, MastersTest, ShardsTest):
                  lambda: fetch("DELETE", released.url + "/k", None, basic(new), follow=False).status == 404)
         self.add_key(released, "other")
         current.start()
-        refusal = self.key_command(current.url, new, "rotate-all", cluster.path("keys"), exit_status=1).output
+        refusal = self.key_command(current.url, new, "rotate-all", cluster.path("keys"), exit_status=1).stderr
         self.assertIn("upgrade all masters", refusal)
         self.check_redirect(current, "/b", old, new)
 

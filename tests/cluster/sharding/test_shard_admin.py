@@ -95,11 +95,11 @@ class Keys(Operated):
         store.run_larder("-m", first.url, "put", filed, store.path("file"))
         for key in piped, filed:
             self.assertTrue(store.run_larder("-m", first.url, "get", key).stdout_bytes == value)
-            self.assertIn("there", store.run_larder("-m", first.url, "stat", key).output)
+            self.assertIn("there", store.run_larder("-m", first.url, "stat", key).stdout)
 
         # A shard that is down does not keep the command from deleting the next key.
         second.kill()
-        errors = store.run_larder("-m", first.url, "rm", piped, filed, exit_status=1).output
+        errors = store.run_larder("-m", first.url, "rm", piped, filed, exit_status=1).stderr
         self.assertIn(f"shard 2 ({second.address})", errors)
         self.expect(store.get(filed), 404)
 
@@ -125,7 +125,7 @@ class Keys(Operated):
         finished = store.run_larder("-m", second.url, "ls")
         self.assertEqual(finished.stdout.split(), ["/c" + key for key in KEYS])
         finished = store.run_larder("-m", second.url, "rebalance")
-        self.assertIn("Checked 30 keys; 0 selected for moving", finished.output)
+        self.assertIn("Checked 30 keys; 0 selected for moving", finished.stdout)
         self.assertTrue(store.files(new))
 
     def test_an_access_key_that_may_only_write_finds_the_shard_too(self):
@@ -140,10 +140,10 @@ class Keys(Operated):
             for n in range(6):
                 store.run_larder("-m", second.url, "put", "/in/%d" % n, data=b"x")
             failed = store.run_larder("-m", second.url, "put", "/out", data=b"x", exit_status=1)
-            self.assertIn("may not write", failed.output)
+            self.assertIn("may not write", failed.stderr)
 
         with mock.patch.dict(os.environ, LARDER_ACCESS_KEY="root", LARDER_SECRET_KEY="pw"):
-            self.assertIn("6 keys", store.run_larder("-m", second.url, "repair", "--wait").output)
+            self.assertIn("6 keys", store.run_larder("-m", second.url, "repair", "--wait").stdout)
             store.run_larder("-m", second.url, "remove-shard", "2")
 
 
@@ -179,7 +179,7 @@ class Status(Operated):
         own = sum(owner(key, [1, 2]) == 2 for key in KEYS)
         self.assertEqual(store.admin("/admin/status?own", second)["census"]["keys"], own)
         finished = store.run_larder("-m", second.url, "status")
-        self.assertRegex(finished.output, r"\n2 +up +%d +%s\n" % (own, second.address))
+        self.assertRegex(finished.stdout, r"\n2 +up +%d +%s\n" % (own, second.address))
         with Console(store) as console:
             self.assertIn(second.address.encode(), console.get().body)
             self.assertEqual(console.get("/download?key=" + store.own_keys(second)[0]).body, b"12345")
@@ -199,8 +199,8 @@ class Status(Operated):
                          (True, False, "down"))
         self.await_readiness(second, 200, "shard 1 (%s) does not respond" % first.address)
         failed = store.run_larder("-m", second.url, "status", exit_status=1)
-        self.assertIn("counts are partial", failed.output)
-        self.assertIn("shard 1", store.run_larder("-m", second.url, "repair", exit_status=1).output)
+        self.assertIn("counts are partial", failed.stdout)
+        self.assertIn("shard 1", store.run_larder("-m", second.url, "repair", exit_status=1).stderr)
         first.kill()
 
     def test_invalid_json_from_a_shard_makes_it_partial(self):
@@ -227,9 +227,8 @@ class Status(Operated):
         with racing():  # It can never join.
             outsider = store.new_shard(["--advertise", "127.0.0.1:%d" % free_port()]).start()
         self.await_readiness(outsider, 503, "has not joined")
-        for command in "status", "repair":
-            failed = store.run_larder("-m", outsider.url, command, exit_status=1)
-            self.assertIn("has not joined", failed.output)
+        self.assertIn("has not joined", store.run_larder("-m", outsider.url, "status", exit_status=1).stdout)
+        self.assertIn("has not joined", store.run_larder("-m", outsider.url, "repair", exit_status=1).stderr)
         outsider.stop()
 
         # The first shard gets an option that the second lacks until its restart.
@@ -266,14 +265,14 @@ class Removal(Operated):
         stranger = self.new_store(**SMALL).master
         for name in "0", "4", "", stranger.url, store.volumes[0].url, "127.0.0.1:%d" % free_port():
             failed = store.run_larder("-m", first.url, "remove-shard", name, exit_status=1)
-            self.assertRegex(failed.output, "no shard|not a shard")
+            self.assertRegex(failed.stderr, "no shard|not a shard")
         failed = store.run_larder("-m", stranger.url, "remove-shard", stranger.url, exit_status=1)
-        self.assertIn("only shard", failed.output)
+        self.assertIn("only shard", failed.stderr)
 
         # A shard can be named by URL, address or number, and the command can be repeated.
         for name in "HTTP://LocalHost:%d/" % first.port, first.address, "1":
             finished = store.run_larder("-m", first.url, "remove-shard", name)
-            self.assertIn("You can stop its master", finished.output)
+            self.assertIn("You can stop its master", finished.stdout)
         self.await_readiness(first, 200, "was removed")
         self.await_census(store, first)
         store.run_larder("-m", first.url, "status")
@@ -301,11 +300,11 @@ class Removal(Operated):
 
             # During the move, the status shows the progress, a volume cannot be removed, and a scrub waits.
             self.await_status(store, first, lambda status: status.get("move", {}).get("moved") == own)
-            self.assertRegex(store.run_larder("-m", third.url, "status").output,
+            self.assertRegex(store.run_larder("-m", third.url, "status").stdout,
                              rf"shard 2 is leaving: {own} of about \d+ keys moved")
             self.assertEqual(store.admin("/admin/volume-keys?volume=" + store.names()[0]), {"keys": 30})
             failed = store.run_larder("-m", third.url, "remove-volume", store.names()[0], exit_status=1)
-            self.assertIn("keys are moving", failed.output)
+            self.assertIn("keys are moving", failed.stderr)
             scrub = self.start_command(store, first, "scrub", "--master-only", "--wait")
             wait_for_log(scrub, "keys are moving")
 
@@ -337,9 +336,9 @@ class Volumes(Operated):
 
         # A drain moves the replicas of all shards.
         failed = store.run_larder("-m", second.url, "remove-volume", old.url, exit_status=1)
-        self.assertIn("30 keys still", failed.output)
+        self.assertIn("30 keys still", failed.stderr)
         finished = store.run_larder("-m", third.url, "drain", "--wait", old.url)
-        self.assertIn("no key has a replica", finished.output)
+        self.assertIn("no key has a replica", finished.stdout)
         self.assertEqual((len(store.files(old)), len(store.files(new))), (0, 30))
 
         # The volume can be removed only while all shards are up.
@@ -359,7 +358,7 @@ class Volumes(Operated):
         store.wait_idle()
         for file in store.files(volume):
             os.remove(os.path.join(volume.dir, file))
-        said = store.run_larder("-m", store.shards[1].url, "scrub", "--master-only", "--wait").output
+        said = store.run_larder("-m", store.shards[1].url, "scrub", "--master-only", "--wait").stdout
         self.assertIn("30 keys compared, 30 with a missing", said)
         self.assertEqual(len(store.files(volume)), 30)
 
@@ -378,5 +377,5 @@ class SeveralMasters(Operated):
             store.run_larder("-m", follower.url, "put", key, data=b"x")
             store.run_larder("-m", follower.url, "rm", key)
         failed = store.run_larder("-m", follower.url, "remove-volume", store.names()[0], exit_status=1)
-        self.assertIn("30 keys still", failed.output)
+        self.assertIn("30 keys still", failed.stderr)
         store.run_larder("-m", follower.url, "remove-shard", follower.url)
