@@ -14,7 +14,8 @@ class AmbiguousTest(S3Test):
         self.ok(self.s3.put(self.object_key, b"photo"))
         self.ok(self.s3.put(self.other, b"other"))
 
-    def send(self, port, method, query="", *lines, body=None):
+    def send_raw(self, port, method, query="", *lines, body=None):
+        """Sends a request for `object_key` with exactly this query and these header lines."""
         if body is None:
             body = "new" if method == "PUT" else ""
         head = ["%s %s?%s HTTP/1.1" % (method, self.object_key, query), "Host: localhost",
@@ -22,32 +23,36 @@ class AmbiguousTest(S3Test):
         with Raw(port, 60) as connection:
             return connection.send(("\r\n".join(head) + "\r\n\r\n" + body).encode()).answer(method)
 
-    def is_refused(self, answer, name, statuses=(400,)):
+    def assert_refused(self, answer, name, statuses=(400,)):
+        """Checks that the response names the offending parameter or header, and that the object is intact."""
         self.assertIn(answer.status, statuses, (name, answer))
         self.assertIn(name.encode(), answer.body)
         self.has(self.object_key, b"photo")
 
-    def test_versions(self):
+    def test_empty_repeated_and_misspelled_version_ids(self):
         self.refused(self.s3.delete(self.object_key, versionId=""), 400, "InvalidArgument")
         for port in (self.s3.port, self.cluster.port):
             for method in ("DELETE", "PUT"):
                 for query in ("versionId=", "versionId", "versionId=null&versionId=7",
                               "versionId=&versionId=null", "VersionId=7", "versionid=", "version%49d=7"):
-                    self.is_refused(self.send(port, method, query), query.partition("=")[0], (400, 501))
-        self.assertEqual(self.ok(self.s3.get(self.object_key, versionId="")).body, b"photo")
-        self.expect(self.send(self.s3.port, "DELETE", "versionId=null&versionId=null&t=1&t=2"), 204)
+                    self.assert_refused(self.send_raw(port, method, query), query.partition("=")[0],
+                                        (400, 501))
 
-    def test_uploads(self):
+        # A read may have an empty version, and a change may repeat the same version.
+        self.assertEqual(self.ok(self.s3.get(self.object_key, versionId="")).body, b"photo")
+        self.expect(self.send_raw(self.s3.port, "DELETE", "versionId=null&versionId=null&t=1&t=2"), 204)
+
+    def test_empty_repeated_and_misspelled_parameters_of_uploads(self):
         upload = self.upload(self.object_key)
         for method, query, name in (
                 ("DELETE", "uploadId=", "NoSuchUpload"), ("DELETE", "uploadid=" + upload, "uploadid"),
                 ("DELETE", "uploadId=%s&uploadId=7" % upload, "uploadId"),
                 ("PUT", "uploadId=&partNumber=1", "NoSuchUpload"), ("PUT", "partNumber=", "partNumber"),
                 ("PUT", "uploadId=%s&partNumber=1&partNumber=2" % upload, "partNumber")):
-            self.is_refused(self.send(self.s3.port, method, query), name, (400, 404, 501))
+            self.assert_refused(self.send_raw(self.s3.port, method, query), name, (400, 404, 501))
         self.assertEqual(texts(self.ok(self.s3.get(self.object_key, uploadId=upload)), "Part"), [])
 
-    def test_headers(self):
+    def test_empty_and_contradictory_headers(self):
         for port in (self.s3.port, self.cluster.port):
             for method in ("DELETE", "PUT"):
                 for lines in (["If-Match:"], ["if-none-match: "], ["If-Match:", "If-Match:"],
@@ -55,13 +60,13 @@ class AmbiguousTest(S3Test):
                               ["x-amz-write-offset-bytes:"],
                               ["If-Unmodified-Since: " + FUTURE, "If-Unmodified-Since: " + PAST],
                               ["Content-MD5: " + md5(b"new"), "Content-MD5: " + md5(b"wrong")]):
-                    self.is_refused(self.send(port, method, "", *lines), lines[0].partition(":")[0])
+                    self.assert_refused(self.send_raw(port, method, "", *lines), lines[0].partition(":")[0])
 
     def test_sources_of_copies(self):
         sources = ["x-amz-copy-source: " + self.other, "X-Amz-Copy-Source: %s/third" % self.bucket]
-        self.is_refused(self.send(self.s3.port, "PUT", "", *sources, body=""), "Copy-Source")
+        self.assert_refused(self.send_raw(self.s3.port, "PUT", "", *sources, body=""), "Copy-Source")
         for query in ("from=", "from=%s&from=/third" % self.other):
-            self.is_refused(self.send(self.cluster.port, "PUT", query, body=""), "from")
+            self.assert_refused(self.send_raw(self.cluster.port, "PUT", query, body=""), "from")
 
     def test_delete_objects(self):
         """Without suspended versioning, an empty version counts as none; see test_delete_listed."""
@@ -73,8 +78,8 @@ class AmbiguousTest(S3Test):
             self.assertEqual(text(answer, "Error/Code"), code)
             self.has(self.object_key, b"photo")
 
-    def test_flags(self):
+    def test_a_flag_must_be_true_or_false(self):
         for value in ("n", "None", "undefined"):
-            self.is_refused(self.cluster.request("POST", "/admin/remove-volume", b"127.0.0.1:1",
-                                                 query="lost=" + value), "'lost'")
-        self.expect(self.send(self.cluster.port, "DELETE", "unlink=True"), 204)
+            self.assert_refused(self.cluster.request("POST", "/admin/remove-volume", b"127.0.0.1:1",
+                                                     query="lost=" + value), "'lost'")
+        self.expect(self.send_raw(self.cluster.port, "DELETE", "unlink=True"), 204)

@@ -14,7 +14,7 @@ def digest(body, name="sha-256"):
     return "%s=:%s:" % (name, b64(hashlib.new(algorithm, body).digest()))
 
 
-def headers_for(body):
+def digest_headers_for(body):
     for name in ("sha-256", "sha-512", "sha", "md5"):
         yield {"Content-Digest": digest(body, name)}
     yield {"Repr-Digest": "adler=:AAAAAA==:, " + digest(body, "sha-512") + ";a=b"}
@@ -33,8 +33,9 @@ class DigestTest(S3Test):
         self.native = S3(self.cluster.port)
         self.numbers = itertools.count()
 
-    def upload_to_both(self, body, headers, stored=None, says="Digest"):
-        """Expects the object `stored`, or a 400 that contains `says` if there is none."""
+    def check_both_apis(self, body, headers, stored=None, says="Digest"):
+        """Uploads through S3 and the native API. Each must store the content `stored`. Without that
+        argument, each must store nothing, and respond with a 400 that contains `says`."""
         for client, success in ((self.s3, 200), (self.native, 201)):
             key = "%s/%d" % (self.bucket, next(self.numbers))
             with self.subTest(headers=headers, port=client.port):
@@ -48,32 +49,34 @@ class DigestTest(S3Test):
 
     def test_right_and_wrong(self):
         for body in (BODY, b""):
-            for right, wrong in zip(headers_for(body), headers_for(b"other")):
-                self.upload_to_both(body, right, body)
-                self.upload_to_both(body, wrong, says="does not match")
+            for right, wrong in zip(digest_headers_for(body), digest_headers_for(b"other")):
+                self.check_both_apis(body, right, body)
+                self.check_both_apis(body, wrong, says="does not match")
         large = bytes(1 << 20)
-        self.upload_to_both(large, {"Content-Digest": digest(large, "sha-512")}, large)
-        self.upload_to_both(large, {"Content-Digest": digest(BODY, "sha-512")})
+        self.check_both_apis(large, {"Content-Digest": digest(large, "sha-512")}, large)
+        self.check_both_apis(large, {"Content-Digest": digest(BODY, "sha-512")})
 
     def test_crc32c(self):
-        self.upload_to_both(BODY, {"Content-Digest": "crc32c=:4waSgw==:"}, BODY)
-        self.upload_to_both(BODY, {"Digest": "crc32c=E3069283"}, BODY)
-        self.upload_to_both(BODY, {"Digest": "crc32c=e3069284"})
+        self.check_both_apis(BODY, {"Content-Digest": "crc32c=:4waSgw==:"}, BODY)
+        self.check_both_apis(BODY, {"Digest": "crc32c=E3069283"}, BODY)
+        self.check_both_apis(BODY, {"Digest": "crc32c=e3069284"})
 
     def test_every_digest_counts(self):
-        self.upload_to_both(BODY, {"Content-Digest": digest(BODY) + "," + digest(b"x", "sha-512")})
-        self.upload_to_both(BODY, {"Content-Digest": digest(b"x"), "Repr-Digest": digest(BODY)})
-        self.upload_to_both(BODY, {"Content-Digest": digest(BODY), "Digest": "adler32=1"},
-                            says="cannot verify")
+        self.check_both_apis(BODY, {"Content-Digest": digest(BODY) + "," + digest(b"x", "sha-512")})
+        self.check_both_apis(BODY, {"Content-Digest": digest(b"x"), "Repr-Digest": digest(BODY)})
+        self.check_both_apis(BODY, {"Content-Digest": digest(BODY), "Digest": "adler32=1"},
+                             says="cannot verify")
 
     def test_malformed(self):
         for value in ("sha-256", "sha-256=", "sha-256=:AAAA:", digest(BODY)[:-1], digest(BODY) + "x"):
-            self.upload_to_both(BODY, {"Content-Digest": value}, says="malformed")
+            self.check_both_apis(BODY, {"Content-Digest": value}, says="malformed")
 
     def test_trailers(self):
-        self.upload_to_both(chunks(BODY, "Other: 1\r\n"), {**CHUNKED, "Content-Digest": digest(BODY)}, BODY)
+        self.check_both_apis(chunks(BODY, "Other: 1\r\n"), {**CHUNKED, "Content-Digest": digest(BODY)}, BODY)
         for name in ("Content-Digest", "repr-digest", "Digest"):
-            self.upload_to_both(chunks(BODY, "%s: %s\r\n" % (name, digest(b"x"))), CHUNKED, says="trailer")
+            self.check_both_apis(chunks(BODY, "%s: %s\r\n" % (name, digest(b"x"))), CHUNKED, says="trailer")
+
+        # The same applies to the trailer of an aws-chunked body.
         key = self.bucket + "/framed"
         self.refused(self.s3.put(key, chunks(BODY, "content-digest:%s\r\n" % digest(b"x")), AWS_CHUNKED),
                      400, "BadDigest")
@@ -83,10 +86,14 @@ class DigestTest(S3Test):
     def test_multipart(self):
         key, wrong = self.bucket + "/joined", {"Repr-Digest": digest(b"x")}
         self.refused(self.s3.post(key, None, wrong, uploads=""), 400, "BadDigest")
+
+        # A part's digest is verified.
         upload = self.upload(key)
         self.refused(self.s3.put(key, BODY, wrong, uploadId=upload, partNumber=1), 400, "BadDigest")
         self.assertIsNone(text(self.s3.get(key, uploadId=upload), "Part"))
         self.ok(self.s3.put(key, BODY, {"Repr-Digest": digest(BODY)}, uploadId=upload, partNumber=1))
+
+        # The completion accepts only a digest of its own document.
         self.refused(self.s3.complete(key, upload, [BODY], wrong), 400, "BadDigest")
         self.expect(self.s3.head(key), 404)
         self.ok(self.s3.complete(key, upload, [BODY],
@@ -96,10 +103,14 @@ class DigestTest(S3Test):
     def test_copies(self):
         source, key, wrong = self.bucket + "/source", self.bucket + "/copy", {"Repr-Digest": digest(b"x")}
         self.ok(self.s3.put(source, BODY))
+
+        # A copy cannot verify a digest of the object.
         self.refused(self.s3.copy(source, key, wrong), 400, "BadDigest")
         self.refused(self.s3.copy(source, key, wrong, uploadId=self.upload(key), partNumber=1),
                      400, "BadDigest")
         self.expect(self.native.put(key, b"", wrong, **{"from": source}), 400)
         self.expect(self.s3.head(key), 404)
+
+        # It accepts the digest of its own empty body.
         self.expect(self.native.put(key, b"", {"Content-Digest": digest(b"")}, **{"from": source}), 201)
         self.ok(self.s3.copy(source, key, {"Content-Digest": digest(b"")}))

@@ -6,68 +6,77 @@ import unittest
 from harness import ClusterTest, Raw, curl, fetch, quote
 from waiting import wait_for
 
-FIELDS = {"Cache-Control": "max-age=60, public", "Content-Disposition": 'attachment; filename="a b"',
-          "Content-Encoding": "gzip", "Content-Language": "de, en",
-          "Expires": "Thu, 01 Dec 2044 16:00:00 GMT", "Content-Type": "text/html; charset=utf-8"}
+HEADERS = {"Cache-Control": "max-age=60, public", "Content-Disposition": 'attachment; filename="a b"',
+           "Content-Encoding": "gzip", "Content-Language": "de, en",
+           "Expires": "Thu, 01 Dec 2044 16:00:00 GMT", "Content-Type": "text/html; charset=utf-8"}
 
 
 class FieldsTest(ClusterTest):
     OPTIONS = {"volumes": 3, "replicas": 2, "master_options": ["--overwrite"]}
 
-    def check(self, answer, fields=FIELDS):
+    def assert_headers(self, answer, expected=HEADERS):
         self.expect(answer, 200, 206)
-        for name in FIELDS:
-            self.assertEqual(answer.headers.get(name.lower()), fields.get(name), name)
+        for name in HEADERS:
+            self.assertEqual(answer.headers.get(name.lower()), expected.get(name), name)
 
-    def test_come_back(self):
-        c, key = self.cluster, self.key()
-        self.expect(c.request("PUT", key, gzip.compress(b"<p>"), FIELDS), 201)
+    def test_every_read_returns_the_headers(self):
+        cluster, key = self.cluster, self.key()
+        self.expect(cluster.request("PUT", key, gzip.compress(b"<p>"), HEADERS), 201)
+
         for _ in range(8):  # Each GET may go to another replica.
-            self.check(c.get(key))
-        self.check(c.request("HEAD", key))
-        self.check(c.get(key, Range="bytes=1-2"))
-        self.assertEqual(curl("-L", "--compressed", c.key_url(key)).body, b"<p>")
-        self.expect(c.put(key, "another"), 201)  # The headers belonged to the old object.
-        self.check(c.get(key), {"Content-Type": "application/octet-stream",
-                                "Content-Disposition": "inline; filename*=UTF-8''" + key.split("/")[-1]})
+            self.assert_headers(cluster.get(key))
+        self.assert_headers(cluster.request("HEAD", key))
+        self.assert_headers(cluster.get(key, Range="bytes=1-2"))
+        self.assertEqual(curl("-L", "--compressed", cluster.key_url(key)).body, b"<p>")
+
+        self.expect(cluster.put(key, "another"), 201)  # The headers belonged to the old object.
+        defaults = {"Content-Type": "application/octet-stream",
+                    "Content-Disposition": "inline; filename*=UTF-8''" + key.split("/")[-1]}
+        self.assert_headers(cluster.get(key), defaults)
 
     def test_type_of_a_form(self):
-        c, key = self.cluster, self.key()
-        self.expect(curl("-X", "PUT", "-d", "a=b", c.key_url(key)), 201)
-        self.assertEqual(c.get(key).headers["content-type"], "application/x-www-form-urlencoded")
+        cluster, key = self.cluster, self.key()
+        self.expect(curl("-X", "PUT", "-d", "a=b", cluster.key_url(key)), 201)
+        self.assertEqual(cluster.get(key).headers["content-type"], "application/x-www-form-urlencoded")
 
-    def test_too_much(self):
-        c, key = self.cluster, self.key()
+    def test_the_headers_may_have_at_most_2048_bytes(self):
+        cluster, key = self.cluster, self.key()
         room = 2048 - len("Content-Disposition: \n")
-        self.expect(c.put(key, "x", Content_Disposition="x" * room), 201)
-        self.assertEqual(len(c.get(key).headers["content-disposition"]), room)
-        self.expect(c.put(key, "y", Content_Disposition="x" * room, Expires="0"), 431)
-        with Raw(c.port) as connection:
+        self.expect(cluster.put(key, "x", Content_Disposition="x" * room), 201)
+        self.assertEqual(len(cluster.get(key).headers["content-disposition"]), room)
+        self.expect(cluster.put(key, "y", Content_Disposition="x" * room, Expires="0"), 431)
+
+        # The refusal comes before the body, and names the limit.
+        with Raw(cluster.port) as connection:
             connection.send(("PUT %s HTTP/1.1\r\nHost: a\r\nContent-Length: 5\r\nCache-Control: %s\r\n"
                              "Expect: 100-continue\r\n\r\n" % (quote(key), "x" * 2048)).encode())
             self.assertIn(b"2048", self.expect(connection.answer("PUT"), 431).body)
-        self.assertEqual(c.get(key).body, b"x")
+        self.assertEqual(cluster.get(key).body, b"x")
 
-    def test_go_where_the_value_goes(self):
+    def test_a_drain_copies_the_headers(self):
         """The master copies small objects and those without an MD5. The volume servers copy the others."""
         for option in ("--md5sum", "--no-md5sum"):
             with self.subTest(option=option):
-                self.drain(self.new_cluster(volumes=3, replicas=2,
-                                            master_options=["--grace", "100ms", option]))
+                cluster = self.new_cluster(volumes=3, replicas=2, master_options=["--grace", "100ms", option])
+                self.check_headers_after_drain(cluster)
 
-    def drain(self, c):
-        keys = {"/%d/%d" % (size, i): size for size in (1, 70000) for i in range(6)}
+    def check_headers_after_drain(self, cluster):
+        keys = {"/%d/%d" % (size, number): size for size in (1, 70000) for number in range(6)}
         for key, size in keys.items():
-            self.expect(c.request("PUT", key, os.urandom(size), FIELDS), 201)
-        gone = c.volumes[0].address
-        self.expect(fetch("POST", c.url + "/admin/drain", gone.encode()), 200)
+            self.expect(cluster.request("PUT", key, os.urandom(size), HEADERS), 201)
+
+        drained = cluster.volumes[0].address
+        self.expect(fetch("POST", cluster.url + "/admin/drain", drained.encode()), 200)
         wait_for("the volume is empty",
-                 lambda: all(gone not in place for key in keys for place in c.record(key)["volumes"]))
+                 lambda: all(drained not in place for key in keys
+                             for place in cluster.record(key)["volumes"]))
+
+        # Every replica has the headers.
         for key in keys:
-            for place in c.record(key)["volumes"]:
-                found = c.request("HEAD", key, follow=False).headers["location"]
-                path = found.split("/", 3)[3].split("/", 1)[1]
-                self.check(fetch("HEAD", "http://%s/%s" % (place, path)))
+            for place in cluster.record(key)["volumes"]:
+                location = cluster.request("HEAD", key, follow=False).headers["location"]
+                path = location.split("/", 4)[4]  # This follows http://HOST:PORT/DISK/.
+                self.assert_headers(fetch("HEAD", "http://%s/%s" % (place, path)))
 
 
 if __name__ == "__main__":

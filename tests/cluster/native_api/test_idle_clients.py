@@ -5,13 +5,13 @@ import unittest
 from pathlib import Path
 
 from harness import ClusterTest, Raw, fetch, file_path
-from waiting import wait_for
+from waiting import wait_for_log
 
 MIB = 1024 * 1024
 PAUSE = 7  # A master would not wait this long for a volume server that accepts no data.
 
 
-def put(path, *lines):
+def put_head(path, *lines):
     return "\r\n".join(["PUT %s HTTP/1.1" % path, "Host: x", *lines, "", ""]).encode()
 
 
@@ -37,7 +37,7 @@ class PausesTest(ClusterTest):
         connections = {key: Raw(self.cluster.port, 60) for key in uploads}
         for key, lines in uploads.items():
             chunked = key.endswith("chunks")
-            connections[key].send(put(key, *lines))
+            connections[key].send(put_head(key, *lines))
             connections[key].send(chunk(value[:half]) if chunked else value[:half])
         time.sleep(PAUSE)
 
@@ -53,7 +53,7 @@ class PausesTest(ClusterTest):
     def test_an_upload_that_stands_still_for_too_long(self):
         volume = self.cluster.volumes[0]
         with Raw(volume.port) as connection:
-            connection.send(put("/sv00/aa/bb/eHg=", "Content-Length: 10") + b"12345")
+            connection.send(put_head("/sv00/aa/bb/eHg=", "Content-Length: 10") + b"12345")
             self.expect(connection.answer(), 408)
             self.assertTrue(connection.closed())
         self.expect(fetch("GET", volume.url + "/sv00/aa/bb/eHg="), 404)
@@ -68,8 +68,7 @@ class PausesTest(ClusterTest):
 
         with Raw(volume.port, rcvbuf=4096) as connection:
             connection.send(b"GET %s HTTP/1.1\r\nHost: x\r\n\r\n" % path.encode())
-            wait_for("the volume ends the download",
-                     lambda: "the client stopped reading the response" in volume.log_text(), every=0.1)
+            wait_for_log(volume, "the client stopped reading the response")
             self.assertLess(len(connection.answer().body), len(value))
 
 

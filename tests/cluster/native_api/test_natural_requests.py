@@ -65,7 +65,7 @@ class OpenStore(ClusterTest):
 
     def test_a_copy_does_not_inherit_the_name(self):
         self.expect(self.cluster.put("/docs/old", "content"), 201)
-        self.assertEqual(self.cluster.larder("cp", "docs/old", "docs/new").returncode, 0)
+        self.cluster.run_larder("cp", "docs/old", "docs/new")
         self.assertRegex(self.cluster.get("/docs/new").headers["content-disposition"], "''new$")
         self.assertNotIn("content-disposition", fetch("GET", self.cluster.url + "/docs/new?relay").headers)
 

@@ -10,7 +10,7 @@ import unittest
 from pathlib import Path
 
 from certificates import Authority
-from harness import SANITIZED, SLOW, ClusterTest, Raw, file_path
+from harness import SANITIZED, ClusterTest, Raw, file_path
 from s3 import S3Test
 from waiting import wait_for
 
@@ -37,8 +37,8 @@ class StalledVolumeDownloadTest(ClusterTest):
         volume = self.new_cluster(volumes=1, volume_options=Authority().options(), start=False).volumes[0]
         volume.start()
         data = random.Random(1).randbytes(17 * MIB)
-        objects = {file_path("/%d" % number).encode(): data[:size]
-                   for number, size in enumerate([len(data)] + [MIB] * 12 + [6 * MIB] * 3)}
+        sizes = [len(data)] + [MIB] * 12 + [6 * MIB] * 3
+        objects = {file_path("/%d" % number).encode(): data[:size] for number, size in enumerate(sizes)}
         with Raw(volume.port, 60, tls=True) as upload:
             for path, body in objects.items():
                 upload.send(b"PUT %s HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n" % (path, len(body)))
@@ -63,7 +63,7 @@ class StalledVolumeDownloadTest(ClusterTest):
                 first.buffer += piece
             if not SANITIZED:
                 wait_for("the buffers are released",
-                         lambda: held_memory(volume) - before < len(objects) * MIB, within=10 * SLOW)
+                         lambda: held_memory(volume) - before < len(objects) * MIB)
 
             # Every download then continues with the right bytes.
             for download, body in zip(downloads, objects.values()):
@@ -77,26 +77,27 @@ class StalledVolumeDownloadTest(ClusterTest):
 
 class PausedDownloadTest(S3Test):
     def wait_asleep(self, *servers):
+        """Waits until five samples in a row find no server running."""
         states = []
 
         def asleep():
             states.append(any(map(is_running, servers)))
             return states[-5:] == [False] * 5
-        wait_for("the servers sleep", asleep, within=10 * SLOW)
+        wait_for("the servers sleep", asleep)
 
     def test_a_client_stops_reading(self):
-        c = self.store(volumes=1)
+        cluster = self.store(volumes=1)
         data, key = random.Random(1).randbytes(MIB) * 48, self.bucket + "/large"
         self.ok(self.s3.put(key, data))
 
         # The servers go to sleep whenever the client stops reading.
-        before, digest, left = c.master.peak_memory(), hashlib.md5(), len(data)
+        before, digest, left = cluster.master.peak_memory(), hashlib.md5(), len(data)
         with Raw(self.s3.port, 60, rcvbuf=256 * 1024) as download:
             self.assertEqual(download.send(self.s3.request_head("GET", key)).head()[0], 200)
             digest.update(download.buffer)
             left -= len(download.buffer)
             for stop_at in (46 * MIB, 40 * MIB, 30 * MIB, 0):
-                self.wait_asleep(c.master, *c.volumes)
+                self.wait_asleep(cluster.master, *cluster.volumes)
                 while left > stop_at:
                     piece = download.sock.recv(MIB)
                     self.assertTrue(piece)
@@ -106,7 +107,7 @@ class PausedDownloadTest(S3Test):
         # The object arrives intact, and the master has buffered little of it.
         self.assertEqual(digest.digest(), hashlib.md5(data).digest())
         if not SANITIZED:  # A sanitizer keeps freed memory for a while.
-            self.assertLess(c.master.peak_memory() - before, 8 * MIB)
+            self.assertLess(cluster.master.peak_memory() - before, 8 * MIB)
 
 
 if __name__ == "__main__":

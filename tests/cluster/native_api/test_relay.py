@@ -24,6 +24,8 @@ class SlowClientTest(ClusterTest):
         store = self.new_cluster(volumes=1, master_options=[*tls], volume_options=tls)
         content, count = os.urandom(12000), 1000
         self.expect(store.put("/key", content), 201)
+
+        # The client sends all its requests, and reads nothing until its socket is full.
         with Raw(store.port, timeout=60 * SLOW, rcvbuf=4096, tls=True) as connection:
             connection.send(b"GET /key?relay HTTP/1.1\r\nHost: x\r\n\r\n" * count)
             totals = [0]
@@ -32,6 +34,7 @@ class SlowClientTest(ClusterTest):
                 totals.append(bytes_sent(store.volumes[0]))
                 return totals[-1] > MIB and totals[-1] - totals[-2] < 2 * len(content)
             wait_for("the socket is full", master_has_stopped_reading, every=0.3)
+
             for number in range(count):
                 response = connection.answer()
                 self.assertTrue(response and response.body == content, number)
@@ -42,6 +45,7 @@ class SlowClientTest(ClusterTest):
         content = os.urandom(MIB) * 192
         self.expect(store.put("/large", content), 201)
         before = store.master.peak_memory()
+
         connection = http.client.HTTPConnection("127.0.0.1", store.port, timeout=60)
         self.addCleanup(connection.close)
         connection.request("GET", "/large?relay")
@@ -49,6 +53,7 @@ class SlowClientTest(ClusterTest):
         while piece := response.read(64 * 1024):
             digest.update(piece)
             time.sleep(0.001)  # This is the slow client.
+
         self.assertEqual(digest.digest(), hashlib.md5(content).digest())
         self.assertLess(store.master.peak_memory() - before, 4 * MIB)
 
