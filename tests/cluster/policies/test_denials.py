@@ -1,6 +1,7 @@
 """A Deny stops every request that has its effect, on both APIs and however it is spelled."""
 import hmac
 import json
+from typing import NamedTuple
 
 from access import Secret, basic, file_with
 from harness import Cluster, fetch
@@ -12,6 +13,7 @@ ACCOUNTS = "root root-secret admin\nann ann-secret read,write\nbob bob-secret re
 EVERYONE = "http://acs.amazonaws.com/groups/global/AllUsers"
 TAGS = "<Tagging><TagSet><Tag><Key>public</Key><Value>yes</Value></Tag></TagSet></Tagging>"
 RETENTION = "<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>%s</RetainUntilDate></Retention>" % LATE
+LEGAL_HOLD = b"<LegalHold><Status>ON</Status></LegalHold>"
 OWNERSHIP = (b"<OwnershipControls><Rule><ObjectOwnership>ObjectWriter</ObjectOwnership></Rule>"
              b"</OwnershipControls>")
 
@@ -33,7 +35,7 @@ class Sender:
         self.bucket, self.name = key[1:].split("/")
         self.version = {"versionId": version} if version else {}
         self.source = key + ("?versionId=" + version if version else "")
-        self.elsewhere = test.other + "/" + self.name
+        self.elsewhere = test.other_bucket + "/" + self.name
 
     def send(self, method, body=None, fields=None, **query):
         return self.s3.request(method, self.key, body, fields, **self.version, **query)
@@ -51,15 +53,16 @@ class Sender:
         return self.native("PUT", "from=" + self.key, path=self.elsewhere)
 
     def copy_in(self, source, fields=None, **query):
-        return self.s3.copy(self.test.other + source, self.key, fields, **query)
+        return self.s3.copy(self.test.other_bucket + source, self.key, fields, **query)
 
     def native_copy_in(self, source):
-        return self.native("PUT", "from=" + self.test.other + source)
+        return self.native("PUT", "from=" + self.test.other_bucket + source)
 
     def part_of(self, key, parts=()):
         return {"uploadId": self.test.upload(key, parts), "partNumber": 1}
 
     def delete_objects(self):
+        """Sends DeleteObjects, and gives the response the status of its only entry."""
         version = "".join("<VersionId>%s</VersionId>" % each for each in self.version.values())
         document = delete_document([self.name]).replace(b"</Key>", b"</Key>" + version.encode())
         response = self.test.ok(self.s3.post("/" + self.bucket, document, delete=""))
@@ -88,73 +91,90 @@ def uploads_with(fields):
     """Returns every way to create an object with these headers."""
     replace = {"x-amz-tagging-directive": "REPLACE", **fields}
     return {
-        "PutObject": lambda s: s.send("PUT", b"new", fields),
-        "presigned PUT": lambda s: s.send("PUT", b"new", expires=600, **fields),
-        "CopyObject": lambda s: s.copy_in("/plain", replace),
-        "CreateMultipartUpload": lambda s: s.send("POST", None, fields, uploads=""),
-        "form": lambda s: s.signed_form(fields)}
+        "PutObject": lambda sender: sender.send("PUT", b"new", fields),
+        "presigned PUT": lambda sender: sender.send("PUT", b"new", expires=600, **fields),
+        "CopyObject": lambda sender: sender.copy_in("/plain", replace),
+        "CreateMultipartUpload": lambda sender: sender.send("POST", None, fields, uploads=""),
+        "form": lambda sender: sender.signed_form(fields)}
 
 
+# A "way" is a function that makes a Sender send one kind of request. The tables name each way.
 INHERITING = {
-    "CopyObject of a tagged object": lambda s: s.copy_in("/tagged"),
-    "CopyObject with new metadata": lambda s: s.copy_in("/tagged", {"x-amz-metadata-directive": "REPLACE"}),
-    "native copy of a tagged object": lambda s: s.native_copy_in("/tagged")}
+    "CopyObject of a tagged object": lambda sender: sender.copy_in("/tagged"),
+    "CopyObject with new metadata": lambda sender: sender.copy_in("/tagged",
+                                                                  {"x-amz-metadata-directive": "REPLACE"}),
+    "native copy of a tagged object": lambda sender: sender.native_copy_in("/tagged")}
 TAGGING = {**uploads_with({"x-amz-tagging": "public=yes"}), **INHERITING,
-           "form with a document": lambda s: s.signed_form({"tagging": TAGS})}
+           "form with a document": lambda sender: sender.signed_form({"tagging": TAGS})}
 CANNED = {**uploads_with({"x-amz-acl": "public-read"}),
-          "another letter case": lambda s: s.send("PUT", b"new", {"x-amz-acl": "Public-Read"}),
-          "form with acl": lambda s: s.signed_form({"acl": "public-read"})}
+          "another letter case": lambda sender: sender.send("PUT", b"new", {"x-amz-acl": "Public-Read"}),
+          "form with acl": lambda sender: sender.signed_form({"acl": "public-read"})}
 GRANT = {"x-amz-grant-read": 'uri="%s"' % EVERYONE}
 
-# For each action: the ways that can name a version, and those that cannot.
+
+class Ways(NamedTuple):
+    """The requests that have the effect of one action."""
+    on_version: dict = {}  # These can name a version.
+    others: dict = {}
+
+
 WAYS = {
-    "GetObject": ({
-        "GetObject": lambda s: s.send("GET"),
-        "HeadObject": lambda s: s.send("HEAD"),
-        "range": lambda s: s.send("GET", None, {"Range": "bytes=0-1"}),
-        "part": lambda s: s.send("GET", partNumber=1),
-        "presigned GET": lambda s: s.send("GET", expires=600),
-        "attributes": lambda s: s.send("GET", None, {"x-amz-object-attributes": "ETag"}, attributes=""),
-        "CopyObject": lambda s: s.copy_out({"x-amz-tagging-directive": "REPLACE"}),
-        "UploadPartCopy": lambda s: s.copy_out(**s.part_of(s.elsewhere)),
-        "native GET": lambda s: s.native("GET"),
-        "native HEAD": lambda s: s.native("HEAD"),
-        "relayed GET": lambda s: s.native("GET", "relay"),
-        "native copy": Sender.native_copy_out}, {}),
-    "PutObject": ({}, {
+    "GetObject": Ways(on_version={
+        "GetObject": lambda sender: sender.send("GET"),
+        "HeadObject": lambda sender: sender.send("HEAD"),
+        "range": lambda sender: sender.send("GET", None, {"Range": "bytes=0-1"}),
+        "part": lambda sender: sender.send("GET", partNumber=1),
+        "presigned GET": lambda sender: sender.send("GET", expires=600),
+        "attributes": lambda sender: sender.send("GET", None, {"x-amz-object-attributes": "ETag"},
+                                                 attributes=""),
+        "CopyObject": lambda sender: sender.copy_out({"x-amz-tagging-directive": "REPLACE"}),
+        "UploadPartCopy": lambda sender: sender.copy_out(**sender.part_of(sender.elsewhere)),
+        "native GET": lambda sender: sender.native("GET"),
+        "native HEAD": lambda sender: sender.native("HEAD"),
+        "relayed GET": lambda sender: sender.native("GET", "relay"),
+        "native copy": Sender.native_copy_out}),
+    "PutObject": Ways(others={
         **uploads_with({}),
-        "PUT of the null version": lambda s: s.send("PUT", b"new", versionId="null"),
-        "UploadPart": lambda s: s.send("PUT", b"new", **s.part_of(s.key)),
-        "UploadPartCopy": lambda s: s.copy_in("/plain", **s.part_of(s.key)),
-        "CompleteMultipartUpload": lambda s: s.s3.complete(s.key, s.test.upload(s.key, [b"new"]), [b"new"]),
-        "native PUT": lambda s: s.native("PUT", body=b"new"),
-        "native PUT of the null version": lambda s: s.native("PUT", "versionId=null", body=b"new"),
-        "native copy": lambda s: s.native_copy_in("/plain")}),
-    "DeleteObject": ({
-        "DeleteObject": lambda s: s.send("DELETE"),
-        "DeleteObjects": Sender.delete_objects,
-        "native DELETE": lambda s: s.native("DELETE")}, {
-        "UNLINK": lambda s: s.native("UNLINK"),
-        "?unlink": lambda s: s.native("DELETE", "unlink")}),
-    "GetObjectTagging": ({
-        "GetObjectTagging": lambda s: s.send("GET", tagging=""),
-        "the console's route": lambda s: s.native("GET", "tagging", path="/admin/buckets" + s.key),
+        "PUT of the null version": lambda sender: sender.send("PUT", b"new", versionId="null"),
+        "UploadPart": lambda sender: sender.send("PUT", b"new", **sender.part_of(sender.key)),
+        "UploadPartCopy": lambda sender: sender.copy_in("/plain", **sender.part_of(sender.key)),
+        "CompleteMultipartUpload":
+            lambda sender: sender.s3.complete(sender.key, sender.test.upload(sender.key, [b"new"]), [b"new"]),
+        "native PUT": lambda sender: sender.native("PUT", body=b"new"),
+        "native PUT of the null version": lambda sender: sender.native("PUT", "versionId=null", body=b"new"),
+        "native copy": lambda sender: sender.native_copy_in("/plain")}),
+    "DeleteObject": Ways(
+        on_version={"DeleteObject": lambda sender: sender.send("DELETE"),
+                    "DeleteObjects": Sender.delete_objects,
+                    "native DELETE": lambda sender: sender.native("DELETE")},
+        others={"UNLINK": lambda sender: sender.native("UNLINK"),
+                "?unlink": lambda sender: sender.native("DELETE", "unlink")}),
+    "GetObjectTagging": Ways(on_version={
+        "GetObjectTagging": lambda sender: sender.send("GET", tagging=""),
+        "the console's route": lambda sender: sender.native("GET", "tagging",
+                                                            path="/admin/buckets" + sender.key),
         "CopyObject": Sender.copy_out,
-        "native copy": Sender.native_copy_out}, {}),
-    "PutObjectTagging": ({"PutObjectTagging": lambda s: s.send("PUT", TAGS.encode(), tagging="")}, TAGGING),
-    "DeleteObjectTagging": ({"DeleteObjectTagging": lambda s: s.send("DELETE", tagging="")}, {}),
-    "GetObjectAcl": ({"GetObjectAcl": lambda s: s.send("GET", acl="")}, {}),
-    "PutObjectAcl": ({
-        "canned ACL": lambda s: s.send("PUT", None, {"x-amz-acl": "public-read"}, acl=""),
-        "grant": lambda s: s.send("PUT", None, GRANT, acl=""),
-        "document": lambda s: s.send("PUT", PUBLIC_ACL, acl="")}, {
-        **CANNED, **{name + " with a grant": way for name, way in uploads_with(GRANT).items()}})}
+        "native copy": Sender.native_copy_out}),
+    "PutObjectTagging": Ways(
+        on_version={"PutObjectTagging": lambda sender: sender.send("PUT", TAGS.encode(), tagging="")},
+        others=TAGGING),
+    "DeleteObjectTagging": Ways(on_version={
+        "DeleteObjectTagging": lambda sender: sender.send("DELETE", tagging="")}),
+    "GetObjectAcl": Ways(on_version={"GetObjectAcl": lambda sender: sender.send("GET", acl="")}),
+    "PutObjectAcl": Ways(
+        on_version={"canned ACL": lambda sender: sender.send("PUT", None, {"x-amz-acl": "public-read"},
+                                                             acl=""),
+                    "grant": lambda sender: sender.send("PUT", None, GRANT, acl=""),
+                    "document": lambda sender: sender.send("PUT", PUBLIC_ACL, acl="")},
+        others={**CANNED, **{name + " with a grant": way for name, way in uploads_with(GRANT).items()}})}
 LOCKING_WAYS = {
-    "PutObjectRetention": ({"PutObjectRetention": lambda s: s.send("PUT", RETENTION.encode(), retention="")},
-                           uploads_with({MODE: "GOVERNANCE", UNTIL: LATE})),
-    "PutObjectLegalHold": ({
-        "PutObjectLegalHold": lambda s: s.send("PUT", b"<LegalHold><Status>ON</Status></LegalHold>",
-                                               legal_hold="")}, uploads_with({HOLD: "ON"}))}
+    "PutObjectRetention": Ways(
+        on_version={"PutObjectRetention": lambda sender: sender.send("PUT", RETENTION.encode(),
+                                                                     retention="")},
+        others=uploads_with({MODE: "GOVERNANCE", UNTIL: LATE})),
+    "PutObjectLegalHold": Ways(
+        on_version={"PutObjectLegalHold": lambda sender: sender.send("PUT", LEGAL_HOLD, legal_hold="")},
+        others=uploads_with({HOLD: "ON"}))}
 
 
 class DenialTest(S3Test):
@@ -166,10 +186,10 @@ class DenialTest(S3Test):
 
     def setUp(self):
         self.enter(self.cluster.master, account=ROOT)
-        self.other, self.count = self.bucket + "-other", 0
-        self.ok(self.s3.put(self.other))
-        self.ok(self.s3.put(self.other + "/plain", b"new"))
-        self.ok(self.s3.put(self.other + "/tagged", b"new", {"x-amz-tagging": "public=yes"}))
+        self.other_bucket, self.count = self.bucket + "-other", 0
+        self.ok(self.s3.put(self.other_bucket))
+        self.ok(self.s3.put(self.other_bucket + "/plain", b"new"))
+        self.ok(self.s3.put(self.other_bucket + "/tagged", b"new", {"x-amz-tagging": "public=yes"}))
         self.ok(self.s3.put(self.bucket, OWNERSHIP, ownershipControls=""))
 
     def deny(self, *actions, **more):
@@ -183,7 +203,7 @@ class DenialTest(S3Test):
         return ([headers.get(name) for name in ("etag", "x-amz-version-id", MODE, HOLD)],
                 [self.ok(self.s3.get(key, **{name: ""})).body for name in ("tagging", "acl")])
 
-    def check(self, title, ways, names_version=False):
+    def assert_only_ann_is_denied(self, title, ways, names_version=False):
         """Each way is refused for ann and changes nothing, although it works for bob."""
         for name, way in ways.items():
             with self.subTest(title, way=name, names_version=names_version):
@@ -199,31 +219,34 @@ class DenialTest(S3Test):
     def test_without_versioning(self):
         for action, (on_version, others) in WAYS.items():
             self.deny(action)
-            self.check(action, {**on_version, **others})
-            self.check(action, on_version, names_version=True)
+            self.assert_only_ann_is_denied(action, {**on_version, **others})
+            self.assert_only_ann_is_denied(action, on_version, names_version=True)
         self.deny("DeleteObject")
-        self.check("DeleteObject", {"UNLINK": WAYS["DeleteObject"][1]["UNLINK"]}, names_version=True)
+        self.assert_only_ann_is_denied("DeleteObject", {"UNLINK": WAYS["DeleteObject"].others["UNLINK"]},
+                                       names_version=True)
 
     def test_with_versioning_and_locks(self):
         self.bucket += "-locked"
-        self.patiently(lambda: self.s3.put(self.bucket, None, {"x-amz-bucket-object-lock-enabled": "true",
-                                                               "x-amz-object-ownership": "ObjectWriter"}),
-                       200)
+        locking = {"x-amz-bucket-object-lock-enabled": "true", "x-amz-object-ownership": "ObjectWriter"}
+        self.patiently(lambda: self.s3.put(self.bucket, None, locking), 200)
+
         for action, (on_version, others) in {**WAYS, **LOCKING_WAYS}.items():
             if action in LOCKING_WAYS or action in ("PutObject", "DeleteObject"):
                 self.deny(action)
-                self.check(action, {**on_version, **others})
+                self.assert_only_ann_is_denied(action, {**on_version, **others})
             if on_version:
                 self.deny(action if action in LOCKING_WAYS else action.replace("Object", "ObjectVersion"))
-                self.check(action, on_version, names_version=True)
+                self.assert_only_ann_is_denied(action, on_version, names_version=True)
 
     def test_with_conditions(self):
         self.deny("GetObject", Condition={"StringEquals": {"s3:ExistingObjectTag/old": "1"}})
-        self.check("existing tag", WAYS["GetObject"][0], names_version=True)
+        self.assert_only_ann_is_denied("existing tag", WAYS["GetObject"].on_version, names_version=True)
+
         self.deny("PutObject", Condition={"StringEquals": {"s3:RequestObjectTag/public": "yes"}})
-        self.check("requested tag", TAGGING)
+        self.assert_only_ann_is_denied("requested tag", TAGGING)
+
         self.deny("PutObject", Condition={"StringEquals": {"s3:x-amz-acl": "public-read"}})
-        self.check("canned ACL", CANNED)
+        self.assert_only_ann_is_denied("canned ACL", CANNED)
 
     def test_a_missing_object_has_no_tags(self):
         """The tags of another version, or of an unlinked object, do not decide about the request."""
@@ -261,6 +284,8 @@ class DenialTest(S3Test):
             for fields in ({"x-amz-acl": "public-read"}, GRANT):
                 self.refused(self.s3.put(path, acl(), fields, acl=""), 400, "InvalidRequest")
             self.expect(S3(self.s3.port).get(path), 403)
+
+            # An empty chunked body is no document, so the header applies.
             chunked = {"x-amz-acl": "public-read", "Transfer-Encoding": "chunked",
                        "x-amz-content-sha256": "UNSIGNED-PAYLOAD"}
             self.ok(self.s3.put(path, b"0\r\n\r\n", chunked, acl=""))

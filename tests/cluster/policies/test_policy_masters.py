@@ -5,7 +5,7 @@ import shutil
 
 from access import Secret
 from corruption import spoil
-from harness import SLOW, curl, free_port
+from harness import curl, free_port
 from masters import MastersTest
 from s3 import S3Test, endpoint_of, files_of, with_endpoint
 from s3_stores import ROOT, Guarded, S3Masters, credentials
@@ -27,7 +27,7 @@ class PolicyTest(S3Test):
         """The masters connect to each other from 127.0.0.1, so a lost address would be noticed."""
         self.expect(self.put_policy("Allow", "s3:PutObject",
                                     Condition={"IpAddress": {"aws:SourceIp": "127.0.0.2"}}), 204)
-        s3_url = "http://127.0.0.1:" + master.argv[master.argv.index("--s3") + 1]
+        s3_url = "http://127.0.0.1:" + master.option("--s3")
         for key in keys:
             for url, source, status in ((s3_url, "127.0.0.2", 200), (s3_url, "127.0.0.1", 403),
                                         (master.url, "127.0.0.2", 201), (master.url, "127.0.0.1", 401)):
@@ -40,9 +40,9 @@ class Followers(PolicyTest, MastersTest):
 
     def test_a_follower_decides_by_the_current_policy(self):
         secret = Secret().options
-        c = self.new_masters(masters=2, volumes=1, master_options=credentials(self) + secret,
-                             volume_options=secret)
-        leader, follower = c.leader_and_follower(ROOT)
+        cluster = self.new_masters(masters=2, volumes=1, master_options=credentials(self) + secret,
+                                   volume_options=secret)
+        leader, follower = cluster.leader_and_follower(ROOT)
         self.enter(leader, account=ROOT)
         key = self.bucket + "/k"
         self.expect_address_decides(follower, [key])
@@ -84,26 +84,29 @@ class OneMaster(PolicyTest, BackupTest):
         self.expect(self.put_policy("Allow", "s3:GetObject"), 204)
 
     def test_a_restored_policy_grants_nothing(self):
-        c = self.store(volumes=1)
+        cluster = self.store(volumes=1)
         key = self.bucket + "/k"
         self.ok(self.s3.put(key, b"v"))
         self.expect(self.put_policy("Allow", "s3:GetObject"), 204)
-        backup, _ = self.backup(c)
-        self.lose_index(c)
-        self.restore(c, backup)
-        c.master.argv += credentials(self)
-        c.start_master(ready=False)
-        wait_for("a signed read",
-                 lambda: endpoint_of(c.master, account=ROOT).get(key).status == 200, within=10 * SLOW)
+
+        backup, _ = self.backup(cluster)
+        self.lose_index(cluster)
+        self.restore(cluster, backup)
+        cluster.master.argv += credentials(self)
+        cluster.start_master(ready=False)
+
+        # Until the restored index is reconciled, only signed requests can read the object.
+        wait_for("a signed read works",
+                 lambda: endpoint_of(cluster.master, account=ROOT).get(key).status == 200)
         self.refused(self.s3.get(key), 403, "AccessDenied")
-        self.expect(curl(c.master.url + key), 401)
+        self.expect(curl(cluster.master.url + key), 401)
 
     def test_a_listing_across_buckets_obeys_each_bucket(self):
         options = credentials(self)
         with open(options[1], "a") as file:
             file.write("anonymous - read\n")
-        c = self.store(*options, account=ROOT, volumes=1)
-        everything = c.master.url + "/?list"
+        cluster = self.store(*options, account=ROOT, volumes=1)
+        everything = cluster.master.url + "/?list"
         self.expect(curl(everything), 200)
 
         # A bucket that blocks public access ends anonymous listings of the whole store.
@@ -114,16 +117,16 @@ class OneMaster(PolicyTest, BackupTest):
         self.expect(curl(*ADMIN, everything), 200)
 
         # The settings that the master cannot read might contain a Deny.
-        c.settle()
-        c.master.stop()
-        shutil.rmtree(c.path("index"))
-        for path in files_of(c, "/admin/s3/c" + self.bucket):
-            spoil(path, c.path("hidden"))
-        self.run_tool(c, 1, "rebuild", "--db", c.path("index"), "--replicas", "1", "--subvolumes", "2",
-                      "--volumes", ",".join(c.names()))
-        for path in files_of(c, "/admin/s3/c" + self.bucket):
+        cluster.settle()
+        cluster.master.stop()
+        shutil.rmtree(cluster.path("index"))
+        for path in files_of(cluster, "/admin/s3/c" + self.bucket):
+            spoil(path, cluster.path("hidden"))
+        cluster.run_larder("rebuild", "--db", cluster.path("index"), "--replicas", "1", "--subvolumes", "2",
+                           "--volumes", ",".join(cluster.names()), exit_status=1)
+        for path in files_of(cluster, "/admin/s3/c" + self.bucket):
             os.remove(path)
         with racing():  # The listing must be refused from the first moment.
-            c.start_master()
+            cluster.start_master()
         self.expect(curl(*ADMIN, everything), 503)
-        self.expect(curl(*ADMIN, c.master.url + "/other?list"), 200)
+        self.expect(curl(*ADMIN, cluster.master.url + "/other?list"), 200)

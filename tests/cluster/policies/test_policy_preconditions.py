@@ -12,6 +12,7 @@ NEW_ONLY = {"If-None-Match": "*"}
 
 class ConditionalWriteTest(S3Test):
     def demand(self, key, actions):
+        """Starts a store with one object. Its policy denies the actions without the condition key `key`."""
         accounts = file_with("%s %s admin\n%s %s read,write\n" % (*ROOT, *ANN))
         self.cluster = self.store("--credentials", accounts, account=ROOT, volumes=1)
         self.ann, self.object_key = endpoint_of(self.cluster.master, account=ANN), self.bucket + "/k"

@@ -19,6 +19,7 @@ class RedirectedCopies(S3Test, ShardsTest):
         store = self.new_store(Guarded, **with_endpoint(*options, volumes=1, volume_options=secret))
         self.enter(store.master, account=ROOT)
         second = store.join([*options, "--s3", str(free_port())])
+
         source, copy = self.bucket + "/source", store.key_of(second, self.bucket + "/copy")
         deny = {"Effect": "Deny", "Principal": {"AWS": "ann"}, "Action": "s3:PutObjectTagging",
                 "Resource": "arn:aws:s3:::%s/*" % self.bucket[1:]}
@@ -26,18 +27,24 @@ class RedirectedCopies(S3Test, ShardsTest):
         self.ok(self.s3.put(source, b"v"))
 
         def redirect(name, query=""):
+            """Returns the URL, with its ticket, to which the user's copy is redirected."""
             url = "%s%s?%sfrom=%s" % (store.master.url, copy, query, source)
             response = fetch("PUT", url, b"", basic("%s:%s-secret" % (name, name)), follow=False)
             return self.expect(response, 307).headers["location"]
 
-        ann, bob = redirect("ann"), redirect("bob")
-        as_bob = redirect("ann", "larder-ticket=for.bob&")
-        self.expect(fetch("PUT", ann, b""), 201)
+        # Ann's ticket works while the source has no tags.
+        anns_url, bobs_url = redirect("ann"), redirect("bob")
+        claiming_bob = redirect("ann", "larder-ticket=for.bob&")
+        self.expect(fetch("PUT", anns_url, b""), 201)
         self.expect(self.s3.delete(copy), 204)
+
+        # Once the source is tagged, she is refused, even if she changes or removes the ticket's name.
         self.ok(self.s3.put(source, b"v", TAGGED))
-        edited = [ann.replace("for.ann", "for.bob"), ann.replace("larder-ticket=for.ann&", "")]
-        for url in (ann, as_bob, *edited):
+        edited = [anns_url.replace("for.ann", "for.bob"), anns_url.replace("larder-ticket=for.ann&", "")]
+        for url in (anns_url, claiming_bob, *edited):
             self.expect(fetch("PUT", url, b""), 403)
         self.expect(self.s3.head(copy), 404)
-        self.expect(fetch("PUT", bob, b""), 201)
+
+        # Bob's copy inherits the tags.
+        self.expect(fetch("PUT", bobs_url, b""), 201)
         self.assertEqual(texts(self.ok(self.s3.get(copy, tagging="")), "TagSet/Tag/Value"), ["yes"])

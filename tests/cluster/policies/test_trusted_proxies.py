@@ -1,9 +1,9 @@
 """X-Forwarded-For names the client only if it comes from an address in --trusted-proxy."""
 import json
-import subprocess
 
 from access import Secret
-from harness import BIN, SLOW, curl, free_port
+from command_runner import run_command
+from harness import BIN, curl, free_port
 from masters import MastersTest
 from s3 import S3Test, with_endpoint
 from s3_stores import ROOT, Guarded, S3Masters, credentials
@@ -13,9 +13,13 @@ from waiting import wait_for
 PROXY, STRANGER = "127.0.0.2", "127.0.0.3"
 TRUST = ["--trusted-proxy", PROXY + ",10.0.0.0/8,fd00::/8,::ffff:172.16.0.0/108"]
 # Each case has the peer, its headers, and whether the client is in one of the denied networks or unknown.
-BRIEF = [(PROXY, ["192.0.2.1"], True), (PROXY, ["198.51.100.1"], False), (PROXY, ["unknown"], True),
-         (STRANGER, ["192.0.2.1"], False)]
-CASES = BRIEF + [
+BASIC_CASES = [
+    (PROXY, ["192.0.2.1"], True),
+    (PROXY, ["198.51.100.1"], False),
+    (PROXY, ["unknown"], True),
+    (STRANGER, ["192.0.2.1"], False),
+]
+CASES = BASIC_CASES + [
     (PROXY, [], False),
     (STRANGER, ["unknown"], False),
     (PROXY, ["198.51.100.1, 192.0.2.1"], True),
@@ -34,24 +38,24 @@ CASES = BRIEF + [
 
 
 class ProxyTest(S3Test):
-    def check(self, master, key, cases):
+    def check_cases(self, master, key, cases):
         everyone = {"Principal": "*", "Action": "s3:PutObject",
                     "Resource": f"arn:aws:s3:::{self.bucket[1:]}/*"}
         denied = {"IpAddress": {"aws:SourceIp": ["192.0.2.0/24", "2001:db8::/32"]}}
         policy = [{"Effect": "Allow", **everyone}, {"Effect": "Deny", "Condition": denied, **everyone}]
         self.expect(self.s3.put(self.bucket, json.dumps({"Statement": policy}).encode(), policy=""), 204)
-        s3_url = "http://127.0.0.1:" + master.argv[master.argv.index("--s3") + 1]
+
+        s3_url = "http://127.0.0.1:" + master.option("--s3")
         for peer, values, is_denied in cases:
             headers = [word for value in values for word in ("-H", "X-Forwarded-For: " + value)]
-            for url, statuses in ((s3_url, (200, 403)), (master.url, (201, 401))):
+            for url, success, refusal in ((s3_url, 200, 403), (master.url, 201, 401)):
                 with self.subTest(peer=peer, values=values, url=url):
-                    self.expect(curl("-L", "--interface", peer, *headers, "-X", "PUT", "-d", "v", url + key),
-                                statuses[is_denied])
+                    response = curl("-L", "--interface", peer, *headers, "-X", "PUT", "-d", "v", url + key)
+                    self.expect(response, refusal if is_denied else success)
 
-    def await_log(self, masters):
+    def wait_until_the_client_is_logged(self, masters):
         wait_for("the log names the client",
-                 lambda: any("peer=192.0.2.1 event=refused" in master.log_text() for master in masters),
-                 within=10 * SLOW)
+                 lambda: any("peer=192.0.2.1 event=refused" in master.log_text() for master in masters))
 
 
 class Followers(ProxyTest, MastersTest):
@@ -59,12 +63,12 @@ class Followers(ProxyTest, MastersTest):
 
     def test_a_follower_passes_the_client_on(self):
         secret = Secret().options
-        c = self.new_masters(masters=2, volumes=1, volume_options=secret,
-                             master_options=[*credentials(self), *secret, *TRUST, "--overwrite"])
-        leader, follower = c.leader_and_follower(ROOT)
+        cluster = self.new_masters(masters=2, volumes=1, volume_options=secret,
+                                   master_options=[*credentials(self), *secret, *TRUST, "--overwrite"])
+        leader, follower = cluster.leader_and_follower(ROOT)
         self.enter(leader, account=ROOT)
-        self.check(follower, self.bucket + "/k", BRIEF)
-        self.await_log(c.masters)
+        self.check_cases(follower, self.bucket + "/k", BASIC_CASES)
+        self.wait_until_the_client_is_logged(cluster.masters)
 
 
 class Shards(ProxyTest, ShardsTest):
@@ -74,13 +78,12 @@ class Shards(ProxyTest, ShardsTest):
         store = self.new_store(Guarded, **with_endpoint(*options, volumes=1, volume_options=secret))
         self.enter(store.master, account=ROOT)
         second = store.join([*options, "--s3", str(free_port())])
-        self.check(store.master, store.key_of(store.master, self.bucket + "/k"), CASES)
-        self.await_log([store.master])
-        self.check(store.master, store.key_of(second, self.bucket + "/k"), BRIEF)
+        self.check_cases(store.master, store.key_of(store.master, self.bucket + "/k"), CASES)
+        self.wait_until_the_client_is_logged([store.master])
+        self.check_cases(store.master, store.key_of(second, self.bucket + "/k"), BASIC_CASES)
 
     def test_an_invalid_proxy_is_refused(self):
         for text in ("proxy.example", "10.0.0.0/33", "10.0.0.1:80", "::/129"):
-            argv = [BIN + "/larder-master", "--db", "/dev/null/index", "--trusted-proxy", text]
-            done = subprocess.run(argv, capture_output=True, text=True, timeout=60 * SLOW)
-            self.assertEqual(done.returncode, 2)
-            self.assertIn(f"--trusted-proxy: '{text}' is not a valid address", done.stderr)
+            refusal = run_command(BIN + "/larder-master", "--db", "/dev/null/index", "--trusted-proxy", text,
+                                  exit_status=2)
+            self.assertIn(f"--trusted-proxy: '{text}' is not a valid address", refusal.stderr)
