@@ -12,38 +12,39 @@ from tool_cases import BackupTest
 
 
 class OneMaster(NotificationTest, BackupTest):
-    def test_kills(self):
-        c = self.notifying_store(status=fails_sometimes())
-        writers = Writers(self, [c.master], seed(1))
+    def test_no_event_is_lost_when_the_master_is_killed(self):
+        cluster = self.notifying_store(status=fails_sometimes())
+        writers = Writers(self, [cluster.master], seed(1))
         for _ in range(4):
             writers.more(80)
-            c.master.kill()
+            cluster.master.kill()
             with racing():  # The next kill must not wait for the recovery.
-                c.start_master()
-        writers.check(c.master)
+                cluster.start_master()
+        writers.check(cluster.master)
 
     def test_a_restored_index_sends_its_queue_once_it_is_reconciled(self):
-        c = self.notifying_store(status=503)
+        cluster = self.notifying_store(status=503)
         for name in "abc":
             self.put(name)
-        path, _ = self.backup(c)
+        path, _ = self.backup(cluster)
         self.put("after-the-backup")
 
         # The restored index sends nothing before it has been reconciled.
-        self.lose_index(c)
+        self.lose_index(cluster)
         receiver = Receiver(self)
         write_targets(self.targets, app=receiver)
-        self.start_restored(c, path)
+        self.start_restored(cluster, path)
         time.sleep(1)  # A sender that was running would post in this time.
         self.assertEqual(receiver.posts, [])
 
         # It then sends the backup's queue and the new event. The event after the backup is lost with the
         # index.
-        self.repair(c)
-        c.wait_master_ready()
+        self.repair(cluster)
+        cluster.wait_master_ready()
         self.has(self.bucket + "/after-the-backup", b"v")
         self.put("new")
-        self.assertEqual([event.key[len(self.bucket) + 1:] for event in self.all_events(c.master, receiver)],
+        self.assertEqual([event.key[len(self.bucket) + 1:]
+                          for event in self.all_events(cluster.master, receiver)],
                          ["a", "b", "c", "new"])
 
 
@@ -53,36 +54,38 @@ class SeveralMasters(NotificationTest, MastersTest):
     @real_timeouts
     def test_leaders_are_replaced_with_their_indexes(self):
         self.receiver = Receiver(self, fails_sometimes())
-        c = self.new_masters(volumes=1, master_options=["--webhooks", targets_file(app=self.receiver)])
-        self.enter(c.writer())
+        cluster = self.new_masters(volumes=1, master_options=["--webhooks", targets_file(app=self.receiver)])
+        self.enter(cluster.writer())
         self.notify(rule("app"))
-        writers = Writers(self, c.masters, seed(2))
+        writers = Writers(self, cluster.masters, seed(2))
 
         # The leader twice loses its process and its index while clients write.
         for _ in range(2):
-            leader = c.writer()
+            leader = cluster.writer()
             writers.more(100)
             leader.kill()
             shutil.rmtree(leader.dir)
-            c.writer()
+            cluster.writer()
             with racing():  # The next kill must not wait for the recovery.
                 leader.start()
-            c.wait_master_ready()
+            cluster.wait_master_ready()
         writers.more(20)
 
         # No event is lost, and the followers show no waiting event.
-        writers.check(c.writer())
-        for follower in c.followers():
+        writers.check(cluster.writer())
+        for follower in cluster.followers():
             wait_queue(follower, "app", oldest_seconds=0, backlog=None)
-        self.wait_same(c)
+        self.wait_same(cluster)
 
     def test_masters_whose_targets_differ(self):
         receiver = Receiver(self)
-        c = self.new_masters(masters=2, volumes=1, master_options=["--webhooks", targets_file(app=receiver)])
-        (follower,), other = c.followers(), targets_file(app=receiver, more=receiver)
+        cluster = self.new_masters(masters=2, volumes=1,
+                                   master_options=["--webhooks", targets_file(app=receiver)])
+        (follower,), other = cluster.followers(), targets_file(app=receiver, more=receiver)
         follower.stop()
         follower.argv += ["--webhooks", other]
         follower.start()
-        self.wait_problem(c.writer(), "--webhooks=app,more")
+
+        self.wait_problem(cluster.writer(), "--webhooks=app,more")
         write_targets(other, app=receiver)
-        self.wait_problem(c.writer(), "options differ", is_reported=False)
+        self.wait_problem(cluster.writer(), "options differ", is_reported=False)

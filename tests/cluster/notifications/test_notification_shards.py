@@ -24,32 +24,33 @@ class SequencerTest(ShardsTest, BackupTest):
         self.receiver, self.rounds = Receiver(self), 0
         options = ["--overwrite", "--webhooks", targets_file(app=self.receiver)]
         self.cluster = self.new_store(volumes=1, subvolumes=1, master_options=options, **self.layout)
-        done = self.cluster.larder("bucket", "photos", "--create", "--notify", "app")
-        self.assertEqual(done.returncode, 0, done)
+        self.cluster.run_larder("bucket", "photos", "--create", "--notify", "app")
 
-    def write(self):
-        """An object's size tells in which round it was written."""
+    def write_round(self):
+        """Overwrites every key. An object's size tells in which round it was written."""
         self.rounds += 1
         for key in KEYS:
             self.soon(lambda key=key: self.cluster.put(key, "v" * self.rounds), 201)
 
     def write_during(self, move, *args):
+        """Writes rounds while move(*args) runs, and one afterwards. Returns the result of the move."""
         moved = threading.Event()
 
         def keep_writing():
             for _ in range(100):
                 if not moved.is_set():
-                    self.write()
+                    self.write_round()
         with ThreadPoolExecutor(1) as thread:
             writing = thread.submit(keep_writing)
             result = move(*args)
             moved.set()
         writing.result()
-        self.write()
+        self.write_round()
         return result
 
-    def check(self):
-        events = sorted(self.receiver.wait(self.rounds * len(KEYS)), key=lambda e: e.object["sequencer"])
+    def assert_rounds_in_order(self):
+        events = self.receiver.wait(self.rounds * len(KEYS))
+        events = sorted(events, key=lambda event: event.object["sequencer"])
         self.assertEqual({len(event.object["sequencer"]) for event in events}, {16})
         for key in KEYS:
             self.assertEqual([event.object["size"] for event in events if event.key == key],
@@ -66,7 +67,7 @@ class SequencerTest(ShardsTest, BackupTest):
 
 
 class Sequencers(SequencerTest):
-    def clock(self, seconds):
+    def shifted_clock(self, seconds):
         clock = Clock(self.cluster.path("clock"))
         clock.shift(seconds)
         return clock
@@ -78,34 +79,34 @@ class Sequencers(SequencerTest):
         self.cluster.start_master()
         self.cluster.wait_connected()
 
-        self.write()
+        self.write_round()
         for key in KEYS:
             self.expect(self.cluster.delete(key), 204)
 
         # The new shard's clock is ten minutes slow.
         shard = self.cluster.new_shard()
-        self.clock(-600).govern(shard)
+        self.shifted_clock(-600).govern(shard)
         shard.start()
         self.cluster.wait_settled()
-        self.write()
+        self.write_round()
 
         # The sequencers still put each key's write, delete and second write in order.
         events = sorted(self.receiver.wait(3 * len(KEYS)), key=lambda event: event.sequencer)
         for key in KEYS:
-            self.assertEqual([e.object.get("size") for e in events if e.key == key], [1, None, 2])
+            self.assertEqual([event.object.get("size") for event in events if event.key == key], [1, None, 2])
 
     def test_an_older_release_continues_the_numbers(self):
-        self.write()
+        self.write_round()
         shard = self.cluster.join()
-        self.write()
+        self.write_round()
         self.restart_as_older_release(shard)
         self.cluster.wait_connected()
-        self.write()
-        self.check()
+        self.write_round()
+        self.assert_rounds_in_order()
 
     def test_the_clock_goes_back_between_recoveries(self):
         path, _ = self.backup(self.cluster)
-        clock = self.clock(0)
+        clock = self.shifted_clock(0)
 
         # The index is restored twice and then rebuilt, each time with an earlier clock.
         for seconds, restores in ((600, True), (300, True), (0, False)):
@@ -115,49 +116,52 @@ class Sequencers(SequencerTest):
                 if restores:
                     self.restore(self.cluster, path)
                 else:
-                    self.run_tool(self.cluster, 0, "rebuild", "--db", self.cluster.path("index"),
-                                  "--volumes", self.cluster.volumes[0].url)
+                    self.cluster.run_larder("rebuild", "--db", self.cluster.path("index"),
+                                            "--volumes", self.cluster.volumes[0].url)
             self.cluster.start_master(ready=False)
             if restores:
                 self.repair(self.cluster)
             self.cluster.wait_master_ready()
-            self.write()
+            self.write_round()
             self.wait_delivered()
 
-        self.check()
+        self.assert_rounds_in_order()
 
     def test_a_shard_joins_and_leaves(self):
-        self.write()
+        self.write_round()
         shard = self.write_during(self.cluster.join)
         self.write_during(self.cluster.remove, shard)
-        self.check()
+        self.assert_rounds_in_order()
 
     def test_a_shard_joins_a_restored_index(self):
         """Such an index has far higher sequence numbers than a new one."""
-        self.write()
+        self.write_round()
         path, _ = self.backup(self.cluster)
         self.lose_index(self.cluster)
         self.start_restored(self.cluster, path)
         self.repair(self.cluster)
         self.cluster.wait_master_ready()
-        self.write()
+        self.write_round()
         self.write_during(self.cluster.join)
-        self.check()
+        self.assert_rounds_in_order()
 
     def test_events_that_were_queued_before_an_upgrade(self):
         self.receiver.status = 500
         shard = self.cluster.join()
+
+        # The shard queues one round of events as the older release, and one as the current release.
         for argv in (from_release(build_release("48906a19"), shard.argv), shard.argv):
             shard.stop()
             self.cluster.client.close()
             shard.argv = argv
             shard.start()
             self.cluster.wait_connected()
-            self.write()
+            self.write_round()
+
         self.receiver.status = 200
         self.cluster.remove(shard)
-        self.write()
-        self.check()
+        self.write_round()
+        self.assert_rounds_in_order()
 
 
 class SeveralMasters(SequencerTest):
@@ -168,8 +172,8 @@ class SeveralMasters(SequencerTest):
         """Its numbers are so high that the cluster needs a long skip."""
         shard = self.cluster.join()
         self.cluster.lose_index(shard)
-        self.run_tool(self.cluster, 0, "rebuild", "--db", shard.dir, "--join", self.cluster.master.url,
-                      "--shard", "2")
+        self.cluster.run_larder("rebuild", "--db", shard.dir, "--join", self.cluster.master.url,
+                                "--shard", "2")
         return shard
 
     def move_and_fail_over(self, shard):
@@ -179,27 +183,29 @@ class SeveralMasters(SequencerTest):
         # A rebuilt shard asks clients to retry until it has the settings of the buckets again.
         absent = self.cluster.key_of(shard, "/photos/absent")
         wait_for("the shard has the settings", lambda: self.cluster.at(shard, "DELETE", absent).status == 404)
-        self.write()
+
+        self.write_round()
         self.cluster.remove(shard)
-        self.write()
+        self.write_round()
+
         leader = self.cluster.writer()
         leader.stop()
         self.cluster.writer()
         self.cluster.client.close()
         leader.start()
         self.cluster.wait_master_ready()
-        self.write()
+        self.write_round()
 
     def test_an_older_follower_takes_over(self):
         self.restart_as_older_release(self.cluster.followers()[0])
         shard = self.cluster.join()
         shard.kill()
         self.move_and_fail_over(shard)
-        self.check()
+        self.assert_rounds_in_order()
 
     def test_a_long_skip(self):
         self.move_and_fail_over(self.join_rebuilt_shard())
-        self.check()
+        self.assert_rounds_in_order()
 
     def test_a_long_skip_by_an_earlier_leader(self):
         leader = self.cluster.writer()
@@ -211,13 +217,17 @@ class SeveralMasters(SequencerTest):
         new.start()
         self.cluster.wait_master_ready()
         self.move_and_fail_over(self.join_rebuilt_shard())
-        self.check()
+        self.assert_rounds_in_order()
 
     def test_an_older_follower_is_not_stopped_by_a_long_skip(self):
         follower = self.cluster.followers()[0]
         self.restart_as_older_release(follower)
         key = base64_of(b"/larder/positions/" + follower.address.encode())
-        wait_for("the follower has published its release", lambda: b"skips" not in b"".join(
-            base64.b64decode(kv["value"]) for kv in self.cluster.etcd("kv/range", key=key)[1].get("kvs", [])))
+
+        def published_position():
+            entries = self.cluster.etcd("kv/range", key=key)[1].get("kvs", [])
+            return b"".join(base64.b64decode(entry["value"]) for entry in entries)
+        wait_for("the follower has published its release", lambda: b"skips" not in published_position())
+
         self.move_and_fail_over(self.join_rebuilt_shard())
         self.wait_delivered()

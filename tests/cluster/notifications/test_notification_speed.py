@@ -1,9 +1,9 @@
 """How soon an event arrives, and how fast a backlog drains. Only `make bench` uses a long one."""
 import statistics
-import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+from command_runner import run_command
 from harness import ROOT
 from notifying import NotificationTest
 from receivers import wait_queue, write_targets
@@ -20,60 +20,71 @@ def cpu_seconds(server):
 
 
 class Speed(NotificationTest):
-    def drain(self, c, count):
+    def measure_backlog(self, cluster, count):
         """Returns the master's CPU time per event, and the time from the first event to the last."""
-        wait_queue(c.master, "app", backlog=0)  # An event that has just arrived may still be in the queue.
+        wait_queue(cluster.master, "app",
+                   backlog=0)  # An event that has just arrived may still be in the queue.
+
+        # Without its target, the queue fills.
         write_targets(self.targets)
-        c.master.stop()
-        c.start_master()
-        done = c.larder("bench", "--op", "put", "--size", "1", "--keys", str(count),
-                        "--prefix", "%s/%d-" % (self.bucket, len(self.receiver.posts)), timeout=600)
-        self.assertEqual(done.returncode, 0, done)
-        wait_queue(c.master, "app", backlog=count)
-        began, total = cpu_seconds(c.master), len(self.receiver.accepted) + count
+        cluster.master.stop()
+        cluster.start_master()
+        cluster.run_larder("bench", "--op", "put", "--size", "1", "--keys", count,
+                           "--prefix", "%s/%d-" % (self.bucket, len(self.receiver.posts)))
+        wait_queue(cluster.master, "app", backlog=count)
+
+        # The target returns. The benchmark's backlog can take longer than the usual limit.
+        began, total = cpu_seconds(cluster.master), len(self.receiver.accepted) + count
         write_targets(self.targets, app=self.receiver)
         wait_for("the backlog arrives", lambda: len(self.receiver.accepted) >= total, within=600)
-        wait_queue(c.master, "app", backlog=0, delivered=count)
+        wait_queue(cluster.master, "app", backlog=0, delivered=count)
         events = self.receiver.accepted[total - count:]
-        return (cpu_seconds(c.master) - began) / count, events[-1].arrived - events[0].arrived
+        return (cpu_seconds(cluster.master) - began) / count, events[-1].arrived - events[0].arrived
 
     @has_speed_limit
     def test_latency_and_a_backlog(self):
-        c = self.notifying_store(*UNSYNCED, volume_options=UNSYNCED)
+        cluster = self.notifying_store(*UNSYNCED, volume_options=UNSYNCED)
         delays = []
         for number in range(100 if ENFORCES_SPEED else 3):
             self.put(str(number))
             stored = time.monotonic()
             delays.append(self.receiver.wait(number + 1)[-1].arrived - stored)
         speed_limit("seconds from a PUT's response to its event", max(delays), 1)
-        short, long = self.drain(c, BACKLOG // 4)[0], self.drain(c, BACKLOG)[0]
+
+        short, _ = self.measure_backlog(cluster, BACKLOG // 4)
+        long, _ = self.measure_backlog(cluster, BACKLOG)
         speed_limit("CPU time per event, relative to a backlog a quarter as long", long / short, 1.5)
 
     @has_speed_limit
     def test_a_receiver_with_one_worker(self):
         count, seconds = (150, 1) if ENFORCES_SPEED else (10, 0.01)
         worker = self.enterContext(ThreadPoolExecutor(1))
-        c = self.notifying_store(status=lambda _: worker.submit(time.sleep, seconds).result() or 200)
+
+        def respond_slowly(_event):
+            worker.submit(time.sleep, seconds).result()
+            return 200
+        cluster = self.notifying_store(status=respond_slowly)
+
         began = time.monotonic()
         for number in range(count):
             self.put(str(number))
         self.receiver.wait(count, seconds=300)
-        wait_queue(c.master, "app", backlog=0, delivered=count)
+        wait_queue(cluster.master, "app", backlog=0, delivered=count)
         speed_limit("seconds for a slow receiver's backlog", time.monotonic() - began, 1.1 * count * seconds)
         speed_limit("repeated events", len(self.receiver.posts) - count, 5)
 
     @has_speed_limit
     def test_a_quick_receiver(self):
         """`make bench` compares with a release that always sent 16 POSTs at once."""
-        c = self.notifying_store(*UNSYNCED, volume_options=UNSYNCED)
-        current = earlier = c.master.argv[0]
+        cluster = self.notifying_store(*UNSYNCED, volume_options=UNSYNCED)
+        current = earlier = cluster.master.argv[0]
         if ENFORCES_SPEED:
-            build = [ROOT + "/tools/internal/build-commit.sh", "48906a19"]
-            earlier = subprocess.check_output(build, text=True).strip() + "/larder-master"
+            build = run_command(ROOT + "/tools/internal/build-commit.sh", "48906a19")
+            earlier = build.stdout.strip() + "/larder-master"
 
         def seconds(program):
-            c.master.argv[0] = program
-            return self.drain(c, BACKLOG // 20)[1]
+            cluster.master.argv[0] = program
+            return self.measure_backlog(cluster, BACKLOG // 20)[1]
         ratios = [seconds(current) / seconds(earlier) for _ in range(5 if ENFORCES_SPEED else 1)]
         speed_limit("time for a quick receiver's backlog, relative to 48906a19",
                     statistics.median(ratios), 1.2)
