@@ -16,40 +16,43 @@ PARTS = [(1, PART), (2, b"the end")]
 EQUAL_PARTS = [(1, PART), (2, PART[::-1])]
 
 
-def flip(frame, at):
-    return frame[:at] + bytes([frame[at] ^ 1]) + frame[at + 1:]
+def flip_bit(frame, offset):
+    return frame[:offset] + bytes([frame[offset] ^ 1]) + frame[offset + 1:]
 
 
-def edit(label, word):
+def edit_word(label, word):
     words = label.split()
     words[word] = "01"[words[word][0] == "0"] + words[word][1:]
     return " ".join(words)
 
 
-# A case gets the segments of an object, and of an earlier object with the same name and key.
-# It returns the new frames.
+# Each case has the object's content, and a function that returns its altered frames. The function gets
+# the segments of the object (`new`) and of an earlier object with the same name and key (`old`).
+# A segment is the list of one part's frames.
 FRAME_CASES = {
-    **{f"flipped {at}": (SINGLE, lambda s, _, at=at: [s[0][0], flip(s[0][1], at), *s[0][2:]])
-       for at in (0, 1, 3, 5, 7, 8, 24, 40, FRAME_TEXT + 55)},
-    **{f"cut to {size}": (SINGLE, lambda s, _, size=size: [b"".join(s[0])[:size]])
+    **{f"flipped {offset}":
+       (SINGLE, lambda new, _, offset=offset: [new[0][0], flip_bit(new[0][1], offset), *new[0][2:]])
+       for offset in (0, 1, 3, 5, 7, 8, 24, 40, FRAME_TEXT + 55)},
+    **{f"cut to {size}": (SINGLE, lambda new, _, size=size: [b"".join(new[0])[:size]])
        for size in (0, 1, 56, 57, FRAME_TEXT + 56, FRAME_TEXT + 112, -1)},
-    "flipped empty": (b"", lambda s, _: [flip(s[0][0], 55)]),
-    "first frame dropped": (SINGLE, lambda s, _: s[0][1:]),
-    "frames swapped": (SINGLE, lambda s, _: [s[0][n] for n in (0, 2, 1, 3)]),
-    "frame repeated": (SINGLE, lambda s, _: [s[0][n] for n in (0, 0, 2, 3)]),
-    "frame spliced": (SINGLE, lambda s, old: [s[0][0], old[0][1], *s[0][2:]]),
+    "flipped empty": (b"", lambda new, _: [flip_bit(new[0][0], 55)]),
+    "first frame dropped": (SINGLE, lambda new, _: new[0][1:]),
+    "frames swapped": (SINGLE, lambda new, _: [new[0][index] for index in (0, 2, 1, 3)]),
+    "frame repeated": (SINGLE, lambda new, _: [new[0][index] for index in (0, 0, 2, 3)]),
+    "frame spliced": (SINGLE, lambda new, old: [new[0][0], old[0][1], *new[0][2:]]),
     "all frames spliced": (SINGLE, lambda _, old: old[0]),
-    "byte appended": (SINGLE, lambda s, _: [*s[0], b"\0"]),
-    "doubled": (SINGLE, lambda s, _: s[0] * 2),
-    "parts swapped": (EQUAL_PARTS, lambda s, _: s[1] + s[0]),
-    "part repeated": (EQUAL_PARTS, lambda s, _: s[0] * 2),
-    "part spliced": (PARTS, lambda s, old: s[0] + old[1]),
-    "last part dropped": (PARTS, lambda s, _: s[0]),
-    "first part dropped": (PARTS, lambda s, _: s[1]),
+    "byte appended": (SINGLE, lambda new, _: [*new[0], b"\0"]),
+    "doubled": (SINGLE, lambda new, _: new[0] * 2),
+    "parts swapped": (EQUAL_PARTS, lambda new, _: new[1] + new[0]),
+    "part repeated": (EQUAL_PARTS, lambda new, _: new[0] * 2),
+    "part spliced": (PARTS, lambda new, old: new[0] + old[1]),
+    "last part dropped": (PARTS, lambda new, _: new[0]),
+    "first part dropped": (PARTS, lambda new, _: new[1]),
 }
-# A case gets the label and returns another. Only the first segment is kept.
+# Each case has the content, and a function that alters the label. Only the first segment is kept.
 LABEL_CASES = {
-    **{f"word {n} edited": ([(1, SINGLE)], lambda label, n=n: edit(label, n)) for n in range(7)},
+    **{f"word {index} edited": ([(1, SINGLE)], lambda label, index=index: edit_word(label, index))
+       for index in range(7)},
     "layout shortened": (PARTS, lambda label: " ".join(label.split()[:5]) + " 5242880 1x5242880"),
     "layout removed": (PARTS, lambda label: " ".join(label.split()[:5])),
     "seal removed": (PARTS, lambda label: " ".join(label.split()[:4])),
@@ -85,25 +88,31 @@ class Altered(CiphertextTest):
         self.same(answer.body, expected)
         return True
 
-    def check(self, case, value, is_intact):
-        name, copy, output = f"{self.bucket}/{case}", f"{self.bucket}/copy of {case}", self.cluster.path(case)
+    def check_every_read(self, case, value, is_intact):
+        """Only an intact object can be read completely, copied or decrypted. No read gives a wrong byte."""
+        name, copy = f"{self.bucket}/{case}", f"{self.bucket}/copy of {case}"
+        output = self.cluster.path(case)
         self.assertEqual(self.succeeds(self.s3.get(name, keyed()), value), is_intact)
+
+        # A range may succeed if it avoids the altered frames.
         for first in (0, FRAME_TEXT - 1, FRAME_TEXT, 2 * FRAME_TEXT, len(PART) - 1, len(PART)):
             answer = self.get_range(name, first, first + 1)
             self.assertGreaterEqual(self.succeeds(answer, value[first:first + 2]), is_intact)
         self.assertEqual(self.succeeds(self.get_range(name, 0, ""), value), is_intact)
         self.succeeds(self.get_range(name, "", 3), value[-3:])
+
         for fields in ({}, keyed()):
             answer = self.s3.copy(name, copy, {**keyed(source=True), **fields})
             self.assertEqual(bool(text(answer, "ETag")), is_intact, answer)
             self.expect(self.s3.head(copy, fields), 200 if is_intact else 404)
         answer = self.s3.copy(name, copy, keyed(source=True), uploadId=self.upload(copy), partNumber=1)
         self.assertEqual(bool(text(answer, "ETag")), is_intact, answer)
+
         done = larder_decrypt(self.path_of(case), "-o", output)
         self.assertEqual((done.returncode, os.path.exists(output)), (0 if is_intact else 1, is_intact), done)
 
     def test_after_a_rebuild(self):
-        c = self.cluster = self.keyed_store()
+        cluster = self.cluster = self.keyed_store()
         cases = {**FRAME_CASES, **LABEL_CASES, "moved": (SINGLE[::-1], None), "control": (PARTS, None)}
         earlier, values = {}, {}
         for case, (value, _) in cases.items():
@@ -114,10 +123,10 @@ class Altered(CiphertextTest):
             values[case] = self.put_keyed(f"{self.bucket}/{case}", value)
 
         # The files are altered offline, and the checksums and the index are made to match them.
-        c.settle()
-        c.wait_idle()
-        c.master.stop()
-        c.volumes[0].stop()
+        cluster.settle()
+        cluster.wait_idle()
+        cluster.master.stop()
+        cluster.volumes[0].stop()
         for case in ("moved", "control"):
             rewrite(self.path_of(case), sum(self.segments("control"), []), label_of(self.path_of("control")))
         for case, (_, change) in FRAME_CASES.items():
@@ -126,12 +135,12 @@ class Altered(CiphertextTest):
         for case, (_, change) in LABEL_CASES.items():
             path = self.path_of(case)
             rewrite(path, self.segments(case)[0], change(label_of(path)))
-        shutil.rmtree(c.volumes[0].dir + "/.larder/checksums")
-        c.volumes[0].start()
-        self.rebuild(c)
+        shutil.rmtree(cluster.volumes[0].dir + "/.larder/checksums")
+        cluster.volumes[0].start()
+        self.rebuild(cluster)
 
-        self.assertTrue(self.verify(c)["ok"])  # Only the encryption can notice the changes.
+        self.assertTrue(self.verify(cluster)["ok"])  # Only the encryption can notice the changes.
         for case, value in values.items():
             with self.subTest(case):
-                self.assertIsNotNone(c.record(f"{self.bucket}/{case}"))
-                self.check(case, value, is_intact=case == "control")
+                self.assertIsNotNone(cluster.record(f"{self.bucket}/{case}"))
+                self.check_every_read(case, value, is_intact=case == "control")

@@ -18,27 +18,31 @@ PART = 5 << 20
 
 class CiphertextTest(S3Test):
     def start(self, *options):
-        c = self.new_cluster(**with_endpoint("--credentials", file_with(ACCOUNTS), *options, volumes=1))
-        self.root, self.s3 = endpoint_of(c.master, account=ROOT), endpoint_of(c.master, account=BACKUP)
+        """Starts a store. `self.s3` is the backup user, and `self.root` lacks the permission."""
+        cluster = self.new_cluster(**with_endpoint("--credentials", file_with(ACCOUNTS), *options, volumes=1))
+        self.root, self.s3 = endpoint_of(cluster.master, account=ROOT), endpoint_of(cluster.master,
+                                                                                    account=BACKUP)
         self.ok(self.root.put("/files"))
 
     def setUp(self):
         self.start("--client-keys")
 
     def back_up(self, plain, fields=None):
+        """Stores /files/a encrypted. Returns the ciphertext and the metadata that the backup user reads."""
         self.ok(self.root.put("/files/a", plain, {**keyed(), **(fields or {})}))
-        got = self.ok(self.s3.get("/files/a"))
-        return got.body, {name: value for name, value in got.headers.items() if "-meta-" in name}
+        response = self.ok(self.s3.get("/files/a"))
+        return response.body, {name: value for name, value in response.headers.items() if "-meta-" in name}
 
     def test_only_the_permission_shows_ciphertext(self):
         stored, _ = self.back_up(b"plain")
         for client, size in (self.root, 5), (self.s3, 5 + FRAME_OVERHEAD):
             self.assertEqual(texts(client.get("/files"), "Contents/Size"), [str(size)])
             self.assertEqual(texts(client.get("/files", versions=""), "Version/Size"), [str(size)])
-            got = self.ok(client.get("/files/a", keyed()))
-            self.assertEqual((got.body, got.headers.get(LABEL)), (b"plain", None))
-        got = self.s3.get("/files/a", {"Range": "bytes=50-"})
-        self.assertEqual((got.body, got.headers["content-range"]), (stored[50:], "bytes 50-60/61"))
+            response = self.ok(client.get("/files/a", keyed()))
+            self.assertEqual((response.body, response.headers.get(LABEL)), (b"plain", None))
+
+        response = self.s3.get("/files/a", {"Range": "bytes=50-"})
+        self.assertEqual((response.body, response.headers["content-range"]), (stored[50:], "bytes 50-60/61"))
         self.refused(self.root.get("/files/a"), 400, "InvalidRequest")
         self.refused(self.s3.get("/files/a", partNumber=1), 400, "InvalidRequest")
 
@@ -53,9 +57,10 @@ class CiphertextTest(S3Test):
         self.assertNotIn(MD5, fields)
         fields["x-amz-checksum-sha256"] = b64(hashlib.sha256(stored).digest())
         self.ok(self.s3.put("/files/a", stored, fields))
-        got = self.ok(self.root.get("/files/a", {**keyed(), "x-amz-checksum-mode": "ENABLED"}))
-        self.assertEqual(got.body, b"plain")
-        self.assertEqual({n: v for n, v in got.headers.items() if "-meta-" in n or "checksum" in n}, own)
+        response = self.ok(self.root.get("/files/a", {**keyed(), "x-amz-checksum-mode": "ENABLED"}))
+        self.assertEqual(response.body, b"plain")
+        self.assertEqual({name: value for name,
+                          value in response.headers.items() if "-meta-" in name or "checksum" in name}, own)
 
     def test_refused_restores(self):
         other, _ = self.back_up(b"other")
@@ -104,13 +109,14 @@ class CiphertextTest(S3Test):
         self.refused(self.root.post("/files/a", None, fields, uploads=""), 403, "AccessDenied")
         self.refused(self.s3.put("/files/a", parts[0], uploadId=self.upload("/files/a"), partNumber=1),
                      400, "InvalidArgument")
+
         upload = self.upload("/files/a", parts, {**fields, "x-amz-checksum-algorithm": "CRC32"})
         self.refused(self.root.complete("/files/a", upload, parts), 403, "AccessDenied")
         for _ in range(2):
             self.ok(self.s3.complete("/files/a", upload, parts, {"x-amz-mp-object-size": str(len(stored))}))
-        got = self.ok(self.root.get("/files/a", {**keyed(), "x-amz-checksum-mode": "ENABLED"}))
-        self.assertTrue(got.body == plain)
-        self.assertNotIn("x-amz-checksum-crc32", got.headers)
+        response = self.ok(self.root.get("/files/a", {**keyed(), "x-amz-checksum-mode": "ENABLED"}))
+        self.assertTrue(response.body == plain)
+        self.assertNotIn("x-amz-checksum-crc32", response.headers)
 
         pieces = [self.root.get("/files/a", keyed(), partNumber=number) for number in (1, 2)]
         self.assertEqual([piece.headers.get("x-amz-mp-parts-count") for piece in pieces], ["2", "2"])
@@ -119,12 +125,12 @@ class CiphertextTest(S3Test):
 
 class ListingTest(S3Test, ShardsTest):
     def test_other_shards_report_both_sizes(self):
-        c = self.new_store(**with_endpoint("--client-keys", volumes=1))
-        other = c.join(["--client-keys"])
-        c.wait_settled()
-        self.enter(c.master)
-        self.ok(self.s3.put(c.key_of(other, self.bucket + "/a"), b"plain", keyed()))
-        listed, = json.loads(fetch("GET", c.url + self.bucket + "/a?list&sizes").body)["values"]
+        cluster = self.new_store(**with_endpoint("--client-keys", volumes=1))
+        other = cluster.join(["--client-keys"])
+        cluster.wait_settled()
+        self.enter(cluster.master)
+        self.ok(self.s3.put(cluster.key_of(other, self.bucket + "/a"), b"plain", keyed()))
+        listed, = json.loads(fetch("GET", cluster.url + self.bucket + "/a?list&sizes").body)["values"]
         self.assertEqual((listed["size"], listed["encrypted_size"]), (5, 5 + FRAME_OVERHEAD))
         self.assertEqual(texts(self.s3.get(self.bucket), "Contents/ETag"), [f'"{listed["md5"]}"'])
 
@@ -139,7 +145,7 @@ class FollowerTest(DepositTest):
         self.await_deposits()
         self.ok(self.s3.put(self.object_key, BODY, keyed()))
         self.s3.account = BACKUP
-        got = self.ok(self.s3.get(self.object_key))
-        self.refused(self.s3.put(self.object_key, got.body), 400, "InvalidArgument")
-        self.ok(self.s3.put(self.object_key, got.body, {LABEL: got.headers[LABEL]}))
+        response = self.ok(self.s3.get(self.object_key))
+        self.refused(self.s3.put(self.object_key, response.body), 400, "InvalidArgument")
+        self.ok(self.s3.put(self.object_key, response.body, {LABEL: response.headers[LABEL]}))
         self.assertTrue(self.s3.get(self.object_key, keyed()).body == BODY)

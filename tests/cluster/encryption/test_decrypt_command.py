@@ -3,7 +3,6 @@ import base64
 import os
 import pathlib
 import pty
-import subprocess
 import tempfile
 import unittest
 
@@ -11,7 +10,7 @@ import decrypter
 from ciphertexts import FIELDS, CiphertextTest, larder_decrypt
 from client_keys import KEY, OTHER_KEY
 from coding import files_of
-from harness import BIN
+from command_runner import run_larder
 from layout import file_path, mkv_path
 
 # Never change this vector, because stored objects have its format.
@@ -33,18 +32,20 @@ class Vector(unittest.TestCase):
     def setUp(self):
         self.folder = self.enterContext(tempfile.TemporaryDirectory())
 
-    def file(self, name=NAME, stored=STORED):
+    def write_file(self, name=NAME, stored=STORED):
         path = pathlib.Path(self.folder + name)
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(stored)
         return path
 
-    def reads(self, *args, **options):
+    def assert_decrypts(self, *args, **options):
+        """Checks that the command prints the plaintext, and returns its messages."""
         done = larder_decrypt(*args, **options)
         self.assertEqual((done.returncode, done.stdout), (0, TEXT), (options, done))
         return done.stderr.decode()
 
-    def refuses(self, why, *args, status=1, **options):
+    def assert_refuses(self, why, *args, status=1, **options):
+        """Checks that the command fails with this reason, and leaves no new file."""
         before = set(os.listdir(self.folder))
         done = larder_decrypt("-o", self.folder + "/out", *args, **options)
         self.assertIn(why, done.stderr.decode())
@@ -59,76 +60,81 @@ class Vector(unittest.TestCase):
         for text in (KEY.decode(), encoded, encoded[:-1], KEY.hex().upper(), KEY.hex("\n", -30)):
             for end, encoding in (("", "ascii"), ("\n", "ascii"), ("\r\n", "utf-8-sig"), ("\r\n", "utf-16"),
                                   ("", "utf-16-be")):
-                self.reads(self.file(), key=(text + end).encode(encoding))
+                self.assert_decrypts(self.write_file(), key=(text + end).encode(encoding))
+
         for key in (b"", KEY[1:], KEY + b"x", KEY * 2, b"0" * 65, b"A" * 44):
-            self.refuses("found no key", self.file(), key=key, status=2)
+            self.assert_refuses("found no key", self.write_file(), key=key, status=2)
         for key in (OTHER_KEY, b"\xff\xfe" + bytes(29) + b"\n"):
-            self.refuses("the key or the name is wrong", self.file(), key=key)
-        self.refuses("another key", self.file(), "--label", LABEL, key=OTHER_KEY)
+            self.assert_refuses("the key or the name is wrong", self.write_file(), key=key)
+        self.assert_refuses("another key", self.write_file(), "--label", LABEL, key=OTHER_KEY)
 
     def test_a_key_in_place_of_its_file_is_not_repeated(self):
         for key in KEY.hex(), KEY.hex()[:-1], KEY.decode(), base64.b64encode(KEY).decode():
-            for args in [key], [self.file(), key], [key, self.file()]:
-                done = subprocess.run([BIN + "/larder", "decrypt", *args], capture_output=True, text=True)
-                self.assertEqual(done.returncode, 2)
-                self.assertNotIn(key[:16], done.stdout + done.stderr)
+            for args in [key], [self.write_file(), key], [key, self.write_file()]:
+                done = run_larder("decrypt", *args, exit_status=2)
+                self.assertNotIn(key[:16], done.output)
             self.assertIn("not the key itself", done.stderr)
 
     def test_names(self):
         for name in (NAME, file_path(NAME), mkv_path(NAME), file_path(NAME, 17) + "v", file_path(NAME)[6:]):
-            path = self.file(name)
-            self.reads(path)
-            self.reads(path.name, "--label", LABEL, cwd=path.parent)
-        self.refuses("--name", self.file("/renamed"))
-        self.refuses("another name", self.file(), "--name", "photos/dog", "--label", LABEL)
+            path = self.write_file(name)
+            self.assert_decrypts(path)
+            self.assert_decrypts(path.name, "--label", LABEL, cwd=path.parent)
+
+        self.assert_refuses("--name", self.write_file("/renamed"))
+        self.assert_refuses("another name", self.write_file(), "--name", "photos/dog", "--label", LABEL)
         for name in NAME[1:], "s3:/" + NAME:
-            self.reads("-", "--name", name, input=STORED)
+            self.assert_decrypts("-", "--name", name, input=STORED)
 
     def test_only_the_label_shows_a_missing_part(self):
-        self.assertRegex(self.reads(self.file()), "completeness is unverified.* 21 bytes, parts 1 7\n")
-        self.assertEqual(self.reads(self.file(), "--label", LABEL + "\r\n"), "")
-        self.refuses("--label must be", self.file(), "--label", "nonsense")
+        self.assertRegex(self.assert_decrypts(self.write_file()),
+                         "completeness is unverified.* 21 bytes, parts 1 7\n")
+        self.assertEqual(self.assert_decrypts(self.write_file(), "--label", LABEL + "\r\n"), "")
+        self.assert_refuses("--label must be", self.write_file(), "--label", "nonsense")
+
+        # The label can also come from either attribute of the file.
         for attribute, value in ((FIELDS, f"Larder-Encrypted: {LABEL}\n"), ("user.larder-encrypted", LABEL)):
-            os.setxattr(self.file(), attribute, value.encode())
-            self.assertEqual(self.reads(self.file()), "")
-            self.assertIn("unverified", self.reads(self.file(), "--label", "none"))
-            self.refuses("incomplete", self.file(stored=FIRST))
-            self.refuses("altered", self.file(stored=LAST))
-            self.file().unlink()
+            os.setxattr(self.write_file(), attribute, value.encode())
+            self.assertEqual(self.assert_decrypts(self.write_file()), "")
+            self.assertIn("unverified", self.assert_decrypts(self.write_file(), "--label", "none"))
+            self.assert_refuses("incomplete", self.write_file(stored=FIRST))
+            self.assert_refuses("altered", self.write_file(stored=LAST))
+            self.write_file().unlink()
 
     def test_bad_files_without_a_label(self):
         for stored, why in ((b"", "does not begin"), (TEXT * 9, "does not begin"), (FIRST[:56], "incomplete"),
                             (STORED[:-1], "corrupt"), (STORED + b"\0", "continues"),
                             (STORED * 2, "continues"), (LAST + FIRST, "continues")):
-            self.refuses(why, self.file(stored=stored))
-        self.refuses("No such file", self.file(), self.folder + "/missing")
-        self.refuses("Is a directory", self.folder)
+            self.assert_refuses(why, self.write_file(stored=stored))
+        self.assert_refuses("No such file", self.write_file(), self.folder + "/missing")
+        self.assert_refuses("Is a directory", self.folder)
 
     def test_fragments(self):
-        one, two, parity = (self.file(f"{file_path(NAME)}.{n}of2+1", stored)
-                            for n, stored in enumerate((STORED[:67], STORED[67:], b"parity"), 1))
-        self.reads(parity, two, one)
-        self.refuses("fragment 2 is missing", one, parity)
-        self.refuses("given twice", one, two, one)
+        one, two, parity = (self.write_file(f"{file_path(NAME)}.{number}of2+1", stored)
+                            for number, stored in enumerate((STORED[:67], STORED[67:], b"parity"), 1))
+        self.assert_decrypts(parity, two, one)
+        self.assert_refuses("fragment 2 is missing", one, parity)
+        self.assert_refuses("given twice", one, two, one)
 
     def test_outputs(self):
-        output = self.file("/out", b"old")
-        self.refuses("continues", self.file(stored=STORED + b"x"))
+        output = self.write_file("/out", b"old")
+        self.assert_refuses("continues", self.write_file(stored=STORED + b"x"))
         self.assertEqual(output.read_bytes(), b"old")
-        self.assertEqual(larder_decrypt(self.file(), "-o", output).returncode, 0)
+        self.assertEqual(larder_decrypt(self.write_file(), "-o", output).returncode, 0)
         self.assertEqual(output.read_bytes(), TEXT)
-        self.refuses("also an input", self.file(), "-o", self.file())
-        self.refuses("No space", self.file(), "-o", "/dev/full")
+
+        self.assert_refuses("also an input", self.write_file(), "-o", self.write_file())
+        self.assert_refuses("No space", self.write_file(), "-o", "/dev/full")
         screen, terminal = pty.openpty()
         with open(screen), open(terminal):
-            self.refuses("is a terminal", self.file(), "-o", "-", stdout=terminal)
+            self.assert_refuses("is a terminal", self.write_file(), "-o", "-", stdout=terminal)
 
 
 class Replicas(CiphertextTest):
     def test_versions_with_a_long_name(self):
-        c = self.keyed_store()
+        cluster = self.keyed_store()
         name = self.bucket + "/" + "é?" * 300
         document = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
         self.ok(self.s3.put(self.bucket, document, versioning=""))
         values = [self.put_keyed(name, value) for value in (b"old", b"new")]
-        self.assertEqual([larder_decrypt(file.path).stdout for file in files_of(c, name)], values)
+        self.assertEqual([larder_decrypt(file.path).stdout for file in files_of(cluster, name)], values)

@@ -7,6 +7,7 @@ import decrypter
 from ciphertexts import CiphertextTest, label_of, larder_decrypt
 from client_keys import FRAME_TEXT, KEY, keyed
 from coding import PAUSED, convert, files_of, labels_of, wait_labels
+from command_runner import ANY
 from corruption import flip_in_file
 from harness import seed
 from s3 import PART, texts
@@ -20,26 +21,30 @@ class Recovery(CiphertextTest):
     def part(self, extra):
         return self.random.randbytes(extra) + PART
 
-    def add(self, name, value):
+    def add_object(self, name, value):
         """Remembers the text, and the offsets of each part's first, second and last frame."""
         parts = [value] if isinstance(value, bytes) else [part for _, part in sorted(dict(value).items())]
-        edges = {start + at for start, part in zip(itertools.accumulate(map(len, parts), initial=0), parts)
-                 for at in (0, FRAME_TEXT, len(part) // FRAME_TEXT * FRAME_TEXT, len(part))}
+        edges = {start + offset
+                 for start, part in zip(itertools.accumulate(map(len, parts), initial=0), parts)
+                 for offset in (0, FRAME_TEXT, len(part) // FRAME_TEXT * FRAME_TEXT, len(part))}
         self.objects[self.bucket + name] = self.put_keyed(self.bucket + name, value), sorted(edges)
 
     def check_reads(self, ranges):
+        """Lists and reads every object, and reads up to `ranges` ranges near the edges of its frames."""
         self.assertEqual(texts(self.s3.get(self.bucket), "Contents/Size"),
                          [str(len(self.objects[name][0])) for name in sorted(self.objects)])
         for name, (value, edges) in self.objects.items():
             self.same(self.ok(self.s3.get(name, keyed())).body, value, name)
             self.expect(self.s3.get(name), 400)
-            near = sorted({at + by for at in edges for by in (-1, 0, 1) if 0 <= at + by < len(value)})
+            near = sorted({offset + step for offset in edges
+                           for step in (-1, 0, 1) if 0 <= offset + step < len(value)})
             for index in self.random.sample(range(len(near)), min(ranges, len(near))):
                 first, last = near[index], self.random.choice(near[index:index + 5])
                 self.same(self.expect(self.get_range(name, first, last), 206).body, value[first:last + 1],
                           (name, first, last))
 
     def check_files(self):
+        """Decrypts every object's files with the independent decrypter and with `larder decrypt`."""
         for name, (value, _) in self.objects.items():
             files = files_of(self.cluster, name)
             paths, is_coded = [file.path for file in files], files[0].label != "replica"
@@ -61,44 +66,50 @@ class Recovery(CiphertextTest):
 
     def go_through_life(self, ranges):
         """Returns the backup, which is taken after the repairs and the conversion."""
-        c = self.cluster
+        cluster = self.cluster
         self.check_reads(ranges)
+
+        # A lost replica is repaired.
         self.lose_and_repair()
         self.check_reads(ranges)
         self.check_files()
-        c.client.close()
-        c.master.stop()
-        c.master.argv += ["--erasure=2+1", "--erasure-above=64", *PAUSED]
-        c.start_master()
+
+        # The objects are converted to fragments, and a lost fragment is repaired.
+        cluster.client.close()
+        cluster.master.stop()
+        cluster.master.argv += ["--erasure=2+1", "--erasure-above=64", *PAUSED]
+        cluster.start_master()
         for name, (value, _) in self.objects.items():
             if len(value) > 64:
-                convert(c, name, "2+1")
-                wait_labels(c, name, labels_of("2+1"))
+                convert(cluster, name, "2+1")
+                wait_labels(cluster, name, labels_of("2+1"))
         self.lose_and_repair()
         self.check_reads(ranges)
         self.check_files()
-        backup = self.backup(c)[0]
-        self.lose_index(c)
-        self.start_restored(c, backup)
-        self.repair(c)
+
+        # The index is restored from a backup, and then rebuilt from the disks.
+        backup = self.backup(cluster)[0]
+        self.lose_index(cluster)
+        self.start_restored(cluster, backup)
+        self.repair(cluster)
         self.check_reads(ranges)
-        self.rebuild(c)
+        self.rebuild(cluster)
         self.check_reads(ranges)
         return self.read(backup)
 
     def test_sizes_around_frames_and_parts(self):
         for size in (0, 1, FRAME_TEXT - 1, FRAME_TEXT, FRAME_TEXT + 1, 2 * FRAME_TEXT,
                      self.random.randrange(16 * FRAME_TEXT, 20 * FRAME_TEXT)):
-            self.add(f"/single-{size}", self.random.randbytes(size))
-        self.add("/gaps", [(7, b"replaced"), (10000, b"end"), (2, self.part(1)),
-                           (7, self.part(FRAME_TEXT - 1))])
-        self.add("/empty last part", [(1, PART), (2, b"")])
-        self.add("/only an empty part", [(3, b"")])
+            self.add_object(f"/single-{size}", self.random.randbytes(size))
+        self.add_object("/gaps", [(7, b"replaced"), (10000, b"end"), (2, self.part(1)),
+                                  (7, self.part(FRAME_TEXT - 1))])
+        self.add_object("/empty last part", [(1, PART), (2, b"")])
+        self.add_object("/only an empty part", [(3, b"")])
         self.go_through_life(ranges=30)
 
     def test_sizes_that_do_not_fit_into_the_label(self):
         """Long part numbers with gaps fill the label with the fewest bytes."""
-        self.add("/unequal", [(1000 + 2 * n, self.part(n)) for n in range(22)])
+        self.add_object("/unequal", [(1000 + 2 * number, self.part(number)) for number in range(22)])
         self.assertNotIn("x", label_of(files_of(self.cluster, self.bucket + "/unequal")[0].path))
         self.assertIn(b"Larder-Segments: ", self.go_through_life(ranges=5))
 
@@ -114,9 +125,9 @@ class Recovery(CiphertextTest):
         self.cluster.settle()
         for file in files_of(self.cluster, name):
             flip_in_file(file.path, 2 << 20)
-        self.cluster.larder("scrub", "--wait")
+        self.cluster.run_larder("scrub", "--wait", exit_status=ANY)
 
-        done = self.run_tool(self.cluster, 1, "get", "--salvage", name, self.cluster.path("out"))
-        self.assertIn(b"--range", done.stderr)
+        done = self.cluster.run_larder("get", "--salvage", name, self.cluster.path("out"), exit_status=1)
+        self.assertIn("--range", done.stderr)
         self.same(self.get_range(name, 0, 999999).body, value[:1000000])
         self.same(self.get_range(name, 3 << 20, "").body, value[3 << 20:])

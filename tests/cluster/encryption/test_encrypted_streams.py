@@ -10,6 +10,8 @@ from harness import SANITIZED, SLOW, Raw
 from s3 import MIB, PART, b64, texts
 from waiting import wait_for
 
+SALT = slice(24, 40)  # Its place in the header of a frame.
+
 
 class Streams(CiphertextTest):
     def setUp(self):
@@ -20,10 +22,11 @@ class Streams(CiphertextTest):
         return [self.cluster.path("volume1", path) for path in self.cluster.files(self.cluster.volumes[0])
                 if parse_path(path)[0].startswith(prefix.encode())]
 
-    def stores_nothing(self):
-        wait_for("no file is left", lambda: not (
-            temporary_files(self.cluster.volumes) or files_of(self.cluster, self.object_key)
-            or self.files_below("/admin/s3/p")))
+    def assert_nothing_is_stored(self):
+        def leftovers():
+            return (temporary_files(self.cluster.volumes) or files_of(self.cluster, self.object_key)
+                    or self.files_below("/admin/s3/p"))
+        wait_for("no file is left", lambda: not leftovers())
         self.expect(self.s3.head(self.object_key, keyed()), 404)
 
     def stalled_download(self):
@@ -40,7 +43,7 @@ class Streams(CiphertextTest):
             self.ok(self.s3.copy(self.object_key, self.object_key + "-copy",
                                  {**keyed(), **keyed(source=True)}))
             self.cluster.settle()
-            salts |= {self.read(path)[24:40] for prefix in (self.object_key, "/admin/s3/p")
+            salts |= {self.read(path)[SALT] for prefix in (self.object_key, "/admin/s3/p")
                       for path in self.files_below(prefix)}
         self.assertEqual(len(salts), 9)
 
@@ -54,7 +57,7 @@ class Streams(CiphertextTest):
                     self.refused(self.s3.put(self.object_key, PART[:size], fields, **query), 400, "BadDigest")
         self.assertEqual(texts(self.ok(self.s3.get(self.object_key, keyed(), uploadId=upload)), "Part/Size"),
                          [])
-        self.stores_nothing()
+        self.assert_nothing_is_stored()
 
     def test_a_copy_does_not_encrypt_a_wrong_replica(self):
         """The replica has the attributes of its content, so only the index's MD5 exposes it."""
@@ -63,7 +66,7 @@ class Streams(CiphertextTest):
             self.ok(self.s3.put(name, name.encode()))
         os.replace(files_of(self.cluster, wrong)[0].path, files_of(self.cluster, right)[0].path)
         self.assertEqual(texts(self.s3.copy(right, self.object_key, keyed()), "ETag"), [])
-        self.stores_nothing()
+        self.assert_nothing_is_stored()
 
     def test_stalled_and_aborted_uploads(self):
         for sent in (0, 1, FRAME_TEXT, FRAME_TEXT + 1, len(PART) - 1):
@@ -77,18 +80,21 @@ class Streams(CiphertextTest):
                 self.expect(self.s3.head(self.object_key, keyed()), 404)
                 self.ok(slow.send(PART[sent:]).answer())
             self.same(self.s3.get(self.object_key + "-slow", keyed()).body, PART)
-        self.stores_nothing()
+        self.assert_nothing_is_stored()
 
     def test_a_volume_that_stalls_an_upload(self):
         value, sent = PART * 6, 0
         with self.s3.begin("PUT", self.object_key, value,
                            {**keyed(), "Expect": "100-continue"}) as connection:
             self.expect(connection.answer(), 100)
+
+            # The client sends until every buffer is full.
             self.cluster.volumes[0].pause()
             connection.sock.settimeout(0.3)
             with self.assertRaises(TimeoutError):
                 while sent < len(value):
                     sent += connection.sock.send(value[sent:sent + MIB])
+
             self.cluster.volumes[0].resume()
             connection.sock.settimeout(60 * SLOW)
             self.ok(connection.send(value[sent:]).answer())
@@ -98,9 +104,12 @@ class Streams(CiphertextTest):
         value = self.put_keyed(self.object_key, PART * 4)
         self.stalled_download().close()
         slow, aborted, orphaned, _ = (self.stalled_download() for _ in range(4))
+
         self.same(self.s3.get(self.object_key, keyed()).body, value)
         aborted.close()
         self.same(self.ok(slow.answer()).body, value)
+
+        # If the volume server dies, the download ends without a wrong byte.
         self.cluster.volumes[0].kill()
         body = self.ok(orphaned.answer()).body
         self.same(body, value[:len(body)])

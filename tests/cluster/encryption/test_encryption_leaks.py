@@ -19,13 +19,13 @@ def digests(value):
 
 
 def spellings(secret):
-    """Four raw bytes would occur in ciphertext by chance."""
+    """Returns the forms to search for. Four raw bytes are left out, because they would occur by chance."""
     return [secret.hex().encode(), secret.hex().upper().encode(), base64.b64encode(secret).rstrip(b"="),
             *([secret] if len(secret) > 4 else [])]
 
 
 class Leaks(CiphertextTest, DepositTest):
-    def write(self, name, key):
+    def upload_in_every_way(self, name, key):
         """Uploads in every way, and returns pairs of a kind of secret and its bytes."""
         secrets = []
         for way, algorithm in (("small", "sha256"), ("small", "crc32"), ("deposit", "sha256"),
@@ -37,6 +37,7 @@ class Leaks(CiphertextTest, DepositTest):
                         ("composite", digests(sums[algorithm])[algorithm])]
             fields = {**key, "Content-MD5": b64(sums["md5"]), "x-amz-content-sha256": sums["sha256"].hex(),
                       "x-amz-checksum-" + algorithm: b64(sums[algorithm])}
+
             if way in ("open", "joined"):
                 upload = self.upload(path, fields={**key, "x-amz-checksum-algorithm": algorithm.upper()})
                 query = {"uploadId": upload, "partNumber": 1}
@@ -45,6 +46,8 @@ class Leaks(CiphertextTest, DepositTest):
                     self.ok(self.s3.put(path, value, fields))
             else:
                 tag = self.ok(self.s3.put(path, value, fields, **query)).headers["etag"]
+
+            # Refused requests, reads and copies must leave no trace either.
             self.refused(self.s3.put(path, value[::-1], {**key, "Content-MD5": b64(sums["md5"])}, **query),
                          400, "BadDigest")
             if way == "joined":
@@ -67,29 +70,35 @@ class Leaks(CiphertextTest, DepositTest):
 
     def test_nothing_is_found_except_of_a_plain_control(self):
         logs = self.enterContext(tempfile.TemporaryDirectory())
-        c = SecretMasters(["--client-keys", "--log-level=debug", "--access-log=all"], ["--log-level=debug"],
-                          volumes=1, subvolumes=1, start=False)
-        self.addCleanup(c.close)
-        for master in c.masters:
+        cluster = SecretMasters(["--client-keys", "--log-level=debug", "--access-log=all"],
+                                ["--log-level=debug"],
+                                volumes=1, subvolumes=1, start=False)
+        self.addCleanup(cluster.close)
+        for master in cluster.masters:
             master.argv += ["--access-log-dir", f"{logs}/{master.name}"]
-        c.volumes[0].start()
-        c.start_master()
-        self.use(c)
+        cluster.volumes[0].start()
+        cluster.start_master()
+        self.use(cluster)
         self.await_deposits()
-        control, secrets = self.write("plain", {}), self.write("secret", keyed())
+
+        control, secrets = self.upload_in_every_way("plain", {}), self.upload_in_every_way("secret", keyed())
         secrets += [("key", value) for key in (KEY, OTHER_KEY) for value in (key, digests(key)["md5"])]
-        c.settle()
-        self.backup(c)
+        cluster.settle()
+        self.backup(cluster)
+
         # LevelDB's log has every change uncompressed, until a master stops.
-        places = {master.name: self.contents(master.dir) for master in c.masters}
-        for server in c.servers():
+        places = {master.name: self.contents(master.dir) for master in cluster.masters}
+        for server in cluster.servers():
             server.stop()
-        places.update({name: self.contents(c.path(name)) for name in os.listdir(c.dir)},
+        places.update({name: self.contents(cluster.path(name)) for name in os.listdir(cluster.dir)},
                       access=self.contents(logs))
 
         def found(place, wanted):
-            return {kind for kind, secret in wanted if any(s in places[place] for s in spellings(secret))}
+            return {kind for kind,
+                    secret in wanted if any(spelling in places[place] for spelling in spellings(secret))}
         self.assertEqual({place: kinds for place in places if (kinds := found(place, secrets))}, {})
+
+        # The same search finds the traces of the plain objects.
         for place in ("master1", "master2", "etcd1", "backup", "volume1"):
             self.assertLessEqual({"md5", "sha256", "crc32", "composite"}, found(place, control), place)
         self.assertIn("text", found("volume1", control))

@@ -26,31 +26,33 @@ def crc32(data):
     return b64(zlib.crc32(data).to_bytes(4, "big"))
 
 
-def sending(key, source=False):
+def key_headers(key, source=False):
+    """Returns the headers that send this encryption key, or none if it is None."""
     return keyed(key, source) if key else {}
 
 
 class KeyedTest(S3Test):
-    def confirmed(self, response, key=KEY, status=200):
+    def expect_key(self, response, key=KEY, status=200):
+        """Checks that the response confirms the encryption key, without repeating it, and returns it."""
         headers = self.expect(response, status).headers
         self.assertEqual({name: value for name, value in headers.items() if name.startswith(SSE)},
-                         {name: value for name, value in sending(key).items() if name != KEY_HEADER})
+                         {name: value for name, value in key_headers(key).items() if name != KEY_HEADER})
         return response
 
-    def reads(self, path, body, key=KEY, **query):
-        self.assertTrue(self.confirmed(self.s3.get(path, sending(key), **query), key).body == body)
+    def assert_reads(self, path, body, key=KEY, **query):
+        self.assertTrue(self.expect_key(self.s3.get(path, key_headers(key), **query), key).body == body)
 
-    def await_keys(self, path):
+    def wait_until_keys_work(self, path):
         wait_for("the store accepts keys", lambda: self.s3.put(path, b"", keyed()).status == 200)
 
-    def create(self, path, key=KEY, headers=None):
-        response = self.s3.post(path, None, {**sending(key), **(headers or {})}, uploads="")
-        return text(self.confirmed(response, key), "UploadId")
+    def create_upload(self, path, key=KEY, headers=None):
+        response = self.s3.post(path, None, {**key_headers(key), **(headers or {})}, uploads="")
+        return text(self.expect_key(response, key), "UploadId")
 
     def send_parts(self, path, upload, parts):
         for number, part in enumerate(parts, 1):
-            self.confirmed(self.s3.put(path, part, {**keyed(), CRC: crc32(part)}, uploadId=upload,
-                                       partNumber=number))
+            self.expect_key(self.s3.put(path, part, {**keyed(), CRC: crc32(part)}, uploadId=upload,
+                                        partNumber=number))
 
     def complete(self, path, upload, headers=None):
         etags = texts(self.ok(self.s3.get(path, uploadId=upload)), "Part/ETag")
@@ -59,212 +61,222 @@ class KeyedTest(S3Test):
         body = f"<CompleteMultipartUpload>{parts}</CompleteMultipartUpload>".encode()
         return self.s3.post(path, body, headers, uploadId=upload)
 
-    def submit(self, path, fields, headers=None, **query):
+    def post_form(self, path, fields, headers=None, **query):
         fields = {"key": path[len(self.bucket) + 1:], **fields, "file": "from a form"}
         body = "".join('--B\r\nContent-Disposition: form-data; name="%s"\r\n\r\n%s\r\n' % field
                        for field in fields.items()) + "--B--\r\n"
         headers = {"Content-Type": "multipart/form-data; boundary=B", **(headers or {})}
         return S3(self.s3.port, tls=self.s3.tls).post(self.bucket, body.encode(), headers, **query)
 
-    def block(self, kind):
+    def block_encryption(self, kind):
         return self.s3.put(self.bucket, blocking(kind), encryption="")
 
     def check_writes(self, source, target):
-        self.confirmed(self.submit(target, keyed()), status=204)
-        self.reads(target, b"from a form")
+        """Writes with a form, and copies with every combination of old and new encryption keys."""
+        self.expect_key(self.post_form(target, keyed()), status=204)
+        self.assert_reads(target, b"from a form")
+
         for old, new in (None, KEY), (KEY, None), (KEY, KEY), (KEY, OTHER_KEY):
-            headers = {**sending(old, source=True), **sending(new)}
-            self.confirmed(self.s3.put(source, BODY, sending(old)), old)
-            upload = self.create(target, new)
+            headers = {**key_headers(old, source=True), **key_headers(new)}
+            self.expect_key(self.s3.put(source, BODY, key_headers(old)), old)
+            upload = self.create_upload(target, new)
             ranged = {**headers, "x-amz-copy-source-range": "bytes=9-99999"}
-            self.confirmed(self.s3.copy(source, target, ranged, uploadId=upload, partNumber=1), new)
-            self.confirmed(self.complete(target, upload, sending(new)), new)
-            self.reads(target, BODY[9:100000], new)
+            self.expect_key(self.s3.copy(source, target, ranged, uploadId=upload, partNumber=1), new)
+            self.expect_key(self.complete(target, upload, key_headers(new)), new)
+            self.assert_reads(target, BODY[9:100000], new)
             for path in target, source:
-                self.confirmed(self.s3.copy(source, path, headers), new)
-                self.reads(path, BODY, new)
+                self.expect_key(self.s3.copy(source, path, headers), new)
+                self.assert_reads(path, BODY, new)
 
 
 class OneMaster(KeyedTest, LifecycleTest):
     @classmethod
     def setUpClass(cls):
         accounts = file_with("%s %s admin\nanonymous - write\n" % ROOT)
-        cls.cluster = c = Cluster(**with_endpoint("--client-keys", "--credentials", accounts,
-                                                  "--cors", ORIGIN, *SHORT_DAY, volumes=1, start=False))
-        c.master.argv += ["--access-log=all", "--access-log-dir", c.path("access")]
-        c.volumes[0].start()
-        c.start_master()
+        cls.cluster = cluster = Cluster(**with_endpoint("--client-keys", "--credentials", accounts,
+                                                        "--cors", ORIGIN, *SHORT_DAY, volumes=1, start=False))
+        cluster.master.argv += ["--access-log=all", "--access-log-dir", cluster.path("access")]
+        cluster.volumes[0].start()
+        cluster.start_master()
 
     def setUp(self):
         self.enter(self.cluster.master, account=ROOT)
         self.object_key = self.bucket + "/k"
-        self.await_keys(self.object_key)
+        self.wait_until_keys_work(self.object_key)
 
     def test_reads(self):
-        s3, k = self.s3, self.object_key
-        self.refused(s3.get(k, {**keyed(), "Range": "bytes=0-"}), 416, "InvalidRange")
+        s3, key = self.s3, self.object_key
+        self.refused(s3.get(key, {**keyed(), "Range": "bytes=0-"}), 416, "InvalidRange")
 
         # Digests are verified against the plaintext, but the ETag does not reveal its MD5.
         digests = {"Content-MD5": b64(hashlib.md5(BODY).digest()), CRC: crc32(BODY)}
-        stored = self.confirmed(s3.put(k, BODY, {**keyed(), **digests})).headers
+        stored = self.expect_key(s3.put(key, BODY, {**keyed(), **digests})).headers
         self.assertEqual(stored[CRC], crc32(BODY))
         self.assertNotEqual(stored["etag"], etag(BODY))
         for name, value in digests.items():
-            self.refused(s3.put(k, b"other", {**keyed(), name: value}), 400, "BadDigest")
+            self.refused(s3.put(key, b"other", {**keyed(), name: value}), 400, "BadDigest")
 
         # HEAD reports the size of the plaintext, and no internal header.
-        head = self.confirmed(s3.head(k, {**keyed(), "Origin": ORIGIN})).headers
+        head = self.expect_key(s3.head(key, {**keyed(), "Origin": ORIGIN})).headers
         self.assertEqual((head["etag"], int(head["content-length"])), (stored["etag"], len(BODY)))
         self.assertIn(KEY_MD5, head["access-control-expose-headers"].lower())
         self.assertNotIn("larder-encrypted", head)
 
         # Ranges refer to the plaintext, even across frames.
         for asked, first in (f"{FRAME_TEXT - 1}-", FRAME_TEXT - 1), ("-1", len(BODY) - 1):
-            response = self.confirmed(s3.get(k, {**keyed(), "Range": "bytes=" + asked}), status=206)
+            response = self.expect_key(s3.get(key, {**keyed(), "Range": "bytes=" + asked}), status=206)
             self.assertEqual(response.headers["content-range"], f"bytes {first}-{len(BODY) - 1}/{len(BODY)}")
             self.assertTrue(response.body == BODY[first:])
-        beyond = self.expect(s3.get(k, {**keyed(), "Range": f"bytes={len(BODY)}-"}), 416)
+        beyond = self.expect(s3.get(key, {**keyed(), "Range": f"bytes={len(BODY)}-"}), 416)
         self.assertEqual(text(beyond, "ActualObjectSize"), str(len(BODY)))
 
         # Part numbers, conditions and tagging work as they do for other objects.
-        self.assertTrue(s3.get(k, keyed(), partNumber=1).body == BODY)
-        self.expect(s3.get(k, {**keyed(), "If-None-Match": stored["etag"]}), 304)
-        self.ok(s3.put(k, b"<Tagging><TagSet/></Tagging>", tagging=""))
-        self.reads(k, BODY)
+        self.assertTrue(s3.get(key, keyed(), partNumber=1).body == BODY)
+        self.expect(s3.get(key, {**keyed(), "If-None-Match": stored["etag"]}), 304)
+        self.ok(s3.put(key, b"<Tagging><TagSet/></Tagging>", tagging=""))
+        self.assert_reads(key, BODY)
 
     def test_keys_that_do_not_suit(self):
-        s3, k = self.s3, self.object_key
+        s3, key = self.s3, self.object_key
         for stored, sent, *error in ((KEY, None, 400, "InvalidRequest"), (None, KEY, 400, "InvalidRequest"),
                                      (KEY, OTHER_KEY, 403, "AccessDenied")):
             # Reads and copies fail if the encryption key is missing, unexpected or wrong.
-            self.ok(s3.put(k, b"v", sending(stored)))
-            self.refused(s3.get(k, sending(sent)), *error)
-            self.confirmed(s3.head(k, {**sending(sent), "If-None-Match": "*"}), None, error[0])
-            self.refused(s3.get(k, {**sending(sent), "x-amz-object-attributes": "ETag"}, attributes=""),
+            self.ok(s3.put(key, b"v", key_headers(stored)))
+            self.refused(s3.get(key, key_headers(sent)), *error)
+            self.expect_key(s3.head(key, {**key_headers(sent), "If-None-Match": "*"}), None, error[0])
+            self.refused(s3.get(key, {**key_headers(sent), "x-amz-object-attributes": "ETag"}, attributes=""),
                          *error)
-            self.refused(s3.copy(k, k + "2", sending(sent, source=True)), *error)
+            self.refused(s3.copy(key, key + "2", key_headers(sent, source=True)), *error)
 
             # So do the requests of a multipart upload.
-            upload = self.create(k, stored)
-            self.refused(s3.put(k, b"v", sending(sent), uploadId=upload, partNumber=1), 400, "InvalidRequest")
-            self.ok(s3.put(k, b"v", sending(stored), uploadId=upload, partNumber=1))
+            upload = self.create_upload(key, stored)
+            self.refused(s3.put(key, b"v", key_headers(sent), uploadId=upload, partNumber=1), 400,
+                         "InvalidRequest")
+            self.ok(s3.put(key, b"v", key_headers(stored), uploadId=upload, partNumber=1))
             if sent:
-                self.refused(s3.get(k, keyed(sent), uploadId=upload), 400, "InvalidRequest")
-                self.refused(self.complete(k, upload, keyed(sent)), 400, "InvalidRequest")
+                self.refused(s3.get(key, keyed(sent), uploadId=upload), 400, "InvalidRequest")
+                self.refused(self.complete(key, upload, keyed(sent)), 400, "InvalidRequest")
 
     def test_forms_and_copies(self):
         self.check_writes(self.object_key, self.object_key + "2")
 
     def test_multipart_uploads(self):
-        s3, k, parts = self.s3, self.object_key, [PART, b"end"]
+        s3, key, parts = self.s3, self.object_key, [PART, b"end"]
         whole = {"x-amz-checksum-algorithm": "CRC32", "x-amz-checksum-type": "FULL_OBJECT"}
 
         # Parts are listed with their plaintext sizes. Checksums are shown and verified only with the
         # encryption key.
         for choice, last in ({}, {}), (whole, {}), (whole, {**keyed(), CRC: crc32(PART + b"end")}):
-            upload = self.create(k, headers=choice)
-            self.send_parts(k, upload, parts)
+            upload = self.create_upload(key, headers=choice)
+            self.send_parts(key, upload, parts)
             for headers, checksums in ({}, []), (keyed(), [*map(crc32, parts)]):
-                listed = self.ok(s3.get(k, headers, uploadId=upload))
+                listed = self.ok(s3.get(key, headers, uploadId=upload))
                 self.assertEqual(texts(listed, "Part/Size"), [str(len(PART)), "3"])
                 self.assertEqual(texts(listed, "Part/ChecksumCRC32"), checksums)
             if last:
-                self.refused(self.complete(k, upload, {CRC: last[CRC]}), 400, "InvalidRequest")
-                self.refused(self.complete(k, upload, {**last, CRC: crc32(PART)}), 400, "BadDigest")
-            self.assertEqual(text(self.ok(self.complete(k, upload, last)), "ChecksumCRC32"), last.get(CRC))
-            self.reads(k, PART + b"end")
+                self.refused(self.complete(key, upload, {CRC: last[CRC]}), 400, "InvalidRequest")
+                self.refused(self.complete(key, upload, {**last, CRC: crc32(PART)}), 400, "BadDigest")
+            self.assertEqual(text(self.ok(self.complete(key, upload, last)), "ChecksumCRC32"), last.get(CRC))
+            self.assert_reads(key, PART + b"end")
 
         # The completed object still knows its parts.
-        second = self.confirmed(s3.get(k, keyed(), partNumber=2), status=206)
+        second = self.expect_key(s3.get(key, keyed(), partNumber=2), status=206)
         self.assertEqual((second.body, second.headers["x-amz-mp-parts-count"]), (b"end", "2"))
-        shown = s3.get(k, {**keyed(), "x-amz-object-attributes": "ObjectSize,ObjectParts"}, attributes="")
+        shown = s3.get(key, {**keyed(), "x-amz-object-attributes": "ObjectSize,ObjectParts"}, attributes="")
         self.assertEqual([text(shown, "ObjectSize"), text(shown, "ObjectParts/PartsCount")],
                          [str(len(PART) + 3), "2"])
 
     def test_a_part_without_a_checksum_and_a_repeated_completion(self):
-        upload = self.create(self.object_key, headers={"x-amz-checksum-algorithm": "CRC32"})
-        etag = self.ok(self.s3.put(self.object_key, b"v", keyed(), uploadId=upload,
-                                   partNumber=1)).headers["etag"]
+        upload = self.create_upload(self.object_key, headers={"x-amz-checksum-algorithm": "CRC32"})
+        part = self.ok(self.s3.put(self.object_key, b"v", keyed(), uploadId=upload, partNumber=1))
+        etag = part.headers["etag"]
         body = (f"<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>{etag}</ETag></Part>"
                 "</CompleteMultipartUpload>").encode()
         for key, status in (KEY, 200), (KEY, 200), (OTHER_KEY, 403):
             self.expect(self.s3.post(self.object_key, body, keyed(key), uploadId=upload), status)
-        self.reads(self.object_key, b"v")
+        self.assert_reads(self.object_key, b"v")
 
     def test_each_version_keeps_its_key(self):
         self.versioning()
         old = self.put("k", b"old", keyed())
         self.put("k", b"newer", keyed(OTHER_KEY))
-        self.reads(self.object_key, b"old", versionId=old)
+        self.assert_reads(self.object_key, b"old", versionId=old)
         self.refused(self.s3.get(self.object_key, keyed()), 403, "AccessDenied")
         self.assertEqual(self.listed("Version/Size"), ["5", "3", "0"])
         self.expect(self.s3.delete(self.object_key), 204)
         self.refused(self.s3.get(self.object_key, keyed()), 404, "NoSuchKey")
         source = {"x-amz-copy-source": f"{self.object_key}?versionId={old}", **keyed(source=True)}
         self.put("k", None, {**source, **keyed()})
-        self.reads(self.object_key, b"old")
+        self.assert_reads(self.object_key, b"old")
 
     def test_presigned_urls(self):
+        # The first `count` of the three headers move into the query.
+        pairs = list(keyed().items())
         for count in range(4):
-            query, headers = dict([*keyed().items()][:count]), dict([*keyed().items()][count:])
-            self.confirmed(self.s3.put(self.object_key, b"%d" % count, headers, expires=60, **query))
+            query, headers = dict(pairs[:count]), dict(pairs[count:])
+            self.expect_key(self.s3.put(self.object_key, b"%d" % count, headers, expires=60, **query))
             self.assertEqual(self.ok(self.s3.get(self.object_key, headers, expires=60, **query)).body,
                              b"%d" % count)
             self.refused(self.s3.get(self.object_key, expires=60), 400, "InvalidRequest")
 
     def test_a_refusal_stores_nothing_and_quotes_no_key(self):
-        s3, k = self.s3, self.bucket + "/refused"
+        s3, key = self.s3, self.bucket + "/refused"
         stranger = endpoint_of(self.cluster.master, account=(ROOT[0], "another-secret"))
-        cases = [(s3.put(k, b"v", expires=60, **{ALGORITHM: "AES256"}), 400, "InvalidArgument"),
-                 (s3.put(k, b"v", {**keyed(), SSE: "AES256"}), 400, "InvalidArgument"),
-                 (s3.put(k, b"v", {**keyed(), SSE: "aws:kms"}), 501, "NotImplemented"),
-                 (s3.put(k, b"v", {**keyed(), ALGORITHM: b64(KEY)}), 400, "InvalidEncryptionAlgorithmError"),
-                 (s3.put(k, b"v", {KEY_HEADER + "s": b64(KEY)}), 501, "NotImplemented"),
-                 (s3.put(k, b"v", keyed(source=True)), 501, "NotImplemented"),
-                 (stranger.put(k, b"v", keyed()), 403, "SignatureDoesNotMatch"),
-                 (stranger.put(k, b"v", expires=60, **keyed()), 403, "SignatureDoesNotMatch"),
-                 (self.submit(k, {}, keyed()), 400, "InvalidArgument"),
-                 (self.submit(k, {}, **keyed()), 501, "NotImplemented")]
+        cases = [(s3.put(key, b"v", expires=60, **{ALGORITHM: "AES256"}), 400, "InvalidArgument"),
+                 (s3.put(key, b"v", {**keyed(), SSE: "AES256"}), 400, "InvalidArgument"),
+                 (s3.put(key, b"v", {**keyed(), SSE: "aws:kms"}), 501, "NotImplemented"),
+                 (s3.put(key, b"v", {**keyed(), ALGORITHM: b64(KEY)}), 400,
+                  "InvalidEncryptionAlgorithmError"),
+                 (s3.put(key, b"v", {KEY_HEADER + "s": b64(KEY)}), 501, "NotImplemented"),
+                 (s3.put(key, b"v", keyed(source=True)), 501, "NotImplemented"),
+                 (stranger.put(key, b"v", keyed()), 403, "SignatureDoesNotMatch"),
+                 (stranger.put(key, b"v", expires=60, **keyed()), 403, "SignatureDoesNotMatch"),
+                 (self.post_form(key, {}, keyed()), 400, "InvalidArgument"),
+                 (self.post_form(key, {}, **keyed()), 501, "NotImplemented")]
         for name in KEY_HEADER, KEY_MD5:
             policy = json.dumps({"expiration": "2100-01-01T00:00:00Z", "conditions": [{name: keyed()[name]}]})
-            cases.append((self.submit(k, {"policy": b64(policy.encode())}), 403, "AccessDenied"))
+            cases.append((self.post_form(key, {"policy": b64(policy.encode())}), 403, "AccessDenied"))
+
         for case in cases:
             self.refused(*case)
-        last = self.expect(s3.head(k), 404).headers["x-amz-request-id"]
+        last = self.expect(s3.head(key), 404).headers["x-amz-request-id"]
 
         def access_log():
             files = pathlib.Path(self.cluster.path("access")).rglob("*")
             return "".join(file.read_text() for file in files if file.is_file())
         wait_for("the access log is written", lambda: last in access_log())
-        seen = access_log() + self.cluster.master.log_text() + str([(r.headers, r.body) for r, *_ in cases])
+        seen = access_log() + self.cluster.master.log_text() + str([(response.headers, response.body)
+                                                                    for response, *_ in cases])
         for name in KEY_HEADER, KEY_MD5:
             self.assertNotIn(max(re.findall(r"\w+", keyed()[name]), key=len), seen)
 
     def test_a_bucket_blocks_only_new_encrypted_objects(self):
-        s3, k = self.s3, self.object_key
-        upload = self.create(k)
-        self.ok(self.block(b"SSE-C"))
+        s3, key = self.s3, self.object_key
+        upload = self.create_upload(key)
+        self.ok(self.block_encryption(b"SSE-C"))
         self.assertIn(b"SSE-C", self.ok(s3.get(self.bucket, encryption="")).body)
-        self.ok(s3.copy(k, k + "2", keyed(source=True)))
-        for response in (s3.put(k, b"v", keyed()), s3.copy(k + "2", k, keyed()), self.submit(k, keyed()),
-                         s3.post(k, None, keyed(), uploads=""),
-                         s3.put(k, b"v", keyed(), uploadId=upload, partNumber=1)):
+        self.ok(s3.copy(key, key + "2", keyed(source=True)))
+        for response in (s3.put(key, b"v", keyed()), s3.copy(key + "2", key, keyed()),
+                         self.post_form(key, keyed()),
+                         s3.post(key, None, keyed(), uploads=""),
+                         s3.put(key, b"v", keyed(), uploadId=upload, partNumber=1)):
             self.refused(response, 403, "AccessDenied")
-        self.reads(k, b"")
-        self.ok(self.block(b"NONE"))
-        self.confirmed(s3.put(k, b"v", keyed()))
+        self.assert_reads(key, b"")
+        self.ok(self.block_encryption(b"NONE"))
+        self.expect_key(s3.put(key, b"v", keyed()))
 
     def test_a_policy_demands_a_key(self):
-        self.expect(self.s3.put(self.bucket, json.dumps({"Statement": {
-            "Effect": "Deny", "Principal": "*", "Action": "s3:PutObject",
-            "Resource": f"arn:aws:s3:::{self.bucket[1:]}/*",
-            "Condition": {"Null": {"s3:" + ALGORITHM: True}}}}).encode(), policy=""), 204)
+        denial = {"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject",
+                  "Resource": f"arn:aws:s3:::{self.bucket[1:]}/*",
+                  "Condition": {"Null": {"s3:" + ALGORITHM: True}}}
+        self.expect(self.s3.put(self.bucket, json.dumps({"Statement": denial}).encode(), policy=""), 204)
+
         self.refused(self.s3.put(self.object_key, b"v"), 403, "AccessDenied")
         self.refused(self.s3.post(self.object_key, uploads=""), 403, "AccessDenied")
-        upload = self.create(self.object_key)
+        upload = self.create_upload(self.object_key)
         self.send_parts(self.object_key, upload, [b"v"])
         self.ok(self.complete(self.object_key, upload))
-        self.reads(self.object_key, b"v")
+        self.assert_reads(self.object_key, b"v")
 
     def test_lifecycle_rules_see_the_plain_size(self):
         self.put("four", b"1234", keyed())
@@ -276,22 +288,22 @@ class OneMaster(KeyedTest, LifecycleTest):
 class OtherStores(KeyedTest, ShardedS3Test):
     def test_without_the_option(self):
         self.store(volumes=1)
-        for response in self.s3.put(self.bucket + "/k", b"v", keyed()), self.block(b"NONE"):
+        for response in self.s3.put(self.bucket + "/k", b"v", keyed()), self.block_encryption(b"NONE"):
             self.refused(response, 501, "NotImplemented")
             self.assertIn("--client-keys", text(response, "Message"))
 
     def test_a_key_overrides_default_encryption(self):
         self.store("--client-keys", volumes=1, volume_options=["--encrypted-disks"])
-        self.await_keys(self.bucket + "/k")
+        self.wait_until_keys_work(self.bucket + "/k")
         self.ok(self.s3.put(self.bucket, DEFAULT_ENCRYPTION, encryption=""))
-        self.confirmed(self.s3.put(self.bucket + "/k", b"v", keyed()))
-        self.reads(self.bucket + "/k", b"v")
+        self.expect_key(self.s3.put(self.bucket + "/k", b"v", keyed()))
+        self.assert_reads(self.bucket + "/k", b"v")
 
     def test_shards(self):
         self.sharded(1, "--client-keys").join(["--client-keys"])
         here, there = (next(self.keys_at(shard, [1, 2])) for shard in (1, 2))
-        self.await_keys(here)
-        self.await_keys(there)
+        self.wait_until_keys_work(here)
+        self.wait_until_keys_work(there)
         self.check_writes(here, there)
         self.check_writes(there, here)
 
@@ -302,23 +314,23 @@ class Follower(KeyedTest, DepositTest):
         options = ["--client-keys", "--webhooks", targets_file(app=receiver)]
         self.use(self.new_masters(master_options=options, subvolumes=2))
         self.await_deposits()
-        self.await_keys(self.object_key)
+        self.wait_until_keys_work(self.object_key)
         self.ok(self.s3.put(self.bucket, document(rule("app")), notification=""))
 
         # The follower deposits an encrypted object, and verifies its digests.
         with self.counting(adopted=1):
             digests = {"Content-MD5": b64(hashlib.md5(BODY).digest()), CRC: crc32(BODY)}
-            self.confirmed(self.s3.put(self.object_key, BODY, {**keyed(), **digests}))
+            self.expect_key(self.s3.put(self.object_key, BODY, {**keyed(), **digests}))
         self.refused(self.s3.put(self.object_key, BODY, {**keyed(), "Content-MD5": b64(bytes(16))}), 400,
                      "BadDigest")
-        self.reads(self.object_key, BODY)
+        self.assert_reads(self.object_key, BODY)
 
         # It also deposits encrypted parts.
-        upload = self.create(self.object_key + "2")
+        upload = self.create_upload(self.object_key + "2")
         with self.counting(adopted=2):
             self.send_parts(self.object_key + "2", upload, [PART, BODY])
         self.ok(self.complete(self.object_key + "2", upload))
-        self.reads(self.object_key + "2", PART + BODY)
+        self.assert_reads(self.object_key + "2", PART + BODY)
 
         # No replica contains plaintext, and the events report the sizes of the plaintext.
         for key in self.object_key, self.object_key + "2":
@@ -332,10 +344,10 @@ class Follower(KeyedTest, DepositTest):
         tls = Authority().options()
         self.use(self.new_masters(master_options=["--client-keys", *tls], volume_options=tls), tls=True)
         self.await_deposits()
-        self.await_keys(self.object_key)
+        self.wait_until_keys_work(self.object_key)
         with self.counting(adopted=1):
-            self.confirmed(self.s3.put(self.object_key, BODY, keyed()))
-        self.reads(self.object_key, BODY)
+            self.expect_key(self.s3.put(self.object_key, BODY, keyed()))
+        self.assert_reads(self.object_key, BODY)
         self.check_writes(self.object_key, self.object_key + "2")
 
 
@@ -346,7 +358,7 @@ class WithoutTls(NetworkTest, KeyedTest, ShardedS3Test):
         for proxy, scheme, status in (("10.9.0.1", "https", 400), (self.HOST, "http", 400),
                                       (self.HOST, "https", 200)):
             self.store("--client-keys", "--listen=0.0.0.0", "--trusted-proxy", proxy, volumes=1)
-            self.await_keys(self.bucket + "/k")
+            self.wait_until_keys_work(self.bucket + "/k")
             head = self.s3.request_head("GET", self.bucket + "/k", None,
                                         {**keyed(), "X-Forwarded-Proto": scheme})
             with Raw(self.s3.port, host=self.HOST) as connection:

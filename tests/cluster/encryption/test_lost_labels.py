@@ -8,11 +8,11 @@ from client_keys import FRAME_TEXT, keyed
 from coded_recovery import put_back, save
 from coding import PAUSED, content, convert, files_of, labels_of, wait_labels
 from corruption import strip
-from harness import SLOW, poll
 from locks import versioning
 from s3 import endpoint_of, texts
+from waiting import wait_for
 
-WHY = b"has lost its label"
+LOST_LABEL = b"has lost its label"
 ACCOUNTS = "anonymous - read,write,admin\nbackup pw read,ciphertext\n"
 
 
@@ -28,10 +28,10 @@ class LostLabels(CiphertextTest):
 
     def assert_refused(self, name):
         backup = endpoint_of(self.cluster.master, account=("backup", "pw"))
-        self.assertIn(WHY, self.expect(self.s3.get(name), 400).body)
-        self.assertIn(WHY, self.expect(self.s3.get(name, keyed()), 500).body)
-        self.assertIn(WHY, self.expect(backup.get(name), 400).body)
-        self.assertIn(WHY, self.s3.copy(name, name + " copy").body)
+        self.assertIn(LOST_LABEL, self.expect(self.s3.get(name), 400).body)
+        self.assertIn(LOST_LABEL, self.expect(self.s3.get(name, keyed()), 500).body)
+        self.assertIn(LOST_LABEL, self.expect(backup.get(name), 400).body)
+        self.assertIn(LOST_LABEL, self.s3.copy(name, name + " copy").body)
         self.assertGreaterEqual(self.cluster.get(name).status, 400)
 
     def findings(self):
@@ -46,7 +46,7 @@ class LostLabels(CiphertextTest):
         for name in *values, plain:
             strip(*self.paths(name))
 
-        self.assertEqual(self.rebuild(self.cluster, status=1).count(WHY), len(values))
+        self.assertEqual(self.rebuild(self.cluster, status=1).count(LOST_LABEL), len(values))
         self.assertEqual(self.findings(), [("label", name) for name in values])
         self.assertEqual(texts(self.s3.get(self.bucket), "Contents/Size"),
                          [str(len(value)) for value in (*values.values(), self.value)])
@@ -64,6 +64,7 @@ class LostLabels(CiphertextTest):
         strip(kept, repaired)
         self.rebuild(self.cluster, status=1)
 
+        # The repaired replica is marked as having lost its label.
         os.remove(repaired)
         self.repair(self.cluster, "--settle", "1ms", status=1)
         wait_labels(self.cluster, self.name, ["replica"] * 2)
@@ -74,6 +75,7 @@ class LostLabels(CiphertextTest):
         self.assert_refused(self.name)
         self.assertEqual(self.findings(), [("label", self.name)])
 
+        # The original attributes on one replica make the object readable again.
         strip(kept)
         for name, value in original.items():
             os.setxattr(kept, name, value)
@@ -104,7 +106,7 @@ class LostLabels(CiphertextTest):
         strip(*paths)
         for path in paths:
             os.truncate(path, 0)  # The rebuild then records no metadata.
-        self.assertNotIn(WHY, self.rebuild(self.cluster, status=1))
+        self.assertNotIn(LOST_LABEL, self.rebuild(self.cluster, status=1))
 
         for path in paths:
             pathlib.Path(path).write_bytes(stored)
@@ -143,26 +145,26 @@ class LostLabels(CiphertextTest):
         self.assertEqual(label_of(repaired), label_of(kept))
 
     def test_fragments_that_return_bring_their_label(self):
-        c = self.cluster = self.keyed_store("--erasure=2+1", "--erasure-above=64", "--grace=0", *PAUSED,
-                                            volumes=3)
+        cluster = self.cluster = self.keyed_store("--erasure=2+1", "--erasure-above=64", "--grace=0", *PAUSED,
+                                                  volumes=3)
         name = self.bucket + "/coded"
         self.put_keyed(name, self.value)
-        convert(c, name, "2+1")
-        wait_labels(c, name, labels_of("2+1"))
-        original = save(files_of(c, name))
+        convert(cluster, name, "2+1")
+        wait_labels(cluster, name, labels_of("2+1"))
+        original = save(files_of(cluster, name))
         strip(*self.paths(name))
-        self.rebuild(c, status=1)
+        self.rebuild(cluster, status=1)
         self.assertIn(b"fragments", self.expect(self.s3.get(name, keyed()), 503).body)
 
         put_back(original)
-        poll("the master has the manifest", 60 * SLOW, every=0.2,
-             condition=lambda: c.request("REBALANCE", name).status == 204)
+        wait_for("the master has the manifest", lambda: cluster.request("REBALANCE", name).status == 204,
+                 every=0.2)
         self.expect(self.s3.get(name), 400)
         self.same(self.ok(self.s3.get(name, keyed())).body, self.value)
 
     def test_the_index_knows_better(self):
         strip(*self.paths(self.name))
-        self.run_tool(self.cluster, 0, "verify")
+        self.cluster.run_larder("verify")
         self.same(self.ok(self.s3.get(self.name, keyed())).body, self.value)
 
     def test_a_plain_object_that_looks_like_ciphertext(self):

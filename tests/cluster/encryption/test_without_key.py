@@ -1,23 +1,22 @@
 """The native API, the commands and the console cannot send a client's key, so they never get ciphertext."""
 import io
-import json
 import os
 import pathlib
-import subprocess
 import tempfile
 import zipfile
 
 import coding
 from access import Secret, file_with
 from client_keys import FRAME_OVERHEAD, keyed
+from command_runner import run_larder
 from console import Console
 from console_user import User, text_of
-from harness import SLOW, Cluster, build_release, fetch
+from harness import Cluster, build_release, fetch
 from importing import ImportTest
 from s3 import PART, S3Test, endpoint_of, text, with_endpoint
 
 TEXT = b"confidential " * 20
-WHY = b"encrypted with a client's key"
+REASON = b"encrypted with a client's key"
 VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 
 
@@ -34,24 +33,31 @@ class WithoutKey(S3Test):
         self.dir = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.ok(self.s3.put(self.key, TEXT, keyed()))
 
-    def run_tool(self, *args, status=0):
-        done = self.cluster.larder(*args)
-        self.assertEqual(done.returncode, status, done)
-        self.assertEqual(WHY in done.stderr, bool(status), done)
-        return done.stdout.decode()
+    def assert_succeeds(self, *args):
+        """Checks that the command succeeds without mentioning the encryption, and returns it."""
+        finished = self.cluster.run_larder(*args)
+        self.assertNotIn(REASON, finished.stderr_bytes)
+        return finished
+
+    def assert_fails_for_encryption(self, *args):
+        self.assertIn(REASON, self.cluster.run_larder(*args, exit_status=1).stderr_bytes)
 
     def assert_intact(self, value=TEXT):
         self.assertEqual(self.ok(self.s3.get(self.key, keyed())).body, value)
-        self.assertIn(WHY, self.expect(self.cluster.get(self.key), 400).body)
+        self.assertIn(REASON, self.expect(self.cluster.get(self.key), 400).body)
 
     def test_native_requests(self):
         url = self.cluster.url + self.key
-        self.assertIn(WHY, self.expect(fetch("GET", url + "?relay"), 400).body)
-        self.assertIn(WHY, self.expect(fetch("PUT", f"{url}2?from={self.key}", b""), 400).body)
+        self.assertIn(REASON, self.expect(fetch("GET", url + "?relay"), 400).body)
+        self.assertIn(REASON, self.expect(fetch("PUT", f"{url}2?from={self.key}", b""), 400).body)
         self.assertIn(b"S3 port", self.expect(fetch("PUT", url, b"plain", keyed()), 501).body)
+
+        # The volume server refuses a redirected read too.
         for query in "?redirect", "?avoid=other":
             location = fetch("GET", url + query, follow=False).headers["location"]
             self.expect(fetch("GET", location, headers={"Larder-Internal": "1", "Range": "bytes=1-"}), 400)
+
+        # A HEAD works, and reports both sizes but not the label.
         headers = self.ok(fetch("HEAD", url + "?relay")).headers
         self.assertEqual(int(headers["content-length"]), len(TEXT))
         self.assertEqual(int(headers["larder-encrypted-size"]), len(TEXT) + FRAME_OVERHEAD)
@@ -64,51 +70,60 @@ class WithoutKey(S3Test):
                      ("get", "--version-id", "null", self.key, file), ("get", "-r", self.bucket, self.dir),
                      ("cp", self.key, "/copy"), ("mv", self.key, "/copy"), ("mv", "-r", self.bucket, "/copy"),
                      ("share", self.key)):
-            self.run_tool(*args, status=1)
+            self.assert_fails_for_encryption(*args)
         self.assertEqual(os.listdir(self.dir), [])
+
         file.write_bytes(TEXT)
-        self.run_tool("sync", self.dir, self.bucket, status=1)
+        self.assert_fails_for_encryption("sync", self.dir, self.bucket)
         self.assert_intact()
 
     def test_release_1_4_0_gets_nothing(self):
-        done = subprocess.run([build_release("7081097b") + "/larder", "get", "-m", self.cluster.url,
-                               self.key],
-                              capture_output=True, timeout=120 * SLOW)
-        self.assertEqual((done.returncode, done.stdout), (1, b""))
-        self.assertIn(b"400", done.stderr)
+        refusal = run_larder("get", "-m", self.cluster.url, self.key, programs=build_release("7081097b"),
+                             exit_status=1)
+        self.assertEqual(refusal.stdout, "")
+        self.assertIn("400", refusal.stderr)
 
     def test_commands_show_the_plain_size(self):
         for args in ("ls", "--sizes", self.bucket + "/"), ("du", "-b", self.bucket), ("stat", self.key):
-            self.assertRegex(self.run_tool(*args), rf"\b{len(TEXT)}\b")
-        self.assertEqual(json.loads(self.run_tool("stat", "--json", self.key))["encryption"], "SSE-C")
-        self.run_tool("verify", "--deep")
+            self.assertRegex(self.assert_succeeds(*args).stdout, rf"\b{len(TEXT)}\b")
+        self.assertEqual(self.assert_succeeds("stat", "--json", self.key).json()["encryption"], "SSE-C")
+        self.assert_succeeds("verify", "--deep")
+
+    def put_encrypted_parts(self, parts):
+        upload = text(self.ok(self.s3.post(self.key, None, keyed(), uploads="")), "UploadId")
+        document = "<CompleteMultipartUpload>"
+        for number, part in enumerate(parts, 1):
+            etag = self.s3.put(self.key, part, keyed(), uploadId=upload, partNumber=number).headers["etag"]
+            document += f"<Part><ETag>{etag}</ETag><PartNumber>{number}</PartNumber></Part>"
+        document += "</CompleteMultipartUpload>"
+        self.ok(self.s3.post(self.key, document.encode(), uploadId=upload))
 
     def test_unlinked_objects_return_with_their_labels(self):
         for parts in [TEXT], [PART, TEXT]:
             if len(parts) > 1:
-                upload = text(self.ok(self.s3.post(self.key, None, keyed(), uploads="")), "UploadId")
-                document = "<CompleteMultipartUpload>"
-                for n, part in enumerate(parts, 1):
-                    etag = self.s3.put(self.key, part, keyed(), uploadId=upload, partNumber=n).headers["etag"]
-                    document += f"<Part><ETag>{etag}</ETag><PartNumber>{n}</PartNumber></Part>"
-                document += "</CompleteMultipartUpload>"
-                self.ok(self.s3.post(self.key, document.encode(), uploadId=upload))
-            self.assertIn("encrypted:", self.run_tool("stat", self.key))
+                self.put_encrypted_parts(parts)
+            self.assertIn("encrypted:", self.assert_succeeds("stat", self.key).stdout)
             self.expect(self.cluster.request("UNLINK", self.key), 204)
-            self.run_tool("undo", self.key)
+            self.assert_succeeds("undo", self.key)
             self.assert_intact(b"".join(parts))
 
     def test_versions(self):
         self.ok(self.s3.put(self.bucket, VERSIONING, versioning=""))
-        self.run_tool("rm", self.key)
-        self.run_tool("undo", self.key)
+
+        # `undo` can remove a delete marker above an encrypted version.
+        self.assert_succeeds("rm", self.key)
+        self.assert_succeeds("undo", self.key)
         self.assert_intact()
+
+        # It cannot restore an encrypted version by copying it.
         self.ok(self.s3.put(self.key, b"plain"))
-        self.run_tool("undo", self.key, status=1)
-        self.run_tool("undo", "--dry-run", self.key, status=1)
-        self.assertIn("encrypted:", self.run_tool("stat", "--version-id", "null", self.key))
+        self.assert_fails_for_encryption("undo", self.key)
+        self.assert_fails_for_encryption("undo", "--dry-run", self.key)
+        self.assertIn("encrypted:", self.assert_succeeds("stat", "--version-id", "null", self.key).stdout)
+
+        # It can restore a plain version over an encrypted one.
         self.ok(self.s3.put(self.key, TEXT, keyed()))
-        self.run_tool("undo", self.key)
+        self.assert_succeeds("undo", self.key)
         self.has(self.key, b"plain")
 
     def test_console(self):
@@ -116,7 +131,7 @@ class WithoutKey(S3Test):
 
         # The object's page explains the encryption and offers no link to share, but its tags can be edited.
         page = self.ok(user.get("/object" + query))
-        self.assertIn(WHY.decode(), text_of(page))
+        self.assertIn(REASON.decode(), text_of(page))
         self.assertNotIn(b"/share", page.body)
         self.expect(user.post("/tags" + query, name0="a", value0="b"), 303)
         self.assert_intact()
@@ -126,9 +141,9 @@ class WithoutKey(S3Test):
                     user.get(f"/zip?prefix={self.bucket}/"), user.post("/share" + query, seconds=900)]
         self.ok(self.s3.put(self.bucket, VERSIONING, versioning=""))
         self.ok(self.s3.put(self.key, b"plain"))
-        self.assertIn(WHY.decode(), text_of(self.expect(user.post("/restore" + query), 409)))
+        self.assertIn(REASON.decode(), text_of(self.expect(user.post("/restore" + query), 409)))
         for response in refusals:
-            self.assertIn(WHY.decode(), text_of(self.expect(response, 400)))
+            self.assertIn(REASON.decode(), text_of(self.expect(response, 400)))
             self.assertNotIn("content-disposition", response.headers)
 
     def test_a_zip_download_is_refused_before_it_begins(self):
@@ -141,7 +156,7 @@ class WithoutKey(S3Test):
         for response in (user.get("/zip?prefix=" + prefix),
                          user.post("/zip", prefix=prefix, folder="a/", object="secret.png"),
                          user.post("/zip", prefix=prefix, object="large", folder="z/")):
-            self.assertRegex(text_of(self.expect(response, 400)), "secret.png.*" + WHY.decode())
+            self.assertRegex(text_of(self.expect(response, 400)), "secret.png.*" + REASON.decode())
 
         archive = zipfile.ZipFile(io.BytesIO(self.ok(user.get(f"/zip?prefix={prefix}a/")).body))
         self.assertEqual((archive.namelist(), archive.testzip()), (["a/", "a/large"], None))
@@ -149,28 +164,28 @@ class WithoutKey(S3Test):
     def test_an_encrypted_marker_does_not_stop_the_download_of_its_folder(self):
         self.ok(self.s3.put(self.bucket + "/a/b/", b"", keyed()))
         self.ok(self.s3.put(self.bucket + "/a/b/plain", TEXT))
-        self.run_tool("get", "-r", self.bucket + "/a", self.dir)
+        self.assert_succeeds("get", "-r", self.bucket + "/a", self.dir)
         self.assertEqual([path.read_bytes() for path in self.dir.rglob("plain")], [TEXT])
 
 
 class OtherStores(ImportTest):
     def test_a_ticket_reads_neither_replicas_nor_fragments(self):
         secret = Secret().options
-        c = self.store("--client-keys", "--erasure", "2+1", *secret, volume_options=secret, volumes=3,
-                       subvolumes=1, replicas=2)
+        cluster = self.store("--client-keys", "--erasure", "2+1", *secret, volume_options=secret, volumes=3,
+                             subvolumes=1, replicas=2)
         for name, value in ("/small", TEXT), ("/large", coding.content(1)):
             key = self.bucket + name
             self.ok(self.s3.put(key, value, keyed()))
             if value != TEXT:
-                coding.convert(c, key, "2+1")
+                coding.convert(cluster, key, "2+1")
 
             # The native API and the commands get no content, but `stat` shows the size and S3 can read the
             # object.
-            location = fetch("GET", c.url + key, follow=False).headers["location"]
-            self.assertIn(WHY, self.expect(fetch("GET", location, None, {"Larder-Internal": "1"}), 400).body)
-            self.assertIn(WHY, c.larder("get", key).stderr)
-            stat = c.larder("stat", *secret, key)
-            self.assertEqual((stat.returncode, b"%d bytes of plain" % len(value) in stat.stdout), (0, True))
+            location = fetch("GET", cluster.url + key, follow=False).headers["location"]
+            self.assertIn(REASON,
+                          self.expect(fetch("GET", location, None, {"Larder-Internal": "1"}), 400).body)
+            self.assertIn(REASON, cluster.run_larder("get", key, exit_status=1).stderr_bytes)
+            self.assertIn(f"{len(value)} bytes of plain", cluster.run_larder("stat", *secret, key).stdout)
             self.assertEqual(self.ok(self.s3.get(key, keyed())).body, value)
 
     def test_import_does_not_copy_the_ciphertext_that_a_backup_may_read(self):
@@ -180,7 +195,7 @@ class OtherStores(ImportTest):
         self.ok(self.s3.put(key, TEXT, keyed()))
         self.ok(self.source.get(key))
         self.master_url = self.store("--client-keys", volumes=1).url
-        self.assertRegex(self.run_import(status=1, copied=0), key + ".*" + WHY.decode())
+        self.assertRegex(self.run_import(status=1, copied=0), key + ".*" + REASON.decode())
 
     def test_import_names_encrypted_objects_and_keeps_their_copies(self):
         self.source = endpoint_of(self.new_cluster(**with_endpoint("--client-keys", volumes=1)).master)
@@ -199,7 +214,7 @@ class OtherStores(ImportTest):
         for option in "--dry-run", "--delete":
             output = self.run_import(option, status=1, deleted=0)
             for name in encrypted:
-                self.assertRegex(output, name + ".*" + WHY.decode())
+                self.assertRegex(output, name + ".*" + REASON.decode())
         self.assertRegex(output, r"copied:? +1\b")
 
         # --delete removes neither the earlier copy nor the store's own encrypted object.
