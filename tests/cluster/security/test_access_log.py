@@ -11,6 +11,7 @@ import tempfile
 
 from access import Secret
 from access_logs import await_line, lines
+from command_runner import run_command
 from console import Console
 from console_user import User
 from harness import BIN, SLOW, fetch, free_port
@@ -20,44 +21,47 @@ from s3 import delete_document, endpoint_of, with_endpoint
 from s3_stores import READER, ROOT, Guarded, basic, credentials
 from shards import ShardsTest
 from timing import no_stalls
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
 PAGE = pathlib.Path(__file__).parents[3] / "tools/manual/larder-access-log.7.md"
 DROPPED = "larder_access_log_changes_dropped_total"
 
 
 class AccessLog(LifecycleTest, ShardsTest):
-    def logging(self, what="changes"):
+    def log_options(self, what="changes"):
         """Returns a new directory, and the options with which a master logs there."""
         top = tempfile.mkdtemp(prefix="larder-access-log.")
         self.addCleanup(shutil.rmtree, top)
         return pathlib.Path(top, "log"), ["--access-log", what, "--access-log-dir", top + "/log"]
 
     def test_every_kind_of_change(self):
-        log, options = self.logging()
+        log, options = self.log_options()
         secret = Secret().options
-        c = self.store(*options, *credentials(self), *secret, *SHORT_DAY, account=ROOT, volumes=1,
-                       volume_options=secret)
-        b, url, root = self.bucket, c.master.url, basic(ROOT)
-        reader = endpoint_of(c.master, account=READER)
+        cluster = self.store(*options, *credentials(self), *secret, *SHORT_DAY, account=ROOT, volumes=1,
+                             volume_options=secret)
+        bucket, url, root = self.bucket, cluster.master.url, basic(ROOT)
+        reader = endpoint_of(cluster.master, account=READER)
 
         def logged(operation, name=None, file="changes", **fields):
+            """Waits for such a line in the file, and returns it."""
             return await_line(log, file, operation=operation, object=name, **fields)
 
+        # A line has exactly these members, and an object's name cannot inject others.
         name = 'a"}\n{"access_key":"é\\'
-        response = self.ok(self.s3.put(f"{b}/{name}", b"12345", expires=60))
+        response = self.ok(self.s3.put(f"{bucket}/{name}", b"12345", expires=60))
         line = logged("PutObject", name)
         self.assertRegex(line.pop("time"), r"^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$")
         self.assertRegex(line.pop("client"), r"^127\.0\.0\.1:\d+$")
-        self.assertEqual(line, {"access_key": "root", "operation": "PutObject", "bucket": b[1:],
+        self.assertEqual(line, {"access_key": "root", "operation": "PutObject", "bucket": bucket[1:],
                                 "object": name, "version": None, "status": 200, "bytes": 5,
                                 "request_id": response.headers["x-amz-request-id"]})
 
+        # Native requests and those of the console are logged. Refusals go to the other file.
         self.expect(fetch("PUT", url + "/top", b"abc", root), 201)
         self.ok(fetch("GET", url + "/top", None, root))
         self.expect(fetch("GET", url + "/top?larder-ticket=for.root&larder-ticket=1.abc"), 403)
         self.expect(fetch("DELETE", url + "/top", None, basic(READER)), 403)
-        with Console(c, "--login", *secret) as console:
+        with Console(cluster, "--login", *secret) as console:
             self.expect(User(console, *ROOT).post("/delete", key="/top"), 303)
         self.assertLess(fetch("POST", url + "/admin/repair", b"", root).status, 300)
         logged("PutObject", "top", bucket=None, access_key="root", bytes=3)
@@ -65,7 +69,9 @@ class AccessLog(LifecycleTest, ShardsTest):
         logged("DeleteObject", "top", "other", access_key="reader", status=403)
         line = logged("DeleteObject", "top", access_key="root")
         self.assertNotEqual(line["client"], line["via"])
-        volume = c.volumes[0].address
+
+        # An administrative change names the volume that it affects.
+        volume = cluster.volumes[0].address
         self.assertLess(fetch("POST", url + "/admin/drain?stop", volume.encode(), root).status, 300)
         self.assertRegex(logged("POST /admin/drain", access_key="root")["detail"], rf"^\S+ {volume}$")
         logged("POST /admin/repair", access_key="root")
@@ -73,41 +79,46 @@ class AccessLog(LifecycleTest, ShardsTest):
             self.ok(fetch("POST", url + "/admin/add-volume" + query, volume.encode(), root))
             logged("POST /admin/add-volume", access_key="root", detail=f"{event} {volume}")
 
+        # With versioning, each line names the version that was created or deleted.
         self.versioning()
-        version = self.ok(self.s3.put(b + "/v", b"1")).headers["x-amz-version-id"]
-        self.ok(reader.post(b, delete_document(["v"]), delete=""))
-        self.ok(self.s3.post(b, delete_document(["v", "w"], "<Quiet>true</Quiet>"), delete=""))
-        self.expect(self.s3.delete(b + "/v", versionId=version), 204)
-        logged("PutBucketVersioning", bucket=b[1:])
+        version = self.ok(self.s3.put(bucket + "/v", b"1")).headers["x-amz-version-id"]
+        self.ok(reader.post(bucket, delete_document(["v"]), delete=""))
+        self.ok(self.s3.post(bucket, delete_document(["v", "w"], "<Quiet>true</Quiet>"), delete=""))
+        self.expect(self.s3.delete(bucket + "/v", versionId=version), 204)
+        logged("PutBucketVersioning", bucket=bucket[1:])
         logged("PutObject", "v", version=version)
         logged("DeleteObject", "v", "other", access_key="reader", status=403)
         for key in "vw":
             self.assertRegex(logged("DeleteObject", key, access_key="root", status=204)["version"], r"^\d+d$")
         logged("DeleteObjectVersion", "v", version=version)
 
-        version = self.ok(self.s3.put(b + "/old/k", b"1")).headers["x-amz-version-id"]
-        self.upload(b + "/old/upload")
+        # A lifecycle rule appears as the sender of its deletions.
+        version = self.ok(self.s3.put(bucket + "/old/k", b"1")).headers["x-amz-version-id"]
+        self.upload(bucket + "/old/upload")
         self.set_rules(rule(PAST + noncurrent(NoncurrentDays=1) + abort(1), "old/"))
-        by_rule = {"access_key": "(lifecycle rule)", "bucket": b[1:]}
+        by_rule = {"access_key": "(lifecycle rule)", "bucket": bucket[1:]}
         self.assertRegex(logged("DeleteObject", "old/k", **by_rule)["version"], r"^\d+d$")
         logged("DeleteObjectVersion", "old/k", version=version, **by_rule)
         logged("AbortMultipartUpload", "old/upload", **by_rule)
-        self.expect(self.s3.delete(b, lifecycle=""), 204)
+        self.expect(self.s3.delete(bucket, lifecycle=""), 204)
         logged("DeleteBucketLifecycle")
 
+        # No successful read is logged, and no line contains a secret, a ticket or a signature.
         self.assertEqual({line["access_key"] for line in lines(log, "changes")}, {"root", "(lifecycle rule)"})
         self.assertEqual([line["status"] for line in lines(log) if line["operation"] == "GetObject"], [403])
         cause = "'SignatureDoesNotMatch', 'reason': 'the ticket in the URL is not for this request;"
         self.assertNotRegex(str(lines(log)).replace(cause, ""), "the-secret|ticket|Signature|[0-9a-f]{40}")
 
     def test_another_shard_names_the_real_sender(self):
-        (first_log, first_options), (log, options) = self.logging("all"), self.logging("all")
+        first_log, first_options = self.log_options("all")
+        log, options = self.log_options("all")
         secret = Secret().options
         shared = [*credentials(self), *secret]
         store = self.new_store(Guarded, **with_endpoint(*shared, *first_options, volumes=1,
                                                         volume_options=secret))
         self.enter(store.master, account=ROOT)
-        key = store.key_of(store.join([*shared, *options, "--s3", str(free_port())]), self.bucket + "/k")
+        second = store.join([*shared, *options, "--s3", str(free_port())])
+        key = store.key_of(second, self.bucket + "/k")
         sender = {"access_key": "root", "object": key.rpartition("/")[2]}
 
         # The client sends every request to the first shard, but the key belongs to the second.
@@ -130,23 +141,24 @@ class AccessLog(LifecycleTest, ShardsTest):
                           if line["access_key"] != "root"}, {"PUT /admin/shards"})  # This is the join.
 
     def test_deletions_that_find_nothing(self):
-        log, options = self.logging()
+        log, options = self.log_options()
         store = self.new_store(**with_endpoint(*options, volumes=1))
         self.enter(store.master)
         other = store.join(["--s3", str(free_port())])
         local, remote = (store.key_of(master, self.bucket + "/k") for master in (store.master, other))
 
-        def single(key, version=None):
+        def delete_singly(key, version=None):
             return self.expect(self.s3.delete(key, **({"versionId": version} if version else {})), 204)
 
-        def batch(key, version=None):
+        def delete_in_a_batch(key, version=None):
             named = f"<VersionId>{version}</VersionId>" if version else ""
             body = f"<Delete><Object><Key>{key.rpartition('/')[2]}</Key>{named}</Object></Delete>"
             return self.ok(self.s3.post(self.bucket, body.encode(), delete=""))
 
         expected = []
 
-        def twice(delete, *target):
+        def delete_twice(delete, *target):
+            """Only the log's line for the second request may say that the object was absent."""
             for absent in None, True:
                 response = delete(*target)
                 self.assertIsNone(response.headers.get("larder-absent"))
@@ -156,23 +168,23 @@ class AccessLog(LifecycleTest, ShardsTest):
             if state:
                 self.versioning(state)
             for key in local, remote:
-                for delete in single, batch:
+                for delete in delete_singly, delete_in_a_batch:
                     version = self.ok(self.s3.put(key, b"1")).headers.get("x-amz-version-id")
-                    twice(delete, key)
+                    delete_twice(delete, key)
                     self.expect(fetch("DELETE", store.master.url + key), 404)
                     if state == "Enabled":
-                        twice(delete, key, version)
+                        delete_twice(delete, key, version)
 
         # A null marker destroys a null version that another marker already hides.
         self.ok(self.s3.put(local, b"1"))
         for state in "Enabled", "Suspended":
             self.versioning(state)
-            twice(single, local)
+            delete_twice(delete_singly, local)
         self.assertEqual([(request, await_line(log, "changes", request_id=request, status=204).get("absent"))
                           for request, _ in expected], expected)
 
     def test_the_manual_shows_the_members_of_a_line(self):
-        log, options = self.logging()
+        log, options = self.log_options()
         self.store(*options, volumes=1)
         self.ok(self.s3.put(self.bucket + "/cat.jpg", b"meow"))
         self.expect(self.s3.delete(self.bucket + "/cat.jpg"), 204)
@@ -180,7 +192,7 @@ class AccessLog(LifecycleTest, ShardsTest):
         self.assertEqual(list(await_line(log, "changes", operation=sample["operation"])), list(sample))
 
     def test_the_manual_ships_the_log_to_syslog(self):
-        log, options = self.logging()
+        log, options = self.log_options()
         self.store(*options, volumes=1)
         await_line(log, "changes", operation="CreateBucket")
 
@@ -199,10 +211,12 @@ class AccessLog(LifecycleTest, ShardsTest):
                 self.assertRegex(next(line for line in received if "PutObject" in line), r"x{900}.*}$")
 
     def test_a_flood_and_a_failing_disk(self):
-        log, options = self.logging()
-        c = self.store(*options, "--access-log-size", "128KiB", volumes=1)
+        log, options = self.log_options()
+        cluster = self.store(*options, "--access-log-size", "128KiB", volumes=1)
         long_key = self.bucket + "/" + "x" * 900
         await_line(log, "changes", operation="CreateBucket")
+
+        # A flood of refusals rotates only its own files, and displaces no change.
         for _ in range(150):
             self.expect(self.s3.delete(long_key, unknown=""), 501)
         self.expect(self.s3.delete(self.bucket + "/last", unknown=""), 501)
@@ -216,8 +230,8 @@ class AccessLog(LifecycleTest, ShardsTest):
         changes.unlink()
         changes.mkdir()
         self.ok(self.s3.put(self.bucket + "/lost", b""))
-        wait_for("the line is counted", lambda: metric(c.master, DROPPED) == 1)
-        self.wait_log(c.master, "event=dropping-lines")
+        wait_for("the line is counted", lambda: metric(cluster.master, DROPPED) == 1)
+        wait_for_log(cluster.master, "event=dropping-lines")
         changes.rmdir()
         self.ok(self.s3.put(self.bucket + "/found", b""))
         await_line(log, "changes", object="found")
@@ -233,39 +247,40 @@ class AccessLog(LifecycleTest, ShardsTest):
         for _ in range(5):
             names = [f"{number}{'x' * 900}" for number in range(1000)]
             self.ok(self.s3.post(self.bucket, delete_document(names), delete=""))
-        self.assertGreater(metric(c.master, DROPPED), 1)
+        self.assertGreater(metric(cluster.master, DROPPED), 1)
         self.ok(self.s3.put(self.bucket + "/served", b""))
 
     @no_stalls
     def test_a_copy_that_fails_after_its_early_200(self):
-        log, options = self.logging()
-        c = self.store(*options, volumes=1)
+        log, options = self.log_options()
+        cluster = self.store(*options, volumes=1)
         self.ok(self.s3.put(self.bucket + "/source", b"value"))
-        c.wait_idle()
-        c.volumes[0].pause()
+        cluster.wait_idle()
+
+        # The paused volume makes the master send its 200 early. The log still has the real result.
+        cluster.volumes[0].pause()
         with self.s3.begin("PUT", self.bucket + "/copy", None,
                            {"x-amz-copy-source": self.bucket + "/source"}) as copy:
             self.assertEqual(copy.head()[0], 200)
-            c.volumes[0].kill()
+            cluster.volumes[0].kill()
             self.assertGreaterEqual(await_line(log, "", object="copy")["status"], 500)
         self.assertNotIn("copy", [line["object"] for line in lines(log, "changes")])
 
-        added = c.new_volume().address
-        self.ok(fetch("POST", c.master.url + "/admin/add-volume", added.encode()))
+        added = cluster.new_volume().address
+        self.ok(fetch("POST", cluster.master.url + "/admin/add-volume", added.encode()))
         await_line(log, "changes", operation="POST /admin/add-volume", detail="added " + added)
 
     def test_a_nearly_full_disk_is_left_alone(self):
-        log, options = self.logging()
-        c = self.new_cluster(volumes=1, master_options=options)
-        c.master.stop()
-        c.master.argv += ["--reserve", str(shutil.disk_usage(log.parent).total)]
-        c.master.start()
-        fetch("DELETE", c.master.url + "/missing")
-        self.wait_log(c.master, "the disk is nearly full")
+        log, options = self.log_options()
+        cluster = self.new_cluster(volumes=1, master_options=options)
+        cluster.master.stop()
+        cluster.master.argv += ["--reserve", str(shutil.disk_usage(log.parent).total)]
+        cluster.master.start()
+        fetch("DELETE", cluster.master.url + "/missing")
+        wait_for_log(cluster.master, "the disk is nearly full")
         self.assertEqual(lines(log), [])
 
     def test_the_log_needs_a_directory(self):
-        done = subprocess.run([BIN + "/larder-master", "--db", "/dev/null/index", "--access-log", "all"],
-                              capture_output=True, text=True, timeout=60 * SLOW)
-        self.assertEqual(done.returncode, 2)
-        self.assertIn("--access-log needs --access-log-dir", done.stderr)
+        refusal = run_command(BIN + "/larder-master", "--db", "/dev/null/index", "--access-log", "all",
+                              exit_status=2)
+        self.assertIn("--access-log needs --access-log-dir", refusal.stderr)

@@ -21,7 +21,8 @@ class ClientsTest(S3Test):
         secret, file = Secret().options, file_with("%s %s keys\n%s %s admin\n" % (*ROOT, *ADMIN))
         return {"volumes": 1, "master_options": ["--credentials", file, *secret], "volume_options": secret}
 
-    def tells_clients_apart(self):
+    def check_clients_are_told_apart(self):
+        # While there is no bucket named "minio", every client reaches the admin API.
         user = encrypt(ROOT[1], json.dumps({"secretKey": ANN[1]}).encode())
         self.ok(self.s3.put(PATH + "add-user", user, accessKey="ann"))
         for agent in (PYTHON, {}):
@@ -29,16 +30,20 @@ class ClientsTest(S3Test):
             self.assertIn("readonly", json.loads(policies.body))
         wait_for("the store is ready", lambda: call(self.s3, "GET", "info").status == 200)
 
+        # Once that bucket exists, the same paths name its objects.
+        def decided_response():
+            response = self.s3.get(PATH + "info")
+            return response.status != 503 and response
         self.ok(self.s3.put("/minio"))
-        self.refused(wait_for("the master knows the bucket",
-                              lambda: (response := self.s3.get(PATH + "info")).status != 503 and response),
-                     404, "NoSuchKey")
+        self.refused(wait_for("the master knows the bucket", decided_response), 404, "NoSuchKey")
         for name in ("info", "add-service-account", "list-canned-policies"):
             self.ok(self.s3.put(PATH + name, b"an object"))
             self.has(PATH + name, b"an object")
             self.assertIn("etag", self.ok(self.s3.put(PATH + name, b"an object", PYTHON)).headers)
             self.assertEqual(self.ok(self.s3.get(PATH + name, PYTHON)).body, b"an object")
         self.refused(self.s3.delete(PATH + "remove-user", accessKey="ann"), 400, "InvalidRequest")
+
+        # A MinIO SDK still reaches the admin API, because it signs those requests without a region.
         without_region = S3(self.s3.port, ROOT)
         without_region.region = ""
         self.assertEqual(self.ok(without_region.get(PATH + "info")).body, b"an object")
@@ -49,6 +54,7 @@ class ClientsTest(S3Test):
                                        status="enabled"))
         self.ok(without_region.delete(PATH + "remove-user", PYTHON, accessKey="ann"))
         self.expect(call(self.s3, "GET", "user-info", accessKey="ann"), 404)
+
         for name in ("info", "add-service-account", "list-canned-policies"):
             self.expect(self.s3.delete(PATH + name), 204)
         self.expect(self.s3.delete("/minio"), 204)
@@ -61,7 +67,7 @@ class OneMaster(ClientsTest):
                                   **options)
 
     def test_clients_are_told_apart(self):
-        self.tells_clients_apart()
+        self.check_clients_are_told_apart()
 
     def test_other_ways_to_name_an_object(self):
         by_host = S3(self.s3.port, ROOT, host=self.bucket[1:] + ".s3.example")
@@ -100,6 +106,7 @@ class OneMaster(ClientsTest):
         self.assertEqual(details["parentUser"], "ann")
         self.assertNotIn(ANN[1], json.dumps(details))
 
+        # No other account sees these listings. The admin permission allows only `info`.
         for account in (None, ADMIN, ANN, ("thumbs", ANN[1]), ("root", "a-wrong-secret")):
             client = S3(self.s3.port, account)
             self.expect(call(client, "GET", "info", metrics="false"), 200 if account == ADMIN else 403)
@@ -111,9 +118,9 @@ class OneMaster(ClientsTest):
 
 class OpenStore(ClientsTest):
     def test_info_follows_readiness(self):
-        c = self.store(volumes=1)
+        cluster = self.store(volumes=1)
         self.ok(call(self.s3, "GET", "info"))
-        c.volumes[0].kill()
+        cluster.volumes[0].kill()
         wait_for("info fails", lambda: call(self.s3, "GET", "info").status == 503)
 
 
@@ -121,16 +128,17 @@ class SeveralMasters(ClientsTest, MastersTest):
     cluster_class = S3Masters
 
     def test_through_a_follower(self):
-        c = self.new_masters(masters=2, etcds=1, **self.options())
-        self.enter(c.only_follower(), account=ROOT)
-        self.tells_clients_apart()
+        cluster = self.new_masters(masters=2, etcds=1, **self.options())
+        self.enter(cluster.only_follower(), account=ROOT)
+        self.check_clients_are_told_apart()
 
 
 class SeveralShards(ClientsTest, ShardsTest):
     def test_through_every_shard(self):
-        store = self.new_store(Guarded, **{**(options := self.options()), "master_options": [
-            *options["master_options"], "--s3", str(free_port())]})
+        options = self.options()
+        first_options = [*options["master_options"], "--s3", str(free_port())]
+        store = self.new_store(Guarded, **{**options, "master_options": first_options})
         second = store.join([*options["master_options"], "--s3", str(free_port())])
         for master in (store.master, second):
             self.enter(master, account=ROOT)
-            self.tells_clients_apart()
+            self.check_clients_are_told_apart()

@@ -8,8 +8,8 @@ from pathlib import Path
 
 from access import basic, file_with
 from certificates import Authority, openssl
-from harness import SLOW, ClusterTest, fetch
-from waiting import wait_for
+from harness import ClusterTest, fetch
+from waiting import wait_for, wait_for_log
 
 EXPIRY = "certificate_expiry_timestamp_seconds"
 QUIET = 2  # A server notices a change and finds the file quiet within this many seconds.
@@ -27,47 +27,48 @@ def expiry_of(path):
 
 class AutomaticReloadTest(ClusterTest):
     def wait_metric(self, servers, name, value):
-        wait_for("%s is %d" % (name, value),
-                 lambda: all(metric(s, name) == value for s in servers), within=10 * SLOW)
+        wait_for("%s is %d" % (name, value), lambda: all(metric(server, name) == value for server in servers))
 
     def test_credentials(self):
         path = Path(file_with("root pw admin\n"))
-        c = self.new_cluster(volumes=1, master_options=["--credentials", str(path)])
+        cluster = self.new_cluster(volumes=1, master_options=["--credentials", str(path)])
 
         def status(user, key):
-            return fetch("GET", c.url + key, None, basic(user + ":pw")).status
+            return fetch("GET", cluster.url + key, None, basic(user + ":pw")).status
 
         # The incomplete file would let "app" read any key.
         with path.open("w") as file:
             print("root pw admin\napp pw read", end="", file=file, flush=True)
-            self.wait_metric([c.master], "credentials_reload_failed", 1)
+            self.wait_metric([cluster.master], "credentials_reload_failed", 1)
             self.assertEqual(status("app", "/private"), 403)
             file.write(" /app/")
         wait_for("the account may read only its prefix",
-                 lambda: (status("app", "/app/a"), status("app", "/private")) == (404, 403), within=10 * SLOW)
+                 lambda: (status("app", "/app/a"), status("app", "/private")) == (404, 403))
+        self.wait_metric([cluster.master], "credentials_reload_failed", 0)
 
-        self.wait_metric([c.master], "credentials_reload_failed", 0)
-
+        # A missing file is reported once, and the old accounts stay in force.
         path.unlink()
-        self.wait_metric([c.master], "credentials_reload_failed", 1)
-        self.assertIn(b"credentials file could not be reloaded", fetch("GET", c.url + "/admin/ready").body)
-        wait_for("the failure is logged", lambda: "No such file" in c.master.log_text(), within=10 * SLOW)
+        self.wait_metric([cluster.master], "credentials_reload_failed", 1)
+        self.assertIn(b"credentials file could not be reloaded",
+                      fetch("GET", cluster.url + "/admin/ready").body)
+        wait_for_log(cluster.master, "No such file")
         time.sleep(QUIET)  # A repeated attempt would be logged in this time.
-        self.assertEqual(c.master.log_text().count("No such file"), 1)
+        self.assertEqual(cluster.master.log_text().count("No such file"), 1)
         self.assertEqual(status("app", "/app/a"), 404)
 
+        # A file that is renamed into place is loaded.
         new = path.with_name(path.name + ".new")
         new.write_text("root pw admin\n")
         new.rename(path)
-        self.wait_metric([c.master], "credentials_reload_failed", 0)
+        self.wait_metric([cluster.master], "credentials_reload_failed", 0)
         self.assertEqual(status("app", "/app/a"), 403)
 
         def reloads():
-            return c.master.log_text().rpartition("event=bad-credentials")[2].count("credentials-read")
+            return cluster.master.log_text().rpartition("event=bad-credentials")[2].count("credentials-read")
 
-        wait_for("the reload is logged", lambda: reloads() == 1, within=10 * SLOW)
+        wait_for("the reload is logged", lambda: reloads() == 1)
         os.chown(path, os.getuid(), os.getgid())  # This changes neither the contents nor the mode.
-        wait_for("chown causes a reload", lambda: reloads() == 2, within=10 * SLOW)
+        wait_for("chown causes a reload", lambda: reloads() == 2)
 
     def test_certificates(self):
         ca = Authority()
@@ -85,28 +86,32 @@ class AutomaticReloadTest(ClusterTest):
         first, second, third = (ca.issue(days=days) for days in (2, 3, 400))
         publish("first", *first)
         tls = ["--tls-cert", str(live / "cert"), "--tls-key", str(live / "key"), "--tls-ca", str(live / "ca")]
-        c = self.new_cluster(volumes=1, master_options=tls, volume_options=tls)
+        cluster = self.new_cluster(volumes=1, master_options=tls, volume_options=tls)
 
         def check_served(cert):
-            for server in c.servers():
+            for server in cluster.servers():
                 served = ssl.get_server_certificate(("127.0.0.1", server.port))
                 self.assertEqual(served, Path(cert).read_text())
 
-        self.wait_metric(c.servers(), EXPIRY, expiry_of(first[0]))
+        self.wait_metric(cluster.servers(), EXPIRY, expiry_of(first[0]))
+
+        # A new certificate without its TLS key is reported, and the old one stays in use.
         shutil.copy(second[0], live / "cert")
-        self.wait_metric(c.servers(), "certificate_reload_failed", 1)
-        self.assertIn(b"TLS files could not be reloaded", fetch("GET", c.url + "/admin/ready").body)
-        self.wait_metric(c.servers(), EXPIRY, expiry_of(first[0]))
+        self.wait_metric(cluster.servers(), "certificate_reload_failed", 1)
+        self.assertIn(b"TLS files could not be reloaded", fetch("GET", cluster.url + "/admin/ready").body)
+        self.wait_metric(cluster.servers(), EXPIRY, expiry_of(first[0]))
         check_served(first[0])
 
+        # It is served once its TLS key follows.
         shutil.copy(second[1], live / "key")
-        self.wait_metric(c.servers(), "certificate_reload_failed", 0)
-        self.wait_metric(c.servers(), EXPIRY, expiry_of(second[0]))
+        self.wait_metric(cluster.servers(), "certificate_reload_failed", 0)
+        self.wait_metric(cluster.servers(), EXPIRY, expiry_of(second[0]))
         check_served(second[0])
 
+        # The metric has the earliest expiry, which is first the CA's and then the certificate's.
         publish("third", *third)  # This certificate outlives its CA.
-        self.wait_metric(c.servers(), EXPIRY, expiry_of(ca.cert))
+        self.wait_metric(cluster.servers(), EXPIRY, expiry_of(ca.cert))
         check_served(third[0])
 
         shutil.copy(Authority().cert, live / "ca")
-        self.wait_metric(c.servers(), EXPIRY, expiry_of(third[0]))
+        self.wait_metric(cluster.servers(), EXPIRY, expiry_of(third[0]))

@@ -5,10 +5,11 @@ from unittest import mock
 
 from certificates import Authority
 from clocks import DAY, Clock
+from command_runner import ANY
 from console import Console
 from harness import ClusterTest
 from masters import MastersTest
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
 CA = Authority()
 LOGGED = "event=certificate-expiring"
@@ -19,7 +20,8 @@ def own_files():
     return CA.options(days=90)
 
 
-def replace(options, age_days):
+def replace_certificate(options, age_days):
+    """Overwrites a server's files with a certificate for 90 days that was issued `age_days` ago."""
     clock = Clock(CA.dir + "/clock")
     clock.shift(-age_days * DAY)
     with mock.patch.dict(os.environ, clock.environment()):
@@ -28,51 +30,56 @@ def replace(options, age_days):
     shutil.copy(key, options[3])
 
 
-def warning(c, *master):
-    return " ".join(problem["problem"] for problem in c.admin("/admin/status", *master)["problems"]
+def expiry_warning(cluster, *master):
+    return " ".join(problem["problem"] for problem in cluster.admin("/admin/status", *master)["problems"]
                     if "a TLS certificate expires" in problem["problem"])
-
-
-def wait(what, condition):
-    wait_for(what, condition, every=0.1)
 
 
 class OneMaster(ClusterTest):
     def test_a_master_warns_until_its_certificate_is_renewed(self):
         tls = own_files()
-        c = self.new_cluster(volumes=1, master_options=tls, volume_options=own_files())
-        self.assertEqual(warning(c), "")
-        self.assertNotIn(LOGGED, c.master.log_text())
-        replace(tls, 80)
-        wait("the status warns", lambda: warning(c).endswith("needed for the master on " + c.master.address))
-        wait("the log warns", lambda: LOGGED in c.master.log_text())
-        self.assertIn(b"a TLS certificate expires", c.larder("status", "--tls-ca", CA.cert).stdout)
-        with Console(c, "--tls-ca", CA.cert) as console:
+        cluster = self.new_cluster(volumes=1, master_options=tls, volume_options=own_files())
+        self.assertEqual(expiry_warning(cluster), "")
+        self.assertNotIn(LOGGED, cluster.master.log_text())
+
+        replace_certificate(tls, age_days=80)
+        ending = "needed for the master on " + cluster.master.address
+        wait_for("the status warns", lambda: expiry_warning(cluster).endswith(ending))
+        wait_for_log(cluster.master, LOGGED)
+        status = cluster.run_larder("status", "--tls-ca", CA.cert, exit_status=ANY)
+        self.assertIn("a TLS certificate expires", status.stdout)
+        with Console(cluster, "--tls-ca", CA.cert) as console:
             console.shows("TLS certificate expires")
-        self.assertEqual(c.master.log_text().count(LOGGED), 1)
-        replace(tls, 0)
-        wait("the warning ends", lambda: not warning(c))
+        self.assertEqual(cluster.master.log_text().count(LOGGED), 1)
+
+        replace_certificate(tls, age_days=0)
+        wait_for("the warning ends", lambda: not expiry_warning(cluster))
 
     def test_the_status_names_a_volume(self):
         tls = own_files()
-        c = self.new_cluster(volumes=1, master_options=own_files(), volume_options=tls)
-        volume = c.volumes[0]
-        replace(tls, 80)
-        wait("the status warns", lambda: warning(c).endswith("is needed for the volume " + volume.address))
-        wait("the log warns", lambda: LOGGED in volume.log_text())
-        replace(tls, 0)
-        wait("the warning ends", lambda: not warning(c))
+        cluster = self.new_cluster(volumes=1, master_options=own_files(), volume_options=tls)
+        volume = cluster.volumes[0]
+
+        replace_certificate(tls, age_days=80)
+        wait_for("the status warns",
+                 lambda: expiry_warning(cluster).endswith("is needed for the volume " + volume.address))
+        wait_for_log(volume, LOGGED)
+
+        replace_certificate(tls, age_days=0)
+        wait_for("the warning ends", lambda: not expiry_warning(cluster))
 
 
 class SeveralMasters(MastersTest):
     def test_the_leader_names_a_follower(self):
         tls = own_files()
-        c = self.new_masters(masters=2, volumes=1, master_options=tls, volume_options=tls)
-        follower, old = c.followers()[0], own_files()
-        replace(old, 80)
+        cluster = self.new_masters(masters=2, volumes=1, master_options=tls, volume_options=tls)
+        follower, old = cluster.followers()[0], own_files()
+        replace_certificate(old, age_days=80)
         follower.stop()
         follower.argv = [dict(zip(tls, old)).get(word, word) for word in follower.argv]
         follower.start()
-        for master in c.masters:
-            wait("each master warns", lambda master=master: warning(c, master).endswith(
-                "is needed for the master on " + follower.address))
+
+        ending = "is needed for the master on " + follower.address
+        for master in cluster.masters:
+            wait_for("each master warns",
+                     lambda master=master: expiry_warning(cluster, master).endswith(ending))

@@ -20,15 +20,17 @@ class ClaimPolicies(WebIdentityTest):
         self.serve("--oidc-policies", "home,readonly")
         self.ok(self.s3.put("/home"))
 
-    def store(self, *statements):
+    def set_home_policy(self, *statements):
         return self.key("policy", "set", "home", "-", data=json.dumps({"Statement": statements}))
 
     def test_home_folders(self):
         folder = "${jwt:preferred_username}/*"
-        self.assertIn("WARNING: Some issuers", self.store(
+        self.assertIn("WARNING: Some issuers", self.set_home_policy(
             statement("GetBucketLocation", "home"),
             statement("ListBucket", "home", Condition={"StringLike": {"s3:prefix": folder}}),
             statement("*Object", "home/" + folder)))
+
+        # Ann can use her folder, and no other value of the claim reaches it.
         ann = self.session(groups=["home"], preferred_username="ann")
         self.assertEqual(texts(ann.get("/"), "Buckets/Bucket/Name"), ["home"])
         self.ok(ann.put("/home/ann/a/b", b"value"))
@@ -38,6 +40,7 @@ class ClaimPolicies(WebIdentityTest):
             self.expect(other.get("/home/ann/a/b"), 403)
             self.expect(other.get("/home", prefix="ann/a/"), 403)
 
+        # The console's sign-in asks /userinfo for the claims that the ID token lacks.
         console = ConsoleClient(self.master, self.secret, self.issuer)
         self.issuer.person["groups"] = ["home"]
         for lacking, requests in (((), 0), (["preferred_username"], 1),
@@ -47,13 +50,15 @@ class ClaimPolicies(WebIdentityTest):
             self.assertIn(b'"/home/ann/"', self.expect(session.get("/admin/account"), 200).body)
             self.expect(session.get("/home/ann/", list=""), 200)
             self.assertEqual(self.issuer.requests["/userinfo"], requests)
+
+        # A response about another subject, or a failure, grants nothing.
         self.issuer.id_claims, self.issuer.userinfo = {"preferred_username": None}, {"sub": "id-of-bob"}
         self.expect(console.sign_in().get("/home/ann/", list=""), 403)
         self.issuer.responses["/userinfo"] = 500, {}, {}
         self.expect(console.sign_in().get("/home/ann/", list=""), 403)
 
     def test_groups(self):
-        self.store(statement("*", "*"))
+        self.set_home_policy(statement("*", "*"))
 
         # A session does not carry the groups that no policy mentions.
         earlier = self.session(groups=["home", "staff"])
@@ -61,7 +66,7 @@ class ClaimPolicies(WebIdentityTest):
         self.assertNotIn(b"staff", base64.b64decode(token))
 
         # An earlier session must therefore sign in again once a policy mentions groups.
-        self.assertNotIn("WARNING", self.store(
+        self.assertNotIn("WARNING", self.set_home_policy(
             statement("*", "*", Condition=in_group("staff")),
             statement("PutObject", "*", "Deny", Condition=in_group("guests"))))
         self.assertIn(b"sign in again", self.expect(earlier.get(self.object), 403).body)

@@ -6,17 +6,17 @@ import http.server
 import os
 import random
 import signal
-import subprocess
 import threading
 import time
 import unittest
 from unittest import mock
 
 from access import Secret, basic, file_with
-from harness import BIN, SLOW, ClusterTest, curl, fetch, file_path, free_port, md5, start_together
+from command_runner import ANY, FAILURE, run_command
+from harness import BIN, ClusterTest, curl, fetch, file_path, free_port, md5, start_together
 from http11 import SIGNERS
 from masters import MastersTest
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
 ACCOUNTS = """root pw admin
 app pw read,write /app/
@@ -32,22 +32,26 @@ STORE = {"volumes": 2, "subvolumes": 1, "volume_options": SECRET.options,
 SIGV4 = ["--aws-sigv4", "aws:amz:us-east-1:s3"]
 
 
-def ask(c, who, method, target, body=None, follow=True):
-    return fetch(method, c.url + target, body, basic(who + ":pw") if who else {}, follow)
+def request_as(cluster, who, method, target, body=None, follow=True):
+    """Sends a native request with the access key `who`, or anonymously if that is empty."""
+    return fetch(method, cluster.url + target, body, basic(who + ":pw") if who else {}, follow)
 
 
-def location(c, key, method="GET"):
-    return ask(c, "root", method, key, follow=False).headers["location"]
+def location(cluster, key, method="GET"):
+    return request_as(cluster, "root", method, key, follow=False).headers["location"]
 
 
-def tool(c, who, *args, status=0, password="pw", **how):
-    """Runs the larder command, and returns all its output."""
-    keys = {"LARDER_ACCESS_KEY": who, "LARDER_SECRET_KEY": password} if who else {}
-    with mock.patch.dict(os.environ, keys):
-        done = c.larder(*args, **how)
-    said = (done.stdout + done.stderr).decode(errors="replace")
-    assert status in (None, done.returncode), (args, done.returncode, said)
-    return said
+def run_as(cluster, who, *args, password="pw", **options):
+    """Runs `larder` with the access key `who`."""
+    return cluster.run_larder(*args, variables={"LARDER_ACCESS_KEY": who, "LARDER_SECRET_KEY": password},
+                              **options)
+
+
+def get_as(cluster, who, *args):
+    """Returns the content that `larder get` prints. The command must have no message."""
+    finished = run_as(cluster, who, "get", *args)
+    assert not finished.stderr, finished
+    return finished.stdout_bytes
 
 
 def presigned(host, path):
@@ -64,16 +68,12 @@ def presigned(host, path):
     return "%s?%s&X-Amz-Signature=%s" % (path, query, mac.hex())
 
 
-def wait_log(server, text):
-    wait_for("%s logs '%s'" % (server.name, text), lambda: text in server.log_text())
-
-
 class StoreTest(ClusterTest):
     OPTIONS = {**STORE, "master_options": STORE["master_options"] + ["--cors", "*"]}
 
-    def stored(self):
+    def put_new_object(self):
         key = self.key()
-        self.expect(ask(self.cluster, "root", "PUT", key, b"value"), 201)
+        self.expect(request_as(self.cluster, "root", "PUT", key, b"value"), 201)
         return key
 
     def test_rights(self):
@@ -96,11 +96,11 @@ class StoreTest(ClusterTest):
             who, method, target, status = line.split()
             body = b"value" if method == "PUT" and "?" not in target else None
             with self.subTest(line.strip()):
-                self.expect(ask(self.cluster, who.strip("-"), method, target, body), int(status))
+                self.expect(request_as(self.cluster, who.strip("-"), method, target, body), int(status))
 
         # The start parameter cannot move a listing out of the permitted prefix.
         for query in ("list&start=/", "list&start=/other", "list&sizes&start=/o"):
-            self.assertNotIn(b"/other", ask(self.cluster, "app", "GET", "/app/?" + query).body)
+            self.assertNotIn(b"/other", request_as(self.cluster, "app", "GET", "/app/?" + query).body)
 
     def test_cors_for_all_origins_does_not_lend_them_a_password(self):
         post = ("/admin/repair", "-X", "POST", "-u", "root:pw")
@@ -108,14 +108,14 @@ class StoreTest(ClusterTest):
         self.expect(self.cluster.curl(*post, "-H", "Origin: http://other.test"), 403)
 
     def test_curl(self):
-        c = self.cluster
+        cluster = self.cluster
         for how in ([], SIGV4):
             key = self.key(" ü+?")
-            self.expect(c.curl(key, *how, "-u", "root:pw", "-T", "-", data=b"value"), 201)
-            self.assertEqual(c.curl(key, *how, "-u", "reader:pw", "-L").body, b"value")
-            self.expect(c.curl(key, *how, "-u", "reader:wrong"), 403)
-        self.assertIn("Basic", self.expect(c.curl(key), 401).headers["www-authenticate"])
-        self.expect(c.curl(key, "-X", "OPTIONS", "-H", "Origin: https://app.example"), 200)
+            self.expect(cluster.curl(key, *how, "-u", "root:pw", "-T", "-", data=b"value"), 201)
+            self.assertEqual(cluster.curl(key, *how, "-u", "reader:pw", "-L").body, b"value")
+            self.expect(cluster.curl(key, *how, "-u", "reader:wrong"), 403)
+        self.assertIn("Basic", self.expect(cluster.curl(key), 401).headers["www-authenticate"])
+        self.expect(cluster.curl(key, "-X", "OPTIONS", "-H", "Origin: https://app.example"), 200)
 
     def test_version_2_is_refused(self):
         date = time.strftime("%a, %d %b %Y %H:%M:%S GMT", time.gmtime())
@@ -126,12 +126,12 @@ class StoreTest(ClusterTest):
 
     def test_a_presigned_url_is_refused(self):
         host = "bucket.s3.test"  # To S3, these paths are keys in that bucket.
-        for path in ("/admin/keys", self.stored()):
+        for path in ("/admin/keys", self.put_new_object()):
             answer = curl("-H", "Host: " + host, self.cluster.url + presigned(host, path))
             self.assertIn(b"presigned", self.expect(answer, 403).body)
 
     def test_volumes_refuse_the_unsigned(self):
-        url, path = self.cluster.volumes[0].url, file_path(self.stored())
+        url, path = self.cluster.volumes[0].url, file_path(self.put_new_object())
         for method, target in (("GET", path), ("DELETE", path), ("PUT", "/new"), ("GET", "/"),
                                ("GET", "/admin/owner"), ("POST", "/admin/scrub")):
             self.assertIn(b"--secret", self.expect(fetch(method, url + target), 403).body)
@@ -139,16 +139,16 @@ class StoreTest(ClusterTest):
         self.assertNotIn(b"owner", self.expect(fetch("GET", url + "/admin/health?owners"), 200).body)
 
     def test_a_ticket_reads_one_path(self):
-        c, key, other = self.cluster, self.stored(), self.stored()
-        url = location(c, key, "HEAD")
+        cluster, key, other = self.cluster, self.put_new_object(), self.put_new_object()
+        url = location(cluster, key, "HEAD")
         bare, _, ticket = url.partition("?")
         self.assertEqual(fetch("GET", url).body, b"value")
         self.expect(fetch("HEAD", url), 200)
 
         # The ticket allows no other method, query, path or server.
         for method, wrong in (("DELETE", url), ("PUT", url), ("GET", bare + "?meta&" + ticket),
-                              ("GET", location(c, other).partition("?")[0] + "?" + ticket),
-                              ("GET", c.url + file_path(key) + "?" + ticket)):
+                              ("GET", location(cluster, other).partition("?")[0] + "?" + ticket),
+                              ("GET", cluster.url + file_path(key) + "?" + ticket)):
             self.expect(fetch(method, wrong), 403)
 
         # It expires, and no altered ticket is accepted.
@@ -156,13 +156,13 @@ class StoreTest(ClusterTest):
         self.assertIn(b"expired", self.expect(fetch("GET", bare + "?larder-ticket=" + old), 403).body)
         rng = random.Random(1)
         for _ in range(200):
-            at = rng.randrange(len(ticket))
-            changed = ticket[:at] + rng.choice(["", *"019af.&=%-"]) + ticket[at + rng.randrange(3):]
-            self.expect(c.client.request("GET", bare + "?" + changed),
+            offset = rng.randrange(len(ticket))
+            changed = ticket[:offset] + rng.choice(["", *"019af.&=%-"]) + ticket[offset + rng.randrange(3):]
+            self.expect(cluster.client.request("GET", bare + "?" + changed),
                         200 if changed in (ticket, "&" + ticket) else 403)
 
     def test_a_signature_is_for_one_request(self):
-        (volume, other), path = self.cluster.volumes, file_path(self.stored())
+        (volume, other), path = self.cluster.volumes, file_path(self.put_new_object())
         signed = SECRET.sign("GET", volume.address, path, {})
         self.expect(fetch("GET", volume.url + path, None, signed), 200)
         self.expect(fetch("DELETE", volume.url + path, None, signed), 403)
@@ -174,7 +174,7 @@ class StoreTest(ClusterTest):
             self.assertIn(b"clock", self.expect(fetch("GET", volume.url + path, None, skewed), 403).body)
 
     def test_the_signature_decides_who_asks_for_copies(self):
-        (volume, other), path = self.cluster.volumes, file_path(self.stored())
+        (volume, other), path = self.cluster.volumes, file_path(self.put_new_object())
         os.unlink(volume.dir + path)
         fields = {"Larder-Copy-From": "%s %s" % (md5(b"value"), other.url + path),
                   "Larder-Copy-Timeout": "60000"}
@@ -184,11 +184,14 @@ class StoreTest(ClusterTest):
                          *("-H%s: %s" % field for field in fields.items())), 201)
 
     def test_a_reader_is_sent_back_and_the_copy_repaired(self):
-        c, path = self.cluster, file_path(self.stored())
-        volume = c.volumes[0]
-        wait_for("it knows its master", lambda: c.master.address.encode() in fetch(
-            "GET", volume.url + "/admin/health", None,
-            SECRET.sign("GET", volume.address, "/admin/health", {})).body)
+        cluster, path = self.cluster, file_path(self.put_new_object())
+        volume = cluster.volumes[0]
+
+        def health():
+            signed = SECRET.sign("GET", volume.address, "/admin/health", {})
+            return fetch("GET", volume.url + "/admin/health", None, signed).body
+        wait_for("the volume knows its master", lambda: cluster.master.address.encode() in health())
+
         os.unlink(volume.dir + path)
         proof = SECRET.proof("volume", "GET", path, life=300)
         answer = curl("-L", volume.url + path + "?larder-ticket=" + proof)
@@ -202,128 +205,148 @@ class ToolTest(ClusterTest):
     OPTIONS = STORE
 
     def test_commands(self):
-        c = self.cluster
-        tool(c, "app", "put", "/app/a b+%25", "-", data=b"value")
-        self.assertEqual(tool(c, "app", "get", "/app/a b+%25"), "value")
-        self.assertIn("/app/a", tool(c, "app", "ls", "/app/"))
-        tool(c, "root", "status")
-        tool(c, "root", "backup", c.path("backup"))
+        cluster = self.cluster
+        run_as(cluster, "app", "put", "/app/a b+%25", "-", data=b"value")
+        self.assertEqual(get_as(cluster, "app", "/app/a b+%25"), b"value")
+        self.assertIn("/app/a", run_as(cluster, "app", "ls", "/app/").output)
+        run_as(cluster, "root", "status")
+        run_as(cluster, "root", "backup", cluster.path("backup"))
+
+        # The commands that contact volume servers need the cluster secret.
         for command in (["stat", "/app/a b+%25"], ["verify"], ["scrub"]):
-            self.assertIn("--secret", tool(c, "root", *command, status=None))
-            tool(c, None, *SECRET.options, *command)
-        self.assertRegex(tool(c, "root", "stat", "--json", "/app/a b+%25", status=1),
+            self.assertIn("--secret", run_as(cluster, "root", *command, exit_status=ANY).output)
+            cluster.run_larder(*SECRET.options, *command)
+        self.assertRegex(run_as(cluster, "root", "stat", "--json", "/app/a b+%25", exit_status=1).output,
                          '"state":"unreachable","reason":"[^"]*--secret')
-        tool(c, "app", "rm", "/app/a b+%25")
-        tool(c, "root", "bench", "--op", "cycle", "--count", "5", c.url)
+
+        run_as(cluster, "app", "rm", "/app/a b+%25")
+        run_as(cluster, "root", "bench", "--op", "cycle", "--count", "5", cluster.url)
 
     def test_refusals_are_explained(self):
-        c = self.cluster
-        for command in (["ls"], ["watch"], ["status"], ["get", "/a"], ["backup", c.path("b")],
-                        ["put", "/a", file_with(bytes(8 << 20))], ["bench", "--count", "1", c.url]):
+        cluster = self.cluster
+        for command in (["ls"], ["watch"], ["status"], ["get", "/a"], ["backup", cluster.path("b")],
+                        ["put", "/a", file_with(bytes(8 << 20))], ["bench", "--count", "1", cluster.url]):
             with self.subTest(command[0]):
-                self.assertIn("LARDER_ACCESS_KEY", tool(c, None, *command, status=1))
-        self.assertIn("may not list the whole store", tool(c, "app", "ls", status=1))
-        self.assertIn("may not read", tool(c, "app", "ls", "other/", status=1))
-        self.assertIn("secret key is wrong", tool(c, "root", "ls", password="x", status=1))
-        self.assertIn("LARDER_SECRET_KEY is not set", tool(c, "root", "ls", password="", status=2))
-        self.assertIn("different cluster secret", tool(c, None, "ls", *Secret().options, status=1))
+                self.assertIn("LARDER_ACCESS_KEY", cluster.run_larder(*command, exit_status=1).output)
+        self.assertIn("may not list the whole store", run_as(cluster, "app", "ls", exit_status=1).output)
+        self.assertIn("may not read", run_as(cluster, "app", "ls", "other/", exit_status=1).output)
+        self.assertIn("secret key is wrong",
+                      run_as(cluster, "root", "ls", password="x", exit_status=1).output)
+        self.assertIn("LARDER_SECRET_KEY is not set",
+                      run_as(cluster, "root", "ls", password="", exit_status=2).output)
+        self.assertIn("different cluster secret",
+                      cluster.run_larder("ls", *Secret().options, exit_status=1).output)
 
-    def test_files(self):
-        c = self.cluster
+    def test_files_of_credentials_and_secrets(self):
+        cluster = self.cluster
+
+        # The files may have any encoding and line ending that an editor on Windows produces.
         wrapped = "%s\r\n%s\r\n" % (SECRET.text[:20], SECRET.text[20:])
         for encoding in ("ascii", "utf-8-sig", "utf-16"):
             for text in ("root:pw", "# mine\r\n\r\nanonymous - read\r\nroot  pw admin\r\n"):
-                tool(c, None, "ls", "--credentials", file_with(text.encode(encoding)))
-            tool(c, None, "ls", "--secret", file_with(wrapped.encode(encoding)))
-        self.assertIn("ACCESS-KEY SECRET", tool(c, None, "ls", "--credentials", SECRET.path, status=2))
-        for path, why in ((file_with(""), b"fewer than 16"), (c.path("none"), b"No such file")):
+                cluster.run_larder("ls", "--credentials", file_with(text.encode(encoding)))
+            cluster.run_larder("ls", "--secret", file_with(wrapped.encode(encoding)))
+
+        # A wrong, empty or missing file is refused.
+        self.assertIn("ACCESS-KEY SECRET",
+                      cluster.run_larder("ls", "--credentials", SECRET.path, exit_status=2).output)
+        for path, why in ((file_with(""), "fewer than 16"), (cluster.path("none"), "No such file")):
             for program in ("/larder-master", "/larder-volume"):
-                done = subprocess.run([BIN + program, "-p", "0", "-d", c.path("d"), "--secret", path],
-                                      capture_output=True, timeout=60)
-                self.assertEqual(done.returncode, 2)
-                self.assertIn(why, done.stderr)
+                refusal = run_command(BIN + program, "-p", "0", "-d", cluster.path("d"), "--secret", path,
+                                      exit_status=2)
+                self.assertIn(why, refusal.stderr)
 
 
 class SetUpTest(ClusterTest):
     def test_credentials_alone_and_sighup(self):
         path = file_with(ACCOUNTS)
-        c = self.new_cluster(volumes=1, master_options=["--credentials", path])
-        self.expect(ask(c, "root", "PUT", "/a", b"value"), 201)
+        cluster = self.new_cluster(volumes=1, master_options=["--credentials", path])
+        self.expect(request_as(cluster, "root", "PUT", "/a", b"value"), 201)
 
         # Without a cluster secret, a volume can still be added.
-        volume = c.new_volume(options=["--master", c.url])
-        wait_log(volume, "same --secret")
-        tool(c, "root", "add-volume", volume.url)
+        volume = cluster.new_volume(options=["--master", cluster.url])
+        wait_for_log(volume, "same --secret")
+        run_as(cluster, "root", "add-volume", volume.url)
 
         # SIGHUP keeps the old credentials if the file is invalid, and replaces them if it is valid.
         for text, event, good, bad in (("new pw", "bad-credentials", "root", "new"),
                                        ("new pw read", "credentials-read", "new", "root")):
-            with open(path, "w") as f:
-                f.write(text)
+            with open(path, "w") as file:
+                file.write(text)
             for count in (1, 2):  # The changed file alone would cause one reload.
-                c.master.process.send_signal(signal.SIGHUP)
-                wait_for(event, lambda e=event, n=count: c.master.log_text().count(e) >= n)
-            self.expect(ask(c, good, "GET", "/a"), 200)
-            self.expect(ask(c, bad, "GET", "/a"), 403)
+                cluster.master.process.send_signal(signal.SIGHUP)
+                wait_for_log(cluster.master, event, count=count)
+            self.expect(request_as(cluster, good, "GET", "/a"), 200)
+            self.expect(request_as(cluster, bad, "GET", "/a"), 403)
 
         # The master warns about the unprotected volumes only once.
-        self.assertEqual(c.master.log_text().count("event=open-volumes"), 1)
+        self.assertEqual(cluster.master.log_text().count("event=open-volumes"), 1)
 
     def test_lines_that_would_mean_something_else(self):
-        c = self.new_cluster(volumes=1, start=False)
-        for line, why in (("me pw read /my files/", b"%20"), ("me pw read /a/,/b/", b"separated by spaces"),
-                          ("me pw read s3://a/", b"without s3://"), ("me pw read /a/*.jpg", b"'*'"),
-                          ('me "pw" read', b"without quotes")):
-            done = subprocess.run([*c.master.argv, "--credentials", file_with(line)],
-                                  capture_output=True, timeout=120 * SLOW)
-            self.assertIn(why, done.stderr)
+        cluster = self.new_cluster(volumes=1, start=False)
+        for line, why in (("me pw read /my files/", "%20"),
+                          ("me pw read /a/,/b/", "separated by spaces"),
+                          ("me pw read s3://a/", "without s3://"),
+                          ("me pw read /a/*.jpg", "'*'"),
+                          ('me "pw" read', "without quotes")):
+            refusal = run_command(*cluster.master.argv, "--credentials", file_with(line), exit_status=2)
+            self.assertIn(why, refusal.stderr)
 
     def test_other_and_missing_secrets_are_named(self):
         for master, volume, text in (([], SECRET.options, "only signed requests"),
                                      (SECRET.options, Secret().options, "different cluster secret"),
                                      (SECRET.options, [], "open to anyone")):
-            c = self.new_cluster(volumes=1, master_options=master, volume_options=volume, start=False)
-            c.volumes[0].start()
-            c.master.start()
-            wait_log(c.master, text)
-            wait_for("the status has it", lambda c=c, text=text: text in tool(c, None, "status", status=None))
+            cluster = self.new_cluster(volumes=1, master_options=master, volume_options=volume, start=False)
+            cluster.volumes[0].start()
+            cluster.master.start()
+            wait_for_log(cluster.master, text)
+
+            def status_names_it(cluster=cluster, text=text):
+                return text in cluster.run_larder("status", exit_status=ANY).stdout
+            wait_for("the status names the problem", status_names_it)
             if volume:
-                wait_log(c.new_volume(options=["--master", c.url]), text)
+                wait_for_log(cluster.new_volume(options=["--master", cluster.url]), text)
 
     def test_nginx(self):
-        c = self.new_cluster(**{**STORE, "volumes": 1}, nginx=True)
-        self.expect(ask(c, "root", "PUT", "/a", b"value"), 201)
-        self.assertEqual(tool(c, "reader", "get", "/a"), "value")
-        wait_log(c.master, "event=open-volume ")
+        cluster = self.new_cluster(**{**STORE, "volumes": 1}, nginx=True)
+        self.expect(request_as(cluster, "root", "PUT", "/a", b"value"), 201)
+        self.assertEqual(get_as(cluster, "reader", "/a"), b"value")
+        wait_for_log(cluster.master, "event=open-volume ")
 
     def test_rebuild_and_rebalance(self):
-        c = self.new_cluster(**STORE)
-        self.expect(ask(c, "root", "PUT", "/a", b"value"), 201)
-        c.master.stop()
-        os.rename(c.path("index"), c.path("lost"))
-        self.assertIn("--secret", tool(c, None, "rebuild", "--db", c.path("index"), "--volumes",
-                                       ",".join(c.names()), "--replicas", "2", status=None))
+        cluster = self.new_cluster(**STORE)
+        self.expect(request_as(cluster, "root", "PUT", "/a", b"value"), 201)
+        cluster.master.stop()
+        os.rename(cluster.path("index"), cluster.path("lost"))
+
+        # `larder rebuild` asks for the cluster secret, which the master's own options already have.
+        refusal = cluster.run_larder("rebuild", "--db", cluster.path("index"), "--volumes",
+                                     ",".join(cluster.names()),
+                                     "--replicas", "2", exit_status=FAILURE)
+        self.assertIn("--secret", refusal.output)
         for command in ("rebuild", "rebalance"):
-            done = subprocess.run([*c.master.argv, command], capture_output=True, timeout=120 * SLOW)
-            self.assertEqual(done.returncode, 0, done)
-        c.start_master()
-        self.assertEqual(tool(c, "reader", "get", "/a"), "value")
+            run_command(*cluster.master.argv, command)
+
+        cluster.start_master()
+        self.assertEqual(get_as(cluster, "reader", "/a"), b"value")
 
     def test_parts_are_joined(self):
         endpoint = "127.0.0.1:%d" % free_port()
-        c = self.new_cluster(**{**STORE, "master_options": STORE["master_options"] + ["--s3", endpoint]})
+        options = STORE["master_options"] + ["--s3", endpoint]
+        cluster = self.new_cluster(**{**STORE, "master_options": options})
 
         def s3(method, target, body=b""):
             return self.expect(fetch(method, "http://" + endpoint + target, body, basic("root:pw")), 200)
+
         s3("PUT", "/bucket")
         upload = s3("POST", "/bucket/a?uploads").body.decode().split("UploadId>")[1][:-2]
         parts, listed = [os.urandom(5 << 20), b"end"], ""
-        for n, part in enumerate(parts, 1):
-            tag = s3("PUT", "/bucket/a?partNumber=%d&uploadId=%s" % (n, upload), part).headers["etag"]
-            listed += "<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>" % (n, tag)
+        for number, part in enumerate(parts, 1):
+            tag = s3("PUT", "/bucket/a?partNumber=%d&uploadId=%s" % (number, upload), part).headers["etag"]
+            listed += "<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>" % (number, tag)
         s3("POST", "/bucket/a?uploadId=" + upload,
            b"<CompleteMultipartUpload>%s</CompleteMultipartUpload>" % listed.encode())
-        self.assertTrue(ask(c, "reader", "GET", "/bucket/a").body == b"".join(parts))
+        self.assertTrue(request_as(cluster, "reader", "GET", "/bucket/a").body == b"".join(parts))
 
     def test_the_fallback_gets_no_signature(self):
         class Echo(http.server.BaseHTTPRequestHandler):
@@ -333,39 +356,47 @@ class SetUpTest(ClusterTest):
         threading.Thread(target=server.serve_forever, daemon=True).start()
         self.addCleanup(server.server_close)
         self.addCleanup(server.shutdown)
-        c = self.new_cluster(**{**STORE, "master_options": STORE["master_options"] + [
+
+        cluster = self.new_cluster(**{**STORE, "master_options": STORE["master_options"] + [
             "--fallback", "127.0.0.1:%d" % server.server_port]})
-        self.assertNotRegex(tool(c, "root", "get", "/a", *SECRET.options), "Signature|ticket")
+        self.assertNotRegex(run_as(cluster, "root", "get", "/a", *SECRET.options).output, "Signature|ticket")
 
 
 class SeveralMastersTest(MastersTest):
     def test_through_a_follower(self):
-        c = self.new_masters(masters=2, **STORE)
-        with mock.patch.dict(SIGNERS, {m.port: SECRET.sign for m in c.masters}):
-            follower = c.followers()[0]
+        cluster = self.new_masters(masters=2, **STORE)
+        with mock.patch.dict(SIGNERS, {master.port: SECRET.sign for master in cluster.masters}):
+            follower = cluster.followers()[0]
+
+        # A redirect to the leader carries a ticket, which allows only that request.
         for key, how in (("/app/a", []), ("/app/b", SIGV4)):
             answer = curl(*how, "-L", "-u", "app:pw", "-T", file_with("value"), follower.url + key)
             self.assertEqual((answer.hops[0][0], answer.status), (307, 201))
         self.expect(fetch("DELETE", answer.hops[0][1]["location"]), 403)
-        self.expect(c.put_at(follower, "/app/c", "value", follow=False), 401)
-        tool(c, "app", "put", "/app/c", "-", "-m", follower.url, data=b"other")
-        self.assertEqual(tool(c, "app", "get", "/app/c", "-m", follower.url), "other")
-        wait_log(c.new_volume(options=["--master", follower.url]), "result=registered")
+        self.expect(cluster.put_at(follower, "/app/c", "value", follow=False), 401)
+
+        run_as(cluster, "app", "put", "/app/c", "-", "-m", follower.url, data=b"other")
+        self.assertEqual(get_as(cluster, "app", "/app/c", "-m", follower.url), b"other")
+        wait_for_log(cluster.new_volume(options=["--master", follower.url]), "result=registered")
 
     def test_a_master_fetches_the_index(self):
-        c = self.new_masters(masters=2, start=False, **STORE)
-        first, second = c.masters
+        cluster = self.new_masters(masters=2, start=False, **STORE)
+        first, second = cluster.masters
+
+        # The first master begins alone, and stores an object.
         several, first.argv = first.argv, first.argv[:first.argv.index("--cluster")]
-        start_together([*c.volumes, first])
-        c.wait_master_ready()
-        self.expect(ask(first, "root", "PUT", "/a", b"value"), 201)
+        start_together([*cluster.volumes, first])
+        cluster.wait_master_ready()
+        self.expect(request_as(first, "root", "PUT", "/a", b"value"), 201)
+
+        # Both then start as a cluster, so the second needs the index of the first.
         first.stop()
         first.argv = several
-        for master in c.masters:
+        for master in cluster.masters:
             master.start()
-            c.wait_master_ready()
-        wait_log(second, "checkpoint-loaded")
-        self.assertEqual(ask(second, "reader", "GET", "/a").body, b"value")
+            cluster.wait_master_ready()
+        wait_for_log(second, "checkpoint-loaded")
+        self.assertEqual(request_as(second, "reader", "GET", "/a").body, b"value")
 
 
 if __name__ == "__main__":

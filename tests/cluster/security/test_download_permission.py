@@ -2,7 +2,6 @@
 import json
 
 from access import Secret, basic, file_with
-from harness import SLOW
 from s3 import S3Test, endpoint_of, texts, with_endpoint
 from shards import Shards
 from waiting import wait_for
@@ -27,8 +26,8 @@ class DownloadPermissionTest(S3Test):
         cls.cluster.join(options)
 
     def setUp(self):
-        self.root, self.cdn, self.app = (endpoint_of(self.cluster.master, account=a)
-                                         for a in (ROOT, CDN, APP))
+        self.root, self.cdn, self.app = (endpoint_of(self.cluster.master, account=account)
+                                         for account in (ROOT, CDN, APP))
 
     def fill(self, bucket):
         """Stores one object on each shard, and returns their keys."""
@@ -43,17 +42,19 @@ class DownloadPermissionTest(S3Test):
                                            basic(":".join(account)) if account else {}, follow=True)
 
     def change_public_access(self, *args):
-        self.assertEqual(self.cluster.larder("key", *args, "--file", self.file).returncode, 0)
+        self.cluster.run_larder("key", *args, "--file", self.file)
 
     def wait_until_all_shards_return(self, statuses, target):
         urls = [shard.url + target for shard in self.cluster.running_masters()]
-        wait_for("the masters have reloaded",
-                 lambda: all(
-                self.cluster.client.request("GET", url, follow=False).status in statuses for url in urls),
-                 within=10 * SLOW)
+
+        def status_at(url):
+            return self.cluster.client.request("GET", url, follow=False).status
+        wait_for("the masters have reloaded", lambda: all(status_at(url) in statuses for url in urls))
 
     def test_download_allows_no_listing(self):
         keys = self.fill("/media")
+
+        # The account can read objects in every way, and can check that the bucket exists.
         for key in keys:
             for answer in (self.native(CDN, "GET", key), self.native(CDN, "GET", key + "?relay"),
                            self.cdn.get(key), self.cdn.get(key, expires=60)):
@@ -61,12 +62,13 @@ class DownloadPermissionTest(S3Test):
             for answer in (self.native(CDN, "HEAD", key), self.cdn.head(key), self.cdn.get(key, tagging=""),
                            self.cdn.get(key, {"x-amz-object-attributes": "ETag"}, attributes="")):
                 self.ok(answer)
-            done = self.cluster.larder("get", key, "--credentials", file_with(" ".join(CDN)))
-            self.assertEqual((done.returncode, done.stdout, done.stderr), (0, b"data", b""))
+            done = self.cluster.run_larder("get", key, "--credentials", file_with(" ".join(CDN)))
+            self.assertEqual((done.stdout_bytes, done.stderr), (b"data", ""))
         self.ok(self.cdn.head("/media"))
         self.ok(self.cdn.get("/media", location=""))
         self.assertNotIn("media", texts(self.cdn.get("/"), "Buckets/Bucket/Name"))
 
+        # It can neither list nor change anything.
         key = keys[0]
         for query in ("list", "list&sizes", "unlinked", "watch", "record"):
             self.assertIn(b"only download", self.expect(self.native(CDN, "GET", key + "?" + query), 403).body)
@@ -82,17 +84,19 @@ class DownloadPermissionTest(S3Test):
         self.ok(self.app.put("/app"))
         self.refused(self.app.get(keys[0]), 403, "AccessDenied")
 
+        # Public downloads apply to every account, and allow no listing.
         self.change_public_access("add", "anonymous", "--bucket", "public")
         self.wait_until_all_shards_return((200, 302, 307), keys[0])
-        for i, key in enumerate(keys):
+        for number, key in enumerate(keys):
             for answer in (self.app.get(key), self.native(APP, "GET", key), self.native(None, "GET", key)):
                 self.assertEqual(self.ok(answer).body, b"data")
             self.ok(self.app.copy(key, "/app/s3-copy"))
-            self.expect(self.native(APP, "PUT", "/app/copy%d?from=%s" % (i, key)), 201)
+            self.expect(self.native(APP, "PUT", "/app/copy%d?from=%s" % (number, key)), 201)
         self.refused(self.app.get("/public"), 403, "AccessDenied")
         self.expect(self.native(None, "GET", "/public/?list"), 401)
         self.assertEqual(texts(self.app.get("/"), "Buckets/Bucket/Name"), ["app"])
 
+        # Public listings apply to every account too, but public writes do not.
         self.change_public_access("add", "anonymous", "--update", "--permissions", "read,write")
         self.wait_until_all_shards_return((200,), "/public/?list")
         self.assertEqual(len(texts(self.ok(self.app.get("/public")), "Contents/Key")), 2)

@@ -1,7 +1,6 @@
 """An edit by `larder key`, the console, mc or the file gains only what is listed here. `larder key show` and
 the reported gains agree with real requests."""
 import html.parser
-import json
 import re
 import types
 import urllib.parse
@@ -74,16 +73,17 @@ class GainsTest(ServerTest):
         self.root = self.store.s3()
 
         for bucket in BUCKETS:
-            self.store.larder("bucket", bucket, "--create", "--versioning", "on")
+            self.store.run_larder("bucket", bucket, "--create", "--versioning", "on")
         for name in "view", "view-all", "hide":
-            self.key(f"policy set {name} - <{name}")
+            self.run_key(f"policy set {name} - <{name}")
 
-    def key(self, command, status=0):
+    def run_key(self, command, **options):
+        """Runs `larder key`. In `command`, '@' stands for `self.name`, and a final '<NAME' sends that entry
+        of POLICIES as the input. A new access key gets the secret key SECRET."""
         command, _, document = command.replace("@", self.name).partition(" <")
         if command.startswith("add") and "--update" not in command:
             command += " --import-secret -"
-        data = POLICIES.get(document, SECRET).encode()
-        return self.store.larder("key", *command.split(), data=data, status=status)
+        return self.store.run_larder("key", *command.split(), data=POLICIES.get(document, SECRET), **options)
 
     def sign_in(self):
         console = types.SimpleNamespace(url=f"https://{self.store.host}:{self.store.port + 11}")
@@ -103,13 +103,15 @@ class GainsTest(ServerTest):
                              "read_versions": user.get(path, versionId="null"),
                              "destroy_versions": user.delete(path, versionId="null"),
                              "configure": configured}
-                self.assertLessEqual({r.status for r in responses.values()}, {200, 204, 403, 404})
-                allowed |= {(bucket, use, folder) for use, r in responses.items() if r.status != 403}
+                self.assertLessEqual({response.status for response in responses.values()},
+                                     {200, 204, 403, 404})
+                allowed |= {(bucket, use, folder)
+                            for use, response in responses.items() if response.status != 403}
         return allowed
 
     def observe(self):
         """Works like try_requests(), and checks that `key show` agrees."""
-        shown = {row.pop("bucket"): row for row in json.loads(self.key("show @ --json"))["buckets"]}
+        shown = {row.pop("bucket"): row for row in self.run_key("show @ --json").json()["buckets"]}
         allowed = self.try_requests()
 
         for bucket in BUCKETS:
@@ -124,22 +126,24 @@ class GainsTest(ServerTest):
             with self.subTest(setup=setup, edit=edit):
                 self.name = f"row{number}"
                 for command in setup:
-                    self.key(command)
+                    self.run_key(command)
                 self.before = self.observe()
 
                 apply(*edit)
 
                 gained = {(bucket, use) for bucket, use, _ in self.observe() - self.before}
-                self.assertEqual(gained, {(b, use) for b, uses in permitted.items() for use in uses.split()})
+                self.assertEqual(gained, {(bucket, use) for bucket, uses in permitted.items()
+                                          for use in uses.split()})
 
 
 class Edits(GainsTest):
     def test_the_command_names_each_gain(self):
-        def run(command, *lines):
-            self.assertEqual(re.findall(r"(?m)^  in (.*)", self.key(command)), list(lines))
+        def edit_and_check_report(command, *lines):
+            self.assertEqual(re.findall(r"(?m)^  in (.*)", self.run_key(command).output), list(lines))
 
+        # The columns are the setup, the gains, the command, and the lines that it must report.
         self.check_table(
-            run,
+            edit_and_check_report,
             (LIMITED, {"payroll": READONLY}, "add @ --update --policy readonly",
              "ALL buckets: read, read versions"),
             (LIMITED, {}, "add @ --update --permissions read --expires 90d"),
@@ -170,6 +174,7 @@ class Edits(GainsTest):
             self.expect(response, 303)
 
         opened = {"photos": "read_versions", "payroll": READONLY}
+        # The columns are the setup, the gains, the page, the changed fields, and the question, if any.
         self.check_table(
             save,
             (LIMITED, {"payroll": READONLY}, key, {"policies": "readonly"}, "ALL buckets: read"),
@@ -188,13 +193,14 @@ class Edits(GainsTest):
              "future users"),
             (VIEWER, {"photos": "read", "payroll": "read"}, "/policy?name=",
              {"document": POLICIES["view-all"].replace("\\u200b", "\u200b")}, "ALL buckets: read"))
-        self.assertEqual(self.key("policy show @"), self.key("policy show view-all"))
+        self.assertEqual(self.run_key("policy show @").output, self.run_key("policy show view-all").output)
 
     def test_mc(self):
         def send(command, body, parameter, more=()):
             query = {parameter: self.name, **dict(more)}
             self.expect(mc_admin.call(self.root, "PUT", command, body, **query), 200)
 
+        # The columns are the setup, the gains, the command, its body, and the parameters of its query.
         self.check_table(
             send,
             (KEEPER, {}, "add-canned-policy", POLICIES["keep-less"].encode(), "name"),
@@ -213,6 +219,7 @@ class Edits(GainsTest):
             path.with_name("edited").write_text(text)
             path.with_name("edited").rename(path)
 
+        # The columns are the setup, the gains, a pattern in the access key's line, and its replacement.
         self.check_table(
             replace,
             (READER, {"photos": READING}, "2030/", ""),
@@ -225,12 +232,12 @@ class Edits(GainsTest):
 class Slips(GainsTest):
     def test_a_gain_is_named_once_with_the_number_of_users(self):
         for command in *MEMBER, "add bob --group @", "add job --parent @", "add cy --policy view,view-all":
-            self.key(command)
+            self.run_key(command)
 
-        output = self.key("policy set view - <view-all")
+        edit = self.run_key("policy set view - <view-all").output
 
-        self.assertIn("New access for 3 users:\n  in ALL buckets: read\n", output)
-        self.assertEqual(output.count("buckets"), 1)
+        self.assertIn("New access for 3 users:\n  in ALL buckets: read\n", edit)
+        self.assertEqual(edit.count("buckets"), 1)
 
     def test_a_gain_is_named_before_anyone_can_use_it(self):
         disable, widen = "add @ --update --status disabled", "group add @ --policy readonly"
@@ -244,97 +251,101 @@ class Slips(GainsTest):
             with self.subTest(setup=setup):
                 self.name = f"row{number}"
                 for command in setup:
-                    self.key(command)
+                    self.run_key(command)
 
-                self.assertIn(f"New access for {users}:\n  in ALL buckets: read", self.key(edit))
-                self.assertNotIn("New access", self.key(edit))
+                self.assertIn(f"New access for {users}:\n  in ALL buckets: read", self.run_key(edit).output)
+                self.assertNotIn("New access", self.run_key(edit).output)
 
     def test_a_gain_of_anonymous_is_for_everyone(self):
         heading = "New access for everyone, even without an access key:\n"
 
         self.assertIn(heading + "  in photos: read\n",
-                      self.store.larder("key", "add", "anonymous", "--bucket", "photos"))
-        self.assertIn(heading + "  in payroll: read\n", self.key("add anonymous --update --bucket payroll"))
+                      self.store.run_larder("key", "add", "anonymous", "--bucket", "photos").output)
+        self.assertIn(heading + "  in payroll: read\n",
+                      self.run_key("add anonymous --update --bucket payroll").output)
 
     def test_powers_over_the_store_are_named(self):
-        self.key("add @ --permissions keys --bucket photos")
-        self.assertNotIn("manage access keys", self.key("show @"))
+        self.run_key("add @ --permissions keys --bucket photos")
+        self.assertNotIn("manage access keys", self.run_key("show @").output)
 
         self.assertIn("in the STORE: manage access keys, administer the store\n",
-                      self.key("add @ --update --prefix /"))
-        self.assertRegex(self.key("show @"), "Can also: +manage access keys")
+                      self.run_key("add @ --update --prefix /").output)
+        self.assertRegex(self.run_key("show @").output, "Can also: +manage access keys")
 
-        self.assertNotIn("New access", self.key("add @ --update --permissions admin"))
+        self.assertNotIn("New access", self.run_key("add @ --update --permissions admin").output)
         self.assertIn("for 1 user:\n  in the STORE: manage access keys\n",
-                      self.key("add @ --update --permissions keys"))
+                      self.run_key("add @ --update --permissions keys").output)
 
     def test_a_new_access_key_that_a_bucket_names_gets_a_warning(self):
         rule = statement("s3:GetObject", "arn:aws:s3:::payroll/*", Principal={"AWS": "ann"})
         self.expect(self.root.put("/payroll", policy(rule).encode(), policy=""), 204)
 
-        self.assertRegex(self.key("add ann --bucket photos"), "warning: .* bucket 'payroll' already grants")
-        self.assertNotIn("warning", self.key("add bob --bucket photos"))
+        self.assertRegex(self.run_key("add ann --bucket photos").output,
+                         "warning: .* bucket 'payroll' already grants")
+        self.assertNotIn("warning", self.run_key("add bob --bucket photos").output)
 
     def test_a_report_names_the_disabled_group(self):
         for command in *MEMBER, "group add @ --status disabled":
-            self.key(command)
+            self.run_key(command)
 
-        self.assertIn("because the group 'ann' is disabled", self.key("show @"))
+        self.assertIn("because the group 'ann' is disabled", self.run_key("show @").output)
 
     def test_a_prefix_beside_a_bucket_gets_a_warning(self):
-        output = self.key("add @ --bucket photos --prefix payroll/")
+        output = self.run_key("add @ --bucket photos --prefix payroll/").output
         self.assertIn("--update --prefix s3://photos/payroll/,", output)
 
-        output = self.key("add @ --update --bucket photos --prefix s3://photos/2030/")
+        output = self.run_key("add @ --update --bucket photos --prefix s3://photos/2030/").output
         self.assertIn("--update --prefix s3://photos/2030/,", output)
 
-        self.assertNotIn("warning", self.key("add @ --update --bucket photos --prefix s3://payroll/2030/"))
+        self.assertNotIn("warning",
+                         self.run_key("add @ --update --bucket photos --prefix s3://payroll/2030/").output)
 
     def test_an_update_does_not_let_the_access_key_of_a_restore_delete(self):
-        self.key("add @ --permissions write,ciphertext --prefix /,/admin/offsite-restore")
+        self.run_key("add @ --permissions write,ciphertext --prefix /,/admin/offsite-restore")
 
         for option in "--bucket photos", "--permissions read,write":
-            self.assertIn("access key of a restore", self.key("add @ --update " + option, status=1))
-        self.key("add @ --update --expires 1d")
+            self.assertIn("access key of a restore",
+                          self.run_key("add @ --update " + option, exit_status=1).output)
+        self.run_key("add @ --update --expires 1d")
 
         self.assertEqual({use for _, use, _ in self.observe()}, {"write", *READING.split()})
 
     def test_a_service_account_is_shown_with_the_state_of_its_parent(self):
         admin = self.sign_in()
-        self.key("add @ --prefix s3://photos/2030/ --expires 2999-06-15")
-        self.key("add job --parent @")
+        self.run_key("add @ --prefix s3://photos/2030/ --expires 2999-06-15")
+        self.run_key("add job --parent @")
 
-        self.assertRegex(self.key("list"), "job .* 2999-06-15")
-        self.assertIn('"parent_expires":"2999-06-15', self.key("list --json"))
+        self.assertRegex(self.run_key("list").output, "job .* 2999-06-15")
+        self.assertIn('"parent_expires":"2999-06-15', self.run_key("list --json").output)
         self.assertRegex(text_of(admin.get("/access-keys")), "by parent2999-06")
-        for report in self.key("show job"), text_of(admin.get("/access-keys?show=job")):
+        for report in self.run_key("show job").output, text_of(admin.get("/access-keys?show=job")):
             self.assertIn("works until 2999-06-15", report)
             self.assertRegex(report, "Prefixes: +/photos/2030/")
             self.assertRegex(report, "photos( *partly){6} *no\n")
             self.assertNotIn("payroll", report)
 
-        self.key("add @ --update --status disabled")
-        self.assertRegex(self.key("list"), "job .* disabled")
-        self.assertIn("does not work, because its parent is disabled", self.key("show job"))
+        self.run_key("add @ --update --status disabled")
+        self.assertRegex(self.run_key("list").output, "job .* disabled")
+        self.assertIn("does not work, because its parent is disabled", self.run_key("show job").output)
 
     def test_an_old_form_keeps_what_another_admin_has_changed(self):
         admin = self.sign_in()
-        self.key("add @")
+        self.run_key("add @")
         form = Form(admin.get("/access-keys?edit=ann"))
-        self.key("add @ --update --bucket photos --status disabled")
+        self.run_key("add @ --update --bucket photos --status disabled")
 
         self.expect(form.send(admin, permissions="read"), 303)
 
-        self.assertRegex(self.key("list"), "ann +read +disabled +/photos/\n")
+        self.assertRegex(self.run_key("list").output, "ann +read +disabled +/photos/\n")
 
     def test_a_report_needs_the_keys_permission_and_a_valid_question(self):
-        self.key("add @ --permissions admin")
+        self.run_key("add @ --permissions admin")
         route = "/admin/accounts?access"
 
         self.expect(fetch("POST", self.store.url + route, b'{"name":"ann"}', basic("ann:" + SECRET)), 403)
         for body in b"[", b'{"name":"ann","edit":"{}"}', b'{"name":"ann","buckets":["a/b"]}':
             self.expect(self.store.request("POST", route, body), 400)
-        self.assertIn("no access key 'bob'", self.key("show bob", status=1))
+        self.assertIn("no access key 'bob'", self.run_key("show bob", exit_status=1).output)
 
     def test_a_limit_on_the_root_access_key_gets_a_warning(self):
         admin = self.sign_in()
@@ -342,17 +353,18 @@ class Slips(GainsTest):
         page = Form(admin.get("/access-keys?edit=root")).send(admin, expires="90d")
 
         self.assertIn("root access key", text_of(page))
-        self.assertRegex(self.key("add root --update --expires 80d"), "warning: .*root access key")
+        self.assertRegex(self.run_key("add root --update --expires 80d").output, "warning: .*root access key")
 
     def test_buckets_that_do_not_exist_yet_are_shown(self):
-        self.key("add @ --prefix s3://later/,logs")
+        self.run_key("add @ --prefix s3://later/,logs")
 
-        self.assertRegex(self.key("show @"), r"\nlater +yes .*\nlogs\* +yes .*\n\(other buckets\) +no ")
+        self.assertRegex(self.run_key("show @").output,
+                         r"\nlater +yes .*\nlogs\* +yes .*\n\(other buckets\) +no ")
 
     def test_a_public_bucket_is_shown(self):
-        self.store.larder("bucket", "photos", "--public", "on")
+        self.store.run_larder("bucket", "photos", "--public", "on")
 
-        self.assertRegex(self.key("show anonymous"), "photos +no +yes +no +no")
+        self.assertRegex(self.run_key("show anonymous").output, "photos +no +yes +no +no")
 
 
 class EarlierMaster(ServerTest):
@@ -360,9 +372,9 @@ class EarlierMaster(ServerTest):
         store = self.local_machine(tls=True)
         store.program = build_release("dd3da6e7") + "/larder"
         store.start("disk", *Secret().options)
-        store.larder("key", "add", "ann", "--bucket", "photos")
+        store.run_larder("key", "add", "ann", "--bucket", "photos")
 
-        output = store.larder("key", "add", "ann", "--update", "--policy", "readonly")
+        output = store.run_larder("key", "add", "ann", "--update", "--policy", "readonly").output
 
         self.assertRegex(output, "(?s)in the store.*could not tell")
-        self.assertIn("upgrade all masters", store.larder("key", "show", "ann", status=1))
+        self.assertIn("upgrade all masters", store.run_larder("key", "show", "ann", exit_status=1).output)

@@ -5,7 +5,7 @@ import time
 from harness import ClusterTest, fetch
 from imported_users import ImportsUsers, policy, statement
 from s3_stores import ROOT, basic
-from waiting import wait_for
+from waiting import wait_for_log
 
 LARGE = json.dumps(policy(statement("Allow", "GetObject", "x" * 19000)))  # This is 5% of the table.
 
@@ -31,19 +31,20 @@ class ExpiredAccounts(ImportsUsers, ClusterTest):
     def test_old_service_accounts_make_space(self):
         self.accounts(action="add", access_key="user", policies=["readonly"], expires=days_ago(400))
         self.add_job("recent", 29)
-        for n in range(10):
-            self.add_job(f"job{n}", 31)
+
+        # Accounts that expired over 30 days ago stay until the table gets crowded, and then make space.
+        for number in range(10):
+            self.add_job(f"job{number}", 31)
         self.assertIn("job0", self.names())
-        for n in range(10, 25):
-            self.add_job(f"job{n}", 31)
+        for number in range(10, 25):
+            self.add_job(f"job{number}", 31)
             self.assertFalse(self.warns())
         self.assertEqual(self.names() & {"user", "recent", "job0", "job24"}, {"user", "recent", "job24"})
-        wait_for("the removal is logged",
-                 lambda: "event=account-removed account=job0 reason=expired" in self.master.log_text())
+        wait_for_log(self.master, "event=account-removed account=job0 reason=expired")
 
     def test_a_table_that_stays_crowded_is_reported(self):
-        for n in range(17):
-            self.add_job(f"job{n}", -1)
+        for number in range(17):
+            self.add_job(f"job{number}", days=-1)  # It expires tomorrow.
         self.assertTrue(self.warns())
         self.accounts(action="remove", access_key="job0")
         self.assertFalse(self.warns())

@@ -1,5 +1,7 @@
 """Several issuers in one store: no token, grant or name of one issuer counts for another."""
+from command_runner import ANY
 from issuer import assume, ec_key
+from s3_stores import ROOT
 from sessions import policy, statement
 from waiting import wait_for
 from web_identity import WebIdentityTest
@@ -13,15 +15,20 @@ class ExtraIssuers(WebIdentityTest):
         homes = [statement("s3:PutObject", f"arn:aws:s3:::*/{name}/*")
                  for name in ("${aws:username}", "${jwt:sub}")]
         self.key("policy", "set", "home", "-", data=policy(*homes))
+
+        # Both issuers have the subject "same", but each session reaches only its own folders.
         person = self.session(sub="same", groups=[])
         job = assume(self.s3.port, jobs.token(sub="same", aud="jobs", groups=["readwrite"]))
         of_job = f"oidc@http%3A%2F%2F127.0.0.1%3A{jobs.port}:same"
         for folder, owner in ("oidc:same", person), ("same", person), (of_job, job):
             for session in person, job:
                 self.expect(session.put(f"{self.bucket}/{folder}/a", b""), 200 if session is owner else 403)
+
+        # Neither issuer can sign a token in the name of the other.
         self.invalid(jobs.token(sub="same", iss=self.issuer.url), "signature")
         self.invalid(self.token(sub="same", aud="jobs", iss=jobs.url), "signature")
 
+        # Removing the extra issuer ends only its own sessions.
         self.restart(*self.issuer.options(*people))
         self.ok(person.put(f"{self.bucket}/same/a", b""))
         self.expect(job.put(f"{self.bucket}/{of_job}/a", b""), 400, 403)
@@ -33,5 +40,9 @@ class ExtraIssuers(WebIdentityTest):
         self.serve("--oidc-policies", "readwrite",
                    "--oidc-extra-issuer", f"{url} audience=jobs subject=a=readonly insecure-http")
         self.assertEqual(self.abilities(self.session()), "rw")
-        wait_for("the status names the outage", lambda: "--oidc-extra-issuer" in self.larder("status").stdout)
-        self.assertIn("can sign in as anyone", " ".join(self.larder("status").stdout.split()))
+
+        def status():
+            as_root = {"LARDER_ACCESS_KEY": ROOT[0], "LARDER_SECRET_KEY": ROOT[1]}
+            return self.cluster.run_larder("status", variables=as_root, exit_status=ANY).stdout
+        wait_for("the status names the outage", lambda: "--oidc-extra-issuer" in status())
+        self.assertIn("can sign in as anyone", " ".join(status().split()))

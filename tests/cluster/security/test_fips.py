@@ -1,12 +1,13 @@
 """The servers and the CLI work when the OpenSSL configuration does not allow MD5."""
 import base64
+import functools
 import hashlib
 import os
 import random
-import subprocess
 from unittest import mock
 
 from access import file_with
+from command_runner import FAILURE, run_command
 from harness import md5
 from s3 import MIB, PART, S3Test, delete_document, etag, joined_etag, text
 
@@ -20,41 +21,29 @@ default_properties = fips=yes
 """
 
 
-def openssl_md5():
-    return subprocess.run(["openssl", "md5"], input=b"abc", capture_output=True, check=False)
-
-
 class FipsTest(S3Test):
     def setUp(self):
-        self.assertIn(md5(b"abc").encode(), openssl_md5().stdout)
-        # Only child processes are affected, because Python has already loaded its configuration.
-        environment = mock.patch.dict(os.environ, OPENSSL_CONF=file_with(FIPS_CONFIG))
-        environment.start()
-        self.addCleanup(environment.stop)
-        refused = openssl_md5()
-        self.assertNotEqual(refused.returncode, 0)
-        self.assertIn(b"unsupported", refused.stderr)
-        self.cluster = self.store()
+        self.assertIn(md5(b"abc"), run_command("openssl", "md5", data="abc").stdout)
 
-    def larder(self, *args):
-        result = self.cluster.larder(*args)
-        self.assertEqual(result.returncode, 0, result.stderr)
-        return result.stdout
+        # Only child processes are affected, because Python has already loaded its configuration.
+        self.enterContext(mock.patch.dict(os.environ, OPENSSL_CONF=file_with(FIPS_CONFIG)))
+        self.assertIn("unsupported", run_command("openssl", "md5", data="abc", exit_status=FAILURE).stderr)
+        self.cluster = self.store()
 
     def test_put_and_get(self):
         for size in (5, 2 * MIB):
             key, value = self.key(), random.Random(size).randbytes(size)
             self.expect(self.cluster.put(key, value, Content_MD5=md5(b"other")), 422)
-            self.soon(lambda k=key, v=value: self.cluster.put(k, v, Content_MD5=md5(v)), 201)
+            self.soon(functools.partial(self.cluster.put, key, value, Content_MD5=md5(value)), 201)
             answer = self.ok(self.cluster.get(key))
             self.assertEqual((answer.body, answer.headers["content-md5"]), (value, md5(value)))
 
     def test_cli(self):
         key, value = self.key(), random.Random(1).randbytes(MIB)
-        self.larder("put", key, file_with(value))
+        self.cluster.run_larder("put", key, file_with(value))
         self.assertEqual(self.cluster.record(key)["md5"], md5(value))
-        self.assertEqual(self.larder("get", key), value)
-        self.larder("verify", "--deep")
+        self.assertEqual(self.cluster.run_larder("get", key).stdout_bytes, value)
+        self.cluster.run_larder("verify", "--deep")
 
     def test_s3_etags(self):
         key = self.bucket + "/single"

@@ -4,6 +4,7 @@ from s3 import S3Test, endpoint_of, with_endpoint
 from supervised import ServerTest
 
 FOREIGN, ALLOWED = "https://other.test", "https://app.example"
+# A browser sends these headers after DNS rebinding has pointed a page's host name at the store.
 REBOUND = {"Host": "other.example", "Connection": "keep-alive", "Accept-Language": "en"}
 FORM = (b'--B\r\nContent-Disposition: form-data; name="key"\r\n\r\nk\r\n'
         b'--B\r\nContent-Disposition: form-data; name="file"; filename="a"\r\n\r\ncontent\r\n--B--\r\n')
@@ -35,7 +36,7 @@ class OpenStore(S3Test):
             self.expect(self.submit(origin), 204)
         self.expect(self.submit(FOREIGN, {"Sec-Fetch-Site": "same-origin"}), 204)
 
-        self.assertEqual(self.cluster.larder("bucket", self.bucket[1:], "--cors", FOREIGN).returncode, 0)
+        self.cluster.run_larder("bucket", self.bucket[1:], "--cors", FOREIGN)
         self.expect(self.submit(FOREIGN), 204)
 
     def test_the_native_api_and_the_volumes(self):

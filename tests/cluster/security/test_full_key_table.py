@@ -4,8 +4,9 @@ import shutil
 from access import basic
 from harness import fetch
 from supervised import ServerTest
+from waiting import wait_for
 
-MEMBERS = 2450
+MEMBERS = 2450  # They fit into the table only until a rotation gives them longer secret keys.
 
 
 class FullTable(ServerTest):
@@ -15,22 +16,25 @@ class FullTable(ServerTest):
 
         store = self.local_machine()
         store.start("a", env=["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=password"])
-        store.larder("key", "group", "add", "staff", "--policy", "readonly")
+        store.run_larder("key", "group", "add", "staff", "--policy", "readonly")
         with open(store / "a/security/credentials", "a") as mirror:
-            mirror.writelines(f"user{n:04} the-password download #+iam policies= groups=staff\n"
-                              for n in range(MEMBERS))
+            mirror.writelines(f"user{number:04} the-password download #+iam policies= groups=staff\n"
+                              for number in range(MEMBERS))
         leaked = "user0000:the-password"
-        store.until("the members exist", lambda: statuses(leaked) == [200])
+        wait_for("the members exist", lambda: statuses(leaked) == [200], ignoring=OSError)
 
-        store.larder("key", "rotate-all", store / "keys")
+        # The table is then full, but access keys can still be disabled and removed.
+        store.run_larder("key", "rotate-all", store / "keys")
         new = [line.replace(" ", ":") for line in (store / "keys").read_text().splitlines()[-3:]]
-        store.larder("key", "add", new[0].split(":")[0], "--update", "--status", "disabled")
-        store.larder("key", "remove", new[1].split(":")[0])
+        store.run_larder("key", "add", new[0].split(":")[0], "--update", "--status", "disabled")
+        store.run_larder("key", "remove", new[1].split(":")[0])
         self.assertEqual(statuses(leaked, *new), [403, 403, 403, 200])
-        self.assertIn("no space", store.larder("key", "add", "another", status=1))
+        self.assertIn("no space", store.run_larder("key", "add", "another", exit_status=1).output)
 
+        # The revocations survive the loss of the index and the mirror.
         store.stop()
         shutil.rmtree(store / "a/index")
         (store / "a/security/credentials").write_text("")
         store.start("a", "--replace", "a")
-        store.until("the stored access keys are back", lambda: statuses(leaked, *new) == [403, 403, 403, 200])
+        wait_for("the stored access keys are back", lambda: statuses(leaked, *new) == [403, 403, 403, 200],
+                 ignoring=OSError)

@@ -18,7 +18,7 @@ def service(parent, inline=None, **more):
             "sessionPolicy": inline, **more}
 
 
-class Case(ImportsUsers):
+class ImportCase(ImportsUsers):
     def prepare(self, master):
         credentials = file_with("minio its-secret-key admin\n")
         source = Cluster(**with_endpoint("--credentials", credentials, volumes=1))
@@ -28,6 +28,7 @@ class Case(ImportsUsers):
             self.expect(endpoint_of(master, account=ROOT).put(path, b""), 200)
 
     def assert_rights(self, **expected):
+        """Each value has "r" if that user may read, and "w" if the user may write."""
         def rights(name):
             s3 = endpoint_of(self.master, account=(name, SECRET))
             responses = {"r": s3.get("/files/a"), "w": s3.put("/files/b", b"")}
@@ -47,13 +48,13 @@ class Case(ImportsUsers):
         self.assertEqual(self.accounts()["groups"][0]["members"], ["bob"])
 
 
-class OneMaster(Case, ClusterTest):
+class OneMaster(ImportCase, ClusterTest):
     def setUp(self):
         self.prepare(self.new_cluster(**self.options("--s3", str(free_port()))).master)
 
     def test_nobody_gains_a_right(self):
         self.accounts(action="add", access_key="taken", secret_key="another-secret", policies=[])
-        many = {f"p{n}": READING for n in range(33)}
+        many = {f"p{number}": READING for number in range(33)}
         home = policy(statement("Allow", "*"), statement("Deny", "*", "${aws:username}/*"))
         path = export(
             policies={"app": READING, "readwrite": READING, "a/b": READING, "all": EVERYTHING,
@@ -106,24 +107,30 @@ class OneMaster(Case, ClusterTest):
         self.assert_rights(ann="r", new="r", bob="")
 
     def test_the_size_is_checked_before_anything_is_stored(self):
-        def file(count):
-            policies = {f"p{n}": policy(statement("Allow", "GetObject", f"files/{n}/" + "x" * size))
-                        for n, size in enumerate([19500] * 19 + [1000] * count)}
-            return export(policies=policies, **users(**{f"u{n}": f"p{n}" for n in range(count)}))
+        def export_of(count):
+            policies = {f"p{number}": policy(statement("Allow", "GetObject", f"files/{number}/" + "x" * size))
+                        for number, size in enumerate([19500] * 19 + [1000] * count)}
+            return export(policies=policies,
+                          **users(**{f"u{number}": f"p{number}" for number in range(count)}))
 
         def fits(count):
-            return "the limit is 380 KiB" not in self.run_import(file(count), "--dry-run", status=None)
+            return "the limit is 380 KiB" not in self.run_import(export_of(count), "--dry-run", status=None)
 
         self.expect(self.source.put("/photos"), 200)
-        before, most = self.accounts(), bisect.bisect(range(1, 16), False, key=lambda count: not fits(count))
-        self.assertIn("nothing was imported", self.run_import(file(most + 1), status=1))
+
+        # Dry runs find the largest number of users that fits. With one more, nothing is imported.
+        before = self.accounts()
+        most = bisect.bisect(range(1, 16), False, key=lambda count: not fits(count))
+        self.assertIn("nothing was imported", self.run_import(export_of(most + 1), status=1))
         self.assertEqual(self.accounts(), before)
         self.expect(endpoint_of(self.master, account=ROOT).head("/photos"), 404)
-        self.run_import(file(most - 1))
+
+        # What is already stored does not count twice, and the store has little space left in the end.
+        self.run_import(export_of(most - 1))
         self.assertEqual((fits(most), fits(most + 1)), (True, False))
-        self.run_import(file(most))
+        self.run_import(export_of(most))
         self.accounts(action="add", access_key="one-more")
-        self.run_import(file(most))
+        self.run_import(export_of(most))
         large = {"action": "add", "policy": "large",
                  "document": json.dumps(policy(statement("Allow", "GetObject", "x" * 7000)))}
         self.expect(fetch("POST", self.master.url + "/admin/accounts", json.dumps(large).encode(),
@@ -157,49 +164,52 @@ class OneMaster(Case, ClusterTest):
         self.assertEqual(self.accounts(), before)
 
 
-class Groups(Case, ClusterTest):
-    def file(self, *staff):
+class Groups(ImportCase, ClusterTest):
+    def export_with_staff(self, *staff):
         return export(policies={"all": EVERYTHING, "keep": policy(statement("Deny", "PutObject"))},
                       **users(ann="", bob="", cat="all"), svcaccts={"job": service("ann")},
                       groups={"staff": group(*staff), "careful": group("bob"), "no writes": group("cat")},
                       group_mappings={"staff": {"policy": "all"}, "careful": {"policy": "keep"},
                                       "no writes": {"policy": "keep"}})
 
-    def run_release(self, c, programs):
-        c.master.stop()
-        c.master.argv = from_release(programs, self.argv)
-        c.start_master()
+    def run_release(self, cluster, programs):
+        cluster.master.stop()
+        cluster.master.argv = from_release(programs, self.argv)
+        cluster.start_master()
 
     def test_from_release_1_4_until_a_member_leaves(self):
-        earlier, path = build_release("7081097b"), self.file("ann", "bob")
-        c = self.new_cluster(**self.options("--s3", str(free_port())))
-        self.argv = c.master.argv
-        self.run_release(c, earlier)
-        self.prepare(c.master)
+        earlier, path = build_release("7081097b"), self.export_with_staff("ann", "bob")
+        cluster = self.new_cluster(**self.options("--s3", str(free_port())))
+        self.argv = cluster.master.argv
+        self.run_release(cluster, earlier)
+        self.prepare(cluster.master)
+
+        # Release 1.4 has no groups, so the members get their groups' policies directly.
         self.assertIn("the master's release has no groups", self.run_import(path))
         self.assertIn("Users: 0 added, 3 already", self.run_import(path, programs=earlier))
         self.assert_rights(ann="rw", job="rw", bob="r", cat="r")
 
-        self.run_release(c, BIN)
+        # After the upgrade, a second import creates the groups.
+        self.run_release(cluster, BIN)
         self.assertIn("Groups: 2 added, 0 already present, 1 not", self.run_import(path))
         self.assertEqual({each["group"]: sorted(each["members"]) for each in self.accounts()["groups"]},
                          {"careful": ["bob"], "staff": ["ann", "bob"]})
         self.assert_rights(ann="rw", job="rw", bob="r", cat="r")
-        self.assertIn("'ann' leaves the group 'staff'", self.run_import(self.file("bob")))
+        self.assertIn("'ann' leaves the group 'staff'", self.run_import(self.export_with_staff("bob")))
         self.assert_rights(ann="", job="", bob="r", cat="r")
 
 
-class SeveralMasters(Case, MastersTest):
+class SeveralMasters(ImportCase, MastersTest):
     cluster_class = S3Masters
 
     def test_through_a_follower(self):
-        c = self.new_masters(masters=2, etcds=1, **self.options())
-        self.prepare(c.leader_and_follower(ROOT)[1])
+        cluster = self.new_masters(masters=2, etcds=1, **self.options())
+        self.prepare(cluster.leader_and_follower(ROOT)[1])
         self.import_a_reader()
         self.import_a_member()
 
 
-class SeveralShards(Case, ShardsTest):
+class SeveralShards(ImportCase, ShardsTest):
     def test_through_another_shard(self):
         store = self.new_store(Guarded, **self.options())
         self.prepare(store.join([*store.master_options, "--s3", str(free_port())]))

@@ -2,6 +2,7 @@
 import time
 
 from failover import FailoverTest
+from waiting import wait_for
 
 OWNER = "owner owner-secret admin\n"
 
@@ -14,14 +15,15 @@ class DifferentFiles(FailoverTest):
         for machine in (second, third):
             self.join(machine, first)
         mirror = third.seen(third.home / "security/credentials")
-        third.until("the first file is imported", lambda: "gone " in mirror.read_text())
-        second.until("the second machine has a mirror", second.account)
+        wait_for("the first file is imported", lambda: "gone " in mirror.read_text(), ignoring=OSError)
+        wait_for("the second machine has a mirror", second.account, ignoring=OSError)
         self.await_cluster(*machines)
 
+        # The second machine imports a file without "gone". The first machine's file must not bring it back.
         (second / "accounts").write_text(OWNER)
         second.stop()
         second.start("a", "--credentials", "accounts")
-        third.until("the second file is imported", lambda: "gone " not in mirror.read_text())
+        wait_for("the second file is imported", lambda: "gone " not in mirror.read_text(), ignoring=OSError)
         imported = mirror.read_text()
         time.sleep(4)  # Each machine compares its file with the store about once a second.
         self.assertEqual(mirror.read_text(), imported)

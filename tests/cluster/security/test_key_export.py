@@ -1,10 +1,8 @@
 """`larder key export` and `larder key import` move access keys to a new store, and widen none of them."""
-import json
-import os
-import subprocess
 
 from access import basic
-from harness import BIN, fetch
+from command_runner import run_larder
+from harness import fetch
 from sessions import policy, statement
 from supervised import ServerTest
 
@@ -13,10 +11,10 @@ DENY = policy(statement("s3:GetObject", "arn:aws:s3:::docs/private", Effect="Den
 
 
 def add_key(store, name, *options):
-    return name + ":" + json.loads(store.larder("key", "add", name, "--json", *options))["secret_key"]
+    return name + ":" + store.run_larder("key", "add", name, "--json", *options).json()["secret_key"]
 
 
-def read(store, key, users):
+def read_statuses(store, key, users):
     return [fetch("GET", store.url + key, None, basic(user)).status for user in users]
 
 
@@ -34,37 +32,47 @@ class Export(ServerTest):
         old = self.new_store("the-old-password")
         file = old / "keys"
         self.set_deny(old)
-        old.larder("key", "policy", "set", "docs", "-", data=READ_DOCS.encode())
-        old.larder("key", "group", "add", "staff", "--policy", "docs")
+        old.run_larder("key", "policy", "set", "docs", "-", data=READ_DOCS.encode())
+        old.run_larder("key", "group", "add", "staff", "--policy", "docs")
         users = [add_key(old, "ann", "--policy", "none", "--group", "staff"),
                  add_key(old, "job", "--parent", "ann"), add_key(old, "cron", "--parent", "root"),
                  add_key(old, "app", "--bucket", "docs")]
-        old.larder("key", "export", file)
+
+        # The export is private, and lacks the root password.
+        old.run_larder("key", "export", file)
         self.assertEqual(file.stat().st_mode & 0o777, 0o600)
         self.assertNotIn("the-old-password", file.read_text())
         self.assertIn("\n# exported at 20", file.read_text())
 
+        # A new store refuses the import while it lacks the bucket's Deny.
         new = self.new_store("the-new-password")
-        self.assertIn("may be the only copy", new.larder("key", "export", file, status=1))
+        self.assertIn("may be the only copy", new.run_larder("key", "export", file, exit_status=1).output)
         self.assertIn("lacks the Deny in the policy of the bucket docs",
-                      new.larder("key", "import", file, status=1))
-        self.assertEqual(read(new, "/docs/private", users), [403] * 4)
+                      new.run_larder("key", "import", file, exit_status=1).output)
+        self.assertEqual(read_statuses(new, "/docs/private", users), [403] * 4)
 
+        # If a policy of the same name differs, only the access keys that do not depend on it are imported.
         self.set_deny(new)
-        new.larder("key", "policy", "set", "docs", "-", data=policy(statement("s3:*", "*")).encode())
-        self.assertIn("the policy 'docs' is different", new.larder("key", "import", file, status=1))
-        self.assertEqual(read(new, "/docs/open", users), [403, 403, 200, 200])
+        new.run_larder("key", "policy", "set", "docs", "-", data=policy(statement("s3:*", "*")).encode())
+        self.assertIn("the policy 'docs' is different",
+                      new.run_larder("key", "import", file, exit_status=1).output)
+        self.assertEqual(read_statuses(new, "/docs/open", users), [403, 403, 200, 200])
 
-        new.larder("key", "policy", "remove", "docs")
-        self.assertIn("knows no revocations", new.larder("key", "import", "-", data=file.read_bytes()))
-        self.assertEqual(read(new, "/docs/open", users), [200] * 4)
-        self.assertEqual(read(new, "/docs/private", users), [403] * 4)
-        self.assertCountEqual(new.larder("key", "list").splitlines(), old.larder("key", "list").splitlines())
+        # Without that conflict, both stores have the same access keys.
+        new.run_larder("key", "policy", "remove", "docs")
+        self.assertIn("knows no revocations",
+                      new.run_larder("key", "import", "-", data=file.read_bytes()).output)
+        self.assertEqual(read_statuses(new, "/docs/open", users), [200] * 4)
+        self.assertEqual(read_statuses(new, "/docs/private", users), [403] * 4)
+        self.assertCountEqual(new.run_larder("key", "list").output.splitlines(),
+                              old.run_larder("key", "list").output.splitlines())
 
-        new.larder("key", "remove", "ann")
-        new.larder("key", "add", "app", "--rotate")
-        self.assertIn("0 added, 4 already present, 2 revoked", new.larder("key", "import", file, "--force"))
-        self.assertEqual(read(new, "/docs/open", users), [403, 403, 200, 403])
+        # A later import does not bring back what has been revoked since.
+        new.run_larder("key", "remove", "ann")
+        new.run_larder("key", "add", "app", "--rotate")
+        self.assertIn("0 added, 4 already present, 2 revoked",
+                      new.run_larder("key", "import", file, "--force").output)
+        self.assertEqual(read_statuses(new, "/docs/open", users), [403, 403, 200, 403])
 
     def test_no_access_key_can_export(self):
         store = self.new_store("the-password")
@@ -72,8 +80,7 @@ class Export(ServerTest):
 
         self.expect(store.request("GET", "/admin/accounts?export"), 403)
         self.assertNotIn(secret.encode(), store.request("GET", "/admin/accounts?export&sealed").body)
-        done = subprocess.run(
-            [BIN + "/larder", "key", "export", store / "keys", "-m", store.url], capture_output=True,
-            env={**os.environ, "LARDER_ACCESS_KEY": "root", "LARDER_SECRET_KEY": "the-password"})
-        self.assertEqual(done.returncode, 1)
-        self.assertIn(b"needs the cluster secret", done.stderr)
+        as_root = {"LARDER_ACCESS_KEY": "root", "LARDER_SECRET_KEY": "the-password"}
+        refusal = run_larder("key", "export", store / "keys", "-m", store.url, variables=as_root,
+                             exit_status=1)
+        self.assertIn("needs the cluster secret", refusal.stderr)

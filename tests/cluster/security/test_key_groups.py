@@ -1,12 +1,11 @@
 """Groups of users: on every master, through recoveries, and with earlier releases."""
 import json
-import os
 import pathlib
 import shutil
-import subprocess
 
 from access import Secret, basic, file_with
-from harness import BIN, SLOW, build_release, fetch, free_port, from_release
+from command_runner import run_larder
+from harness import build_release, fetch, free_port, from_release
 from masters import MastersTest
 from s3 import endpoint_of, with_endpoint
 from s3_stores import ROOT, Guarded, S3Masters
@@ -38,33 +37,35 @@ class GroupTest:
         options = self.options()
         return with_endpoint(*options.pop("master_options"), **options)
 
-    def key(self, command, text=SECRET, status=0, user=ROOT):
-        done = subprocess.run([BIN + "/larder", "key", *command.split(), "-m", self.master.url], input=text,
-                              capture_output=True, text=True, timeout=120 * SLOW,
-                              env={**os.environ, "LARDER_ACCESS_KEY": user[0], "LARDER_SECRET_KEY": user[1]})
-        self.assertEqual(done.returncode, status, done)
-        return done.stderr if status else done.stdout
+    def run_key(self, command, data=SECRET, user=ROOT, **options):
+        """Runs `larder key` at `self.master`, as that user."""
+        variables = {"LARDER_ACCESS_KEY": user[0], "LARDER_SECRET_KEY": user[1]}
+        return run_larder("key", *command.split(), "-m", self.master.url, data=data, variables=variables,
+                          **options)
 
-    def post(self, query="", **request):
+    def post_accounts(self, query="", **request):
         return fetch("POST", self.master.url + "/admin/accounts" + query, json.dumps(request).encode(),
                      basic(":".join(ROOT)))
 
     def furnish(self, master):
+        """Creates the objects, the group "staff", its member "ann", and her service account "job"."""
         self.master, self.root = master, endpoint_of(master, account=ROOT)
         self.expect(self.root.put("/docs"), 200)
         for path in PATHS:
             self.expect(self.root.put(path, b"value"), 200)
-        self.key("policy set hidden -", HIDDEN)
-        wait_for("all masters have announced their release", lambda: self.post(
-            "?group", action="add", group="staff", policies=["readwrite", "hidden"]).status == 200)
-        self.key("add ann --group staff --import-secret -")
-        self.key("add job --parent ann --import-secret -")
+        self.run_key("policy set hidden -", HIDDEN)
+        staff = {"action": "add", "group": "staff", "policies": ["readwrite", "hidden"]}
+        wait_for("all masters have announced their release",
+                 lambda: self.post_accounts("?group", **staff).status == 200)
+        self.run_key("add ann --group staff --import-secret -")
+        self.run_key("add job --parent ann --import-secret -")
 
     def users(self, master):
         ann, job = (endpoint_of(master, account=(name, SECRET)) for name in ("ann", "job"))
         return [ann, job, Session.of(ann)]
 
-    def check(self, users, *statuses):
+    def assert_statuses(self, users, *statuses):
+        """Checks that each user gets these statuses for the open object and for the hidden one."""
         self.assertEqual([tuple(status_of(user, path) for path in PATHS) for user in users],
                          [statuses] * len(users))
 
@@ -72,9 +73,10 @@ class GroupTest:
         first = self.master
         for master in masters:
             self.master = master
-            self.assertRegex(self.key("show job"), "docs +yes +partly +partly")
+            self.assertRegex(self.run_key("show job").stdout, "docs +yes +partly +partly")
         self.master = first
 
+        # Each edit applies at once on every master. Only `policy set` reads its input.
         users = [user for master in masters for user in self.users(master)]
         for command, *statuses in (("group show staff", 200, 403),
                                    ("group remove staff ann", 403, 403),
@@ -84,21 +86,21 @@ class GroupTest:
                                    ("group add staff --status enabled", 200, 403),
                                    ("policy set hidden -", 403, 403),
                                    ("group add staff --policy none", 200, 200)):
-            self.key(command, DENY_ALL)
-            self.check(users, *statuses)
+            self.run_key(command, DENY_ALL)
+            self.assert_statuses(users, *statuses)
 
 
 class OneMaster(GroupTest, BackupTest):
-    def secured(self):
-        c = self.new_cluster(**self.options_with_endpoint())
-        self.furnish(c.master)
-        return c
+    def start_store(self):
+        cluster = self.new_cluster(**self.options_with_endpoint())
+        self.furnish(cluster.master)
+        return cluster
 
     def test_the_command(self):
-        self.secured()
+        self.start_store()
         staff = {"group": "staff", "status": "enabled", "members": ["ann"],
                  "policies": ["readwrite", "hidden"]}
-        self.key("add bob --policy none")
+        self.run_key("add bob --policy none")
 
         # Mistakes are explained, and a member cannot edit the group.
         for command, status, message in (("group add staff bob job", 1, "'job': only an access key with"),
@@ -112,111 +114,116 @@ class OneMaster(GroupTest, BackupTest):
                                          ("group add staff ann,bob", 2, "with spaces"),
                                          ("group", 2, "must be followed"),
                                          ("add eve --group staff --bucket docs", 1, "with policies")):
-            self.assertIn(message, self.key(command, status=status))
-        self.assertIn("403", self.key("group remove staff ann", status=1, user=("ann", SECRET)))
+            self.assertIn(message, self.run_key(command, exit_status=status).stderr)
+        self.assertIn("403",
+                      self.run_key("group remove staff ann", exit_status=1, user=("ann", SECRET)).stderr)
 
         # The group is unchanged, and the listings show no internal name.
-        self.assertEqual(json.loads(self.key("group list --json")), [staff])
-        self.assertEqual(json.loads(self.key("group show staff --json")), staff)
-        self.assertRegex(self.key("group list"), "staff +enabled +1  readwrite,hidden\n")
-        self.assertIn("(policies: none; groups: staff)", self.key("list"))
-        self.assertIn("no policy 'a,b'", self.key("policy show a,b", status=1))
-        self.assertNotIn("#", self.key("list") + self.key("policy list"))
+        self.assertEqual(self.run_key("group list --json").json(), [staff])
+        self.assertEqual(self.run_key("group show staff --json").json(), staff)
+        self.assertRegex(self.run_key("group list").stdout, "staff +enabled +1  readwrite,hidden\n")
+        self.assertIn("(policies: none; groups: staff)", self.run_key("list").stdout)
+        self.assertIn("no policy 'a,b'", self.run_key("policy show a,b", exit_status=1).stderr)
+        self.assertNotIn("#", self.run_key("list").stdout + self.run_key("policy list").stdout)
 
         self.check_changes([self.master])
 
         # A group can be disabled, and can be removed once it is empty.
-        self.key("group add staff --status disabled")
-        self.assertIn("'staff' is disabled", self.key("list"))
-        self.key("add ann --update --group none")
-        self.key("group remove staff")
-        self.assertEqual(self.key("group list --json"), "[]\n")
+        self.run_key("group add staff --status disabled")
+        self.assertIn("'staff' is disabled", self.run_key("list").stdout)
+        self.run_key("add ann --update --group none")
+        self.run_key("group remove staff")
+        self.assertEqual(self.run_key("group list --json").stdout, "[]\n")
 
     def test_restore_rebuild_and_rotation(self):
-        c = self.secured()
-        users = self.users(c.master)
+        cluster = self.start_store()
+        users = self.users(cluster.master)
 
         # The group's policies apply after a restore.
-        self.run_tool(c, 0, "backup", c.path("backup"), *self.secret)
-        self.lose_index(c)
-        self.restore(c, c.path("backup"))
-        c.start_master(ready=False)
-        wait_for("the volume is up", lambda: b'"state":"up"' in fetch(
-            "GET", c.url + "/admin/volumes", None, basic(":".join(ROOT))).body)
-        self.repair(c, *self.secret)
+        cluster.run_larder("backup", cluster.path("backup"), *self.secret)
+        self.lose_index(cluster)
+        self.restore(cluster, cluster.path("backup"))
+        cluster.start_master(ready=False)
+        as_root = basic(":".join(ROOT))
+        wait_for("the volume is up",
+                 lambda: b'"state":"up"' in fetch("GET", cluster.url + "/admin/volumes", None, as_root).body)
+        self.repair(cluster, *self.secret)
         wait_for("the access keys are back", lambda: users[0].get(PATHS[0]).status == 200)
-        self.check(users, 200, 403)
+        self.assert_statuses(users, 200, 403)
 
         # They also apply after a rebuild.
-        c.master.stop()
-        shutil.rmtree(c.path("index"))
-        self.run_tool(c, 0, "rebuild", "--db", c.path("index"), "--replicas", "1", "--subvolumes", "2",
-                      "--volumes", ",".join(c.names()), *self.secret)
-        c.start_master()
-        self.check(users, 200, 403)
+        cluster.master.stop()
+        shutil.rmtree(cluster.path("index"))
+        cluster.run_larder("rebuild", "--db", cluster.path("index"), "--replicas", "1", "--subvolumes", "2",
+                           "--volumes", ",".join(cluster.names()), *self.secret)
+        cluster.start_master()
+        self.assert_statuses(users, 200, 403)
 
         # A rotation gives new secret keys only to the members, which keep their permissions.
-        self.key("rotate-all " + c.path("rotated"))
-        rotated = dict(line.split() for line in pathlib.Path(c.path("rotated")).read_text().splitlines()
+        self.run_key("rotate-all " + cluster.path("rotated"))
+        rotated = dict(line.split() for line in pathlib.Path(cluster.path("rotated")).read_text().splitlines()
                        if not line.startswith("#"))
         self.assertCountEqual(rotated, ["ann", "job"])
-        self.check([endpoint_of(c.master, account=pair) for pair in rotated.items()], 200, 403)
+        self.assert_statuses([endpoint_of(cluster.master, account=pair) for pair in rotated.items()], 200,
+                             403)
 
     def test_earlier_releases_refuse_and_preserve_members(self):
-        c = self.secured()
-        self.key("add ann --update --policy readwrite")
-        self.key("add plain --import-secret -")
+        cluster = self.start_store()
+        self.run_key("add ann --update --policy readwrite")
+        self.run_key("add plain --import-secret -")
         grant = statement("s3:GetObject", "arn:aws:s3:::docs/*", Principal={"AWS": "ann"})
         self.expect(self.root.put("/docs", policy(grant).encode(), policy=""), 204)
-        users, current = self.users(c.master), c.master.argv
-        before = self.key("list --json"), self.key("group list --json")
+        users, current = self.users(cluster.master), cluster.master.argv
+        before = self.run_key("list --json").stdout, self.run_key("group list --json").stdout
 
         # An earlier release denies the members everything, whatever is edited there, and serves other users.
         for release in (RELEASE_1_4, RELEASE_1_3, RELEASE_1_2):
-            c.master.stop()
-            c.master.argv = from_release(build_release(release), current)
-            c.start_master()
-            self.key("add ann --update --import-secret -")
+            cluster.master.stop()
+            cluster.master.argv = from_release(build_release(release), current)
+            cluster.start_master()
+            self.run_key("add ann --update --import-secret -")
             if release != RELEASE_1_2:
-                self.key("add ann --update --status enabled --expires never")
-                self.key("add ann --update --policy readwrite", status=1)
-                self.key("add ann --update --permissions read --prefix /", status=1)
-            self.post(action="update", access_key="policy#group#staff", secret_key=SECRET)
-            for user in (*users, endpoint_of(c.master, account=("policy#group#staff", SECRET))):
+                self.run_key("add ann --update --status enabled --expires never")
+                self.run_key("add ann --update --policy readwrite", exit_status=1)
+                self.run_key("add ann --update --permissions read --prefix /", exit_status=1)
+            self.post_accounts(action="update", access_key="policy#group#staff", secret_key=SECRET)
+            for user in (*users, endpoint_of(cluster.master, account=("policy#group#staff", SECRET))):
                 self.expect(user.get("/docs/hidden"), 400, 403)
-            self.check([endpoint_of(c.master, account=("plain", SECRET))], 200, 200)
-            self.assertIn("upgrade all masters", self.key("group list", status=1))
+            self.assert_statuses([endpoint_of(cluster.master, account=("plain", SECRET))], 200, 200)
+            self.assertIn("upgrade all masters", self.run_key("group list", exit_status=1).stderr)
 
         # The groups are intact after the return to this release.
-        c.master.stop()
-        c.master.argv = current
-        c.start_master()
-        self.assertEqual((self.key("list --json"), self.key("group list --json")), before)
-        self.check(users, 200, 403)
+        cluster.master.stop()
+        cluster.master.argv = current
+        cluster.start_master()
+        self.assertEqual((self.run_key("list --json").stdout, self.run_key("group list --json").stdout),
+                         before)
+        self.assert_statuses(users, 200, 403)
 
     def test_release_1_4_removes_a_policy_that_replaces_a_built_in_one(self):
-        c = self.secured()
+        cluster = self.start_store()
         only_open = policy(statement("s3:*", "arn:aws:s3:::docs/open"))
-        self.key("policy set readwrite -", only_open)
-        self.key("group add staff --policy readwrite")
-        users, current = self.users(c.master), c.master.argv
+        self.run_key("policy set readwrite -", only_open)
+        self.run_key("group add staff --policy readwrite")
+        users, current = self.users(cluster.master), cluster.master.argv
 
         # Removing the policy under release 1.4 locks the members out, instead of giving them the built-in
         # policy.
         for argv, command in ((from_release(build_release(RELEASE_1_4), current), "policy remove readwrite"),
                               (current, "group show staff")):
-            c.master.stop()
-            c.master.argv = argv
-            c.start_master()
-            self.key(command)
+            cluster.master.stop()
+            cluster.master.argv = argv
+            cluster.start_master()
+            self.run_key(command)
         for user in users:
             self.expect(user.get("/docs/hidden"), 400, 403)
-        for said in c.master.log_text(), self.key("group add staff --policy readwrite", status=1):
-            self.assertIn("the group 'staff' is locked out", said)
+        for message in cluster.master.log_text(), self.run_key("group add staff --policy readwrite",
+                                                               exit_status=1).stderr:
+            self.assertIn("the group 'staff' is locked out", message)
 
         # Setting the policy again lets them back in.
-        self.key("policy set readwrite -", only_open)
-        self.check(users, 200, 403)
+        self.run_key("policy set readwrite -", only_open)
+        self.assert_statuses(users, 200, 403)
 
 
 class Files(ServerTest):
@@ -230,9 +237,10 @@ class Files(ServerTest):
     def test_the_mirror_of_release_1_4_keeps_groups(self):
         store = self.start()
         mirror, current = store.home / "security/credentials", store.program
-        store.until("the mirror has a revision", lambda: "#revision=" in mirror.read_text())
-        store.larder("key", "add", "ann", "--policy", "none", "--status", "disabled", "--expires", "90d")
-        store.larder("key", "group", "add", "staff", "ann", "--policy", "readonly", "--status", "disabled")
+        wait_for("the mirror has a revision", lambda: "#revision=" in mirror.read_text(), ignoring=OSError)
+        store.run_larder("key", "add", "ann", "--policy", "none", "--status", "disabled", "--expires", "90d")
+        store.run_larder("key", "group", "add", "staff", "ann", "--policy", "readonly", "--status",
+                         "disabled")
         lines = [line for line in mirror.read_text().splitlines() if "#+groups" in line]
         self.assertEqual(len(lines), 2)
 
@@ -241,29 +249,30 @@ class Files(ServerTest):
             store.stop()
             store.program = program
             store.start("a", "--secret", "secret")
-            store.larder("key", "add", name)
+            store.run_larder("key", "add", name)
             self.assertLess(set(lines), set(mirror.read_text().splitlines()))
-        self.assertIn("Members:   ann\n", store.larder("key", "group", "show", "staff"))
+        self.assertIn("Members:   ann\n", store.run_larder("key", "group", "show", "staff").output)
         self.assertEqual(list(mirror.parent.glob("*.refused-*")), [])
 
     def test_an_own_file_names_the_groups_of_its_users(self):
         store = self.start("--credentials", "own")
-        store.larder("key", "group", "add", "staff")
+        store.run_larder("key", "group", "add", "staff")
         for command in ("group add staff filed", "add filed --update --group staff"):
-            done = subprocess.run([BIN + "/larder", "key", *command.split(), "--store", store.home],
-                                  capture_output=True, text=True, timeout=60 * SLOW)
-            self.assertIn("must be in that file", done.stderr)
+            refusal = store.run_larder("key", *command.split(), exit_status=1)
+            self.assertIn("must be in that file", refusal.stderr)
+
         (store / "own").write_text("owner secret keys\nfiled secret download #+iam policies= groups=staff\n")
-        store.until("the file is read", lambda: "filed" in store.larder("key", "group", "show", "staff"))
+        wait_for("the file is read",
+                 lambda: "filed" in store.run_larder("key", "group", "show", "staff").stdout)
 
 
 class SeveralMasters(GroupTest, MastersTest):
     cluster_class = S3Masters
 
     def test_changes_reach_a_follower(self):
-        c = self.new_masters(masters=2, etcds=1, **self.options())
-        self.furnish(c.leader_and_follower(ROOT)[1])
-        self.check_changes(c.masters)
+        cluster = self.new_masters(masters=2, etcds=1, **self.options())
+        self.furnish(cluster.leader_and_follower(ROOT)[1])
+        self.check_changes(cluster.masters)
 
 
 class SeveralShards(GroupTest, ShardsTest):
@@ -282,8 +291,9 @@ class SeveralShards(GroupTest, ShardsTest):
         second.stop()
         second.argv = from_release(build_release(RELEASE_1_4), second.argv)
         second.start()
-        wait_for("the earlier release is noticed", lambda: b"understands groups" in self.post(
-            "?group", action="update", group="staff", add_members=["ann"]).body)
-        self.assertIn("a release after 1.4.0", self.key("add bob --group staff", status=1))
-        self.check([endpoint_of(second, account=("ann", SECRET))], 403, 403)
-        self.key("group remove staff ann")
+        addition = {"action": "update", "group": "staff", "add_members": ["ann"]}
+        wait_for("the earlier release is noticed",
+                 lambda: b"understands groups" in self.post_accounts("?group", **addition).body)
+        self.assertIn("a release after 1.4.0", self.run_key("add bob --group staff", exit_status=1).stderr)
+        self.assert_statuses([endpoint_of(second, account=("ann", SECRET))], 403, 403)
+        self.run_key("group remove staff ann")

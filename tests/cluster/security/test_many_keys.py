@@ -11,10 +11,10 @@ from timing import has_speed_limit, speed_limit
 def export(count):
     """Most entries have permissions, because the store has no space for 5,000 users with policies."""
     document = '{"Statement":{"Effect":"Allow","Action":"s3:GetObject","Resource":"arn:aws:s3:::*"}}'
-    lines = [f"policy#p{n} unused download #+iam document={document}" for n in range(count // 50)]
-    lines += [f"u{n} secret download #+iam policies=p{n // 5}" for n in range(count // 10)]
-    lines += [f"s{n} secret download #+iam parent=u{n}" for n in range(count // 10)]
-    lines += [f"k{n} secret read /b{n // 4}/" for n in range(count * 8 // 10)]
+    lines = [f"policy#p{number} unused download #+iam document={document}" for number in range(count // 50)]
+    lines += [f"u{number} secret download #+iam policies=p{number // 5}" for number in range(count // 10)]
+    lines += [f"s{number} secret download #+iam parent=u{number}" for number in range(count // 10)]
+    lines += [f"k{number} secret read /b{number // 4}/" for number in range(count * 8 // 10)]
     return "\n".join(["# Access keys, groups and policies, from 'larder key export'", *lines,
                       "# end of the export\n"])
 
@@ -26,16 +26,16 @@ def cpu_seconds(store):
 
 class ManyKeys(ServerTest):
     def edit(self, store):
-        store.larder("key", "import", store / "export")
+        store.run_larder("key", "import", store / "export")
         for command in ("add new --bucket b1", "add k1 --update --bucket b7", "remove k2",
                         "group add staff --policy p1"):
-            store.larder("key", *command.split())
+            store.run_larder("key", *command.split())
 
     def measure(self, count):
         """Returns the master's CPU time for the edits, and the longest wait of a reader meanwhile."""
         store = self.local_machine()
         store.start("a", env=VARIABLES)
-        self.fill(store, {f"/b{n}/a": b"a" for n in range(count // 5)})
+        self.fill(store, {f"/b{number}/a": b"a" for number in range(count // 5)})
         (store / "export").write_text(export(count))
 
         before, waits = cpu_seconds(store), [0]

@@ -24,7 +24,7 @@ class ManyUsers(ClusterTest):
     OPTIONS = with_endpoint("--credentials", file_with(LINES), "--threads", "1", *SECRET,
                             volume_options=SECRET, volumes=1, subvolumes=1)
 
-    def post(self, what, query, request):
+    def timed_post(self, what, query, request):
         """Sends the request, and measures how long the only event loop keeps other requests waiting."""
         start, longest = time.monotonic(), 0
         with concurrent.futures.ThreadPoolExecutor() as pool:
@@ -40,22 +40,22 @@ class ManyUsers(ClusterTest):
         return json.loads(self.expect(sent.result(), 200).body)
 
     @has_speed_limit
-    def test_no_report_costs_the_product(self):
+    def test_no_report_takes_time_for_each_pair_of_user_and_bucket(self):
         root = endpoint_of(self.cluster.master, account=ROOT)
         buckets = [f"bucket{number}" for number in range(BUCKETS)]
         for bucket in buckets:
             hidden = policy(statement("s3:*", f"{ARN}{bucket}/hidden/*", "Deny", Principal="*"))
             self.expect(root.put("/" + bucket), 200)
             self.expect(root.put("/" + bucket, hidden.encode(), policy=""), 204)
-        self.post("an edit", "", edit(["bucket0/*"]))
+        self.timed_post("an edit", "", edit(["bucket0/*"]))
 
         for what, resources, count in (("all buckets", ["*"], 1),
                                        ("a folder per user", ["*/${aws:username}/*"], 1),
                                        ("500 buckets", [bucket + "/*" for bucket in buckets[500:]], 500),
                                        ("a folder per user in 400 buckets",
                                         [bucket + "/${aws:username}/*" for bucket in buckets[600:]], 400)):
-            report = self.post("the gain of " + what, "?access", {"edit": json.dumps(edit(resources))})
+            report = self.timed_post("the gain of " + what, "?access", {"edit": json.dumps(edit(resources))})
             self.assertEqual([gain["users"] for gain in report["buckets"]], [USERS] * count)
 
-        report = self.post("one access key", "?access", {"name": "u7", "buckets": buckets})
+        report = self.timed_post("one access key", "?access", {"name": "u7", "buckets": buckets})
         self.assertEqual([row["read"] for row in report["buckets"]], ["partly"] + ["no"] * BUCKETS)

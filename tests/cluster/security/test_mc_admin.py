@@ -29,14 +29,18 @@ class AdminTest(S3Test):
     def admin(self, *request, **query):
         return self.expect(call(self.s3, *request, **query), 200, 204).body
 
-    def reads(self, client, path, status):
+    def assert_read_status(self, client, path, status):
         """A follower responds with 503 if the access key changes while it catches up."""
-        self.expect(wait_for("the master is up to date",
-                             lambda: (response := client.get(path)).status != 503 and response), status)
+        def decided_response():
+            response = client.get(path)
+            return response.status != 503 and response
+        self.expect(wait_for("the master is up to date", decided_response), status)
 
     def provision(self, other):
         """Sends the commands to `self.s3`, and checks their effect on the master `other`."""
         ann, key = endpoint_of(other, account=ANN), self.bucket + "/k"
+
+        # A new user may do nothing until a policy is attached.
         self.admin("PUT", "add-user", NEW_USER, accessKey="ann")
         self.refused(ann.put(key, b"v"), 403, "AccessDenied")
         document = json.dumps(policy(("Allow", "*", self.bucket[1:] + "/*"))).encode()
@@ -45,34 +49,38 @@ class AdminTest(S3Test):
         result = decrypt(ROOT[1], self.admin("POST", ATTACH, attachment))
         self.assertEqual(result["policiesAttached"], ["app"])
         self.refused(call(self.s3, "POST", ATTACH, attachment), 400, "XMinioAdminPolicyChangeAlreadyApplied")
-        self.reads(ann, self.bucket, 200)
+        self.assert_read_status(ann, self.bucket, 200)
         self.ok(ann.put(key, b"v"))
         self.assertEqual(decrypt(ROOT[1], self.admin("GET", "list-users")),
                          {"ann": {"policyName": "app", "status": "enabled"}})
 
+        # A service account is limited by its own policy until that is removed.
         request = {"targetUser": "ann", "policy": policy(("Allow", "GetObject", "*"))}
         made = decrypt(ROOT[1], self.admin("PUT", "add-service-account", request))["credentials"]
         service = endpoint_of(other, account=(made["accessKey"], made["secretKey"]))
         for edit, status in (({"newName": "reader"}, 403), ({"newPolicy": {}}, 200)):
             self.admin("POST", "update-service-account", edit, accessKey=made["accessKey"])
-            self.reads(service, key, 200)
+            self.assert_read_status(service, key, 200)
             self.expect(service.put(key, b"v"), status)
 
+        # Only an administrator can set a quota.
         self.admin("PUT", "set-bucket-quota", b'{"quota":4096}', bucket=self.bucket[1:])
         self.refused(call(ann, "PUT", "set-bucket-quota", b"{}", bucket=self.bucket[1:]), 403, "AccessDenied")
         self.assertEqual(json.loads(self.admin("GET", "get-bucket-quota", bucket=self.bucket[1:]))["quota"],
                          4096)
+
+        # The service account stops working while its user or group is disabled, and when the user is removed.
         for word, status in (("disabled", 403), ("enabled", 200)):
             self.admin("PUT", "set-user-status", accessKey="ann", status=word)
-            self.reads(service, key, status)
+            self.assert_read_status(service, key, status)
         self.admin(*membership("ann"))
         self.admin("PUT", "set-group-status", group="staff", status="disabled")
         self.admin(*membership("ann", groupStatus="enabled"))
-        self.reads(service, key, 403)
+        self.assert_read_status(service, key, 403)
         self.admin(*membership("ann", isRemove=True))
-        self.reads(service, key, 200)
+        self.assert_read_status(service, key, 200)
         self.admin("DELETE", "remove-user", accessKey="ann")
-        self.reads(service, key, 403)
+        self.assert_read_status(service, key, 403)
 
 
 class OneMaster(AdminTest):
@@ -80,8 +88,7 @@ class OneMaster(AdminTest):
         options = self.options()
         self.log = self.enterContext(tempfile.TemporaryDirectory())
         self.cluster = self.store(*options.pop("master_options"), "--access-log", "changes",
-                                  "--access-log-dir",
-                                  self.log, account=ROOT, **options)
+                                  "--access-log-dir", self.log, account=ROOT, **options)
 
     def test_changes_take_effect_and_are_logged(self):
         self.ok(self.s3.put("/minio"))
@@ -108,6 +115,7 @@ class OneMaster(AdminTest):
         await_line(self.log, "", access_key="ann", operation="ListUsers", status=403)
         self.expect(call(self.s3, "GET", "list-users", expires=600), 501)
 
+        # A session of root does not inherit the permission.
         self.s3.service = "sts"
         issued = self.ok(self.s3.post("/", b"", Action="AssumeRole"))
         *account, token = (text(issued, "AssumeRoleResult/Credentials/" + name)
@@ -174,8 +182,8 @@ class SeveralMasters(AdminTest, MastersTest):
     cluster_class = S3Masters
 
     def test_through_a_follower(self):
-        c = self.new_masters(masters=2, etcds=1, **self.options())
-        follower = c.only_follower()
+        cluster = self.new_masters(masters=2, etcds=1, **self.options())
+        follower = cluster.only_follower()
         self.enter(follower, account=ROOT)
         self.provision(follower)
 

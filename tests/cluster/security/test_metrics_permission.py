@@ -1,10 +1,10 @@
 """The metrics permission allows nothing else, and earlier releases can share a store with it."""
-import json
-import subprocess
 
 from access import basic, file_with
-from harness import BIN, ClusterTest, build_release, fetch
+from command_runner import FAILURE, run_larder
+from harness import ClusterTest, build_release, fetch
 from supervised import ServerTest
+from waiting import wait_for
 
 LINES = """root pw admin
 scraper pw Metrics
@@ -30,42 +30,51 @@ def allowed(url, user):
 class CredentialsFile(ClusterTest):
     def test_what_each_line_allows(self):
         path = file_with(LINES)
-        c = self.new_cluster(volumes=1, master_options=["--credentials", path])
-        self.expect(c.request("PUT", "/photos/a", b"x", basic("root:pw")), 201)
+        cluster = self.new_cluster(volumes=1, master_options=["--credentials", path])
+        self.expect(cluster.request("PUT", "/photos/a", b"x", basic("root:pw")), 201)
+
+        # Only these accounts may read the metrics.
         for name, expected in {"root": 200, "scraper": 200, "marked": 200, "both": 200, "reader": 403,
                                "folder": 403, "limited": 403}.items():
-            self.assertEqual(status(c.url, name + ":pw", "GET", "/admin/metrics"), expected, name)
-        self.expect(fetch("GET", c.url + "/admin/metrics"), 401)
-        for user in ("scraper:pw", "marked:pw"):
-            self.assertEqual(allowed(c.url, user), [])
-            self.assertNotIn(b"photos", c.request("GET", "/admin/buckets/", None, basic(user)).body)
-        self.assertEqual(allowed(c.url, "both:pw"), [*REQUESTS[:2], REQUESTS[-1]])
+            self.assertEqual(status(cluster.url, name + ":pw", "GET", "/admin/metrics"), expected, name)
+        self.expect(fetch("GET", cluster.url + "/admin/metrics"), 401)
 
-        def add(*args):
-            return subprocess.run([BIN + "/larder", "key", "add", "--file", path, *args], text=True,
-                                  stdout=subprocess.PIPE, stderr=subprocess.STDOUT).stdout
+        # The permission allows nothing else.
+        for user in ("scraper:pw", "marked:pw"):
+            self.assertEqual(allowed(cluster.url, user), [])
+            self.assertNotIn(b"photos", cluster.request("GET", "/admin/buckets/", None, basic(user)).body)
+        self.assertEqual(allowed(cluster.url, "both:pw"), [*REQUESTS[:2], REQUESTS[-1]])
+
+        # `larder key` does not turn it into access to objects without an explicit prefix.
+        def add(*args, **options):
+            return run_larder("key", "add", "--file", path, *args, **options)
         for name in ("new", "anonymous"):
-            self.assertRegex(add(name, "--permissions", "metrics"), r"metrics\n +Prefixes: +\(no keys\)")
-            self.assertIn("--prefix /", add(name, "--update", "--permissions", "read"))
-        self.assertIn("takes no buckets", add("other", "--permissions", "metrics", "--bucket", "photos"))
-        self.assertIn("read,metrics", add("new", "--update", "--permissions", "metrics,read", "--prefix=/a/"))
+            self.assertRegex(add(name, "--permissions", "metrics").output,
+                             r"metrics\n +Prefixes: +\(no keys\)")
+            self.assertIn("--prefix /",
+                          add(name, "--update", "--permissions", "read", exit_status=FAILURE).output)
+        refusal = add("other", "--permissions", "metrics", "--bucket", "photos", exit_status=FAILURE)
+        self.assertIn("takes no buckets", refusal.output)
+        update = add("new", "--update", "--permissions", "metrics,read", "--prefix=/a/")
+        self.assertIn("read,metrics", update.output)
 
 
 class StoredKeys(ServerTest):
     def test_an_upgrade_and_a_return(self):
         def add(name, *options):
-            output = store.larder("key", "add", name, "--json", *options)
-            return name + ":" + json.loads(output.splitlines()[0])["secret_key"]
+            return name + ":" + store.run_larder("key", "add", name, "--json", *options).json()["secret_key"]
 
         def listed():
             return {key["access_key"]: (key["permissions"], key["prefixes"])
-                    for key in json.loads(store.larder("key", "list", "--json"))}
+                    for key in store.run_larder("key", "list", "--json").json()}
 
         def restart(program):
             store.program = program
             store.restart("a")
-            store.until("the stored access keys are known", lambda: "accounts" in store.admin("accounts"))
+            wait_for("the stored access keys are known", lambda: "accounts" in store.admin("accounts"),
+                     ignoring=OSError)
 
+        # An earlier release cannot store the permission.
         store = self.local_machine()
         current, earlier = store.program, build_release("86706ca") + "/larder"
         store.program = earlier
@@ -74,22 +83,26 @@ class StoredKeys(ServerTest):
         self.expect(store.request("PUT", "/photos/a", b"x"), 201)
         reader = add("reader", "--permissions", "read")
         self.assertIn("upgrade all masters",
-                      store.larder("key", "add", "scraper", "--permissions", "metrics", status=1))
+                      store.run_larder("key", "add", "scraper", "--permissions", "metrics",
+                                       exit_status=1).output)
 
+        # The current release can, and lists it in a form that the earlier command reads.
         restart(current)
         scraper = add("scraper", "--permissions", "metrics")
         both = add("both", "--permissions", "read,metrics")
         self.assertIn("takes no buckets",
-                      store.larder("key", "add", "scraper", "--update", "--bucket", "photos", status=1))
+                      store.run_larder("key", "add", "scraper", "--update", "--bucket", "photos",
+                                       exit_status=1).output)
         self.assertIn("--prefix /",
-                      store.larder("key", "add", "scraper", "--update", "--permissions", "read", status=1))
+                      store.run_larder("key", "add", "scraper", "--update", "--permissions", "read",
+                                       exit_status=1).output)
         backup = add("backup", "--permissions", "ciphertext,metrics", "--bucket", "photos")
         keys = listed()
         self.assertEqual(keys["backup"], (["read", "ciphertext", "metrics"], ["/photos/"]))
         self.assertEqual((keys["scraper"], keys["both"]), ((["metrics"], []), (["read", "metrics"], ["/"])))
-        earlier_list = [earlier, "--store", store.home, "key", "list"]
-        self.assertIn(b"scraper", subprocess.check_output(earlier_list))
+        self.assertIn("scraper", store.run_larder("key", "list", programs=build_release("86706ca")).stdout)
 
+        # The earlier release grants nothing for the permission, and keeps it through a rotation.
         restart(earlier)
         self.assertEqual(allowed(store.url, scraper), [])
         self.assertEqual(allowed(store.url, both), allowed(store.url, reader))

@@ -6,6 +6,7 @@ from failover import FailoverTest
 from store_secrets import VARIABLES, in_force, private_files, write_secret
 from supervised import ServerTest, objects, wipe
 from timing import racing, real_timeouts
+from waiting import wait_for
 
 SECRET = ["--secret", "secret"]
 
@@ -19,6 +20,8 @@ class OneMachine(ServerTest):
         store = self.local_machine()
         store.start("a", "b", "--tls", env=VARIABLES)
         stored, old = self.fill(store, objects(2)), ca_key(store)
+
+        # An ordinary new cluster secret keeps the CA.
         leaked = write_secret(store, prefix="")
         self.assertIn("does not replace the CA", store.restart("a", "b", *SECRET))
         self.assertEqual(ca_key(store), old)
@@ -32,10 +35,11 @@ class OneMachine(ServerTest):
         self.assertIn("has replaced the store's CA", store.start("--replace", "a", "b"))
         new = in_force(store.home)
         self.assertNotEqual(new["ca_key"], old)
-        self.assertIn("Added 'app' to the store", store.larder("key", "add", "app"))
+        self.assertIn("Added 'app' to the store", store.run_larder("key", "add", "app").output)
         self.assertNotIn("has replaced", store.restart("a", "b"))
         store.stop()
 
+        # The former secret and a short one are refused. A later ordinary secret keeps the new CA.
         for text, message in ((leaked, "was revoked"), ("larder-new-ca:short", "32 random characters"),
                               ("larder-new-ca:" + leaked, "a former secret follows")):
             (store / "secret").write_text(text)
@@ -53,6 +57,7 @@ class OneMachine(ServerTest):
         (store / "keys").rename(store / "old")
         write_secret(store)
         self.assertIn("has replaced the store's CA", store.run())
+
         own = ["--tls-cert", "old/security/server.pem", "--tls-ca", "old/security/ca.pem"]
         self.assertIn("has the CA that the new cluster secret revokes", store.run(*own, status=1))
         write_secret(store, prefix="")
@@ -76,6 +81,8 @@ class SeveralMachines(FailoverTest):
         self.found(first, "--no-failover")
         self.join(second, first, "b")
         self.stored, old = self.fill(first, objects(2)), ca_key(first)
+
+        # One disk is away while the CA and then the cluster secret are replaced.
         second.stop()
         (second / "a").rename(second / "away")
         for prefix in "larder-new-ca:", "":
@@ -83,6 +90,8 @@ class SeveralMachines(FailoverTest):
             first.restart("a", *SECRET)
             second.start("a", "b", "--token", "token", *SECRET)
             second.stop()
+
+        # When the disk returns, the old CA's key is removed from it.
         (second / "away").rename(second / "a")
         self.assertIn("has revoked its secrets", second.start("a", "b", "--token", "token"))
         self.assertFalse([path for path in private_files(second / "a", second / "b")
@@ -105,7 +114,7 @@ class SeveralMachines(FailoverTest):
         second.run("a", *SECRET, "--setup-only")
         second.launch("a")
         self.join(first, second)
-        first.until("the mirror is back", lambda: first.account() == account)
+        wait_for("the mirror is back", lambda: first.account() == account, ignoring=OSError)
         self.assertEqual({ca_key(second)}, {ca_key(first)} - {old})
 
     def test_a_returning_machine_without_tls(self):
@@ -126,8 +135,9 @@ class SeveralMachines(FailoverTest):
         second.restart("a", *SECRET)
         first.await_banner()
         first.settle()
-        first.larder("put", "greeting", data=b"hello")
-        self.assertEqual(second.larder("get", "greeting"), "hello")
+        first.run_larder("put", "greeting", data=b"hello")
+        download = second.run_larder("get", "greeting")
+        self.assertEqual((download.stdout_bytes, download.stderr), (b"hello", ""))
 
         # It cannot go back to the former secret.
         second.stop()
@@ -137,6 +147,8 @@ class SeveralMachines(FailoverTest):
     def test_a_machine_was_down_throughout(self):
         first, *others = machines = self.start_cluster()
         old, account = ca_key(first), first.account()
+
+        # The other machines replace the CA. The first needs the new cluster secret when it returns.
         first.stop(signal.SIGKILL)
         write_secret(*machines)
         self.restart_all(others, *SECRET, "--secrets-dir", "keys")
@@ -156,7 +168,8 @@ class SeveralMachines(FailoverTest):
             shutil.rmtree(machine / "keys")
         self.restart_all(machines)
         for machine in machines:
-            machine.until("the mirror is back", lambda machine=machine: machine.account() == account)
+            wait_for("the mirror is back", lambda machine=machine: machine.account() == account,
+                     ignoring=OSError)
             self.assertEqual(private_files(machine / "a"), [])
         self.await_cluster(*machines)
         self.assert_serves(first)

@@ -1,11 +1,11 @@
 """The lines of a saved credentials file restore the access keys, as the manual of release 1.5.0 says."""
-import json
 import shlex
-import subprocess
 
-from harness import BIN, SLOW, patience
+from command_runner import run_command
+from harness import BIN
 from sessions import policy, statement
 from supervised import Endpoint, ServerTest
+from waiting import wait_for
 
 APPEND = ["file=/mnt/disk1/larder/security/credentials",
           "lines=$(awk 'FILENAME == ARGV[1] {have[$1]; next}",
@@ -27,7 +27,7 @@ EXPECTED = {name: statuses for name, (_, _, statuses) in USERS.items()}
 
 
 class RestoredKeys(ServerTest):
-    def store(self, password):
+    def new_store(self, password):
         store = self.local_machine()
         store.start("a", "--buckets", "photos",
                     env=["LARDER_ROOT_USER=owner", "LARDER_ROOT_PASSWORD=" + password])
@@ -44,34 +44,33 @@ class RestoredKeys(ServerTest):
     def access(self, store):
         return {name: self.statuses(store, name, secret) for name, (secret, _, _) in USERS.items()}
 
-    def follow(self, store, lines, saved):
+    def run_on_store(self, store, lines, saved):
         script = "\n".join(lines).replace("/mnt/disk1/larder", str(store.home))
-        done = subprocess.run(["sh", "-ec", script.replace("SAVED", shlex.quote(str(saved)))],
-                              env={"PATH": BIN + ":/usr/bin:/bin", "LARDER_CONFIG_DIR": "",
-                                   "LARDER_STORE": str(store.home)},
-                              capture_output=True, text=True, timeout=60 * SLOW * patience())
-        self.assertEqual(done.returncode, 0, done)
-        return done.stdout
+        environment = {"PATH": BIN + ":/usr/bin:/bin", "LARDER_CONFIG_DIR": "",
+                       "LARDER_STORE": str(store.home)}
+        run_command("sh", "-ec", script.replace("SAVED", shlex.quote(str(saved))), env=environment)
 
     def test_each_access_key_may_do_what_it_could_before(self):
-        old = self.store("the-old-password")
-        old.larder("key", "policy", "set", "editor", "-", data=EDITOR.encode())
-        old.larder("key", "group", "add", "editors", "--policy", "editor")
+        old = self.new_store("the-old-password")
+        old.run_larder("key", "policy", "set", "editor", "-", data=EDITOR.encode())
+        old.run_larder("key", "group", "add", "editors", "--policy", "editor")
         for name, (secret, options, _) in USERS.items():
-            old.larder("key", "add", name, "--import-secret", "-", *options, data=secret.encode())
-        old.until("'guest' has expired", lambda: self.access(old)["guest"] == EXPECTED["guest"])
+            old.run_larder("key", "add", name, "--import-secret", "-", *options, data=secret.encode())
+        wait_for("'guest' has expired", lambda: self.access(old)["guest"] == EXPECTED["guest"],
+                 ignoring=OSError)
         self.assertEqual(self.access(old), EXPECTED)
+
         saved = old.home / "security/credentials"
-        old.until("the file has the last access key", lambda: "\nann " in saved.read_text())
-        listed = json.loads(old.larder("key", "list", "--json"))
+        wait_for("the file has the last access key", lambda: "\nann " in saved.read_text(), ignoring=OSError)
+        listed = old.run_larder("key", "list", "--json").json()
         old.stop()
 
-        new = self.store("the-new-password")
-        self.follow(new, APPEND, saved)
-        new.until("the access keys are back", lambda: "\nann " in new.larder("key", "list"))
-        self.assertCountEqual(json.loads(new.larder("key", "list", "--json")), listed)
+        new = self.new_store("the-new-password")
+        self.run_on_store(new, APPEND, saved)
+        wait_for("the access keys are back", lambda: "\nann " in new.run_larder("key", "list").stdout)
+        self.assertCountEqual(new.run_larder("key", "list", "--json").json(), listed)
         self.assertEqual(self.access(new), EXPECTED)
         self.assertEqual(self.statuses(new, "owner", "the-new-password"), [200] * 4)
         self.assertEqual(self.statuses(new, "owner", "the-old-password"), [403] * 4)
         for row in "former +read,write +disabled", "guest +read,write +expired", "ann .*policies: editor":
-            self.assertRegex(new.larder("key", "list"), row)
+            self.assertRegex(new.run_larder("key", "list").output, row)

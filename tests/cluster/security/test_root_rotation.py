@@ -1,6 +1,4 @@
 """A revoked root password stays revoked when a machine starts with it again."""
-import json
-import re
 
 from access import basic
 from harness import fetch
@@ -15,8 +13,7 @@ def variables(user):
 
 
 def rotate(machine):
-    output = machine.larder("key", "add", "root", "--rotate", "--json")
-    return "root:" + json.loads(re.search(r"(?m)^\{.*", output)[0])["secret_key"]
+    return "root:" + machine.run_larder("key", "add", "root", "--rotate", "--json").json()["secret_key"]
 
 
 class RootRotation(ServerTest):
@@ -29,21 +26,25 @@ class RootRotation(ServerTest):
         store = self.local_machine()
         store.env, store.home = variables("root:leaked"), store / "a"
         store.run("a", "--setup-only")
-        self.assertIn("LARDER_ROOT_PASSWORD", store.larder("key", "add", "root", "--rotate", status=1))
+        self.assertIn("LARDER_ROOT_PASSWORD",
+                      store.run_larder("key", "add", "root", "--rotate", exit_status=1).output)
         store.start("a")
         second = rotate(store)
         self.assertIn(IGNORED, store.restart("a"))
         self.assert_valid(store, second, "root:leaked")
 
+        # The same holds for a rotation while the store is stopped.
         store.stop()
         third = rotate(store)
         self.assertIn(IGNORED, store.start("a"))
         self.assert_valid(store, third, second, "root:leaked")
 
+        # It also holds for a removal.
         store.env = variables(third)
         self.assertNotIn(IGNORED, store.restart("a"))
-        store.larder("key", "add", "other", "--permissions", "keys", "--import-secret", "-", data=b"password")
-        store.larder("key", "remove", "root")
+        store.run_larder("key", "add", "other", "--permissions", "keys", "--import-secret", "-",
+                         data=b"password")
+        store.run_larder("key", "remove", "root")
         self.assertIn(IGNORED, store.restart("a"))
         self.assert_valid(store, "other:password", third)
         self.assertNotIn("leaked", store.logs())

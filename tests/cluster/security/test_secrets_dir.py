@@ -4,6 +4,7 @@ import shutil
 from harness import build_release
 from store_secrets import ROOT, VARIABLES, in_force, private_files, write_secret
 from supervised import LARDER, ServerTest, objects, snapshot, wipe
+from waiting import wait_for
 
 WEBHOOK = ["MINIO_NOTIFY_WEBHOOK_ENDPOINT=http://127.0.0.1:1/", "MINIO_NOTIFY_WEBHOOK_AUTH_TOKEN=hush"]
 
@@ -27,10 +28,12 @@ class SecretsDir(ServerTest):
         store = self.new_store()
         (store / "b/security-copy/credentials.refused-1").write_text("unique")
         (store / "a/security/old").mkdir()
-        said = store.start("a", "b", "--without", "b", "--secrets-dir", "system/keys/", env=WEBHOOK)
+
+        # The secrets leave the disks that are present, and a stranger's files stay where they are.
+        printed = store.start("a", "b", "--without", "b", "--secrets-dir", "system/keys/", env=WEBHOOK)
         for text in "free space still has", "keeps its secrets until it returns", "on the same disk":
-            self.assertIn(text, said)
-        self.assertIn("old is not a file of larder", said)
+            self.assertIn(text, printed)
+        self.assertIn("old is not a file of larder", printed)
         (store / "a/security/old").rename(store / "old")
         foreign = store / "system/keys/security/limits.conf"
         foreign.touch()
@@ -38,15 +41,17 @@ class SecretsDir(ServerTest):
         self.assertIn("hush", (store / "system/keys/minio-webhooks").read_text())
         self.assert_unchanged(store)
 
+        # They move on to another directory, and leave the disk that has returned.
         store.restart("a", "b", "--secrets-dir", "other")
         self.assertEqual(private_files(store / "a", store / "b", store / "system/keys"), [foreign])
         self.assertEqual((store / "other/security/credentials.refused-1").read_text(), "unique")
         self.assertFalse(any(path.stat().st_mode & 0o077 for path in private_files(store / "other")))
         self.assertNotIn("have moved", store.restart("a", "b"))
-        self.assertRegex(store.larder("config"), r"secrets-dir +\S+/other")
+        self.assertRegex(store.run_larder("config").output, r"secrets-dir +\S+/other")
         self.assert_unchanged(store)
 
-        self.assertIn("move back", store.larder("config", "unset", "secrets-dir", "--yes"))
+        # Without the setting, they return to the data disks.
+        self.assertIn("move back", store.run_larder("config", "unset", "secrets-dir", "--yes").output)
         store.await_banner(2)
         self.assertEqual(private_files(store / "other"), [])
         self.assertTrue((store / "b/security-copy/secret").exists())
@@ -55,7 +60,7 @@ class SecretsDir(ServerTest):
     def test_an_open_store_gets_its_first_access_key(self):
         store = self.local_machine()
         store.start("a", "--secrets-dir", "keys")
-        store.larder("key", "add", "owner", "--permissions", "keys")
+        store.run_larder("key", "add", "owner", "--permissions", "keys")
         store.await_banner(2)
         self.assertTrue((store / "keys/security/secret").exists())
         self.assertEqual(private_files(store / "a"), [])
@@ -105,7 +110,7 @@ class SecretsDir(ServerTest):
         for options in [], ["--secrets-dir", ""], ["--secret", "secret"]:
             self.assert_refused(store, ["a", "b", *options], "missing or outdated", 2)
         store.start("a", "b", "--token", "backup/security/token")
-        store.until("the mirror is back", lambda: store.account() == ROOT)
+        wait_for("the mirror is back", lambda: store.account() == ROOT, ignoring=OSError)
         self.assert_unchanged(store)
 
         # A backup from before a leak does not bring the old secrets back.
@@ -119,7 +124,7 @@ class SecretsDir(ServerTest):
         store.run("a", "b", "--setup-only")
         self.assertIsNone(store.account())
         store.start("a", "b")
-        store.until("the mirror is back", store.account)
+        wait_for("the mirror is back", store.account, ignoring=OSError)
         self.assertEqual(in_force(store / "a")["ca_key"], replaced["ca_key"])
         self.assert_readable(store, self.stored)
 
@@ -130,7 +135,7 @@ class SecretsDir(ServerTest):
         write_secret(store)
 
         store.start("a", "b", "--secret", "secret", "--previous-secret", "old-secret")
-        store.until("the mirror is back", lambda: store.account() == ROOT)
+        wait_for("the mirror is back", lambda: store.account() == ROOT, ignoring=OSError)
 
         store.restart("a", "b", "--secret", "secret")
         self.assertNotEqual(in_force(store / "a")["secret"], self.before["secret"])

@@ -1,13 +1,13 @@
 """A mistyped mark grants nothing, and no message repeats a secret that is typed as a file's name."""
-import os
-import subprocess
 import tempfile
 import unittest
 
 from access import Secret, basic
 from certificates import Authority
-from harness import BIN, SLOW, fetch, free_port
+from command_runner import FAILURE, run_command, run_larder
+from harness import BIN, fetch, free_port
 from supervised import ServerTest
+from waiting import wait_for
 
 LINES = """owner secret keys # the IAM admin
 policy#group#staff unused download {mark} policies=readonly
@@ -27,23 +27,20 @@ class MistypedMarks(ServerTest):
         self.expect(fetch("PUT", store.url + "/docs/a", b"a", basic("owner:secret")), 201)
         self.assertEqual(statuses(), [200, 403, 403])
 
-        store.until("the log warns", lambda: "'ann' grants nothing" in store.logs())
-        listed = subprocess.run([BIN + "/larder", "key", "list", "--file", store / "own"],
-                                capture_output=True, text=True, check=True)
+        wait_for("the log warns", lambda: "'ann' grants nothing" in store.logs())
+        listed = run_larder("key", "list", "--file", store / "own")
         self.assertRegex(listed.stdout, "ann .* disabled")
         self.assertIn("line 2: 'policy#group#staff' grants nothing", listed.stderr)
 
         (store / "own").write_text(LINES.format(mark="#+iam"))
-        store.until("the member may read", lambda: statuses() == [200, 200, 403])
+        wait_for("the member may read", lambda: statuses() == [200, 200, 403], ignoring=OSError)
 
 
 class SecretsAsFileNames(unittest.TestCase):
-    def refusal(self, program, *args, **variables):
+    def refusal(self, program, *args, **options):
+        """Runs one of larder's programs in an empty directory, where it must fail."""
         with tempfile.TemporaryDirectory() as directory:
-            done = subprocess.run([f"{BIN}/{program}", *args], cwd=directory, env={**os.environ, **variables},
-                                  capture_output=True, text=True, timeout=60 * SLOW, check=False)
-        self.assertNotEqual(done.returncode, 0, done)
-        return done.stdout + done.stderr
+            return run_command(f"{BIN}/{program}", *args, cwd=directory, exit_status=FAILURE, **options)
 
     def test_no_option_or_variable_repeats_its_value(self):
         port = str(free_port())
@@ -52,6 +49,8 @@ class SecretsAsFileNames(unittest.TestCase):
         server, client = ("larder", "server", "a", *listen), ("larder", "ls", "-m", address)
         certificate = ("--tls-cert", Authority().issue()[0])
         sign_on = ("--oidc-issuer", "https://" + address, "--oidc-client-id", "larder", "--oidc-admin", "a")
+
+        # Each command is followed by its options that name a file with a secret.
         commands = [
             (client, "secret credentials"),
             (("larder", "key", "add", "ann", "-m", address), "secret import-secret"),
@@ -69,13 +68,13 @@ class SecretsAsFileNames(unittest.TestCase):
             for command, options in commands:
                 for option in options.split():
                     with self.subTest(command=command[:2], option=option, secret=secret):
-                        said = self.refusal(*command, f"--{option}={secret}")
-                        self.assertNotIn("c0ffee", said)
-                        self.assertIn("file", said)
+                        refusal = self.refusal(*command, f"--{option}={secret}")
+                        self.assertNotIn("c0ffee", refusal.output)
+                        self.assertIn("file", refusal.output)
             for variable in "LARDER_SECRET_FILE", "LARDER_CREDENTIALS":
-                self.assertNotIn("c0ffee", self.refusal(*client, **{variable: secret}))
+                self.assertNotIn("c0ffee", self.refusal(*client, variables={variable: secret}).output)
 
     def test_a_wrong_path_is_still_named(self):
         for path in "./Secret", "/etc/Missing/secret", "/missing/secret":
-            said = self.refusal("larder", "ls", "-m", f"127.0.0.1:{free_port()}", "--secret", path)
-            self.assertIn(path, said)
+            refusal = self.refusal("larder", "ls", "-m", f"127.0.0.1:{free_port()}", "--secret", path)
+            self.assertIn(path, refusal.output)

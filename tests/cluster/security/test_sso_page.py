@@ -43,21 +43,23 @@ class Page(SsoPageTest):
 
     def test_sign_in_to_the_console(self):
         self.follow(blocks("Sign in to the console"))
-        self.store.until("the master knows the issuer",
-                         lambda: self.store.admin("oidc").get("authorization_url"))
+        wait_for("the master knows the issuer",
+                 lambda: self.store.admin("oidc").get("authorization_url"), ignoring=OSError)
+
+        # Only the groups that the page names can sign in, and only one of them administers the store.
         self.assertIn("Single sign-on failed", Person(self.issuer, "readwrite").arrival)
         editor, admin = (Person(self.issuer, group) for group in ("photo-editors", "storage-admins"))
         self.assertIn("`%s`" % editor.callback.partition("?")[0], self.localize(TEXT))
         self.assertIn("photos", text_of(self.expect(editor.get("/keys"), 200)))
         self.assertLess(editor.upload("/photos/a", b"hello").status, 300)
-        self.assertEqual(self.store.larder("get", "photos/a"), "hello")
+        download = self.store.run_larder("get", "photos/a")
+        self.assertEqual((download.stdout_bytes, download.stderr), (b"hello", ""))
         self.assertNotIn("Overview", text_of(editor.get("/")))
         self.assertIn("Overview", text_of(admin.get("/")))
 
         search = """grep -ho 'signed-in [^"]*' /mnt/disk1/larder/access-log/* | sort -u"""
         shown = re.search("`(signed-in .*?)`", TEXT)[1] + "\n"
-        wait_for("the access log names the person",
-                 lambda: self.shell(search).stdout == shown, within=10 * SLOW)
+        wait_for("the access log names the person", lambda: self.shell(search).stdout == shown)
 
         self.follow(end_sessions())
         self.assertNotIn("photos", text_of(editor.get("/keys")))

@@ -5,19 +5,19 @@ import json
 import os
 import pathlib
 import shutil
-import subprocess
 import time
 
 import access_logs
 from access import Secret, basic, file_with
 from clocks import Clock
-from harness import BIN, SLOW, curl, free_port
+from command_runner import run_larder
+from harness import curl, free_port
 from masters import MastersTest
 from s3 import S3, S3Test, b64, delete_document, endpoint_of, files_of, sha256, text, texts, with_endpoint
 from s3_stores import ANN, READER, ROOT, Guarded, S3Masters
 from sessions import FORM, Session, ask, for_sts, forge, policy, put_in_signed_chunks, statement
 from shards import ShardsTest
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
 ARN = "arn:aws:s3:::"
 CREDENTIALS = ("%s %s keys,metrics\n%s %s read,write /home/ann/\n%s %s read\nanonymous - read /public/\n"
@@ -46,15 +46,17 @@ class SessionTest(S3Test):
 
 
 class OneMaster(SessionTest):
-    def secured(self, *more):
-        c = self.new_cluster(**self.options(*more))
-        self.enter(c.master, account=ROOT)
-        return c
+    def start_store(self, *more):
+        cluster = self.new_cluster(**self.options(*more))
+        self.enter(cluster.master, account=ROOT)
+        return cluster
 
     def test_what_sts_refuses(self):
-        c = self.secured()
+        cluster = self.start_store()
         s3, everything = for_sts(self.s3), statement("s3:*", "*")
         longest = policy(everything).ljust(2048)
+
+        # These requests are valid.
         for good in ({"DurationSeconds": 900}, {"DurationSeconds": 604800}, {"Action": "GetSessionToken"},
                      {"Policy": longest},
                      {"Version": "2011-06-15", "RoleArn": "r", "RoleSessionName": "n", "ExternalId": "e",
@@ -64,6 +66,7 @@ class OneMaster(SessionTest):
             self.ok(session.get(self.bucket, expires=60))
         self.ok(s3.post("/", Action="GetSessionToken"))
 
+        # Invalid parameters, policies and actions are refused.
         for seconds in (899, 604801, "", "-1", "1h", 2 ** 64 + 3600):
             self.sts_refused(ask(s3, DurationSeconds=seconds), 400, "InvalidArgument", "DurationSeconds")
         for name in ("PolicyArns.member.1.arn", "SerialNumber", "TokenCode", "policy", "Policy.1"):
@@ -83,11 +86,12 @@ class OneMaster(SessionTest):
         self.sts_refused(ask(s3, RoleArn="x" * 16384), 400, "MaxMessageLengthExceeded")
         self.sts_refused(ask(s3, Action="GetFederationToken"), 501, "NotImplemented")
 
+        # The request must have a permanent access key's signature in its header, which must cover the body.
         body = b"Action=AssumeRole"
         for claimed in ("UNSIGNED-PAYLOAD", sha256(b"other")):
             answer = s3.post("/", body, {**FORM, "x-amz-content-sha256": claimed})
             self.sts_refused(answer, 400, "XAmzContentSHA256Mismatch")
-        anonymous = endpoint_of(c.master)
+        anonymous = endpoint_of(cluster.master)
         self.sts_refused(ask(anonymous), 403, "AccessDenied")
         self.sts_refused(ask(Session.of(s3)), 403, "AccessDenied")
         self.sts_refused(s3.post("/", body, FORM, expires=60), 403, "AccessDenied")
@@ -95,7 +99,7 @@ class OneMaster(SessionTest):
         self.expect(anonymous.post("/", body, {**FORM, **basic(":".join(ROOT))}), 403)
 
     def test_the_callers_identity_is_a_principal(self):
-        master = self.secured().master
+        master = self.start_store().master
         root, reader = endpoint_of(master, account=ROOT), endpoint_of(master, account=READER)
         self.ok(root.put("/named"))
 
@@ -112,7 +116,7 @@ class OneMaster(SessionTest):
         self.expect(endpoint_of(master, account=ANN).put("/named/a", b"v"), 403)
 
     def test_the_callers_identity(self):
-        master, action = self.secured().master, "GetCallerIdentity"
+        master, action = self.start_store().master, "GetCallerIdentity"
         reader = endpoint_of(master, account=READER)
         session = Session.of(reader, Policy=policy(statement("s3:*", "*", "Deny")))
         for client, arn in ((reader, "arn:aws:iam::000000000000:user/reader"),
@@ -125,7 +129,7 @@ class OneMaster(SessionTest):
         self.sts_refused(ask(session.but(secret="wrong"), Action=action), 403, "SignatureDoesNotMatch")
 
     def test_the_service_and_a_byte_order_mark(self):
-        self.secured()
+        self.start_store()
         with self.subTest("a signature for S3"):
             self.sts_refused(self.s3.post("/", b"Action=AssumeRole", FORM), 403, "AccessDenied", "'sts'")
         session = Session.of(self.s3, Policy="\ufeff" + policy(statement("s3:ListBucket", "*")))
@@ -133,7 +137,7 @@ class OneMaster(SessionTest):
         self.refused(session.put(self.bucket + "/a", b"x"), 403, "AccessDenied")
 
     def test_sharing_and_extra_actions(self):
-        c = self.secured()
+        cluster = self.start_store()
         path, public = self.bucket + "/a", {"x-amz-acl": "public-read"}
         self.ok(self.s3.put(path, b"value", {"x-amz-tagging": "open=yes"}))
         self.ok(self.s3.put(self.bucket + "/closed", b"value"))
@@ -158,29 +162,28 @@ class OneMaster(SessionTest):
 
         # It can make an object private, and can share an object that it may read.
         self.ok(writer.put(path, None, {"x-amz-acl": "private"}, acl=""))
-        self.expect(endpoint_of(c.master).get(path), 403)
+        self.expect(endpoint_of(cluster.master).get(path), 403)
         self.ok(tagged.put(path, None, public, acl=""))
-        self.ok(endpoint_of(c.master).get(path))
+        self.ok(endpoint_of(cluster.master).get(path))
 
     def test_tags_that_cannot_be_looked_up(self):
-        c = self.secured()
+        cluster = self.start_store()
         path, writing = self.bucket + "/a", statement("s3:PutObject", "*")
         self.ok(self.s3.put(path, b"value", {"x-amz-tagging": "open=yes"}))
         tagged = Session.of(self.s3, Policy=policy(writing, statement(
             "s3:GetObject", "*", Condition={"StringEquals": {"s3:ExistingObjectTag/open": "yes"}})))
         self.ok(tagged.get(path))
 
-        c.master.stop()
-        shutil.rmtree(c.path("index"))
-        os.truncate(*files_of(c, path), 0)  # The rebuild then records no metadata for it.
-        done = c.larder("rebuild", "--db", c.path("index"), "--replicas", "1", "--subvolumes", "2",
-                        "--volumes", ",".join(c.names()), *self.secret)
-        self.assertEqual(done.returncode, 1, done)
-        c.start_master()
+        cluster.master.stop()
+        shutil.rmtree(cluster.path("index"))
+        os.truncate(*files_of(cluster, path), 0)  # The rebuild then records no metadata for it.
+        cluster.run_larder("rebuild", "--db", cluster.path("index"), "--replicas", "1", "--subvolumes", "2",
+                           "--volumes", ",".join(cluster.names()), *self.secret, exit_status=1)
+        cluster.start_master()
         self.ok(self.s3.put(self.bucket + "/other", b"x"))
 
         # A policy that depends on tags gets 503 while the tags cannot be read.
-        c.volumes[0].stop()
+        cluster.volumes[0].stop()
         for case, answer in enumerate((tagged.get(path), tagged.copy(path, self.bucket + "/copy"))):
             with self.subTest(case):
                 self.expect(answer, 503)
@@ -191,7 +194,7 @@ class OneMaster(SessionTest):
         self.expect(writer.copy(path, self.bucket + "/copy"), 403)
 
     def test_a_bucket_policy_gives_more_than_the_permissions(self):
-        self.secured()
+        self.start_store()
         bucket = ARN + self.bucket[1:]
         document = policy(statement("s3:*", [bucket, bucket + "/*"], Principal={"AWS": "ann"})).encode()
         self.expect(self.s3.put(self.bucket, document, policy=""), 204)
@@ -203,7 +206,7 @@ class OneMaster(SessionTest):
         self.ok(Session.of(self.s3).put("/new"))
 
     def test_errors_name_the_token(self):
-        self.secured()
+        self.start_store()
         session, other = Session.of(self.s3), Session.of(self.s3, DurationSeconds=900)
 
         # A request without its token is told which variable is missing.
@@ -228,12 +231,12 @@ class OneMaster(SessionTest):
         self.ok(ask(self.s3, Action="GetCallerIdentity"))
 
     def test_a_policy_for_one_table(self):
-        self.secured()
-        b, name = self.bucket, self.bucket[1:]
+        self.start_store()
+        bucket, name = self.bucket, self.bucket[1:]
         self.ok(self.s3.put("/other"))
         for key in ("/t/a", "/t/secret", "/u/a"):
-            self.ok(self.s3.put(b + key, b"value"))
-        self.ok(self.s3.put(b + "/tagged", b"value", {"x-amz-tagging": "open=yes"}))
+            self.ok(self.s3.put(bucket + key, b"value"))
+        self.ok(self.s3.put(bucket + "/tagged", b"value", {"x-amz-tagging": "open=yes"}))
         table = policy(
             statement(["s3:GetObject*", "s3:PutObject", "s3:DeleteObject*", "s3:Unknown"],
                       [ARN + name + "/t/*", "arn:aws:kms:::key"]),
@@ -244,39 +247,48 @@ class OneMaster(SessionTest):
             statement(["s3:GetObject", "s3:DeleteObject"], ARN + name + "/t/secret", "Deny"))
         session = Session.of(self.s3, Policy=table)
         # A bucket's policy cannot add to the session's.
-        self.expect(self.s3.put(b, policy(statement("s3:*", ARN + name + "/u/*", Principal="*")).encode(),
+        self.expect(self.s3.put(bucket,
+                                policy(statement("s3:*", ARN + name + "/u/*", Principal="*")).encode(),
                                 policy=""), 204)
 
-        self.assertEqual(self.ok(session.get(b + "/t/a")).body, b"value")
-        self.ok(session.get(b + "/tagged"))
-        self.refused(session.get(b + "/t/missing"), 404, "NoSuchKey")
-        self.assertEqual(texts(session.get(b, prefix="t/"), "Contents/Key"), ["t/a", "t/secret"])
+        # The session can use the folder t/, and can read the tagged object.
+        self.assertEqual(self.ok(session.get(bucket + "/t/a")).body, b"value")
+        self.ok(session.get(bucket + "/tagged"))
+        self.refused(session.get(bucket + "/t/missing"), 404, "NoSuchKey")
+        self.assertEqual(texts(session.get(bucket, prefix="t/"), "Contents/Key"), ["t/a", "t/secret"])
         self.assertEqual(texts(session.get("/"), "Buckets/Bucket/Name"), [name])
-        self.ok(session.copy(b + "/t/a", b + "/t/copy"))
-        upload = text(self.ok(session.post(b + "/t/parts", uploads="")), "UploadId")
-        self.ok(session.put(b + "/t/parts", b"part", uploadId=upload, partNumber=1))
-        foreign = self.upload(b + "/u/parts", [b"part"])
-        for answer in (session.get(b + "/u/a"), session.get(b + "/u/missing"), session.get(b + "/t/secret"),
-                       session.get(b + "/t/secret", versionId="null"),
-                       session.delete(b + "/t/secret", versionId="null"),
-                       session.get(b), session.get(b, prefix="u/"), session.put(b + "/u/b", b"x"),
-                       session.copy(b + "/u/a", b + "/t/b"), session.copy(b + "/t/a", b + "/u/b"),
-                       session.copy(b + "/u/a", b + "/t/parts", uploadId=upload, partNumber=2),
-                       session.post(b + "/u/parts", uploads=""),
-                       session.put(b + "/u/parts", b"x", uploadId=foreign, partNumber=1),
-                       session.complete(b + "/u/parts", foreign, [b"part"])):
+        self.ok(session.copy(bucket + "/t/a", bucket + "/t/copy"))
+        upload = text(self.ok(session.post(bucket + "/t/parts", uploads="")), "UploadId")
+        self.ok(session.put(bucket + "/t/parts", b"part", uploadId=upload, partNumber=1))
+
+        # Everything else is refused.
+        foreign = self.upload(bucket + "/u/parts", [b"part"])
+        for answer in (session.get(bucket + "/u/a"), session.get(bucket + "/u/missing"),
+                       session.get(bucket + "/t/secret"),
+                       session.get(bucket + "/t/secret", versionId="null"),
+                       session.delete(bucket + "/t/secret", versionId="null"),
+                       session.get(bucket), session.get(bucket, prefix="u/"),
+                       session.put(bucket + "/u/b", b"x"),
+                       session.copy(bucket + "/u/a", bucket + "/t/b"),
+                       session.copy(bucket + "/t/a", bucket + "/u/b"),
+                       session.copy(bucket + "/u/a", bucket + "/t/parts", uploadId=upload, partNumber=2),
+                       session.post(bucket + "/u/parts", uploads=""),
+                       session.put(bucket + "/u/parts", b"x", uploadId=foreign, partNumber=1),
+                       session.complete(bucket + "/u/parts", foreign, [b"part"])):
             self.refused(answer, 403, "AccessDenied")
             self.assertIn("policy of this temporary access key", text(answer, "Message"))
-        self.ok(Session.of(self.s3, Policy=table).complete(b + "/t/parts", upload, [b"part"]))
-        self.has(b + "/t/parts", b"part")
-        answer = self.ok(session.post(b, delete_document(["t/a", "t/secret", "u/a"]), delete=""))
+
+        # A new session can finish the upload, and a batch deletes only what the policy allows.
+        self.ok(Session.of(self.s3, Policy=table).complete(bucket + "/t/parts", upload, [b"part"]))
+        self.has(bucket + "/t/parts", b"part")
+        answer = self.ok(session.post(bucket, delete_document(["t/a", "t/secret", "u/a"]), delete=""))
         self.assertEqual((texts(answer, "Deleted/Key"), texts(answer, "Error/Key")),
                          (["t/a"], ["t/secret", "u/a"]))
-        self.assertEqual(texts(self.s3.get(b), "Contents/Key"),
+        self.assertEqual(texts(self.s3.get(bucket), "Contents/Key"),
                          ["t/copy", "t/parts", "t/secret", "tagged", "u/a"])
 
     def test_a_session_has_less_than_its_parent(self):
-        c = self.secured()
+        cluster = self.start_store()
         everything = policy(statement("s3:*", "*"))
         self.ok(self.s3.put("/home"))
         ann = Session.of(S3(self.s3.port, ANN), Policy=everything)
@@ -287,23 +299,27 @@ class OneMaster(SessionTest):
         self.expect(self.s3.put("/home", denial, policy=""), 204)
         self.refused(ann.get("/home/ann/a"), 403, "AccessDenied")
 
+        # Even a session of root administers nothing, and works only on the S3 port.
         for root in (Session.of(self.s3), Session.of(self.s3, Policy=everything)):
             for answer in (root.put("/home", denial, policy=""), root.delete("/home", policy="")):
                 self.refused(answer, 403, "AccessDenied")
                 self.assertIn("never has the admin permission", text(answer, "Message"))
             for path in ("/home/ann/a", "/admin/metrics", "/admin/accounts", "/admin/buckets/"):
-                answer = self.expect(root.but(port=c.master.port).get(path), 403)
+                answer = self.expect(root.but(port=cluster.master.port).get(path), 403)
                 self.assertIn(b"only on the S3 port", answer.body)
-                self.expect(S3(c.master.port, ROOT).get(path), 200, 302)
+                self.expect(S3(cluster.master.port, ROOT).get(path), 200, 302)
+
+        # A permanent access key ignores a token.
         for stray in ("a stray token", ann.token):
             self.ok(Session(self.s3.port, *ROOT, stray).get("/home", policy=""))
 
+        # Chunks must be signed with the session's secret key.
         self.ok(put_in_signed_chunks(ann, "/home/ann/chunks", b"value"))
         self.has("/home/ann/chunks", b"value")
         self.expect(put_in_signed_chunks(ann, "/home/ann/chunks", b"other", ANN[1]), 403)
 
     def test_changed_tokens(self):
-        self.secured()
+        self.start_store()
         port, session = self.s3.port, Session.of(self.s3, Policy=policy(statement("s3:ListBucket", "*")))
         unrestricted = base64.b64decode(session.token).decode().partition("{")[0]
         for bad in (session.but(token=b64(unrestricted.encode())), session.but(token="A" * 4000),
@@ -314,24 +330,27 @@ class OneMaster(SessionTest):
         self.refused(forge(port, ROOT[1], "1 1000 root\n").get(self.bucket), 400, "ExpiredToken")
 
     def test_expiry_and_logs(self):
-        c = self.new_cluster(**self.options(), start=False)
-        clock, directory = Clock(c.path("clock")), c.path("access-log")
-        c.master.argv += ["--access-log", "all", "--access-log-dir", directory]
-        clock.govern(c.master)
-        c.volumes[0].start()
-        c.start_master()
-        self.enter(c.master, account=ROOT)
+        cluster = self.new_cluster(**self.options(), start=False)
+        clock, directory = Clock(cluster.path("clock")), cluster.path("access-log")
+        cluster.master.argv += ["--access-log", "all", "--access-log-dir", directory]
+        clock.govern(cluster.master)
+        cluster.volumes[0].start()
+        cluster.start_master()
+        self.enter(cluster.master, account=ROOT)
+
+        # The logs name the session, but contain neither its token nor its secret key.
         short, long = Session.of(self.s3, DurationSeconds=900), Session.of(self.s3)
         self.ok(short.put(self.bucket + "/a", b"x", expires=60))
         self.refused(short.put("/missing/a", b"x"), 404, "NoSuchBucket")
         for name, operation in (("other", "AssumeRole"), ("changes", "PutObject")):
             access_logs.await_line(directory, name, operation=operation, access_key="root", session=short.key)
-        log = pathlib.Path(c.path("master.log"))
-        wait_for("the refusal is logged", lambda: f"account=root session={short.key}" in log.read_text())
+        log = pathlib.Path(cluster.path("master.log"))
+        wait_for_log(cluster.master, f"account=root session={short.key}")
         for path in (log, *pathlib.Path(directory).iterdir()):
             self.assertNotIn(short.token.rstrip("="), path.read_text())
             self.assertNotIn(short.secret, path.read_text())
 
+        # Only the session of 900 seconds expires.
         clock.shift(910)
         short.skew = long.skew = 910
         wait_for("the session expires", lambda: short.get(self.bucket).status != 200)
@@ -343,15 +362,13 @@ class OneMaster(SessionTest):
 
 
 class ParentTest(SessionTest):
-    def key(self, master, *args):
-        done = subprocess.run([BIN + "/larder", "key", *args, "-m", master.url], capture_output=True,
-                              text=True, timeout=120 * SLOW,
-                              env={**os.environ, "LARDER_ACCESS_KEY": ROOT[0], "LARDER_SECRET_KEY": ROOT[1]})
-        self.assertEqual(done.returncode, 0, done)
-        return done.stdout
+    def run_key(self, master, *args, **options):
+        """Runs `larder key` at the master, as root."""
+        as_root = {"LARDER_ACCESS_KEY": ROOT[0], "LARDER_SECRET_KEY": ROOT[1]}
+        return run_larder("key", *args, "-m", master.url, variables=as_root, **options)
 
-    def add(self, master, *options):
-        secret = json.loads(self.key(master, "add", "app", "--json", *options))["secret_key"]
+    def add_app(self, master, *options):
+        secret = self.run_key(master, "add", "app", "--json", *options).json()["secret_key"]
         return endpoint_of(master, account=("app", secret))
 
     def follow_parent(self, masters, keys):
@@ -370,27 +387,29 @@ class ParentTest(SessionTest):
                     for master in masters for key in keys}
 
         own = policy(statement("s3:*", [ARN + key[1:] for key in keys]))
-        app = self.add(first)
+        app = self.add_app(first)
         session = Session.of(endpoint_of(masters[1], account=app.account), Policy=own)
         self.assertEqual((statuses(session, "PUT"), statuses(session, "GET")), ({200}, {200}))
         self.assertEqual(statuses(Session.of(app, Policy=policy(statement("s3:Get*", "*"))), "PUT"), {403})
 
-        self.key(first, "add", "app", "--update", "--permissions", "read")
+        # The session loses a permission with its parent, and ends with a rotation.
+        self.run_key(first, "add", "app", "--update", "--permissions", "read")
         self.assertEqual((statuses(session, "PUT"), statuses(session, "GET")), ({403}, {200}))
 
-        app = self.add(first, "--rotate")
+        app = self.add_app(first, "--rotate")
         self.assertEqual(statuses(session, "GET"), {403})
 
+        # It cannot outlast its parent, but works again if the parent's expiry is lifted.
         session = Session.of(app)
-        self.key(first, "add", "app", "--update", "--expires", "10m")
+        self.run_key(first, "add", "app", "--update", "--expires", "10m")
         capped = text(self.ok(ask(app)), "*/Credentials/Expiration")
         self.assertLess(capped, time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(time.time() + 700)))
-        self.key(first, "add", "app", "--update", "--expires", "2s")
+        self.run_key(first, "add", "app", "--update", "--expires", "2s")
         wait_for("the parent expires", lambda: statuses(session, "GET") == {400}, every=0.5)
-        self.key(first, "add", "app", "--update", "--expires", "never")
+        self.run_key(first, "add", "app", "--update", "--expires", "never")
         wait_for("the parent works again", lambda: statuses(session, "GET") == {200})
 
-        self.key(first, "remove", "app")
+        self.run_key(first, "remove", "app")
         self.assertEqual(statuses(session, "GET"), {403})
 
 
@@ -399,9 +418,9 @@ class SeveralMasters(ParentTest, MastersTest):
 
     def test_a_session_follows_its_parent_and_survives_a_failover(self):
         secret = Secret().options
-        c = self.new_masters(masters=2, etcds=1, volumes=1, volume_options=secret,
-                             master_options=["--credentials", file_with(CREDENTIALS), *secret])
-        leader, follower = c.leader_and_follower(ROOT)
+        cluster = self.new_masters(masters=2, etcds=1, volumes=1, volume_options=secret,
+                                   master_options=["--credentials", file_with(CREDENTIALS), *secret])
+        leader, follower = cluster.leader_and_follower(ROOT)
         self.enter(leader, account=ROOT)
         self.follow_parent([leader, follower], [self.bucket + "/a"])
 
@@ -423,6 +442,6 @@ class SeveralShards(ParentTest, ShardsTest):
         store = self.new_store(Guarded, **with_endpoint(*options, volumes=1, volume_options=secret))
         store.join([*options, "--s3", str(free_port())])
         self.enter(store.master, account=ROOT)
-        keys = {store.owner(key): key for key in (f"{self.bucket}/{n}" for n in range(30))}
+        keys = {store.owner(key): key for key in (f"{self.bucket}/{number}" for number in range(30))}
         self.assertEqual(len(keys), 2)
         self.follow_parent(store.shards, list(keys.values()))

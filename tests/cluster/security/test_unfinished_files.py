@@ -2,23 +2,19 @@
 import os
 import shutil
 import ssl
-import subprocess
 import unittest
 from pathlib import Path
 
 from access import basic
 from certificates import Authority
-from harness import BIN, ClusterTest, fetch
+from command_runner import run_larder
+from harness import ClusterTest, fetch
 from supervised import ServerTest
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
 HALF = "root pw admin\napp pw read"  # Without the rest, "app" could read every key.
 REST = " /app/"
 NOBODY = 65534
-
-
-def larder(*args):
-    return subprocess.run([BIN + "/larder", *map(str, args)], capture_output=True, text=True, timeout=120)
 
 
 class UnfinishedTest(ClusterTest):
@@ -28,7 +24,7 @@ class UnfinishedTest(ClusterTest):
         self.path.write_text("root pw admin\n")
         self.cluster.master.argv += ["--credentials", str(self.path)]
 
-    def begin(self, path, text=HALF):
+    def begin_writing(self, path, text=HALF):
         file = self.enterContext(path.open("w"))
         print(text, end="", file=file, flush=True)
         return file
@@ -36,7 +32,7 @@ class UnfinishedTest(ClusterTest):
     def may_read(self, user, key):
         return fetch("GET", self.cluster.url + key, None, basic(user + ":pw")).status not in (401, 403)
 
-    def finish(self, file):
+    def finish_and_check(self, file):
         self.assertTrue(self.may_read("root", "/private"))
         self.assertFalse(self.may_read("app", "/private"))
         file.write(REST)
@@ -45,21 +41,21 @@ class UnfinishedTest(ClusterTest):
         self.assertFalse(self.may_read("app", "/private"))
 
     def assert_postponed(self, server, count=1):
-        done = larder("reload", server.pid)
-        self.assertEqual(done.returncode, 1, done)
-        self.assertIn("open for writing", done.stderr)
+        refusal = run_larder("reload", server.pid, exit_status=1)
+        self.assertIn("open for writing", refusal.stderr)
+
         # The request has logged the event, and the automatic reload logs it too.
-        wait_for("the reload is postponed", lambda: server.log_text().count("reload-postponed") >= 2 * count)
+        wait_for_log(server, "reload-postponed", count=2 * count)
 
     def test_the_start_skips_half_a_line(self):
-        file = self.begin(self.path)
+        file = self.begin_writing(self.path)
         self.cluster.master.start()
-        self.finish(file)
+        self.finish_and_check(file)
 
     def test_an_edit_does_not_make_half_a_line_permanent(self):
-        self.begin(self.path)
-        done = larder("key", "add", "other", "--credentials", self.path)
-        self.assertIn("another process is writing it", done.stderr)
+        self.begin_writing(self.path)
+        refusal = run_larder("key", "add", "other", "--credentials", self.path, exit_status=1)
+        self.assertIn("another process is writing it", refusal.stderr)
         self.assertEqual(self.path.read_text(), HALF)
 
     @unittest.skipIf(os.getuid(), "needs root")
@@ -67,19 +63,19 @@ class UnfinishedTest(ClusterTest):
         os.chown(self.path, NOBODY, NOBODY)
         self.cluster.master.argv[:0] = ["setpriv", "--bounding-set=-lease", "--inh-caps=-lease"]
         self.cluster.master.start()
-        file = self.begin(self.path)
+        file = self.begin_writing(self.path)
         self.assert_postponed(self.cluster.master)
-        self.finish(file)
+        self.finish_and_check(file)
 
         # The master is paused, so it cannot have watched the new file before it is written.
         self.cluster.master.pause()
         self.path.unlink()
-        file = self.begin(self.path, "new pw read\n" + HALF)
+        file = self.begin_writing(self.path, "new pw read\n" + HALF)
         os.chown(self.path, NOBODY, NOBODY)
         self.cluster.master.resume()
         self.assert_postponed(self.cluster.master,
                               self.cluster.master.log_text().count("reload-postponed") // 2 + 1)
-        self.finish(file)
+        self.finish_and_check(file)
         wait_for("the new file is loaded", lambda: self.may_read("new", "/a"))
 
     def test_half_a_chain_of_certificates(self):
@@ -95,7 +91,7 @@ class UnfinishedTest(ClusterTest):
             return {ssl.get_server_certificate(("127.0.0.1", server.port)) for server in servers}
 
         before = served()
-        file = self.begin(Path(old), Path(new).read_text())
+        file = self.begin_writing(Path(old), Path(new).read_text())
         shutil.copy(new_key, key)
         for server in servers:
             self.assert_postponed(server)

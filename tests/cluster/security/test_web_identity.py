@@ -87,11 +87,14 @@ class Tokens(WebIdentityTest):
 
     def token_of_size(self, size):
         """Base64 skips one length in four, so this varies the header too."""
-        tokens = (self.token(header={"pad": "x" * in_header}, pad="x" * (in_claims + room))
-                  for in_header in range(3)
-                  for room in [(size - len(self.token(header={"pad": "x" * in_header}, pad=""))) * 3 // 4]
-                  for in_claims in (0, 1, -1))
-        return next(token for token in tokens if len(token) == size)
+        for in_header in range(3):
+            header = {"pad": "x" * in_header}
+            missing = (size - len(self.token(header=header, pad=""))) * 3 // 4
+            for in_claims in (missing, missing + 1, missing - 1):
+                token = self.token(header=header, pad="x" * in_claims)
+                if len(token) == size:
+                    return token
+        raise AssertionError(f"no token has {size} bytes")
 
     def test_parameters(self):
         self.serve(*GRANTS)

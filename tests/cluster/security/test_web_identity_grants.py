@@ -1,20 +1,22 @@
 """What a session from an OpenID Connect token may do, and what ends it."""
 import base64
 import pathlib
-import subprocess
 
 import access_logs
 from access import Secret, basic, file_with
 from clocks import Clock
-from harness import BIN, SLOW, fetch
+from command_runner import ANY, run_command
+from harness import BIN, fetch
 from issuer import CLIENT_SECRET, assume
 from mc_admin import call
 from s3 import PART, S3, b64, text
+from s3_stores import ROOT
 from sessions import ask, forge, policy, put_in_signed_chunks, statement
 from waiting import wait_for
 from web_identity import ARN, GRANTS, WebIdentityTest
 
 EVERYTHING, READING = policy(statement("s3:*", "*")), policy(statement("s3:GetObject", "*"))
+AS_ROOT = {"LARDER_ACCESS_KEY": ROOT[0], "LARDER_SECRET_KEY": ROOT[1]}
 
 
 class Grants(WebIdentityTest):
@@ -23,11 +25,9 @@ class Grants(WebIdentityTest):
                              ("oidc-subject = CN=bob,OU=x=readwrite", "'=' as %3D"),
                              ("oidc-subject = repo:acme/*=readwrite", "without wildcards"),
                              ("oidc-policies = photo-*", "works only alone")):
-            done = subprocess.run([BIN + "/larder-master", "--db", "/nonexistent/index", *self.security,
-                                   *self.issuer.options("--config", file_with(line + "\n"))],
-                                  capture_output=True, text=True, timeout=60 * SLOW)
-            self.assertEqual(done.returncode, 2, done)
-            self.assertIn(advice, done.stderr)
+            refusal = run_command(BIN + "/larder-master", "--db", "/nonexistent/index", *self.security,
+                                  *self.issuer.options("--config", file_with(line + "\n")), exit_status=2)
+            self.assertIn(advice, refusal.stderr)
 
     def test_a_subject_with_a_missing_policy(self):
         self.serve("--oidc-subject", "job=readwrite,job=limits")
@@ -41,7 +41,7 @@ class Grants(WebIdentityTest):
     def test_too_many_policies(self):
         """The master must not drop some of them instead, because one may have a Deny."""
         self.serve("--oidc-policies", "*", "--oidc-subject", "job=readwrite")
-        names = [f"{n:02}".ljust(64, "x") for n in range(33)]
+        names = [f"{number:02}".ljust(64, "x") for number in range(33)]
         for name in names:
             self.key("policy", "set", name, "-", data=READING)
         self.assertEqual(self.abilities(self.session(groups=names[:32])), "r")
@@ -71,7 +71,9 @@ class Grants(WebIdentityTest):
         for grant in GRANTS, ("--oidc-policies", "*"), ("--oidc-subject", "job=readwrite"):
             self.restart(*self.issuer.options(*grant))
             session = self.session(sub="job")
-            self.assertIn("built-in policy", self.larder("key", "policy", "remove", "readwrite").stderr)
+            refusal = self.cluster.run_larder("key", "policy", "remove", "readwrite", "-m", self.master.url,
+                                              variables=AS_ROOT, exit_status=1)
+            self.assertIn("built-in policy", refusal.stderr)
             self.assertEqual(self.abilities(session), "r")
 
     def test_a_session_administers_nothing(self):
@@ -90,8 +92,8 @@ class Grants(WebIdentityTest):
                                        ("PUT", "add-service-account", {}),
                                        ("PUT", "add-canned-policy", {"name": "mine"})):
             with self.subTest(command):
-                self.expect(call(session, method, command, EVERYTHING.encode() * (method == "PUT"), **query),
-                            403)
+                body = EVERYTHING.encode() if method == "PUT" else b""
+                self.expect(call(session, method, command, body, **query), 403)
 
         # It cannot use the native API either.
         native = session.but(port=self.master.port)
@@ -111,8 +113,8 @@ class Grants(WebIdentityTest):
                  content.replace(READING.encode(), EVERYTHING.encode()),
                  content.replace(READING.encode(), b"")]
         self.assertNotIn(content, edits)
-        edits += [content[:at] + bytes([content[at] ^ 1]) + content[at + 1:]
-                  for at in range(content.index(b"{"))]
+        edits += [content[:offset] + bytes([content[offset] ^ 1]) + content[offset + 1:]
+                  for offset in range(content.index(b"{"))]
         for edited in edits:
             self.expect(session.but(token=b64(edited)).get(self.object), 403)
 
@@ -145,13 +147,13 @@ class Grants(WebIdentityTest):
         self.assertEqual(self.abilities(S3(self.s3.port, ("app", "the-secret-of-app"))), "rw")
 
     def test_a_new_cluster_secret_ends_sessions(self):
-        c = self.serve(*GRANTS)
+        cluster = self.serve(*GRANTS)
         session, old, new = self.session(), self.secret.path, Secret().path
-        c.volumes[0].stop()
-        for words in (c.volumes[0].argv, self.security):
+        cluster.volumes[0].stop()
+        for words in (cluster.volumes[0].argv, self.security):
             words[words.index(old)] = new
-        c.master.stop()
-        c.volumes[0].start()
+        cluster.master.stop()
+        cluster.volumes[0].start()
         self.restart("--previous-secret", old, *self.issuer.options(*GRANTS))
         self.ended(session)
         self.assertEqual(self.abilities(self.session()), "rw")
@@ -198,13 +200,13 @@ class Grants(WebIdentityTest):
         self.has(path, PART + b"end")
 
     def test_expiry_and_logs(self):
-        c = self.serve(*GRANTS, start=False)
-        clock, directory = Clock(c.path("clock")), c.path("access-log")
-        c.master.argv += ["--access-log", "all", "--access-log-dir", directory]
-        clock.govern(c.master, *c.volumes)
-        c.volumes[0].start()
-        c.start_master()
-        self.furnish(c.master)
+        cluster = self.serve(*GRANTS, start=False)
+        clock, directory = Clock(cluster.path("clock")), cluster.path("access-log")
+        cluster.master.argv += ["--access-log", "all", "--access-log-dir", directory]
+        clock.govern(cluster.master, *cluster.volumes)
+        cluster.volumes[0].start()
+        cluster.start_master()
+        self.furnish(cluster.master)
 
         # The access log names the person, and escapes special characters.
         for claims, name in (({}, "oidc:id-of-ann"), ({"preferred_username": "ann"}, "oidc:id-of-ann/ann"),
@@ -228,9 +230,9 @@ class Grants(WebIdentityTest):
         self.ok(session.get(self.object))
 
         # No secret appears in the status or in a log.
-        status = self.larder("status", "--json").stdout
-        c.master.stop()
-        written = status + c.master.log_text() + "".join(p.read_text()
-                                                         for p in pathlib.Path(directory).iterdir())
+        status = cluster.run_larder("status", "--json", variables=AS_ROOT, exit_status=ANY).output
+        cluster.master.stop()
+        access_log = "".join(path.read_text() for path in pathlib.Path(directory).iterdir())
+        written = status + cluster.master.log_text() + access_log
         for secret in (token.rpartition(".")[2], short.secret, short.token.rstrip("="), CLIENT_SECRET):
             self.assertNotIn(secret, written)

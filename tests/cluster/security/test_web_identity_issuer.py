@@ -4,8 +4,10 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from certificates import Authority
+from command_runner import ANY
 from issuer import DISCOVERY, ec_key
 from s3 import S3
+from s3_stores import ROOT
 from sessions import FORM
 from timing import has_speed_limit, speed_limit
 from waiting import wait_for
@@ -15,11 +17,13 @@ FETCH_INTERVAL = 5  # The master fetches the keys at most once in this many seco
 
 
 class IssuerTest(WebIdentityTest):
-    def unavailable(self, *words):
+    def assert_unavailable(self, *words):
         self.sts_refused(self.exchange(self.token()), 400, "IDPCommunicationError", *words)
 
     def is_reported(self):
-        return self.issuer.url in self.larder("status").stdout
+        """Returns whether `larder status` names the issuer, which it does only in a warning."""
+        as_root = {"LARDER_ACCESS_KEY": ROOT[0], "LARDER_SECRET_KEY": ROOT[1]}
+        return self.issuer.url in self.cluster.run_larder("status", variables=as_root, exit_status=ANY).stdout
 
     def await_accepted(self, token):
         wait_for("the master accepts the token", lambda: self.exchange(token).status == 200, every=0.25)
@@ -28,9 +32,9 @@ class IssuerTest(WebIdentityTest):
 class Discovery(IssuerTest):
     def test_an_untrusted_certificate(self):
         self.serve(*GRANTS, "--oidc-ca", Authority().cert)
-        self.unavailable("certificate")
+        self.assert_unavailable("certificate")
         self.restart("--oidc-issuer", self.issuer.url, "--oidc-audience", "larder", *GRANTS)
-        self.unavailable("certificate")
+        self.assert_unavailable("certificate")
         self.assertEqual(self.issuer.requests, {})
 
     def test_the_systems_cas_are_trusted_by_default(self):
@@ -49,6 +53,8 @@ class Discovery(IssuerTest):
 
         other = self.new_issuer()
         padded = b'{"keys": [], "pad": "%s"}' % (b"x" * (8 << 20))
+
+        # Each case has changes to the discovery document, replaced responses, and a word of the refusal.
         for discovery, responses, word in (
                 ({"issuer": other.url, "jwks_uri": other.url + "/jwks"}, {}, other.url),
                 ({"issuer": None}, {}, "issuer"),
@@ -62,7 +68,7 @@ class Discovery(IssuerTest):
             with self.subTest(discovery=discovery, responses=str(responses)[:80]):
                 self.issuer.discovery, self.issuer.responses = discovery, responses
                 self.restart(*self.issuer.options(*GRANTS))
-                self.unavailable(word)
+                self.assert_unavailable(word)
 
         # The master has never contacted the other issuer.
         self.assertEqual(other.requests, {})
@@ -87,7 +93,7 @@ class Rotation(IssuerTest):
             self.ok(self.exchange(old))
 
         # The issuer rotates its key while tokens with unknown keys keep arriving.
-        flood = [self.token(ec_key("unpublished"), header={"kid": str(n)}) for n in range(10)]
+        flood = [self.token(ec_key("unpublished"), header={"kid": str(number)}) for number in range(10)]
         self.issuer.rotate(ec_key("next"))
         new = self.token()
         with ThreadPoolExecutor(len(flood)) as pool:
@@ -111,7 +117,7 @@ class Outages(IssuerTest):
     def test_an_issuer_that_is_down_at_the_start(self):
         self.issuer.down = True
         self.serve(*GRANTS)
-        self.unavailable("503")
+        self.assert_unavailable("503")
         wait_for("larder status reports the issuer", self.is_reported, every=0.25)
         self.issuer.down = False
         wait_for("the warning disappears", lambda: not self.is_reported(), every=0.5)

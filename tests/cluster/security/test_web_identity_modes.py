@@ -33,11 +33,14 @@ class SeveralTest(WebIdentityTest):
             return [{status(session, method, key) for session in everywhere(sessions) for key in keys}
                     for method in ("PUT", "GET")]
 
+        # Every master accepts the sessions that the others have issued.
         self.key("policy", "set", "team", "-", data=EVERYTHING)
         sessions = [self.session(master, groups=["team"]) for master in masters]
         sessions.append(ConsoleClient(masters[-1], self.secret, self.issuer).sign_in())
         self.assertEqual(statuses(sessions), [{200}, {200}])
         self.assertEqual(statuses([self.session(groups=["team"], policy=READING)]), [{403}, {200}])
+
+        # One session uploads in every way through another master.
         session = everywhere(sessions[:1])[-1]
         for key in keys:
             self.ok(session.put(key, PART))
@@ -47,6 +50,8 @@ class SeveralTest(WebIdentityTest):
             self.ok(session.put(key, b"part", uploadId=upload, partNumber=1))
             self.ok(session.complete(key, upload, [b"part"]))
             self.has(key, b"part")
+
+        # A changed policy, and `end-sessions` at any master, take effect everywhere.
         self.key("policy", "set", "team", "-", data=READING)
         self.assertEqual(statuses(sessions), [{403}, {200}])
         for self.master in masters:
@@ -65,9 +70,9 @@ class SeveralMasters(SeveralTest, MastersTest):
     cluster_class = S3Masters
 
     def test_followers_and_a_failover(self):
-        c = self.new_masters(masters=2, **self.options("--oidc-policies", "team"))
-        follower = c.only_follower()
-        leader, = set(c.masters) - {follower}
+        cluster = self.new_masters(masters=2, **self.options("--oidc-policies", "team"))
+        follower = cluster.only_follower()
+        leader, = set(cluster.masters) - {follower}
         self.furnish(leader)
         session = self.check_everywhere([leader, follower], [self.object])[0]
         leader.stop()
@@ -83,7 +88,7 @@ class SeveralShards(SeveralTest, ShardsTest):
         store = self.new_store(Guarded, **with_endpoint(*shared, **options))
         store.join([*shared, "--s3", str(free_port())])
         self.furnish(store.master)
-        keys = {store.owner(key): key for key in (f"{self.bucket}/{n}" for n in range(30))}
+        keys = {store.owner(key): key for key in (f"{self.bucket}/{number}" for number in range(30))}
         self.assertEqual(len(keys), 2)
         self.check_everywhere(store.shards, list(keys.values()))
 
@@ -105,6 +110,7 @@ class EarlierRelease(WebIdentityTest):
         policies = self.key("policy", "list", "--json")
         self.assertEqual(sorted(key["access_key"] for key in json.loads(listed)), ["ann", "root"])
 
+        # The earlier release refuses the session, and its edits keep what it does not know.
         self.run_release(earlier)
         self.ended(session)
         self.assertEqual(self.abilities(ann), "r")
@@ -118,11 +124,13 @@ class EarlierRelease(WebIdentityTest):
                          (listed, policies))
 
     def observe(self):
+        """Returns the results of various STS requests, and the listings of access keys and policies."""
         anonymous = S3(self.s3.port)
         responses = [exchange(self.s3.port, self.token()), ask(anonymous), anonymous.post("/", b"other"),
                      ask(self.s3, Action="AssumeRoleWithWebIdentity"), ask(self.s3, RoleArn="x" * 16384),
                      ask(self.s3, WebIdentityToken="x"), ask(self.s3)]
-        return ([(r.status, text(r, "Error/Code") or text(r, "Code")) for r in responses],
+        return ([(response.status, text(response, "Error/Code") or text(response, "Code"))
+                 for response in responses],
                 self.key("list", "--json"), self.key("policy", "list", "--json"))
 
     def has_libjose(self):
@@ -136,6 +144,7 @@ class EarlierRelease(WebIdentityTest):
         observed = self.observe()
         self.assertFalse(self.has_libjose())
         self.expect(ConsoleClient(self.master, self.secret, None).request("GET", "/admin/oidc"), 404)
+
         self.run_release(earlier)
         self.assertEqual(observed, self.observe())
         self.run_release(BIN, *self.issuer.options(*GRANTS))

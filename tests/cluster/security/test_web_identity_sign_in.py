@@ -1,10 +1,10 @@
 """The master's part of signing in to the console: it redeems a code, and returns a temporary access key."""
 import json
-import subprocess
 from urllib.parse import parse_qsl, urlsplit
 
 from access import basic
-from harness import BIN, SLOW, fetch
+from command_runner import run_command
+from harness import BIN, fetch
 from issuer import CLIENT_SECRET
 from s3_stores import ROOT
 from sessions import ask
@@ -77,12 +77,10 @@ class SignIn(WebIdentityTest):
         self.expect(person.get(self.object), 403)
 
     def test_a_client_secret_in_place_of_its_file_is_not_shown(self):
-        done = subprocess.run([BIN + "/larder-master", "--db", "/nonexistent/index", *self.security,
-                               *self.issuer.options(*GRANTS, "--oidc-client-secret", "s3cr3t")],
-                              capture_output=True, text=True, timeout=60 * SLOW)
-        self.assertEqual(done.returncode, 2, done)
-        self.assertIn("--oidc-client-secret-file", done.stderr)
-        self.assertNotIn("s3cr3t", done.stdout + done.stderr)
+        refusal = run_command(BIN + "/larder-master", "--db", "/nonexistent/index", *self.security,
+                              *self.issuer.options(*GRANTS, "--oidc-client-secret", "s3cr3t"), exit_status=2)
+        self.assertIn("--oidc-client-secret-file", refusal.stderr)
+        self.assertNotIn("s3cr3t", refusal.output)
 
     def test_failures_of_the_issuer(self):
         self.start()
@@ -96,7 +94,8 @@ class SignIn(WebIdentityTest):
         request = self.console.authorize()
         self.issuer.close()
         responses.append(self.expect(self.console.redeem(request), 503))
-        self.assertNotIn(CLIENT_SECRET, self.master.log_text() + "".join(r.body.decode() for r in responses))
+        self.assertNotIn(CLIENT_SECRET,
+                         self.master.log_text() + "".join(response.body.decode() for response in responses))
 
     def test_only_the_console_may_redeem_a_code(self):
         self.start()
