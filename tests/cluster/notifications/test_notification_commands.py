@@ -41,11 +41,11 @@ class BucketAndStatus(ClusterTest):
         # --notify takes a short list of target names.
         too_many = ",".join(f"t{number}" for number in range(17))
         for text in ("", ",", "first,off", self.first.url, too_many):
-            self.assertIn("--notify: ", self.run_bucket("--create", "--notify", text, exit_status=2).output)
+            self.assertIn("--notify: ", self.run_bucket("--create", "--notify", text, exit_status=2).stderr)
         created = self.run_bucket("--create", "--notify", "First, second,first")
-        self.assertIn("notifications: first,second.", created.output)
+        self.assertIn("notifications: first,second.", created.stdout)
         self.assertIn("Notifications:\n  QueueConfiguration\n    Id: larder-notify-first\n",
-                      self.run_bucket().output)
+                      self.run_bucket().stdout)
 
         # The rules report writes and deletes.
         self.expect(cluster.put("/photos/a", b"a"), 201)
@@ -64,15 +64,15 @@ class BucketAndStatus(ClusterTest):
 
         # An unknown target is refused with advice.
         refusal = self.run_bucket("--notify", "third", "--expire", "1", exit_status=1)
-        self.assertIn("The targets are: first, second", refusal.output)
-        self.assertIn("Not attempted: expiry", refusal.output)
+        self.assertIn("The targets are: first, second", refusal.stderr)
+        self.assertIn("Not attempted: expiry", refusal.stderr)
         refusal = cluster.run_larder("bucket", "videos", "--create", "--notify", "third", exit_status=1)
-        self.assertIn("try again without --create", refusal.output)
+        self.assertIn("try again without --create", refusal.stderr)
 
         # "off" removes the rules.
-        self.assertIn("notifications: off\n", self.run_bucket("--notify", "off").output)
+        self.assertIn("notifications: off\n", self.run_bucket("--notify", "off").stdout)
         self.assertIsNone(self.rules())
-        self.assertIn("Notifications: not configured\n", self.run_bucket().output)
+        self.assertIn("Notifications: not configured\n", self.run_bucket().stdout)
 
         # The command names the rules that another tool has made, and leaves them alone.
         foreign = document(rule("first", name="mine", suffix="<.jpg"), rule("second", prefix="in/"))
@@ -83,8 +83,9 @@ class BucketAndStatus(ClusterTest):
                 ("second", 0, "other notification rules still apply", ["second"]),
                 ("off", 1, "cannot take effect", [])):
             finished = self.run_bucket("--notify", value, exit_status=exit_status)
-            self.assertIn(warning, finished.output)
-            self.assertRegex(finished.output,
+            message = finished.stderr if exit_status else finished.stdout
+            self.assertIn(warning, message)
+            self.assertRegex(message,
                              r'rule "mine" reports s3:\S+.* to \S+:first:webhook\. The notification')
             self.assertEqual(re.findall(r"larder-notify-(\w+)", self.rules()), own_rules)
         self.assertEqual(self.rules(), before)
@@ -141,7 +142,7 @@ class Server(ServerTest):
         # Only the enabled targets exist, and each gets its own URL and token.
         machine.run_larder("bucket", "photos", "--create", "--notify", "_,MY_APP")
         refusal = machine.run_larder("bucket", "photos", "--notify", "old", exit_status=1)
-        self.assertIn("The targets are: _, my_app", refusal.output)
+        self.assertIn("The targets are: _, my_app", refusal.stderr)
         self.fill(machine, {"/photos/a": b"a"})
 
         def deliveries():
@@ -158,7 +159,7 @@ class Server(ServerTest):
         machine.run_larder("bucket", "photos", "--notify", "thumbs,more")
         write_targets(path, thumbs="hidden")
         refusal = machine.run_larder("reload", machine.server.pid, exit_status=1)
-        self.assertIn("The old targets stay in use", refusal.output)
+        self.assertIn("The old targets stay in use", refusal.stderr)
         self.assertFalse((machine.home / "minio-webhooks").exists())
         self.assertNotIn("hidden", machine.logs())
 
@@ -214,13 +215,13 @@ class LeavingShard(ShardsTest):
         with racing():  # The shard is killed as soon as the command returns.
             removal = store.run_larder("remove-shard", "--force", "3")
         shard.kill()
-        self.assertIn("the shard drops them", removal.output)
+        self.assertIn("the shard drops them", removal.stderr)
         counts = re.findall(r"target=(\w+) event=dropped count=(\d+)", shard.log_text())
         self.assertEqual({name for name, _ in counts}, {"hook"})
         self.assertEqual(sum(int(count) for _, count in counts), len(dropped))
 
         # No other event is lost.
         receiver.status = 200
-        receiver.wait(len(keys) + 1, seconds=120)
+        receiver.wait(len(keys) + 1)
         self.assertEqual(receiver.keys(), keys | {own})
         healthy.wait(len(keys | dropped) + 1)
