@@ -7,29 +7,31 @@ from waiting import wait_for
 
 class AdoptionTest(ConversionTest):
     def test_a_reconciliation_interrupts_conversions(self):
-        c = self.relayed_store()
-        self.stop_after_each_step(c)
-        self.run_tool(c, 0, "verify", "--repair", "--settle", "1ms")
-        self.run_tool(c, 0, "verify", "--repair", "--adopt")
+        store = self.relayed_store()
+        self.stop_after_each_step(store)
+        store.run_larder("verify", "--repair", "--settle", "1ms")
+        store.run_larder("verify", "--repair", "--adopt")
         self.release_all()
-        self.assert_nothing_lost(c)
+        self.assert_nothing_lost(store)
 
     def test_late_fragments_do_not_revive_a_deleted_key(self):
-        c = self.relayed_store()
-        self.expect(c.put("/deleted", content(1)), 201)
-        self.stop_at(c, PROVE, "/deleted")
-        late = save(file for file in files_of(c, "/deleted") if file.label != "replica")
+        store = self.relayed_store()
+        self.expect(store.put("/deleted", content(1)), 201)
+
+        # The conversion is held after it has written its fragments, which are saved.
+        self.stop_at(store, PROVE, "/deleted")
+        late = save(file for file in files_of(store, "/deleted") if file.label != "replica")
         self.assertEqual(len(late), 3)
 
-        self.expect(c.delete("/deleted"), 204)
+        self.expect(store.delete("/deleted"), 204)
         self.release_all()
-        wait_for("the deletion has left no trace", lambda: not c.record("/deleted"))
+        wait_for("the deletion has left no trace", lambda: not store.record("/deleted"))
 
         # The fragments appear after the delete, and a rebuild finds them. The key stays deleted.
-        self.lose_index(c)
+        self.lose_index(store)
         put_back(late)
-        self.run_tool(c, 0, "rebuild", "--db", c.path("index"), "--subvolumes", "1",
-                      "--volumes", ",".join(c.names()))
-        c.start_master()
-        self.expect(c.get("/deleted"), 404)
-        wait_for("the fragments are removed", lambda: not files_of(c, "/deleted"))
+        store.run_larder("rebuild", "--db", store.path("index"), "--subvolumes", "1",
+                         "--volumes", ",".join(store.names()))
+        store.start_master()
+        self.expect(store.get("/deleted"), 404)
+        wait_for("the fragments are removed", lambda: not files_of(store, "/deleted"))

@@ -9,7 +9,7 @@ class Restore(Recovery):
     RESTORES = True
 
     def test_a_backup_from_before_decoding(self):
-        c = self.begin()
+        store = self.begin()
         self.write_coded("/decoded???", "/same", "/deleted", "/reused")
         backup = self.earlier_index()
 
@@ -19,17 +19,17 @@ class Restore(Recovery):
         self.write("/reused", "again")
         self.encode("/reused")
         self.switch("off")
-        self.expect(c.request("REBALANCE", "/decoded???"), 204)
-        wait_labels(c, "/decoded???", REPLICAS)
+        self.expect(store.request("REBALANCE", "/decoded???"), 204)
+        wait_labels(store, "/decoded???", REPLICAS)
 
         # Recovery follows the disks.
         self.assertRegex(self.recover(backup), "moved +2 ")
-        self.assertEqual(labels_in_record(c, "/decoded???"), REPLICAS)
-        self.expect(c.get("/deleted"), 404)
+        self.assertEqual(labels_in_record(store, "/decoded???"), REPLICAS)
+        self.expect(store.get("/deleted"), 404)
         self.is_intact()
 
     def test_the_backup_restores_attributes_only_to_the_same_object(self):
-        c = self.begin()
+        store = self.begin()
         self.write_coded("/same", "/reused")
         backup = self.earlier_index()
 
@@ -37,14 +37,15 @@ class Restore(Recovery):
         # attributes.
         similar = self.values["/reused"][:-3] + b"new"
         self.forget("/reused")
-        self.expect(c.put("/reused", similar), 201)
+        self.expect(store.put("/reused", similar), 201)
         self.encode("/reused")
-        c.master.stop()
-        strip(*[file.path for key in ("/same", "/reused") for file in files_of(c, key)])
+        store.master.stop()
+        strip(*[file.path for key in ("/same", "/reused") for file in files_of(store, key)])
 
         # The unchanged object is recovered. The other is reported as lost, and its fragments are left intact.
         self.assertRegex(self.recover(backup, status=1), "lost objects +1 ")
-        c.larder("scrub", "--wait", "--patience", "1s")
-        self.reads(c, "/same", self.values["/same"])
-        self.expect(c.get("/reused"), 503)
-        self.assertEqual(b"".join(data for _, data, _, _ in save(files_of(c, "/reused")[:2])), similar)
+        store.run_larder("scrub", "--wait", "--patience", "1s", exit_status=1)
+        self.reads(store, "/same", self.values["/same"])
+        self.expect(store.get("/reused"), 503)
+        data_fragments = save(files_of(store, "/reused")[:2])
+        self.assertEqual(b"".join(data for _, data, _, _ in data_fragments), similar)

@@ -15,7 +15,7 @@ def unseal(files):
 
 class Rebuild(Recovery):
     def test_lost_objects_keep_their_records_and_files(self):
-        c = self.begin()
+        store = self.begin()
         older = self.write("/few")
         self.write("/bare")
         backup = self.earlier_index()
@@ -23,23 +23,23 @@ class Rebuild(Recovery):
         fragments, bare = self.encode("/few"), self.encode("/bare")
 
         # One object keeps a single fragment beside outdated replicas. The other loses its attributes.
-        c.master.stop()
-        remove(files_of(c, "/few")[1:])
+        store.master.stop()
+        remove(files_of(store, "/few")[1:])
         put_back(older)
-        strip(*[file.path for file in files_of(c, "/bare")])
+        strip(*[file.path for file in files_of(store, "/bare")])
 
         # Recovery reports both as lost, with the reasons.
-        said = self.recover(backup, status=1)
-        self.assertRegex(said, "lost objects +2 ")
-        self.assertIn("/few: cannot be read, because too few", said)
-        self.assertIn("/bare: cannot be read, because its fragments lack", said)
+        report = self.recover(backup, status=1)
+        self.assertRegex(report, "lost objects +2 ")
+        self.assertIn("/few: cannot be read, because too few", report)
+        self.assertIn("/bare: cannot be read, because its fragments lack", report)
 
         # Reads fail, but the scrub removes none of the remaining files.
-        c.larder("scrub", "--wait", "--patience", "1s")
+        store.run_larder("scrub", "--wait", "--patience", "1s", exit_status=1)
         for key in self.values:
-            self.expect(c.get(key), 503)
-        self.assertEqual(labels_on_disks(c, "/few"), CODED[:1] + REPLICAS)
-        self.assertEqual(labels_on_disks(c, "/bare"), CODED)
+            self.expect(store.get(key), 503)
+        self.assertEqual(labels_on_disks(store, "/few"), CODED[:1] + REPLICAS)
+        self.assertEqual(labels_on_disks(store, "/bare"), CODED)
         self.assertRegex(self.check(1), "few +/few.*too few intact fragments")
 
         # Both objects can be recovered when the fragments return.
@@ -48,27 +48,27 @@ class Rebuild(Recovery):
         self.is_intact()
 
     def test_fragments_that_lost_only_their_manifests_are_kept(self):
-        c = self.begin()
+        store = self.begin()
         self.write("/all")
         self.write("/most")
         self.write_coded("/early")
         backup = self.earlier_index()
         fragments = self.encode("/all", "/most") + ([] if backup else self.encode("/early"))
-        c.master.stop()
-        unseal(files_of(c, "/all") + files_of(c, "/early") + files_of(c, "/most")[1:])
+        store.master.stop()
+        unseal(files_of(store, "/all") + files_of(store, "/early") + files_of(store, "/most")[1:])
 
         # An object is lost only if neither a fragment nor the backup has its manifest.
-        said = self.recover(backup, status=1)
-        self.assertRegex(said, "lost objects +%d " % (1 if backup else 2))
-        self.assertIn("/all: cannot be read, because its fragments lack", said)
+        report = self.recover(backup, status=1)
+        self.assertRegex(report, "lost objects +%d " % (1 if backup else 2))
+        self.assertIn("/all: cannot be read, because its fragments lack", report)
 
         # The scrub restores the manifests of the other objects, and keeps the fragments of the lost one.
-        c.larder("scrub", "--wait", "--patience", "1s")
+        store.run_larder("scrub", "--wait", "--patience", "1s", exit_status=1)
         for key in ["/most", "/early"] if backup else ["/most"]:
-            wait_for("the seals are restored", lambda key=key: not c.record(key).get("missing"))
-            self.reads(c, key, self.values[key])
-        self.expect(c.get("/all"), 503)
-        self.assertEqual(labels_on_disks(c, "/all"), CODED)
+            wait_for("the seals are restored", lambda key=key: not store.record(key).get("missing"))
+            self.reads(store, key, self.values[key])
+        self.expect(store.get("/all"), 503)
+        self.assertEqual(labels_on_disks(store, "/all"), CODED)
 
         # It can be recovered when its manifests return.
         put_back(fragments)
@@ -76,18 +76,21 @@ class Rebuild(Recovery):
         self.is_intact()
 
     def test_a_version_without_a_manifest_stays_listed_and_locked(self):
-        c = self.begin()
+        store = self.begin()
         backup = self.earlier_index()
         stored = self.ok(self.s3.put(self.object_key, content(1, SIZE), {MODE: "COMPLIANCE", UNTIL: LATE}))
         version = stored.headers["x-amz-version-id"]
         self.encode(self.object_key)
-        c.master.stop()
-        strip(*[file.path for file in files_of(c, self.object_key)])
+
+        store.master.stop()
+        strip(*[file.path for file in files_of(store, self.object_key)])
+
+        # The version cannot be read, but it is listed with its size, and it cannot be deleted.
         self.recover(backup, status=1)
         self.assertIn(b"<Size>%d<" % SIZE, self.read_back(self.bucket, versions="").body)
         self.expect(self.s3.get(self.object_key), 503)
         self.denied(self.s3.delete(self.object_key, versionId=version))
-        self.assertEqual(labels_on_disks(c, self.object_key), CODED)
+        self.assertEqual(labels_on_disks(store, self.object_key), CODED)
 
 
 class Restore(Rebuild):
@@ -96,10 +99,10 @@ class Restore(Rebuild):
 
 class BeforeTheLoss(Recovery):
     def test_verify_warns_of_fragments_without_attributes(self):
-        c = self.begin()
+        store = self.begin()
         self.write_coded("/key")
-        c.wait_idle()
-        strip(*[file.path for file in files_of(c, "/key")])
+        store.wait_idle()
+        strip(*[file.path for file in files_of(store, "/key")])
         self.assertRegex(self.check(0), "could lose their objects$")
-        self.run_tool(c, 0, "scrub", "--wait")
+        store.run_larder("scrub", "--wait")
         self.assertRegex(self.check(0), "all is well$")

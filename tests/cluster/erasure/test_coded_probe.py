@@ -8,6 +8,7 @@ import unittest
 from coded_pods import CodedPodsTest, files_on
 from harness import md5
 from timing import real_timeouts
+from waiting import wait_for
 
 
 @real_timeouts
@@ -17,15 +18,21 @@ class CodedProbe(CodedPodsTest):
         """Reads all objects again and again. As clients do, it retries while a leader is elected."""
         ended = threading.Event()
 
+        def get_when_served(key):
+            def response_unless_503():
+                response = machine.request("GET", key)
+                return response.status != 503 and response
+            return wait_for(f"{key} is served", response_unless_503, every=0.1, ignoring=OSError)
+
         def read():
-            for last in iter(ended.is_set, None):
+            is_last_round = False
+            while not is_last_round:
+                is_last_round = ended.is_set()
                 for key, value in self.stored.items():
-                    response, = machine.until(f"{key} is served", lambda key=key: [
-                        r for r in [machine.request("GET", key)] if r.status != 503])
+                    response = get_when_served(key)
                     self.assertEqual((response.status, md5(response.body)), (200, md5(value)), key)
                     ended.wait(0.05)
-                if last:
-                    return
+
         with concurrent.futures.ThreadPoolExecutor() as pool:
             reader = pool.submit(read)
             try:
@@ -36,12 +43,16 @@ class CodedProbe(CodedPodsTest):
 
     def test_restarts_and_wipes_in_turn(self):
         first, second, third = self.install_coded("2+1", 8)
-        self.assertIn("use --erasure off", first.larder("retire", third.host, status=1))
+        self.assertIn("use --erasure off", first.run_larder("retire", third.host, exit_status=1).stderr)
+
+        # One object is unlinked and another is lost, so the reader leaves both out.
         self.soon(lambda: first.request("UNLINK", "/large/0"), 204)
         for key, _, path in files_on(first) + files_on(second):
             if key == "/large/1":  # A lost object keeps no machine waiting.
                 os.remove(path)
         del self.stored["/large/0"], self.stored["/large/1"]
+
+        # Each machine is restarted, and later wiped, while a client reads from the next machine.
         for step in self.restart, self.replace:
             for machine, other in (first, second), (second, third), (third, first):
                 with self.reading(other):

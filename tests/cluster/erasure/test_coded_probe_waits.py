@@ -7,18 +7,23 @@ from failover import status
 from orchestrated import passes, probe
 from supervised import wipe
 from timing import real_timeouts
+from waiting import wait_for
 
 
 @real_timeouts
 class CodedProbeWaits(CodedPodsTest):
     def test_a_full_disk_holds_up_the_next_wipe(self):
         first, second, third = self.install_coded("2+1", 2)
+
+        # A machine comes back empty, and has no space for its fragments.
         third.more["volume"] = ["--reserve=1000T"]
         self.replace(third)
         self.assert_held_up(third)
         self.await_probe(first, second)
         self.assert_readable(first, self.stored)
         self.assertFalse(passes(third))
+
+        # With space, it gets its fragments and becomes ready.
         third.more["volume"] = []
         self.restart(third)
         self.await_probe(*self.pods)
@@ -35,8 +40,9 @@ class CodedProbeWaits(CodedPodsTest):
         self.assert_held_up(third)
 
         # Waiting and restarting do not change that, and the other machines stay ready.
-        first.until("--down-after has passed", lambda: any(
-            status(pod).get("repair", {}).get("queue") for pod in self.pods))
+        def has_queued_repairs():
+            return any(status(pod).get("repair", {}).get("queue") for pod in self.pods)
+        wait_for("--down-after has passed", has_queued_repairs, every=0.1, ignoring=OSError)
         self.restart(third)
         self.assert_held_up(third)
         self.await_probe(first, second)
@@ -49,9 +55,16 @@ class CodedProbeWaits(CodedPodsTest):
 
     def test_two_followers_report_for_a_pod_that_was_scaled_away(self):
         *others, last = self.install_coded("3+1", 1, pods=4)
+
+        def only_one_passes():
+            if sum(map(passes, others)) != 1:
+                return False
+            return sum("would be lost with one more machine" in probe(pod)[1] for pod in others) == 2
+
         last.stop()
-        others[0].until("only one pod passes", lambda: sum(map(passes, others)) == 1 and sum(
-            "would be lost with one more machine" in probe(pod)[1] for pod in others) == 2)
+        wait_for("only one pod passes", only_one_passes, every=0.1, ignoring=OSError)
+
+        # The pod returns empty and full. It now reports the risk itself, so the others pass.
         last.more["volume"] = ["--reserve=1000T"]
         wipe(last / "a")
         self.launch(last)

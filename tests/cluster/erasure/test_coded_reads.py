@@ -9,6 +9,7 @@ from certificates import Authority
 from coding import LARGE, PAUSED, CodedTest, content, convert, files_of, labels_of, wait_labels
 from console import Console
 from harness import BIN, SLOW, Raw, fetch, md5, start_together
+from healing import wait_state
 from histories import versioning
 from masters import MastersTest
 from minikeyvalue import write_index
@@ -16,7 +17,7 @@ from replicas import metric
 from s3 import MIB, endpoint_of, etag, with_endpoint
 from s3_stores import S3Masters, ShardedS3Test
 from timing import no_stalls
-from tool_cases import BackupTest, run
+from tool_cases import BackupTest
 from waiting import wait_for
 
 CODED = ("--erasure", "2+1", *PAUSED)
@@ -25,14 +26,14 @@ HEADERS = {"content-type": "text/odd", "cache-control": "no-store"}
 GATHERS = "larder_volume_gathers_total"
 
 
-def take_down(c, volume):
+def take_down(store, volume):
     volume.kill()
-    c.client.close()
-    wait_for("the volume is down", lambda: any(
-        v["name"] == volume.address and v["state"] == "down" for v in c.admin("/admin/volumes")["volumes"]))
+    store.client.close()
+    wait_state(store, volume, "down")
 
 
 def sources_in(redirect):
+    """Returns the numbers of the fragments that a redirect names, in its order."""
     query = parse_qs(urlsplit(redirect.headers["location"]).query)
     return [int(source.split("-")[0]) for source in query["from"]]
 
@@ -40,15 +41,17 @@ def sources_in(redirect):
 class ReadTest(CodedTest):
     code = "2+1"
 
-    def reads_everywhere(self, c, key, value):
-        self.reads(c, key, value)
+    def assert_readable_everywhere(self, store, key, value):
+        """Reads the object through both APIs, the relay and the command, and then reads ranges of it."""
+        self.reads(store, key, value)
         self.has(key, value)
-        self.assertEqual(md5(self.ok(c.request("GET", key, query="relay")).body), md5(value))
-        self.assertEqual(md5(c.larder("get", key, "-").stdout), md5(value))
+        self.assertEqual(md5(self.ok(store.request("GET", key, query="relay")).body), md5(value))
+        self.assertEqual(md5(store.run_larder("get", key, "-").stdout_bytes), md5(value))
+
         half = len(value) // 2
         for first, last in (0, 0), (half - 9, half + 9), (len(value) - 1, len(value) - 1):
             headers = {"Range": f"bytes={first}-{last}"}
-            for response in c.get(key, **headers), self.s3.get(key, headers):
+            for response in store.get(key, **headers), self.s3.get(key, headers):
                 self.assertEqual(self.expect(response, 206).body, value[first:last + 1])
 
     def begin_download(self, key):
@@ -58,138 +61,164 @@ class ReadTest(CodedTest):
         connection.buffer = connection.sock.recv(1)
         return connection
 
-    def ends_with(self, connection, value):
+    def assert_download_completes(self, connection, value):
         body = self.ok(connection.answer()).body
         self.assertEqual((len(body), md5(body)), (len(value), md5(value)))
 
-    def restart_volumes(self, c):
-        for volume in c.volumes:
+    def restart_volumes(self, store):
+        for volume in store.volumes:
             volume.kill()
-        start_together(c.volumes)
-        c.catch_up()
+        start_together(store.volumes)
+        store.catch_up()
 
-    def converts_during_download(self, c, key):
+    def check_conversion_during_download(self, store, key):
         value = content(key, HUGE)
         self.ok(self.s3.put(key, value))
         download = self.begin_download(key)
-        convert(c, key, self.code)
-        wait_for("the replicas are gone", lambda: len(files_of(c, key)) == 3)
-        self.restart_volumes(c)  # One of them still has its replica open.
-        self.ends_with(download, value)
+        convert(store, key, self.code)
+        wait_for("the replicas are gone", lambda: len(files_of(store, key)) == 3)
+        self.restart_volumes(store)  # One of them still has its replica open.
+        self.assert_download_completes(download, value)
 
 
 class Reads(ReadTest):
     def test_while_volumes_fail(self):
-        c = self.coded_store("4+2")
-        value = self.put_coded(c, key := self.bucket + "/k", **HEADERS)
-        self.reads_everywhere(c, key, value)
+        store = self.coded_store("4+2")
+        key = self.bucket + "/k"
+        value = self.put_coded(store, key, **HEADERS)
+        self.assert_readable_everywhere(store, key, value)
+
+        # The object's headers and conditions work as they do for replicas.
         expected = {**HEADERS, "etag": etag(value), "content-length": str(LARGE)}
-        for response in c.request("HEAD", key), self.s3.head(key):
+        for response in store.request("HEAD", key), self.s3.head(key):
             self.assertEqual({name: self.ok(response).headers[name] for name in expected}, expected)
-        self.expect(c.get(key, If_None_Match=etag(value)), 304)
-        self.assertEqual(c.request("GET", key, follow=False).headers["key-balance"], "balanced")
+        self.expect(store.get(key, If_None_Match=etag(value)), 304)
+        self.assertEqual(store.request("GET", key, follow=False).headers["key-balance"], "balanced")
 
-        files = files_of(c, key)
+        # With two volumes down, the redirect names their fragments last.
+        files = files_of(store, key)
         for file in files[0], files[2]:
-            take_down(c, file.volume)
-        self.assertEqual(sources_in(c.request("GET", key, follow=False))[4:], [1, 3])
-        self.reads_everywhere(c, key, value)
-        take_down(c, files[5].volume)
-        self.is_unavailable(c, key)
+            take_down(store, file.volume)
+        self.assertEqual(sources_in(store.request("GET", key, follow=False))[4:], [1, 3])
+        self.assert_readable_everywhere(store, key, value)
 
-    def is_unavailable(self, c, key):
-        for response in c.get(key), c.request("GET", key, query="relay"), self.s3.get(key):
+        # A third volume is one too many.
+        take_down(store, files[5].volume)
+        self.assert_unavailable(store, key)
+
+    def assert_unavailable(self, store, key):
+        for response in store.get(key), store.request("GET", key, query="relay"), self.s3.get(key):
             self.assertIn(b"fragment", self.expect(response, 503).body)
-        self.assertIn("fragments can be read", run(self, c, 1, "get", key, c.path("download")))
+        finished = store.run_larder("get", key, store.path("download"), exit_status=1)
+        self.assertIn("fragments can be read", finished.stderr)
 
     def test_missing_fragments_never_give_404(self):
-        c = self.coded_store()
-        value = self.put_coded(c, key := self.bucket + "/k")
-        lost = files_of(c, key)[:2]
+        store = self.coded_store()
+        key = self.bucket + "/k"
+        value = self.put_coded(store, key)
+
+        # Two of the three fragments vanish.
+        lost = files_of(store, key)[:2]
         for file in lost:
-            os.rename(file.path, c.path(file.label))
-        self.is_unavailable(c, key)
-        wait_for("the key is checked", lambda: len(c.record(key).get("missing", ())) == 2)
-        os.rename(c.path(lost[0].label), lost[0].path)
-        self.reads_everywhere(c, key, value)
+            os.rename(file.path, store.path(file.label))
+        self.assert_unavailable(store, key)
+        wait_for("the key is checked", lambda: len(store.record(key).get("missing", ())) == 2)
+
+        # One of them returns.
+        os.rename(store.path(lost[0].label), lost[0].path)
+        self.assert_readable_everywhere(store, key, value)
 
     def test_an_avoided_server_remains_a_source(self):
-        c = self.coded_store()
-        value = self.put_coded(c, key := self.bucket + "/k")
-        first, second, third = (file.volume for file in files_of(c, key))
-        take_down(c, second)
-        redirect = self.expect(c.request("GET", key, query="avoid=" + first.address, follow=False), 302)
-        self.assertIs(c.volume_of(redirect.headers["location"]), third)
+        store = self.coded_store()
+        key = self.bucket + "/k"
+        value = self.put_coded(store, key)
+        first, second, third = (file.volume for file in files_of(store, key))
+        take_down(store, second)
+
+        # The third server gathers, and needs the fragment of the avoided server.
+        redirect = self.expect(store.request("GET", key, query="avoid=" + first.address, follow=False), 302)
+        self.assertIs(store.volume_of(redirect.headers["location"]), third)
         self.assertEqual(md5(self.ok(fetch("GET", redirect.headers["location"])).body), md5(value))
+
         # A client that has missed the replicas has not tried to have anything gathered there.
-        response = c.request("GET", key, query=f"avoid={first.address},{third.address}")
+        response = store.request("GET", key, query=f"avoid={first.address},{third.address}")
         self.assertEqual(md5(self.ok(response).body), md5(value))
 
     def test_a_redirect_from_before_the_conversion(self):
-        c = self.coded_store(subvolumes=3)
-        self.expect(c.put("/k", value := content(1)), 201)
-        url = c.request("GET", "/k", follow=False).headers["location"]
-        convert(c, "/k", self.code)
-        wait_labels(c, "/k", labels_of(self.code))
+        store = self.coded_store(subvolumes=3)
+        value = content(1)
+        self.expect(store.put("/k", value), 201)
+        url = store.request("GET", "/k", follow=False).headers["location"]
+        convert(store, "/k", self.code)
+        wait_labels(store, "/k", labels_of(self.code))
         self.assertEqual(md5(self.ok(fetch("GET", url)).body), md5(value))
 
     def test_stat_ls_and_the_console(self):
-        c = self.coded_store()
-        value = self.put_coded(c, "/k")
+        store = self.coded_store()
+        value = self.put_coded(store, "/k")
 
         # `stat` lists the fragments.
-        shown = run(self, c, 0, "stat", "/k")
-        self.assertIn("fragments:  3\n", shown)
-        self.assertIn(f"there, fragment 2of2+1, {LARGE // 2} bytes\n", shown)
-        self.assertNotIn("wanted", shown)
+        stat = store.run_larder("stat", "/k")
+        self.assertIn("fragments:  3\n", stat.stdout)
+        self.assertIn(f"there, fragment 2of2+1, {LARGE // 2} bytes\n", stat.stdout)
+        self.assertNotIn("wanted", stat.output)
 
         # `ls` and the console show the MD5 and the size of the object, and not of a fragment.
-        self.assertEqual(run(self, c, 0, "ls", "-l", "/k").split(), ["live", "0", md5(value), "2", "/k"])
-        listed, = json.loads(run(self, c, 0, "ls", "--json", "/k"))["keys"]
+        finished = store.run_larder("ls", "-l", "/k")
+        self.assertEqual(finished.stdout.split(), ["live", "0", md5(value), "2", "/k"])
+        listed, = store.run_larder("ls", "--json", "/k").json()["keys"]
         self.assertEqual((listed["labels"], listed["size"], listed["few"]), (labels_of("2+1"), LARGE, False))
-        with Console(c) as console:
+        with Console(store) as console:
             self.assertIn(md5(value), console.text("/object?key=/k"))
             self.assertEqual(md5(self.ok(console.get("/download?key=/k")).body), md5(value))
 
         # `stat` names a missing fragment and fails.
-        os.remove(files_of(c, "/k")[1].path)
-        files = json.loads(run(self, c, 1, "stat", "--json", "/k"))["replicas"]
+        os.remove(files_of(store, "/k")[1].path)
+        files = store.run_larder("stat", "--json", "/k", exit_status=1).json()["replicas"]
         self.assertEqual({file["label"]: file["state"] for file in files},
                          {"1of2+1": "there", "2of2+1": "MISSING", "3of2+1": "there"})
 
 
 class Downloads(ReadTest):
     def test_conversion_restarts_and_an_overwrite(self):
-        c = self.coded_store()
-        self.converts_during_download(c, key := self.bucket + "/k")
+        store = self.coded_store()
+        key = self.bucket + "/k"
+        self.check_conversion_during_download(store, key)
         value = content(key, HUGE)
-        download = self.begin_download(key)
-        command = [BIN + "/larder", "get", "--master", c.url, key, "-"]
-        with subprocess.Popen(command, stdout=subprocess.PIPE) as tool:
-            first = tool.stdout.read(1)
-            self.restart_volumes(c)
-            self.assertEqual((md5(first + tool.stdout.read()), tool.wait()), (md5(value), 0))
-        self.ends_with(download, value)
 
+        # Two downloads, through S3 and with the command, outlast a restart of all volumes.
+        download = self.begin_download(key)
+        command = [BIN + "/larder", "get", "--master", store.url, key, "-"]
+        with subprocess.Popen(command, stdout=subprocess.PIPE) as getter:
+            first = getter.stdout.read(1)
+            self.restart_volumes(store)
+            self.assertEqual((md5(first + getter.stdout.read()), getter.wait()), (md5(value), 0))
+        self.assert_download_completes(download, value)
+
+        # A download outlasts an overwrite.
         download = self.begin_download(key)
         self.ok(self.s3.put(key, b"new"))
-        wait_labels(c, key, ["replica"] * 3)
-        self.ends_with(download, value)
+        wait_labels(store, key, ["replica"] * 3)
+        self.assert_download_completes(download, value)
 
     @no_stalls
     def test_the_local_gatherer_is_preferred_until_it_dies(self):
-        c = self.new_cluster(**with_endpoint(*CODED, subvolumes=1, start=False))
-        local, *remote = c.volumes
+        store = self.new_cluster(**with_endpoint(*CODED, subvolumes=1, start=False))
+
+        # Only the first volume server has the master's IP address.
+        local, *remote = store.volumes
         for number, volume in enumerate(remote, 2):
             volume.argv += ["--listen", f"127.0.0.{number}"]
             volume.address = f"127.0.0.{number}:{volume.port}"
             volume.url = "http://" + volume.address
         few = "--max-connections", "31"  # This leaves too few for the master to read fragments itself.
-        c.master = c.new_master([*c.master_options, *few, "--advertise", c.master.address])
-        start_together(c.volumes)
-        c.start_master()
-        self.enter(c.master)
-        value = self.put_coded(c, key := self.bucket + "/k", HUGE)
+        store.master = store.new_master([*store.master_options, *few, "--advertise", store.master.address])
+        start_together(store.volumes)
+        store.start_master()
+
+        self.enter(store.master)
+        key = self.bucket + "/k"
+        value = self.put_coded(store, key, HUGE)
 
         def gathers_locally():
             before = metric(local, GATHERS)
@@ -197,87 +226,101 @@ class Downloads(ReadTest):
                 self.expect(self.s3.get(key, {"Range": f"bytes={byte}-{byte}"}), 206)
             return metric(local, GATHERS) == before + 2
         wait_for("the local server gathers both ends", gathers_locally, every=0.2)
+
+        # The download continues through another server.
         download = self.begin_download(key)
         local.kill()
-        self.ends_with(download, value)
+        self.assert_download_completes(download, value)
 
 
 class Indexes(ReadTest, BackupTest):
     def test_metadata_comes_from_the_fragments(self):
-        c = self.coded_store()
-        value = self.put_coded(c, key := self.bucket + "/k", **HEADERS)
+        store = self.coded_store()
+        key = self.bucket + "/k"
+        value = self.put_coded(store, key, **HEADERS)
         modified = self.s3.head(key).headers["last-modified"]
-        c.master.stop()
-        write_index(c.path("index"), {b"!i" + key.encode(): "unusable"})
-        c.start_master()
+
+        # The index loses the object's metadata.
+        store.master.stop()
+        write_index(store.path("index"), {b"!i" + key.encode(): "unusable"})
+        store.start_master()
         self.has(key, value, {**HEADERS, "last-modified": modified, "etag": etag(value)})
 
     def test_a_record_with_both_forms(self):
         """Every location fails for its replica, but can still gather."""
-        c = self.coded_store()
-        value = self.put_coded(c, key := self.bucket + "/k")
-        record = c.record(key)
+        store = self.coded_store()
+        key = self.bucket + "/k"
+        value = self.put_coded(store, key)
+
+        # This record lists a replica beside each fragment, but no replica exists.
+        record = store.record(key)
         files = map("{}@{}".format, record["labels"] + ["replica"] * 3, record["volumes"] * 2)
         text = f"L2 live 0 {record['naming']} {md5(value)} {','.join(files)} {record['manifests'][0]}"
-        for read in lambda: self.reads(c, key, value), lambda: self.has(key, value):
-            c.master.stop()
-            c.client.close()
-            write_index(c.path("index"), {key.encode(): text})
-            c.start_master()
+
+        # Each API gets a new copy of the record.
+        for read in lambda: self.reads(store, key, value), lambda: self.has(key, value):
+            store.master.stop()
+            store.client.close()
+            write_index(store.path("index"), {key.encode(): text})
+            store.start_master()
             read()
 
     def test_a_restored_index(self):
-        c = self.coded_store()
+        store = self.coded_store()
         long = "x" * 300  # Its fragments are not in the directory of its replicas.
-        kept = {key: self.put_coded(c, key) for key in (self.bucket + "/kept", self.bucket + "/kept" + long)}
-        self.put_coded(c, "/unlinked")
-        self.expect(c.put("/converted", content(1)), 201)
+        kept = {key: self.put_coded(store, key)
+                for key in (self.bucket + "/kept", self.bucket + "/kept" + long)}
+        self.put_coded(store, "/unlinked")
+        self.expect(store.put("/converted", content(1)), 201)
         self.patiently(lambda: versioning(self.s3, self.bucket), 200)
-        self.ok(self.s3.put(replaced := self.bucket + "/" + long, b"old"))
-        path, _ = self.backup(c)
+        replaced = self.bucket + "/" + long
+        self.ok(self.s3.put(replaced, b"old"))
+        path, _ = self.backup(store)
 
         # After the backup, one object is unlinked, one is replaced and one is only converted.
-        self.soon(lambda: c.request("UNLINK", "/unlinked"), 204)
+        self.soon(lambda: store.request("UNLINK", "/unlinked"), 204)
         self.ok(self.s3.put(replaced, content(2)))
         for key in "/converted", replaced:
-            convert(c, key, self.code)
-        c.wait_idle()
+            convert(store, key, self.code)
+        store.wait_idle()
 
         # The restored index serves the unchanged objects, and responds with 503 for the others.
-        self.lose_index(c)
-        self.start_restored(c, path)
+        self.lose_index(store)
+        self.start_restored(store, path)
         for key, value in kept.items():
-            self.reads_everywhere(c, key, value)
+            self.assert_readable_everywhere(store, key, value)
         for key in "/converted", "/unlinked", replaced:
-            self.expect(c.request("GET", key, follow=False), 503)
+            self.expect(store.request("GET", key, follow=False), 503)
 
 
 class Modes(ReadTest, ShardedS3Test, MastersTest):
     cluster_class = S3Masters
 
     def test_a_follower(self):
-        c = self.new_masters(masters=2, etcds=1, subvolumes=1, master_options=[*CODED, "--grace", "0"])
-        self.enter(c.writer())
-        value = self.put_coded(c, key := self.bucket + "/k")
-        follower, = c.followers()
+        store = self.new_masters(masters=2, etcds=1, subvolumes=1, master_options=[*CODED, "--grace", "0"])
+        self.enter(store.writer())
+        key = self.bucket + "/k"
+        value = self.put_coded(store, key)
+        follower, = store.followers()
         self.s3 = endpoint_of(follower)
-        self.wait_same(c)
-        self.assertEqual(md5(self.ok(c.get_at(follower, key)).body), md5(value))
-        files_of(c, key)[0].volume.kill()
+        self.wait_same(store)
+        self.assertEqual(md5(self.ok(store.get_at(follower, key)).body), md5(value))
+
+        files_of(store, key)[0].volume.kill()
         self.has(key, value)
 
     def test_a_key_of_another_shard(self):
-        c = self.sharded(2, *CODED, volumes=3)
-        key = c.key_of(c.joined[0], self.bucket + "/k")
-        c.record = lambda key: json.loads(c.request("GET", key, query="record").body)
-        self.converts_during_download(c, key)
-        self.reads(c, key, content(key, HUGE))
+        store = self.sharded(2, *CODED, volumes=3)
+        key = store.key_of(store.joined[0], self.bucket + "/k")
+        store.record = lambda key: json.loads(store.request("GET", key, query="record").body)
+        self.check_conversion_during_download(store, key)
+        self.reads(store, key, content(key, HUGE))
 
     def test_tls_and_a_cluster_secret(self):
         options = Authority().options() + Secret().options
-        c = self.new_cluster(subvolumes=1, volume_options=options,
-                             master_options=[*CODED, "--grace", "0", *options])
-        value = self.put_coded(c, "/k")
-        take_down(c, files_of(c, "/k")[0].volume)
-        self.reads(c, "/k", value)
-        self.assertEqual(md5(self.ok(c.request("GET", "/k", query="relay")).body), md5(value))
+        store = self.new_cluster(subvolumes=1, volume_options=options,
+                                 master_options=[*CODED, "--grace", "0", *options])
+        value = self.put_coded(store, "/k")
+        take_down(store, files_of(store, "/k")[0].volume)
+        self.reads(store, "/k", value)
+        self.assertEqual(md5(self.ok(store.request("GET", "/k", query="relay")).body), md5(value))

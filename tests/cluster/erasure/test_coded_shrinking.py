@@ -1,5 +1,6 @@
 """A coded store whose machines have too few disks for its code says so, until a disk or the code changes."""
 import collections
+import functools
 import unittest
 
 from coded_pods import files_on
@@ -8,6 +9,7 @@ from failover import status
 from orchestrated import OrchestratedTest, passes, probe
 from supervised import wipe
 from timing import real_timeouts
+from waiting import wait_for
 
 
 @real_timeouts
@@ -19,10 +21,13 @@ class CodedShrinking(OrchestratedTest):
 
     def await_fragments(self, counts):
         """Waits until each machine has its number of fragments of every object, and no other files."""
+        def has_fragments(machine, count):
+            found = collections.Counter((key, label != "replica") for key, label, _ in files_on(machine))
+            return found == {(key, True): count for key in self.stored}
+
         for machine, count in zip(self.pods, counts, strict=True):
-            machine.until(f"{machine.host} has {count} fragments of each object", lambda m=machine, n=count: (
-                collections.Counter((key, label != "replica") for key, label, _ in files_on(m))
-                == {(key, True): n for key in self.stored}))
+            wait_for(f"{machine.host} has {count} fragments of each object",
+                     functools.partial(has_fragments, machine, count), every=0.1, ignoring=OSError)
 
     def lose_a_disk(self):
         """Leaves a 4+2 store with three, two and one disks."""
@@ -34,29 +39,35 @@ class CodedShrinking(OrchestratedTest):
         self.install(machines)
         self.stored = self.fill(first, {f"/large/{n}": content(n) for n in range(2)})
         self.await_fragments([2, 2, 2])
+
+        # The third machine loses a disk, so the first gets more fragments than the code can spare.
         third.stop()
         wipe(third / "b")
         third.arguments = ["a", "--forget", "b"]
         self.launch(third)
         self.await_fragments([3, 2, 1])
 
-        first.until("the status counts the objects",
-                    lambda: status(first).get("survives", {}).get("confined") == len(self.stored))
-        for command in ["status"], ["repair", "--wait"]:
-            self.assertRegex(second.larder(*command, status=1),
-                             r"(?s)4\+2 do not survive.*Add\sdisks.*--erasure\s3\+2")
+        # The status, `repair` and the probe all report the risk.
+        wait_for("the status counts the objects",
+                 lambda: status(first).get("survives", {}).get("confined") == len(self.stored), every=0.1,
+                 ignoring=OSError)
+        advice = r"(?s)4\+2 do not survive.*Add\sdisks.*--erasure\s3\+2"
+        self.assertRegex(second.run_larder("status", exit_status=1).stdout, advice)
+        self.assertRegex(second.run_larder("repair", "--wait", exit_status=1).stderr, advice)
         for machine in second, third:
-            machine.until(f"{machine.host} says why it is not ready",
-                          lambda m=machine: "would be lost with one more machine" in probe(m)[1])
+            wait_for(f"{machine.host} says why it is not ready",
+                     lambda machine=machine: "would be lost with one more machine" in probe(machine)[1],
+                     every=0.1, ignoring=OSError)
         self.assertFalse(passes(third))
         return machines
 
     def assert_safe(self):
         self.await_probe(*self.pods)
         second = self.pods[1]
-        second.larder("repair", "--wait")
-        second.until("the status has no problem", lambda: status(second).get("problems") == [])
-        second.larder("status")
+        second.run_larder("repair", "--wait")
+        wait_for("the status has no problem",
+                 lambda: status(second).get("problems") == [], every=0.1, ignoring=OSError)
+        second.run_larder("status")
         self.assert_readable(second, self.stored)
 
     def test_a_further_disk_helps(self):
@@ -71,8 +82,9 @@ class CodedShrinking(OrchestratedTest):
         third.arguments, third.options = ["a"], ["--erasure", "3+2"]
         self.restart(third)
         for machine in self.pods:  # The masters restart in turn, and the last may do so after the conversion.
-            machine.until(f"{machine.host} uses the new code",
-                          lambda m=machine: status(m).get("erasure", {}).get("code") == "3+2")
+            wait_for(f"{machine.host} uses the new code",
+                     lambda machine=machine: status(machine).get("erasure", {}).get("code") == "3+2",
+                     every=0.1, ignoring=OSError)
         self.await_fragments([2, 2, 1])
         self.assert_safe()
 

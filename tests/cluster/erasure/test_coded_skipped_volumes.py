@@ -2,41 +2,46 @@
 
 from coded_recovery import CODED, Recovery
 from coding import files_of, wait_labels
+from command_runner import ANY
 from healing import wait_state
 
 
 class Rebuild(Recovery):
     def test_a_skipped_volume_has_a_fragment_of_a_deleted_key(self):
-        c = self.begin(volumes=4)
+        store = self.begin(volumes=4)
         self.write("/kept")
         self.write("/deleted")
         backup = self.earlier_index()
         self.encode("/kept", "/deleted")
 
         # The volume misses the delete, and the recovery leaves it out.
-        skipped = files_of(c, "/deleted")[0].volume
+        skipped = files_of(store, "/deleted")[0].volume
         skipped.stop()
-        wait_state(c, skipped, "down")
-        self.expect(c.delete("/deleted"), 204)
+        wait_state(store, skipped, "down")
+        self.expect(store.delete("/deleted"), 204)
         self.recover(backup, skipped)
 
         # When it returns, only the deleted key's fragment is removed.
-        self.start_volumes(c, [skipped])
-        c.wait_idle()
-        self.assertEqual(files_of(c, "/deleted"), [])
-        self.reads(c, "/kept", self.values["/kept"])
+        self.start_volumes(store, [skipped])
+        store.wait_idle()
+        self.assertEqual(files_of(store, "/deleted"), [])
+        self.reads(store, "/kept", self.values["/kept"])
 
     def test_skipped_volumes_bring_the_lacking_fragments_back(self):
-        c = self.begin()
+        store = self.begin()
         self.write("/key")
         backup = self.earlier_index()
         self.encode("/key")
-        for volume in c.volumes[1:]:
+
+        # Two of the three fragments are on volumes that the recovery leaves out.
+        for volume in store.volumes[1:]:
             volume.stop()
-        self.assertRegex(self.recover(backup, *c.volumes[1:], status=1), "lost objects +1 ")
-        self.start_volumes(c, c.volumes[1:])
-        c.larder("scrub", "--wait", "--patience", "1s")
-        wait_labels(c, "/key", CODED)
+        self.assertRegex(self.recover(backup, *store.volumes[1:], status=1), "lost objects +1 ")
+
+        # The scrub finds the fragments when those volumes return.
+        self.start_volumes(store, store.volumes[1:])
+        store.run_larder("scrub", "--wait", "--patience", "1s", exit_status=ANY)
+        wait_labels(store, "/key", CODED)
         self.is_intact()
 
 

@@ -1,221 +1,266 @@
 """What the status says about a coded store, and what happens when its volumes are to leave."""
+import functools
 import os
 import unittest
 
 from coding import LARGE, PAUSED, CodedTest, content, files_of, labels_of, wait_labels
+from command_runner import ANY
 from console import Console
 from converting import ENCODE, PARITY_DATA, ConversionTest
-from harness import SLOW, fetch, poll, start_together
+from harness import fetch, start_together
 from masters import Masters, have_etcd
 from shards import ShardsTest
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
 
-def metrics(c):
-    lines = fetch("GET", c.url + "/admin/metrics").body.decode().splitlines()
+def metrics(store):
+    lines = fetch("GET", store.url + "/admin/metrics").body.decode().splitlines()
     return dict(line.rsplit(" ", 1) for line in lines if not line.startswith("#"))
 
 
-def restart_master(c, *options):
+def restart_master(store, *options):
     """Replaces --erasure and its value with the options."""
-    c.client.close()
-    c.master.stop()
-    at = c.master.argv.index("--erasure")
-    c.master.argv[at:at + 2] = options
-    c.master.start()
-    c.wait_master_ready()
+    store.client.close()
+    store.master.stop()
+    at = store.master.argv.index("--erasure")
+    store.master.argv[at:at + 2] = options
+    store.master.start()
+    store.wait_master_ready()
 
 
 class StatusTest(CodedTest, ShardsTest):
     def zoned_store(self, code, zones):
         """Each letter of `zones` is a volume in that zone."""
         self.code = code
-        c = self.new_cluster(volumes=len(zones), subvolumes=1, start=False,
-                             master_options=["--erasure", code, "--grace", "0", *PAUSED])
-        for volume, zone in zip(c.volumes, zones, strict=True):
+        store = self.new_cluster(volumes=len(zones), subvolumes=1, start=False,
+                                 master_options=["--erasure", code, "--grace", "0", *PAUSED])
+        for volume, zone in zip(store.volumes, zones, strict=True):
             volume.argv += ["--zone", zone]
-        start_together(c.volumes)
-        c.start_master()
-        return c
+        start_together(store.volumes)
+        store.start_master()
+        return store
 
-    def await_status(self, c, **wanted):
-        """Waits for a complete count with these values in the members of the status, and returns it."""
+    def await_status(self, store, **wanted):
+        """Waits for a complete census and for these values in the status, and returns the status."""
         page = {}
 
         def found():
-            page.update(c.admin("/admin/status"))
+            page.update(store.admin("/admin/status"))
             return {part: {name: page.get(part, {}).get(name) for name in wanted[part]} for part in wanted}
-        try:
-            wait_for(f"the status has {wanted}",
-                     lambda: found() == wanted and page["census"]["whole"], within=30 * SLOW, every=0.1)
-        except AssertionError as error:
-            raise AssertionError("%s\n%s" % (error, found())) from error
+
+        wait_for(f"the status has {wanted}",
+                 lambda: found() == wanted and page["census"]["whole"], every=0.1, explain=found)
         return page
 
-    def says(self, c, args, status, *texts):
-        done = c.larder(*args)
-        output = (done.stdout + done.stderr).decode()
-        self.assertEqual(done.returncode, status, output)
-        for text in texts:
-            self.assertIn(text, output)
+    def assert_mentions(self, text, *parts):
+        for part in parts:
+            self.assertIn(part, text)
 
 
 class Status(StatusTest):
     def test_from_the_start_to_unreadable_objects(self):
-        c = self.zoned_store("2+1", "abc")
+        store = self.zoned_store("2+1", "abc")
+
+        # The master warns that the code is less safe than three replicas.
         warning = "large objects survive the loss of only 1 zone, whereas 3 replicas survive the loss of 2"
-        self.await_status(c, survives={"zones": 1, "volumes": 1})
-        wait_for("the master logs the warning", lambda: warning in c.master.log_text())
-        self.put_coded(c, "/coded")
-        self.expect(c.put("/waiting", content(1)), 201)
-        self.expect(c.put("/small", "x"), 201)
-        page = self.await_status(c, census={"below": 0, "coded": 1, "copies": [0, 0, 0, 2]},
+        self.await_status(store, survives={"zones": 1, "volumes": 1})
+        wait_for_log(store.master, warning)
+
+        # The status, the metrics and the console count coded and waiting objects.
+        self.put_coded(store, "/coded")
+        self.expect(store.put("/waiting", content(1)), 201)
+        self.expect(store.put("/small", "x"), 201)
+        page = self.await_status(store, census={"below": 0, "coded": 1, "copies": [0, 0, 0, 2]},
                                  erasure={"awaiting_bytes": LARGE, "converted": 1, "waiting": ""})
         self.assertAlmostEqual(page["room"]["fits_coded"] / page["room"]["fits"], 2, delta=0.1)
         summary = "2+1; 1 coded object, and 1 object (1.0M) awaiting conversion, counted "
-        self.says(c, ["status"], 0, warning, summary, "of large objects fit after conversion")
-        self.assertEqual(metrics(c)["larder_conversion_awaiting_bytes"], str(LARGE))
-        with Console(c) as console:
+        finished = store.run_larder("status")
+        self.assert_mentions(finished.stdout, warning, summary, "of large objects fit after conversion")
+        self.assertEqual(metrics(store)["larder_conversion_awaiting_bytes"], str(LARGE))
+        with Console(store) as console:
             console.shows(summary)
             console.shows(warning)
 
-        c.volumes[0].kill()
-        self.await_status(c, census={"below": 3, "coded_below": 1, "unreadable": 0}, survives={"volumes": 0})
-        self.says(c, ["status"], 1, "1 of 3 objects lack a fragment", "have no fragment to spare",
-                  "Conversion waits: 2+1 needs 3 volumes, but 1 of the store's 3 cannot accept")
-        c.volumes[1].kill()
-        self.await_status(c, census={"below": 3, "copies": [1, 2, 0, 0], "unreadable": 1})
-        self.says(c, ["status"], 1, "too few fragments to be read", "do not erase, replace or give up")
+        # With one volume down, the coded object has no fragment to spare.
+        store.volumes[0].kill()
+        self.await_status(store, census={"below": 3, "coded_below": 1, "unreadable": 0},
+                          survives={"volumes": 0})
+        status = store.run_larder("status", exit_status=1).stdout
+        self.assert_mentions(status, "1 of 3 objects lack a fragment", "have no fragment to spare",
+                             "Conversion waits: 2+1 needs 3 volumes, but 1 of the store's 3 cannot accept")
+
+        # With two volumes down, it is unreadable.
+        store.volumes[1].kill()
+        self.await_status(store, census={"below": 3, "copies": [1, 2, 0, 0], "unreadable": 1})
+        status = store.run_larder("status", exit_status=1).stdout
+        self.assert_mentions(status, "too few fragments to be read", "do not erase, replace or give up")
 
     def test_coded_objects_count_without_the_option(self):
-        c = self.zoned_store("4+2", "aabbcc")
-        self.put_coded(c, "/coded")
-        restart_master(c)
-        self.await_status(c, survives={"zones": 1, "volumes": 2}, erasure={"code": "", "coded_keys": 1})
-        self.says(c, ["status"], 0, "not set, so objects stay as they are; 1 coded object in 4+2")
-        self.soon(lambda: c.delete("/coded"), 204)
-        self.await_status(c, survives={"zones": 2})
-        self.assertNotIn("erasure", c.admin("/admin/status"))
+        store = self.zoned_store("4+2", "aabbcc")
+        self.put_coded(store, "/coded")
+        restart_master(store)
+        self.await_status(store, survives={"zones": 1, "volumes": 2}, erasure={"code": "", "coded_keys": 1})
+        finished = store.run_larder("status")
+        self.assertIn("not set, so objects stay as they are; 1 coded object in 4+2", finished.stdout)
+
+        # Without its last coded object, the store is as safe as its replicas.
+        self.soon(lambda: store.delete("/coded"), 204)
+        self.await_status(store, survives={"zones": 2})
+        self.assertNotIn("erasure", store.admin("/admin/status"))
 
     def test_an_unlinked_object_counts(self):
-        c = self.zoned_store("2+1", "abc")
-        self.put_coded(c, "/coded")
-        self.soon(lambda: c.request("UNLINK", "/coded"), 204)
-        restart_master(c)
-        self.await_status(c, census={"keys": 0, "unlinked": 1}, survives={"zones": 1})
-        c.volumes[0].kill()
-        self.await_status(c, survives={"zones": 0})
-        self.says(c, ["repair", "--wait"], 1, "unlinked objects lack a fragment")
+        store = self.zoned_store("2+1", "abc")
+        self.put_coded(store, "/coded")
+        self.soon(lambda: store.request("UNLINK", "/coded"), 204)
+        restart_master(store)
+        self.await_status(store, census={"keys": 0, "unlinked": 1}, survives={"zones": 1})
+
+        store.volumes[0].kill()
+        self.await_status(store, survives={"zones": 0})
+        finished = store.run_larder("repair", "--wait", exit_status=1)
+        self.assertIn("unlinked objects lack a fragment", finished.stderr)
 
     def test_a_code_that_does_not_fit(self):
-        c = self.coded_store("4+2", volumes=4)
-        self.says(c, ["status"], 0, "4+2 needs 6 volumes, but the store has only 4", "use --erasure 2+2")
-        self.await_status(c, erasure={"warning": ""}, room={"fits_coded": 0})
+        store = self.coded_store("4+2", volumes=4)
+        finished = store.run_larder("status")
+        self.assert_mentions(finished.stdout, "4+2 needs 6 volumes, but the store has only 4",
+                             "use --erasure 2+2")
+        self.await_status(store, erasure={"warning": ""}, room={"fits_coded": 0})
 
     def test_nginx_joins_a_coded_store(self):
-        c = self.coded_store()
-        value = self.put_coded(c, "/coded")
-        self.says(c, ["add-volume", c.new_volume(nginx=True).address], 0)
-        page = self.await_status(c, census={"coded": 1, "below": 0})
+        store = self.coded_store()
+        value = self.put_coded(store, "/coded")
+        store.run_larder("add-volume", store.new_volume(nginx=True).address)
+        page = self.await_status(store, census={"coded": 1, "below": 0})
         self.assertIn("cannot store fragments", page["erasure"]["waiting"])
-        self.says(c, ["drain", c.volumes[0].address], 0, "2+1 needs 3 volumes, and only 2 remain")
-        self.assertIn("the store has erasure-coded objects, but", str(c.admin("/admin/status")["problems"]))
-        self.reads(c, "/coded", value)
+
+        # nginx cannot stand in for a volume that is drained.
+        finished = store.run_larder("drain", store.volumes[0].address)
+        self.assertIn("2+1 needs 3 volumes, and only 2 remain", finished.stdout)
+        self.assertIn("the store has erasure-coded objects, but",
+                      str(store.admin("/admin/status")["problems"]))
+        self.reads(store, "/coded", value)
 
     def test_shards_are_summed(self):
-        c = self.new_store(shards=2, subvolumes=1, master_options=["--erasure=2+1", "--grace=0", *PAUSED])
-        for shard in c.shards:
+        store = self.new_store(shards=2, subvolumes=1, master_options=["--erasure=2+1", "--grace=0", *PAUSED])
+
+        def is_converted(key, shard):
+            response = store.request("REBALANCE", key)
+            return response.status == 204 and "labels" in store.admin(key + "?record", shard)
+
+        # Each shard gets one coded object, and one that awaits conversion.
+        for shard in store.shards:
             for prefix in "/coded", "/waiting":
-                self.expect(c.put(c.key_of(shard, prefix), content(1)), 201)
-            key = c.key_of(shard, "/coded")
-            wait_for("the object is converted", lambda key=key, shard=shard: (
-                c.request("REBALANCE", key).status == 204 and "labels" in c.admin(key + "?record", shard)))
-            poll("no replica is left to be taken back", 60 * SLOW, every=0.1,
-                 condition=lambda key=key: len(files_of(c, key)) == 3)
-        self.await_status(c, census={"coded": 2, "below": 0},
+                self.expect(store.put(store.key_of(shard, prefix), content(1)), 201)
+            key = store.key_of(shard, "/coded")
+            wait_for("the object is converted", lambda key=key, shard=shard: is_converted(key, shard))
+            wait_for("no replica is left to be taken back",
+                     lambda key=key: len(files_of(store, key)) == 3, every=0.1)
+
+        self.await_status(store, census={"coded": 2, "below": 0},
                           erasure={"awaiting_bytes": 2 * LARGE, "converted": 2, "stored_codes": ["2+1"]})
-        c.volumes[0].kill()
-        self.await_status(c, census={"coded_below": 2, "below": 4}, survives={"volumes": 0})
+        store.volumes[0].kill()
+        self.await_status(store, census={"coded_below": 2, "below": 4}, survives={"volumes": 0})
 
 
 class Failures(ConversionTest):
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     def test_every_master_shows_them(self):
-        c = self.relayed_store(kind=Masters, masters=1, etcds=1)
-        follower = c.add_master(options=["--erasure", "2+1", *PAUSED])
+        store = self.relayed_store(kind=Masters, masters=1, etcds=1)
+        follower = store.add_master(options=["--erasure", "2+1", *PAUSED])
         follower.start()
-        c.settle()
+        store.settle()
+
+        def leader_warns(key, warning):
+            store.request("REBALANCE", key)
+            return warning in str(store.admin("/admin/status")["problems"])
+
+        def follower_reports(key):
+            status = store.run_larder("status", "-m", follower.address, exit_status=ANY)
+            return f"failure: {key} " in status.stdout
 
         # A failed proof and an unreachable volume each appear in the status of both masters.
         unreachable = (b"HTTP/1.1 502 Bad Gateway\r\nLarder-Unreachable: %s\r\nContent-Length: 0\r\n"
-                       b"Connection: close\r\n\r\n" % c.volumes[0].address.encode())
+                       b"Connection: close\r\n\r\n" % store.volumes[0].address.encode())
         for key, request, action, warning in [("/wrong", PARITY_DATA, "flip", "failed the proof"),
                                               ("/apart", ENCODE, unreachable, "could not reach another")]:
-            self.expect(c.put(key, content(key)), 201)
+            self.expect(store.put(key, content(key)), 201)
             self.trap(request, key, action)
-            poll("the leader warns", 60 * SLOW, every=0.2, condition=lambda key=key, warning=warning: (
-                c.request("REBALANCE", key) and warning in str(c.admin("/admin/status")["problems"])))
-            poll("the follower's status has the failure", 30 * SLOW, every=0.2, condition=lambda key=key: (
-                f"failure: {key} " in c.larder("status", "-m", follower.address).stdout.decode()))
+            wait_for("the leader warns", functools.partial(leader_warns, key, warning), every=0.2)
+            wait_for("the follower's status has the failure", functools.partial(follower_reports, key),
+                     every=0.2)
 
 
 class Departures(StatusTest):
     def test_a_drain_finishes_with_the_code_that_it_names(self):
-        c = self.zoned_store("3+1", "aaaa")
-        value = self.put_coded(c, "/coded")
-        name = c.volumes[0].address
-        self.says(c, ["drain", name], 0, "the fragments cannot be recreated elsewhere",
-                  "the drain cannot finish: the erasure code 3+1 needs 4 volumes, and only 3 remain",
-                  "use --erasure 2+1 or --erasure off")
-        self.says(c, ["remove-volume", name], 1)
-        c.master.argv += ["--erasure-pause", "0"]
-        restart_master(c, "--erasure", "2+1")
-        self.says(c, ["drain", "--wait", name], 0)
-        wait_labels(c, "/coded", labels_of("2+1"))
-        self.assertEqual(list(c.files(c.volumes[0])), [])
-        self.reads(c, "/coded", value)
+        store = self.zoned_store("3+1", "aaaa")
+        value = self.put_coded(store, "/coded")
+        name = store.volumes[0].address
+
+        # The drain cannot finish with this code, and names one that would fit.
+        drain = store.run_larder("drain", name)
+        self.assertIn("the fragments cannot be recreated elsewhere", drain.stderr)
+        self.assert_mentions(
+            drain.stdout, "the drain cannot finish: the erasure code 3+1 needs 4 volumes, and only 3 remain",
+            "use --erasure 2+1 or --erasure off")
+        store.run_larder("remove-volume", name, exit_status=1)
+
+        store.master.argv += ["--erasure-pause", "0"]
+        restart_master(store, "--erasure", "2+1")
+        store.run_larder("drain", "--wait", name)
+        wait_labels(store, "/coded", labels_of("2+1"))
+        self.assertEqual(list(store.files(store.volumes[0])), [])
+        self.reads(store, "/coded", value)
 
     def test_a_drain_needs_enough_zones(self):
-        c = self.zoned_store("2+1", "aabbc")
-        self.put_coded(c, "/coded")
-        self.says(c, ["drain", c.volumes[4].address], 0, "the fragments cannot be recreated elsewhere",
-                  "the drain cannot finish", "at most 1 in each zone", "use --erasure 2+2")
+        store = self.zoned_store("2+1", "aabbc")
+        self.put_coded(store, "/coded")
+        drain = store.run_larder("drain", store.volumes[4].address)
+        self.assertIn("the fragments cannot be recreated elsewhere", drain.stderr)
+        self.assert_mentions(drain.stdout, "the drain cannot finish", "at most 1 in each zone",
+                             "use --erasure 2+2")
 
     def test_giving_up_with_a_volume_down(self):
-        c = self.coded_store()
-        value = self.put_coded(c, "/coded")
-        down, running, _ = c.volumes
+        store = self.coded_store()
+        value = self.put_coded(store, "/coded")
+        down, running, _ = store.volumes
         down.kill()
-        self.says(c, ["remove-volume", "--lost", running.address], 1, "too few of its fragments")
-        self.expect(fetch("POST", c.url + "/admin/remove-volume?lost", running.address.encode()), 409)
-        self.reads(c, "/coded", value)
+
+        # A running volume whose fragment is needed cannot be given up.
+        refusal = store.run_larder("remove-volume", "--lost", running.address, exit_status=1)
+        self.assertIn("too few of its fragments", refusal.stderr)
+        self.expect(fetch("POST", store.url + "/admin/remove-volume?lost", running.address.encode()), 409)
+        self.reads(store, "/coded", value)
+
+        # Once it is down too, the command accepts the loss.
         running.kill()
-        self.says(c, ["remove-volume", "--lost", "--yes", running.address], 0, "1 object will be lost")
+        finished = store.run_larder("remove-volume", "--lost", "--yes", running.address)
+        self.assertIn("1 object will be lost", finished.stderr)
 
     def test_giving_up_does_not_trust_the_index(self):
-        c = self.coded_store()
-        value = self.put_coded(c, "/coded")
+        store = self.coded_store()
+        value = self.put_coded(store, "/coded")
 
         # A fragment that is needed is corrupted without the index knowing.
-        leaving, corrupt, _ = files_of(c, "/coded")
+        leaving, corrupt, _ = files_of(store, "/coded")
         with open(corrupt.path, "r+b") as file:
             before = os.stat(corrupt.path)
             file.write(b"rot")
         os.utime(corrupt.path, ns=(before.st_atime_ns, before.st_mtime_ns))
-        self.await_status(c, census={"coded": 1})
+        self.await_status(store, census={"coded": 1})
 
         # The volume is given up only after that fragment has been repaired.
         command = ["remove-volume", "--lost", leaving.volume.address]
-        first = c.larder(*command)
-        if first.returncode:  # Otherwise, repair must have replaced the fragment meanwhile.
-            self.assertIn(b"could not confirm enough other fragments of /coded", first.stderr)
-            self.says(c, ["verify", "--deep", "--repair"], 0)
-            self.says(c, command, 0, "its fragments cannot be restored")
+        first = store.run_larder(*command, exit_status=ANY)
+        if first.exit_status:  # Otherwise, repair must have replaced the fragment meanwhile.
+            self.assertIn("could not confirm enough other fragments of /coded", first.stderr)
+            store.run_larder("verify", "--deep", "--repair")
+            self.assertIn("its fragments cannot be restored", store.run_larder(*command).stdout)
 
         # The object is still readable, but too few volumes are left to repair it.
         leaving.volume.kill()
-        self.reads(c, "/coded", value)
-        self.says(c, ["repair", "--wait", "--patience", "1s"], 1)
+        self.reads(store, "/coded", value)
+        store.run_larder("repair", "--wait", "--patience", "1s", exit_status=1)
 
 
 if __name__ == "__main__":

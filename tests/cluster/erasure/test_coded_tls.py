@@ -12,15 +12,19 @@ class SecureStore(ConversionTest):
 
     def test_conversion_repair_and_decoding(self):
         options = Authority().options() + Secret().options
-        c = self.new_cluster(subvolumes=1, volume_options=options,
-                             master_options=["--erasure", self.code, *PAUSED, "--grace", "0", *options])
+        store = self.new_cluster(subvolumes=1, volume_options=options,
+                                 master_options=["--erasure", self.code, *PAUSED, "--grace", "0", *options])
         key = "/~~~???"  # Its base64 has "+", "/" and "=", which the signatures cover.
-        value = self.put_coded(c, key, 3000001)
+        value = self.put_coded(store, key, 3000001)
+
+        # Each fragment in turn is lost and repaired.
         for lost in range(3):
-            os.unlink(files_of(c, key)[lost].path)
-            self.reads(c, key, value)
-            c.request("REBALANCE", key)
-            wait_labels(c, key, labels_of(self.code))
-        self.restart_with(c, "--erasure", "off", "--erasure-pause", "100ms")
-        wait_labels(c, key, ["replica"] * 3)
-        self.reads(c, key, value)
+            os.unlink(files_of(store, key)[lost].path)
+            self.reads(store, key, value)
+            store.request("REBALANCE", key)
+            wait_labels(store, key, labels_of(self.code))
+
+        # Turning the code off decodes the object.
+        self.restart_with(store, "--erasure", "off", "--erasure-pause", "100ms")
+        wait_labels(store, key, ["replica"] * 3)
+        self.reads(store, key, value)

@@ -13,21 +13,23 @@ from old_disks import RSYNC_STEPS
 
 class Verify(Recovery):
     def test_faults_are_named_and_repaired(self):
-        c = self.begin()
+        store = self.begin()
         self.write_coded("/missing", "/flipped", "/unsealed")
         older = self.write_coded("/extra")
         self.write("/extra", "again")
         self.encode("/extra")
+
+        # Each key gets the fault that it is named after.
         put_back(older[:1])
-        remove(files_of(c, "/missing")[:1])
-        os.removexattr(files_of(c, "/unsealed")[1].path, MANIFEST)
-        flip_in_file(files_of(c, "/flipped")[2].path, 7)
+        remove(files_of(store, "/missing")[:1])
+        os.removexattr(files_of(store, "/unsealed")[1].path, MANIFEST)
+        flip_in_file(files_of(store, "/flipped")[2].path, 7)
 
         # Each fault is reported with its fragment.
         findings = json.loads(self.check(1, "--deep", "--json"))["findings"]
-        self.assertEqual(sorted((f["key"], f["problem"], f["label"]) for f in findings),
-                         [("/extra", "extra", CODED[0]), ("/flipped", "md5", CODED[2]),
-                          ("/missing", "missing", CODED[0]), ("/unsealed", "missing", CODED[1])])
+        found = sorted((finding["key"], finding["problem"], finding["label"]) for finding in findings)
+        self.assertEqual(found, [("/extra", "extra", CODED[0]), ("/flipped", "md5", CODED[2]),
+                                 ("/missing", "missing", CODED[0]), ("/unsealed", "missing", CODED[1])])
 
         # No file has to come from elsewhere, and --repair fixes all faults.
         self.assertEqual(self.check(0, "--missing-files"), "")
@@ -38,6 +40,8 @@ class Verify(Recovery):
         self.begin()
         for n in range(40):
             self.write("/key%d" % n)
+
+        # `verify` runs again and again while the objects are converted.
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
             converting = pool.submit(self.encode, *self.values)
             while not converting.done():
@@ -46,36 +50,36 @@ class Verify(Recovery):
         self.is_intact()
 
     def test_stale_volumes_have_the_lacking_files(self):
-        c = self.begin()
+        store = self.begin()
         replicas = self.write("/replica???")
         self.encode("/replica???")
         self.write_coded("/one-left", "/" + "long" * 100, "/none-left", "/deleted", "/hopeless")
 
         # The files of two volumes are moved to an old disk, which the store does not know.
-        survivor, *stale = c.volumes
-        old = c.path("old")
-        c.client.close()
-        c.master.stop()
+        survivor, *stale = store.volumes
+        old = store.path("old")
+        store.client.close()
+        store.master.stop()
         for key in "/replica???", "/hopeless":
-            remove([file for file in files_of(c, key) if file.volume in stale])
-        remove([file for file in files_of(c, "/none-left") if file.volume is survivor])
+            remove([file for file in files_of(store, key) if file.volume in stale])
+        remove([file for file in files_of(store, "/none-left") if file.volume is survivor])
         put_back([saved for saved in replicas if saved[0].is_relative_to(stale[0].dir)])
         for volume in stale:
             shutil.copytree(volume.dir, old, ignore=shutil.ignore_patterns(".larder"), dirs_exist_ok=True)
-            for path in c.files(volume):
+            for path in store.files(volume):
                 os.unlink(os.path.join(volume.dir, path))
-        c.start_master()
+        store.start_master()
         self.forget("/deleted")
 
         # `verify` lists the files that the unreadable objects lack.
         missing = self.check(1, "--missing-files").split()
         self.assertEqual(len(missing), 4 * 3 + 4)
-        self.assertFalse(set(missing) & set(c.files(survivor)))
+        self.assertFalse(set(missing) & set(store.files(survivor)))
 
         # The manual's procedure brings those files back, but not the files of the deleted key.
-        procedures.run(c, *RSYNC_STEPS,
-                       {"OLD": old, "DIR": survivor.dir, "ASIDE": c.path("aside")}, findings=True)
-        self.assertEqual(files_of(c, "/deleted"), [])
-        self.assertEqual(len(files_of(c, "/hopeless")), 1)
+        procedures.run(store, *RSYNC_STEPS, {"OLD": old, "DIR": survivor.dir, "ASIDE": store.path("aside")},
+                       findings=True)
+        self.assertEqual(files_of(store, "/deleted"), [])
+        self.assertEqual(len(files_of(store, "/hopeless")), 1)
         self.forget("/hopeless")
         self.is_intact()

@@ -15,73 +15,75 @@ EAGER_AUDIT = ("--orphan-after", "1ms")
 
 class InterruptedTest(ConversionTest):
     def test_all_servers_are_killed(self):
-        c = self.relayed_store(*EAGER_AUDIT, "--grace", "2s")
-        self.stop_after_each_step(c)
-        for server in c.servers():
+        store = self.relayed_store(*EAGER_AUDIT, "--grace", "2s")
+        self.stop_after_each_step(store)
+        for server in store.servers():
             server.kill()
         self.release_all()
-        start_together(c.volumes)
-        c.start_master()
-        self.assert_nothing_lost(c)
+        start_together(store.volumes)
+        store.start_master()
+        self.assert_nothing_lost(store)
 
-    def finish_and_lose_index(self, c):
+    def finish_and_lose_index(self, store):
         self.release_all()
         self.pool.shutdown()
-        self.run_tool(c, 0, "rebalance")
-        c.wait_idle()
-        self.lose_index(c)
+        store.run_larder("rebalance")
+        store.wait_idle()
+        self.lose_index(store)
 
     def test_a_backup_is_restored_after_the_replicas_are_gone(self):
-        c = self.relayed_store(*EAGER_AUDIT)
-        self.stop_after_each_step(c)
-        backup, _ = self.backup(c)
-        self.finish_and_lose_index(c)
-        self.start_restored(c, backup)
-        self.repair(c)
-        self.assert_nothing_lost(c)
+        store = self.relayed_store(*EAGER_AUDIT)
+        self.stop_after_each_step(store)
+        backup, _ = self.backup(store)
+        self.finish_and_lose_index(store)
+        self.start_restored(store, backup)
+        self.repair(store)
+        self.assert_nothing_lost(store)
 
     def test_a_copy_of_the_index_returns_unnoticed_after_the_replicas_are_gone(self):
         """The disks' owner files would reveal the older index, so they go back in time with it."""
-        c = self.relayed_store(*EAGER_AUDIT)
-        self.stop_after_each_step(c)
+        store = self.relayed_store(*EAGER_AUDIT)
+        self.stop_after_each_step(store)
 
-        c.master.pause()
-        shutil.copytree(c.path("index"), c.path("saved"))
-        owners = {path: path.read_bytes() for path in pathlib.Path(c.dir).glob("volume*/.larder/owner")}
-        c.master.resume()
+        store.master.pause()
+        shutil.copytree(store.path("index"), store.path("saved"))
+        owners = {path: path.read_bytes() for path in pathlib.Path(store.dir).glob("volume*/.larder/owner")}
+        store.master.resume()
 
         # The older index and the older owner files return after the conversions have finished.
-        self.finish_and_lose_index(c)
-        shutil.move(c.path("saved"), c.path("index"))
-        for volume in c.volumes:
+        self.finish_and_lose_index(store)
+        shutil.move(store.path("saved"), store.path("index"))
+        for volume in store.volumes:
             volume.stop()
         for path, text in owners.items():
             path.write_bytes(text)
-        start_together(c.volumes)
-        c.start_master()
+        start_together(store.volumes)
+        store.start_master()
 
         # The master does not notice, and still loses nothing.
-        self.assertFalse(c.admin("/admin/status")["restored"])
-        c.wait_idle()  # The janitor takes back the fragments of the intents, and the audit the others.
-        self.assert_nothing_lost(c)
+        self.assertFalse(store.admin("/admin/status")["restored"])
+        store.wait_idle()  # The janitor takes back the fragments of the intents, and the audit the others.
+        self.assert_nothing_lost(store)
 
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     @real_timeouts
     def test_the_leader_is_deposed_and_continues(self):
-        c = self.relayed_store(*EAGER_AUDIT, "--voltimeout", "60s", kind=Masters, masters=1, etcds=1)
-        deposed, successor = c.master, c.add_master()
+        store = self.relayed_store(*EAGER_AUDIT, "--voltimeout", "60s", kind=Masters, masters=1, etcds=1)
+        deposed = store.master
+        successor = store.add_master()
         successor.argv[successor.argv.index("--s3") + 1] = str(free_port())
         successor.start()
-        c.settle()
+        store.settle()
 
         # The leader stalls in the middle of its conversions, and continues them after it has been replaced.
-        self.stop_after_each_step(c)
+        self.stop_after_each_step(store)
         deposed.pause()
-        wait_for("the follower leads", lambda: (c.state(successor) or {}).get("role") == "writer")
+        wait_for("the follower leads", lambda: (store.state(successor) or {}).get("role") == "writer")
         self.release_all()
         deposed.resume()
         self.pool.shutdown()
 
-        c.url, self.s3 = successor.url, endpoint_of(successor)
-        c.settle()
-        self.assert_nothing_lost(c)
+        store.url = successor.url
+        self.s3 = endpoint_of(successor)
+        store.settle()
+        self.assert_nothing_lost(store)

@@ -6,10 +6,12 @@ import types
 
 import procedures
 from coding import CodedTest, content, labels_of, wait_labels
+from command_runner import ANY
 from failover import status
 from namespaces import ip
 from snapshots import SnapshotTest
 from timing import real_timeouts
+from waiting import wait_for
 
 PAGE = "tools/manual/larder-erasure.7.md"
 CAT = "Recover an object with cat"
@@ -19,20 +21,26 @@ class Page(CodedTest):
     def test_turn_it_on_and_recover_an_object_with_cat(self):
         if not shutil.which("getfattr"):
             self.skipTest("getfattr is not installed")
-        c, key = self.coded_store("4+2", "--overwrite"), "/photos/??? a.jpg"
+        store = self.coded_store("4+2", "--overwrite")
+        key = "/photos/??? a.jpg"
         for value in b"replaced", content(key):
-            self.expect(c.put(key, value), 201, 204)
+            self.expect(store.put(key, value), 201, 204)
+
+        # The first procedure converts the object.
         already_set = {"larder config set erasure 4+2": lambda: None}
-        self.assertIn("4+2", procedures.run(c, PAGE, "Turn it on", instead=already_set))
-        wait_labels(c, key, labels_of("4+2"))
-        c.master.stop()
-        first, = pathlib.Path(c.dir).glob("*/??/??/*.1of4+2")
-        shell = types.SimpleNamespace(dir=c.path("empty"), url=c.url)
+        self.assertIn("4+2", procedures.run(store, PAGE, "Turn it on", instead=already_set))
+        wait_labels(store, key, labels_of("4+2"))
+
+        # The second joins its fragments without larder.
+        store.master.stop()
+        first, = pathlib.Path(store.dir).glob("*/??/??/*.1of4+2")
+        shell = types.SimpleNamespace(dir=store.path("empty"), url=store.url)  # It stands for a cluster.
         os.mkdir(shell.dir)
-        fill = {"DIRS": [volume.dir for volume in c.volumes], "KEY": key, "NAME": first.stem}
+        fill = {"DIRS": [volume.dir for volume in store.volumes], "KEY": key, "NAME": first.stem}
         procedures.assert_shown(PAGE, CAT, procedures.run(shell, PAGE, CAT, fill))
         self.assertTrue(pathlib.Path(shell.dir, "object").read_bytes() == content(key))
 
+        # That procedure notices a corrupt fragment.
         first.write_bytes(b"corrupt")
         with self.assertRaisesRegex(AssertionError, "object: FAILED"):
             procedures.run(shell, PAGE, CAT, fill)
@@ -47,17 +55,27 @@ class Takeover(SnapshotTest):
             machine.more["master"] = ["--grace=0", "--erasure-pause=1s"]
         self.start_cluster(*machines)
         coded = self.fill(first, {"/large": content(1)})
-        third.until("only fragments are left", lambda: status(third)["erasure"]["coded_keys"]
-                    and not any(machine.holds("a", coded) for machine in machines))
 
+        def has_only_fragments():
+            is_coded = status(third)["erasure"]["coded_keys"]
+            return is_coded and not any(machine.holds("a", coded) for machine in machines)
+        wait_for("only fragments are left", has_only_fragments, every=0.1, ignoring=OSError)
+
+        # The third machine is cut off, and takes over with its single fragment.
         lost = first.host, second.host
         ip([f"route add blackhole {host}" for host in lost], third.prefix)
         third.stop()
         third.launch("a", "--sole-master")
-        third.until("the survivor's master runs", lambda: status(third).get("restored"))
-        verify = "verify", "--repair", "--without", ",".join(host + ":3001" for host in lost)
-        third.until("the index is reconciled",
-                    lambda: third.larder(*verify, status=None) and not status(third)["restored"])
+        wait_for("the survivor's master runs",
+                 lambda: status(third).get("restored"), every=0.1, ignoring=OSError)
+
+        def reconcile():
+            without = ",".join(host + ":3001" for host in lost)
+            third.run_larder("verify", "--repair", "--without", without, exit_status=ANY)
+            return not status(third)["restored"]
+        wait_for("the index is reconciled", reconcile, every=0.1, ignoring=OSError)
+
+        # The other machines return and set their volumes aside, so the object stays unreadable.
         self.write_apart(first)
         ip([f"route del blackhole {host}" for host in lost], third.prefix)
         self.await_returned(first, second)
@@ -65,11 +83,14 @@ class Takeover(SnapshotTest):
         old = [f"{path}/" for machine in (first, second) for path in machine.top.glob("a/volume.old-*")]
         self.assertEqual(len(old), 2)
         self.expect(third.request("GET", "/large"), 503)
-        # The machines advise keeping those directories until these commands succeed.
-        third.larder("repair", "--wait", "--patience", "2s", status=1)
-        third.larder("verify", "--settle", "1ms", status=1)
 
-        self.assertIn("Recovered", third.larder("recover", old[0], status=None))
+        # The machines advise keeping those directories until these commands succeed.
+        third.run_larder("repair", "--wait", "--patience", "2s", exit_status=1)
+        third.run_larder("verify", "--settle", "1ms", exit_status=1)
+
+        # One of those directories has the second fragment that the object needs.
+        self.assertIn("Recovered", third.run_larder("recover", old[0], exit_status=ANY).stdout)
         self.assert_readable(third, coded)
-        third.until("the store is intact", lambda: "all is well" in third.larder(
-            "verify", "--deep", status=None))
+        wait_for("the store is intact",
+                 lambda: "all is well" in third.run_larder("verify", "--deep", exit_status=ANY).stdout,
+                 every=0.1, ignoring=OSError)

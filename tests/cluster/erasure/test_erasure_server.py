@@ -5,6 +5,7 @@ from failover import FailoverTest, roster, status
 from harness import build_release
 from supervised import LARDER, ServerTest, wipe
 from timing import races
+from waiting import wait_for
 
 
 def code_of(machine):
@@ -14,14 +15,19 @@ def code_of(machine):
 class OneMachine(ServerTest):
     def test_the_code_is_remembered(self):
         store = self.local_machine()
+
+        # A store without a code does not mention erasure coding.
         self.assertNotIn("rasure", store.start(*"abc"))
         self.assertNotIn("erasure", (store / "a/members.json").read_text())
         store.stop()
+
+        # The code of one run applies to the next.
         store.run(*"abc", "--erasure", "2 + 1", "--setup-only")
         banner = store.start(*"abc")
         self.assertIn("are converted to the erasure code 2+1", banner)
         self.assertRegex(banner, r"WARNING: .*2\+1.*surviv")
 
+        # A new code survives the loss of the index.
         self.assertIn("No object is converted to the erasure code 4+2",
                       store.restart(*"abc", "--erasure", "4+2"))
         store.stop()
@@ -29,6 +35,7 @@ class OneMachine(ServerTest):
         store.start(*"abc", "--replace", "a")
         self.assertEqual(code_of(store), "4+2")
 
+        # The master's own option also counts.
         store.more["master"] = ["--erasure=OFF"]
         self.assertIn("turned back into replicas", store.restart(*"abc"))
         self.assertEqual(store.record()["erasure"], "off")
@@ -44,9 +51,12 @@ class OneMachine(ServerTest):
 
 class ThreeMachines(FailoverTest):
     def await_code(self, code, *machines):
+        def uses_code(machine):
+            return code_of(machine) == code and roster(machine)["options"].get("erasure") == code
+
         for machine in machines:
-            machine.until(f"{machine.host} uses {code}", lambda machine=machine: code_of(machine) == code
-                          and roster(machine)["options"].get("erasure") == code)
+            wait_for(f"{machine.host} uses {code}",
+                     lambda machine=machine: uses_code(machine), every=0.1, ignoring=OSError)
 
     def test_an_outdated_command_does_not_undo_a_change(self):
         first, second, third = machines = self.start_cluster()
@@ -54,6 +64,8 @@ class ThreeMachines(FailoverTest):
         self.await_code("off", *machines)
         third.restart("a", "--erasure", "2+1")
         self.await_code("2+1", *machines)
+
+        # The second machine repeats its old option, after a restart and after the loss of its disk.
         ignored = "--erasure off is ignored, because another machine has chosen 2+1"
         self.assertIn(ignored, second.restart("a", "--erasure", "off"))
         second.stop()
@@ -62,6 +74,7 @@ class ThreeMachines(FailoverTest):
         self.await_cluster(*machines)
         self.await_code("2+1", *machines)
 
+        # A takeover cannot change the code, and it warns against erasing the other machines' disks.
         third.stop()
         third.run("a", "--sole-master", "--erasure", "off", status=1)
         self.assertEqual(third.record()["erasure"], "2+1")
@@ -75,8 +88,11 @@ class ThreeMachines(FailoverTest):
         second.program = build_release("48906a19") + "/larder"
         self.found(first, "--erasure", "2+1")
         self.join(second, first)  # It enters itself into the roster, and drops the unknown option.
-        first.until("the roster has both machines", lambda: len(roster(first)["machines"]) == 2)
+        wait_for("the roster has both machines",
+                 lambda: len(roster(first)["machines"]) == 2, every=0.1, ignoring=OSError)
         self.await_code("2+1", first)
+
         second.program = LARDER
         second.restart("a")
-        second.until("it knows the code", lambda: second.record().get("erasure") == "2+1")
+        wait_for("it knows the code",
+                 lambda: second.record().get("erasure") == "2+1", every=0.1, ignoring=OSError)

@@ -22,17 +22,20 @@ from timing import has_speed_limit, speed_limit
 from waiting import wait_for
 
 MIB = 1 << 20
-DOUBLE = bytes(byte << 1 ^ (0x11d if byte & 0x80 else 0) for byte in range(256))
+DOUBLE = bytes(byte << 1 ^ (0x11d if byte & 0x80 else 0) for byte in range(256))  # times 2 in GF(256)
 HEADERS = {"Content-Type": "text/x-test", "Cache-Control": "no-cache", "x-amz-meta-colour": "green"}
-TIME, DATE, EARLIER = 1445412480, "Wed, 21 Oct 2015 07:28:00 GMT", "Tue, 20 Oct 2015 07:28:00 GMT"
+TIME, DATE = 1445412480, "Wed, 21 Oct 2015 07:28:00 GMT"  # the same moment
+DAY_BEFORE = "Tue, 20 Oct 2015 07:28:00 GMT"
 ANY_MD5 = "a" * 32
 
 
 def encode(value, k, m):
+    """Returns the k data and m parity fragments of a value, computed without larder's code."""
     width = -(-len(value) // k)
     fragments = [value[d * width:(d + 1) * width] for d in range(k)]
     for p in range(m):
-        total, table = 0, bytes(range(256))
+        total = 0
+        table = bytes(range(256))
         for data in fragments[:k]:
             total ^= int.from_bytes(data.translate(table), "little")
             for _ in range(p):
@@ -41,9 +44,10 @@ def encode(value, k, m):
     return fragments
 
 
-def plan(k, m, size, checksum, sources):
-    return "?gather=%d-%d-%d&md5=%s" % (k, m, size, checksum) + "".join(
-        "&from=%d-%s-%s" % (number, own, urllib.parse.quote(address)) for number, own, address in sources)
+def gather_query(k, m, size, checksum, sources):
+    """Returns the query that asks for a gather. Each source is a fragment's number, MD5 and location."""
+    return "?gather=%d-%d-%d&md5=%s" % (k, m, size, checksum) + "".join("&from=%d-%s-%s" % (
+        number, digest, urllib.parse.quote(address)) for number, digest, address in sources)
 
 
 class GatherTest(ClusterTest):
@@ -52,50 +56,55 @@ class GatherTest(ClusterTest):
     secret = None
 
     def start(self, sources, options=(), members=()):
-        c = self.new_cluster(volumes=1 + sources, volume_options=options, start=False)
-        self.volumes, self.gatherer = c.volumes, c.volumes[0]
+        """Starts the gatherer and `sources` other volumes. The gatherer may also contact `members`."""
+        store = self.new_cluster(volumes=1 + sources, volume_options=options, start=False)
+        self.volumes, self.gatherer = store.volumes, store.volumes[0]
         if not self.secret:
             os.makedirs(self.gatherer.dir + "/.larder")
             with open(self.gatherer.dir + "/.larder/members", "w") as file:
-                json.dump({"volumes": [{"address": address} for address in [*c.names(), *members]]}, file)
-        start_together(c.volumes)
+                json.dump({"volumes": [{"address": address} for address in [*store.names(), *members]]}, file)
+        start_together(store.volumes)
 
-    def holder(self, number):
+    def volume_with(self, number):
         return self.volumes[number % len(self.volumes)]
 
     def name(self, number):
         return "%s.%dof%d+%d" % (self.path, number, *self.code)
 
     def file(self, number):
-        return self.holder(number).dir + self.name(number)
+        return self.volume_with(number).dir + self.name(number)
 
     def put(self, volume, path, data):
         headers = self.secret.sign("PUT", volume.address, path, {}) if self.secret else HEADERS
         self.expect(fetch("PUT", volume.url + path, data, headers), 201, 204)
         os.utime(volume.dir + path, (TIME, TIME))
 
-    def place(self, size, k=2, m=1):
-        self.path, self.code, self.value = "/sv00" + file_path(self.key()), (k, m), content(size, size)
+    def place_fragments(self, size, k=2, m=1):
+        """Makes up an object of this size, and stores its fragments in the code k+m."""
+        self.path = "/sv00" + file_path(self.key())
+        self.code = (k, m)
+        self.value = content(size, size)
         self.fragments = dict(enumerate(encode(self.value, k, m), 1))
         for number, data in self.fragments.items():
-            self.put(self.holder(number), self.name(number), data)
+            self.put(self.volume_with(number), self.name(number), data)
 
-    def target(self, without=(), extra=""):
-        target = self.path + plan(*self.code, len(self.value), md5(self.value), [
-            (number, md5(data), self.holder(number).address + "/sv00")
-            for number, data in self.fragments.items() if number not in without]) + extra
+    def gather_target(self, without=(), extra=""):
+        """Returns the path and the query for the object, without the fragments that have these numbers."""
+        sources = [(number, md5(data), self.volume_with(number).address + "/sv00") for number,
+                   data in self.fragments.items() if number not in without]
+        target = self.path + gather_query(*self.code, len(self.value), md5(self.value), sources) + extra
         if self.secret:
             target += "&larder-ticket=" + self.secret.proof("volume", "GET", target)
         return target
 
-    def ask(self, target, headers=None, method="GET"):
+    def ask_gatherer(self, target, headers=None, method="GET"):
         return fetch(method, self.gatherer.url + target, None, headers, follow=False)
 
     def reads(self, target, value=None):
-        self.assertTrue(self.expect(self.ask(target), 200).body == (value or self.value), target)
+        self.assertTrue(self.expect(self.ask_gatherer(target), 200).body == (value or self.value), target)
 
-    def reads_range(self, target, first, value):
-        response = self.ask(target, {"Range": "bytes=%d-%d" % (first, first + len(value) - 1)})
+    def assert_range(self, target, first, value):
+        response = self.ask_gatherer(target, {"Range": "bytes=%d-%d" % (first, first + len(value) - 1)})
         self.assertTrue(self.expect(response, 206).body == value, (target, first, len(value)))
 
     @contextlib.contextmanager
@@ -111,37 +120,41 @@ class GatherTest(ClusterTest):
             yield response
 
     def proof(self):
-        return self.expect(self.ask(self.target(extra="&proof")), 200).body.decode().strip()
+        """Returns the MD5 that the gatherer computes with the parity fragments, or its error message."""
+        return self.expect(self.ask_gatherer(self.gather_target(extra="&proof")), 200).body.decode().strip()
 
 
 class Reading(GatherTest):
     def test_every_loss_is_decoded_and_every_fragment_is_computed(self):
-        self.start(2)
-        self.place(MIB + 1, 4, 2)
+        self.start(sources=2)
+        self.place_fragments(MIB + 1, k=4, m=2)
         for lost in itertools.combinations_with_replacement(self.fragments, 2):
-            self.reads(self.target(lost))
+            self.reads(self.gather_target(without=lost))
             for number in lost:
-                self.reads(self.target(lost, "&fragment=%d" % number), self.fragments[number])
-        self.reads(self.target(range(6), "&fragment=6"), self.fragments[6])
-        self.expect(self.ask(self.target((4, 5, 6))), 503)
+                self.reads(self.gather_target(without=lost, extra="&fragment=%d" % number),
+                           self.fragments[number])
+
+        # A fragment can be served from itself alone, but three fragments are too few for the object.
+        self.reads(self.gather_target(without=range(6), extra="&fragment=6"), self.fragments[6])
+        self.expect(self.ask_gatherer(self.gather_target(without=(4, 5, 6))), 503)
         self.assertGreater(metric(self.gatherer, "larder_volume_computed_bytes_total"), MIB)
         self.assertEqual(metric(self.gatherer, "larder_volume_gathers_failed_total"), 1)
 
     def test_the_widest_code_with_short_and_empty_fragments(self):
-        self.start(1)
+        self.start(sources=1)
         for size in 1, 9, 65, 9 * MIB + 1:
-            self.place(size, 8, 4)
+            self.place_fragments(size, k=8, m=4)
             for lost in (), (1, 2, 3, 4), (1, 5, 8, 9):
-                self.reads(self.target(lost))
+                self.reads(self.gather_target(without=lost))
             self.assertEqual(self.proof(), md5(self.value))
 
     def test_ranges_at_the_edges_of_fragments(self):
-        self.start(1)
-        self.place(3 * 70000 - 2, 3, 1)
+        self.start(sources=1)
+        self.place_fragments(3 * 70000 - 2, k=3, m=1)
         edges = [0, 69997, 69998, 69999, 70000, 139999, 140000, len(self.value) - 1]
         for lost in self.fragments:
             for first, last in itertools.combinations_with_replacement(edges, 2):
-                self.reads_range(self.target([lost]), first, self.value[first:last + 1])
+                self.assert_range(self.gather_target(without=[lost]), first, self.value[first:last + 1])
 
     def test_responses_equal_those_for_a_replica(self):
         def essence(response):
@@ -149,45 +162,51 @@ class Reading(GatherTest):
                 name: value for name, value in response.headers.items()
                 if name not in ("date", "larder-request-id")}
 
-        self.start(1)
-        self.place(MIB + 1)
+        self.start(sources=1)
+        self.place_fragments(MIB + 1)
         self.put(self.gatherer, self.path, self.value)
-        tags, dates = ['"%s"' % md5(self.value), '"other"'], [DATE, EARLIER]
+
+        tags = ['"%s"' % md5(self.value), '"other"']
+        dates = [DATE, DAY_BEFORE]
         values = {"If-Match": tags, "If-None-Match": tags, "If-Range": tags + dates,
                   "If-Modified-Since": dates, "If-Unmodified-Since": dates}
         conditions = [{}] + [{name: value} for name in values for value in values[name]]
         ranges = [{}] + [{"Range": "bytes=" + text} for text in ("5-600000", "-7", "9999999-", "0-1,5-6")]
+
+        # Every combination gets the same response from the fragments as from the replica.
         for method, condition, part in itertools.product(("GET", "HEAD"), conditions, ranges):
             headers = {**condition, **part}
-            self.assertEqual(essence(self.ask(self.target([1]), headers, method)),
-                             essence(self.ask(self.path, headers, method)), (method, headers))
+            self.assertEqual(essence(self.ask_gatherer(self.gather_target(without=[1]), headers, method)),
+                             essence(self.ask_gatherer(self.path, headers, method)), (method, headers))
 
     def test_a_download_outlives_its_files(self):
-        self.start(1)
-        self.place(24 * MIB + 1, 3, 1)
-        with self.download(self.target([3])) as response:
+        self.start(sources=1)
+        self.place_fragments(24 * MIB + 1, k=3, m=1)
+        with self.download(self.gather_target(without=[3])) as response:
             for number in self.fragments:
                 os.unlink(self.file(number))
             time.sleep(1.5)  # The servers free the buffers of a stalled download.
             self.assertTrue(response.read() == self.value)
 
     def test_fragments_wait_for_their_turn_beyond_the_download_pause(self):
-        self.start(3)
+        self.start(sources=3)
         for volume in self.volumes[1:]:
             volume.stop()
             volume.argv += ["--download-pause", "100ms"]
             volume.start()
-        self.place(24 * MIB)
-        with self.download(self.target()) as response:
+        self.place_fragments(24 * MIB)
+        with self.download(self.gather_target()) as response:
             for number in self.fragments:
                 os.unlink(self.file(number))
             time.sleep(1)
             self.assertTrue(response.read() == self.value)
 
     def test_more_downloads_than_the_memory_budget_allows(self):
-        self.start(1)
-        self.place(12 * MIB, 8, 4)
-        target = self.target((1, 6, 7, 8))  # Each download has 36 streams, and the budget is for 256.
+        self.start(sources=1)
+        self.place_fragments(12 * MIB, k=8, m=4)
+
+        # Each download has 36 streams, and the budget is for 256.
+        target = self.gather_target(without=(1, 6, 7, 8))
         with contextlib.ExitStack() as stack:
             responses = [stack.enter_context(self.download(target)) for _ in range(16)]
             time.sleep(1.5)
@@ -195,23 +214,24 @@ class Reading(GatherTest):
                 self.assertTrue(response.read() == self.value)
 
     def test_more_downloads_than_the_limit_of_held_streams_allows(self):
-        self.start(1)
-        self.holder = lambda number: self.volumes[1]
+        self.start(sources=1)
+        self.volume_with = lambda number: self.volumes[1]
         self.gatherer.stop()
         self.gatherer.argv += ["--threads", "1", "--max-connections", "40"]
         self.gatherer.start()
-        self.place(12 * MIB, 8, 4)
+        self.place_fragments(12 * MIB, k=8, m=4)
         with contextlib.ExitStack() as stack:
-            responses = [stack.enter_context(self.download(self.target((1, 6, 7, 8)))) for _ in range(12)]
+            responses = [stack.enter_context(self.download(self.gather_target(without=(1, 6, 7, 8))))
+                         for _ in range(12)]
             time.sleep(1.5)
             for response in responses:
                 self.assertTrue(response.read() == self.value)
 
     def test_a_held_response_continues_after_its_release(self):
-        self.start(1)
-        source = self.holder(1)
+        self.start(sources=1)
+        source = self.volume_with(1)
         for size in MIB, 6 * MIB:
-            self.place(size)
+            self.place_fragments(size)
             connection = http.client.HTTPConnection(source.address, timeout=60)
             self.addCleanup(connection.close)
 
@@ -229,111 +249,123 @@ class Reading(GatherTest):
 
     def test_a_parked_download_with_tls_and_a_secret(self):
         self.secret = Secret()
-        self.start(3, Authority().options() + self.secret.options)
-        self.place(24 * MIB)
-        with self.download(self.target()) as response:
+        self.start(sources=3, options=Authority().options() + self.secret.options)
+        self.place_fragments(24 * MIB)
+        with self.download(self.gather_target()) as response:
             wait_for("the download is parked",
-                     lambda: metric(self.holder(2), "larder_volume_reads_verified_total") > 1)
+                     lambda: metric(self.volume_with(2), "larder_volume_reads_verified_total") > 1)
             for number in self.fragments:
                 os.unlink(self.file(number))
             self.assertTrue(response.read() == self.value)
 
     def test_tls_and_tickets(self):
         self.secret = Secret()
-        self.start(3, Authority().options() + self.secret.options)
-        self.place(16 * MIB + 1)
+        self.start(sources=3, options=Authority().options() + self.secret.options)
+        self.place_fragments(16 * MIB + 1)
         for lost in 1, 3:
-            with self.download(self.target([lost])) as response:
+            with self.download(self.gather_target(without=[lost])) as response:
                 time.sleep(0.3)  # A full socket interrupts a TLS record.
                 self.assertTrue(response.read() == self.value)
-        target = self.target()
+
+        # The ticket is required, and covers the whole query.
+        target = self.gather_target()
         for forged in (target.partition("&larder-ticket")[0], target.replace("from=1", "from=2"),
                        target.replace("&larder-ticket", "&proof&larder-ticket")):
-            self.expect(self.ask(forged), 403)
+            self.expect(self.ask_gatherer(forged), 403)
 
 
 class Faults(GatherTest):
     def test_flipped_bits_are_decoded(self):
-        self.start(1)
+        self.start(sources=1)
         for size, at in (MIB, 5), (6 * MIB, 5), (6 * MIB, 2 * MIB):
-            self.place(size, 2, 2)
+            self.place_fragments(size, k=2, m=2)
             for number in 2, 3:
                 flip_in_file(self.file(number), at)
-            self.reads(self.target())
+            self.reads(self.gather_target())
 
     def test_too_many_flipped_bits_abort_the_response(self):
-        self.start(1)
-        self.place(32 * MIB)
+        self.start(sources=1)
+        self.place_fragments(32 * MIB)
         for number in 2, 3:
             flip_in_file(self.file(number), 15 * MIB)
         received = bytearray()
-        with self.download(self.target()) as response, self.assertRaises(ConnectionError):
+        with self.download(self.gather_target()) as response, self.assertRaises(ConnectionError):
             while data := response.read(65536):
                 received += data
         self.assertTrue(self.value.startswith(received))
 
     def test_other_and_unverifiable_files_are_not_used(self):
-        self.start(1)
-        self.place(MIB, 2, 2)
-        self.put(self.holder(1), self.name(1), bytes(MIB // 2))
+        self.start(sources=1)
+        self.place_fragments(MIB, k=2, m=2)
+
+        # The first fragment belongs to another object, and the second is corrupt without attributes.
+        self.put(self.volume_with(1), self.name(1), bytes(MIB // 2))
         flip_in_file(self.file(2), 7)
         strip(self.file(2))
-        self.reads(self.target())
-        self.assertRegex(self.expect(self.ask(self.target([4])), 503).body.decode(),
+        self.reads(self.gather_target())
+        self.assertRegex(self.expect(self.ask_gatherer(self.gather_target(without=[4])), 503).body.decode(),
                          "fewer than 2 fragments.*fragment 1 at .*missing")
 
     def test_frozen_and_killed_sources(self):
-        self.start(4)
-        self.place(24 * MIB + 1, 2, 2)
-        self.holder(1).pause()
-        with self.download(self.target()) as response:
-            self.holder(3).pause()
+        self.start(sources=4)
+        self.place_fragments(24 * MIB + 1, k=2, m=2)
+
+        # One source is frozen before the download, and another during it.
+        self.volume_with(1).pause()
+        with self.download(self.gather_target()) as response:
+            self.volume_with(3).pause()
             self.assertTrue(response.read() == self.value)
-        self.holder(1).resume()
-        self.holder(3).resume()
-        with self.download(self.target()) as response:
-            self.holder(2).kill()
+        self.volume_with(1).resume()
+        self.volume_with(3).resume()
+
+        # A source dies during the download.
+        with self.download(self.gather_target()) as response:
+            self.volume_with(2).kill()
             self.assertTrue(response.read() == self.value)
-        refusal = self.expect(self.ask(self.target((3, 4), "&fragment=3")), 503)
-        self.assertEqual(refusal.headers["larder-unreachable"], self.holder(2).address + "/sv00")
+
+        # A request that needs the dead source names it.
+        refusal = self.expect(self.ask_gatherer(self.gather_target(without=(3, 4), extra="&fragment=3")), 503)
+        self.assertEqual(refusal.headers["larder-unreachable"], self.volume_with(2).address + "/sv00")
 
     def test_a_stalled_source_is_kept_if_nothing_can_replace_it(self):
-        self.start(3)
-        self.place(24 * MIB)
-        with self.download(self.target()) as response:
+        self.start(sources=3)
+        self.place_fragments(24 * MIB)
+        with self.download(self.gather_target()) as response:
             for number in self.fragments:
                 os.unlink(self.file(number))
-            self.holder(1).pause()
-            threading.Timer(2, self.holder(1).resume).start()
+            self.volume_with(1).pause()
+            threading.Timer(2, self.volume_with(1).resume).start()
             self.assertTrue(response.read() == self.value)
 
     def test_the_proof_notices_every_wrong_fragment_that_it_reads(self):
-        self.start(1)
+        self.start(sources=1)
         for wrong in range(3, 7):
-            self.place(MIB + 1, 4, 2)
+            self.place_fragments(MIB + 1, k=4, m=2)
             self.assertEqual(self.proof(), md5(self.value))
             self.fragments[wrong] = self.fragments[wrong][:-4] + b"oops"
-            self.put(self.holder(wrong), self.name(wrong), self.fragments[wrong])
+            self.put(self.volume_with(wrong), self.name(wrong), self.fragments[wrong])
             self.assertRegex(self.proof(), "^(?!%s)[0-9a-f]{32}$" % md5(self.value))
-        self.expect(self.ask(self.target([6], "&proof")), 503)
+        self.expect(self.ask_gatherer(self.gather_target(without=[6], extra="&proof")), 503)
 
     def test_a_proof_that_fails_late_gives_the_reason(self):
-        self.start(1)
-        self.place(32 * MIB)
+        self.start(sources=1)
+        self.place_fragments(32 * MIB)
         flip_in_file(self.file(3), 15 * MIB)
         self.assertRegex(self.proof(), "^fewer than 2 fragments.*fragment 3")
 
 
-WIDTH = (1 << 40) + 5
+WIDTH = (1 << 40) + 5  # the size of a simulated fragment
 PATTERNS = encode(content(1, 2 * 65521), 2, 1)
 
 
-def pattern(number, first, length):
+def fragment_bytes(number, first, length):
     """Returns up to 65,521 bytes of a huge fragment. That period is prime, so a truncated offset shows."""
     return (PATTERNS[number - 1] * 2)[first % 65521:][:length]
 
 
 class HugeFragments(http.server.BaseHTTPRequestHandler):
+    """Serves ranges of fragments of a TiB, with the headers in `server.overrides`."""
+
     def do_GET(self):
         number = int(re.search(r"\.(\d)of", self.path)[1])
         first, last = map(int, re.findall(r"\d+", self.headers["Range"]))
@@ -346,24 +378,25 @@ class HugeFragments(http.server.BaseHTTPRequestHandler):
                 self.send_header(*header)
             self.end_headers()
             for at in range(first, last + 1, 65000):
-                self.wfile.write(pattern(number, at, min(65000, last + 1 - at)))
+                self.wfile.write(fragment_bytes(number, at, min(65000, last + 1 - at)))
                 self.server.sent += 65000
         self.server.ended.append(self.path)
 
 
 class SimulatedSource(GatherTest):
     def simulate(self, is_member=True):
+        """Starts the simulated source and a gatherer. If it is no member, only its path /volume is one."""
         self.source = source = http.server.ThreadingHTTPServer(("127.0.0.1", 0), HugeFragments)
         source.begun, source.ended, source.overrides, source.sent = [], [], {}, 0
         threading.Thread(target=source.serve_forever, args=[0.02], daemon=True).start()
         self.addCleanup(source.server_close)
         self.addCleanup(source.shutdown)
         self.address = "127.0.0.1:%d" % source.server_port
-        self.start(0, members=[self.address if is_member else self.address + "/volume"])
+        self.start(sources=0, members=[self.address if is_member else self.address + "/volume"])
 
-    def huge(self, numbers=(1, 2, 3), path=""):
-        return file_path("/huge") + plan(2, 1, 2 * WIDTH, ANY_MD5,
-                                         [(number, ANY_MD5, self.address + path) for number in numbers])
+    def huge_target(self, numbers=(1, 2, 3), path=""):
+        return file_path("/huge") + gather_query(
+            2, 1, 2 * WIDTH, ANY_MD5, [(number, ANY_MD5, self.address + path) for number in numbers])
 
     def wait_until_sources_are_closed(self):
         wait_for("the sources are closed", lambda: len(self.source.ended) == len(self.source.begun))
@@ -371,47 +404,58 @@ class SimulatedSource(GatherTest):
     def test_offsets_above_4_gib(self):
         self.simulate()
         for numbers in itertools.combinations((1, 2, 3), 2):
-            target = self.huge(numbers)
-            self.reads_range(target, (1 << 32) - 50, pattern(1, (1 << 32) - 50, 100))
-            self.reads_range(target, WIDTH - 50, pattern(1, WIDTH - 50, 50) + pattern(2, 0, 50))
-            self.reads_range(target, 2 * WIDTH - 50, pattern(2, WIDTH - 50, 50))
+            target = self.huge_target(numbers)
+            self.assert_range(target, (1 << 32) - 50, fragment_bytes(1, (1 << 32) - 50, 100))
+            self.assert_range(target, WIDTH - 50,
+                              fragment_bytes(1, WIDTH - 50, 50) + fragment_bytes(2, 0, 50))
+            self.assert_range(target, 2 * WIDTH - 50, fragment_bytes(2, WIDTH - 50, 50))
 
     def test_a_stalled_client_holds_up_the_sources_until_it_leaves(self):
         self.simulate()
-        with self.download(self.huge((2, 3))) as response:
+        with self.download(self.huge_target((2, 3))) as response:
             self.assertEqual(response.length, 2 * WIDTH)
-            self.assertEqual(response.read(100), pattern(1, 0, 100))
+            self.assertEqual(response.read(100), fragment_bytes(1, 0, 100))
             time.sleep(1)
             self.assertLess(self.source.sent, 64 * MIB)
         self.wait_until_sources_are_closed()
 
     def test_a_long_proof_ends_with_its_caller_or_its_server(self):
         self.simulate()
-        with self.download(self.huge() + "&proof") as response:
+        with self.download(self.huge_target() + "&proof") as response:
             self.assertEqual(response.read(1), b"\n")
         self.wait_until_sources_are_closed()
-        with self.download(self.huge() + "&proof") as response:
+        with self.download(self.huge_target() + "&proof") as response:
             self.gatherer.stop()
             self.assertRaises((ConnectionError, http.client.IncompleteRead), response.read)
 
     def test_doubtful_responses_are_not_used(self):
         self.simulate()
-        for name, value in {"ETag": '"1-2"', "Larder-Verified": "no", "Content-Length": 0,
-                            "Content-Range": "bytes 1-10/%d" % WIDTH,
-                            "Larder-Manifest": "2+1:%d" % (2 * WIDTH) + (":" + "b" * 32) * 4}.items():
+        doubtful_headers = {
+            "ETag": '"1-2"',
+            "Larder-Verified": "no",
+            "Content-Length": 0,
+            "Content-Range": "bytes 1-10/%d" % WIDTH,
+            "Larder-Manifest": "2+1:%d" % (2 * WIDTH) + (":" + "b" * 32) * 4,
+        }
+        for name, value in doubtful_headers.items():
             self.source.overrides = {name: value}
-            self.expect(self.ask(self.huge(), {"Range": "bytes=0-9"}), 503)
+            self.expect(self.ask_gatherer(self.huge_target(), {"Range": "bytes=0-9"}), 503)
 
     def test_only_fragments_on_members_are_requested(self):
         self.simulate(is_member=False)
         for path in "", "/sv00", "/volumes", "/volume/admin", "/volume/sv00/..":
-            self.assertIn(b"member list", self.expect(self.ask(self.huge(path=path)), 503).body)
-        target = self.huge(path="/volume/sv00")
+            self.assertIn(b"member list",
+                          self.expect(self.ask_gatherer(self.huge_target(path=path)), 503).body)
+
+        # Malformed requests reach no source either.
+        target = self.huge_target(path="/volume/sv00")
         for malformed in (target.replace("?", ".1of2+1?"), target.replace("?", "/?"), target + "%3F",
                           "/other?" + target.partition("?")[2], target + "&fragment=4"):
-            self.expect(self.ask(malformed), 400)
+            self.expect(self.ask_gatherer(malformed), 400)
         self.assertEqual(self.source.begun, [])
-        self.reads_range(target, 0, pattern(1, 0, 10))
+
+        # A fragment below the member's path is requested.
+        self.assert_range(target, 0, fragment_bytes(1, 0, 10))
         self.assertEqual(self.source.begun[0], "/volume/sv00%s.1of2+1?md5=%s" % (file_path("/huge"), ANY_MD5))
 
 
@@ -439,7 +483,8 @@ class SlowDisk(OneFragment):
     """Needs 0.6 seconds for each read."""
 
     def do_GET(self):
-        data, step = self.begin(), 256 * 1024
+        data = self.begin()
+        step = 256 * 1024
         for at in range(0, len(data), step):
             time.sleep(0.6)
             self.wfile.write(data[at:at + step])
@@ -497,17 +542,20 @@ class TroubledSource(GatherTest):
     def first_of_two(self, source, addresses):
         """Gives the source a first fragment of 2+1, and returns the object's target."""
         source.fragment = content(1, MIB) * 32
-        return file_path("/k") + plan(2, 1, 2 * len(source.fragment), ANY_MD5, [
+        return file_path("/k") + gather_query(2, 1, 2 * len(source.fragment), ANY_MD5, [
             (number, md5(source.fragment), address) for number, address in enumerate(addresses, 1)])
 
     @has_speed_limit
     def test_reads_leave_a_slow_source(self):
         slow, address = self.serve(SlowDisk)
-        self.start(6, members=[address])
-        self.place(6 * MIB, 4, 2)
+        self.start(sources=6, members=[address])
+        self.place_fragments(6 * MIB, k=4, m=2)
+
+        # The slow source takes the place of the volume with the second fragment.
         slow.fragment = self.fragments[2]
-        target = self.target().replace(urllib.parse.quote(self.holder(2).address + "/"),
-                                       urllib.parse.quote(address + "/"))
+        target = self.gather_target().replace(urllib.parse.quote(self.volume_with(2).address + "/"),
+                                              urllib.parse.quote(address + "/"))
+
         for which, limit in ("first", 2), ("second", 0.3):
             began = time.monotonic()
             self.reads(target)
@@ -517,12 +565,13 @@ class TroubledSource(GatherTest):
         source, address = self.serve(RecoveringDisk)
         others = self.enterContext(socket.create_server(("127.0.0.1", 0), backlog=4096))
         unresponsive = "127.0.0.1:%d" % others.getsockname()[1]
-        self.start(0, members=[address, unresponsive])
+        self.start(sources=0, members=[address, unresponsive])
         target = self.first_of_two(source, [address, unresponsive + "/sv00", unresponsive + "/sv01"])
 
         began = time.monotonic()
-        self.reads_range(target, 0, source.fragment)
-        seconds, connections = time.monotonic() - began, 0
+        self.assert_range(target, 0, source.fragment)
+        seconds = time.monotonic() - began
+        connections = 0
 
         # The number of connections to the unresponsive server is bounded by the duration of the read.
         others.setblocking(False)
@@ -534,9 +583,11 @@ class TroubledSource(GatherTest):
 
     def test_a_refused_release_is_repeated(self):
         source, address = self.serve(BusyServer)
-        source.releases, source.released = 0, threading.Event()
+        source.releases = 0
+        source.released = threading.Event()
         source.is_removed = source.is_parked = False
         self.start(0, members=[address])
+
         connection = self.enterContext(contextlib.closing(
             http.client.HTTPConnection(self.gatherer.address, timeout=60)))
         target = self.first_of_two(source, [address, address + "/sv01"])
@@ -550,18 +601,19 @@ class WithMaster(CodedTest):
     OPTIONS = None
 
     def test_a_read_starts_the_repair_of_a_missing_fragment(self):
-        c = self.coded_store()
-        value = self.put_coded(c, "/object")
-        os.unlink(files_of(c, "/object")[0].path)
-        self.reads(c, "/object", value)
-        wait_labels(c, "/object", labels_of("2+1"))
+        store = self.coded_store()
+        value = self.put_coded(store, "/object")
+        os.unlink(files_of(store, "/object")[0].path)
+        self.reads(store, "/object", value)
+        wait_labels(store, "/object", labels_of("2+1"))
 
     def test_a_server_that_cannot_gather_redirects_the_client_back(self):
-        c = self.coded_store()
-        self.put_coded(c, "/object")
-        url = self.expect(c.request("GET", "/object", follow=False), 302).headers["location"]
-        for file in files_of(c, "/object")[1:]:
+        store = self.coded_store()
+        self.put_coded(store, "/object")
+        url = self.expect(store.request("GET", "/object", follow=False), 302).headers["location"]
+        for file in files_of(store, "/object")[1:]:
             os.unlink(file.path)
+
         self.assertIn("/object?avoid=", self.expect(fetch("GET", url, follow=False), 302).headers["location"])
         self.expect(fetch("GET", url, None, {"Larder-Internal": "1"}, follow=False), 503)
         self.expect(fetch("GET", url), 503)

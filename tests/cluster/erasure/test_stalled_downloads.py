@@ -1,23 +1,23 @@
 """Stalled downloads of a coded object hold little kernel memory, and survive an overwrite."""
 import os
 import re
-import subprocess
 import time
 from urllib.parse import urlsplit
 
 from coding import CodedTest, files_of
+from command_runner import ANY, run_command
 from harness import SLOW, Raw, build_release, from_release
 from s3 import MIB
 from waiting import wait_for
 
-LIMIT = 1.3 * MIB
-EARLIER = "bcd1197c"
+MEMORY_LIMIT = 1.3 * MIB  # of kernel memory per download
+EARLIER = "bcd1197c"  # a commit of an earlier release
 
 
 def socket_memory(servers):
     """Returns the bytes that the kernel has charged to the servers' sockets."""
     total = 0
-    for line in subprocess.check_output(["ss", "-HOtmnp"], text=True, timeout=60).splitlines():
+    for line in run_command("ss", "-HOtmnp").stdout.splitlines():
         if any("pid=%d," % server.pid in line for server in servers if server.process):
             fields = dict(re.findall(r"([a-z]+)(\d+)", re.search(r"skmem:\((.*?)\)", line)[1]))
             total += sum(int(fields[name]) for name in "rwf")  # received, queued and reserved
@@ -25,18 +25,19 @@ def socket_memory(servers):
 
 
 def removed_files_in_use(volume):
-    listing = subprocess.run(["ls", "-l", "/proc/%d/fd" % volume.pid], capture_output=True, text=True,
-                             timeout=60).stdout
+    # ls fails if the server closes a file during the listing.
+    listing = run_command("ls", "-l", "/proc/%d/fd" % volume.pid, exit_status=ANY).stdout
     return len(re.findall(r"of4\+2 \(deleted\)", listing))
 
 
 class StalledDownloads(CodedTest):
-    def prepare(self, size):
+    def start_with_object(self, size):
         self.cluster = self.coded_store("4+2")
         self.name = self.bucket + "/k"
         self.value = self.put_coded(self.cluster, self.name, size)
 
     def stall(self, port, request):
+        """Sends a request, and reads only the first byte of the response."""
         connection = Raw(port, 60 * SLOW, rcvbuf=65536).send(request)
         self.addCleanup(connection.close)
         connection.buffer = connection.sock.recv(1)
@@ -55,7 +56,7 @@ class StalledDownloads(CodedTest):
 
         def is_low():
             samples.append(socket_memory([self.cluster.master, *self.cluster.volumes]) / len(downloads))
-            return len(samples) >= 4 and max(samples[-4:]) <= LIMIT
+            return len(samples) >= 4 and max(samples[-4:]) <= MEMORY_LIMIT
 
         try:
             wait_for("the sockets hold little memory", is_low, every=0.3)
@@ -67,38 +68,40 @@ class StalledDownloads(CodedTest):
         self.ok(self.s3.put(self.name, b"new"))
         wait_for("the fragments are gone", lambda: not any(os.path.exists(file.path) for file in old))
 
-    def complete(self, downloads):
+    def assert_downloads_complete(self, downloads):
         for download in downloads:
             self.assertTrue(self.ok(download.answer()).body == self.value)
 
     def test_an_overwrite_cuts_off_none_of_200_downloads(self):
-        self.prepare(8 * MIB)
+        self.start_with_object(8 * MIB)
         downloads = [self.stall_at_master() for _ in range(204)]
         self.wait_for_little_memory(downloads)
+
+        # Every tenth download and the last four are read to their ends.
         self.overwrite()
-        self.complete(downloads[:200:10] + downloads[200:])
+        self.assert_downloads_complete(downloads[:200:10] + downloads[200:])
         for download in downloads:
             download.close()
         wait_for("the volumes have closed the fragments",
                  lambda: not any(map(removed_files_in_use, self.cluster.volumes)))
 
     def test_small_fragments_and_redirected_clients(self):
-        self.prepare(4 * MIB)
+        self.start_with_object(4 * MIB)
         downloads = [self.stall_at_volume() for _ in range(8)]
         self.wait_for_little_memory(downloads)
         self.overwrite()
-        self.complete(downloads)
+        self.assert_downloads_complete(downloads)
 
     def test_downloads_that_decode(self):
-        self.prepare(16 * MIB)
+        self.start_with_object(16 * MIB)
         for file in files_of(self.cluster, self.name)[0:3:2]:
             file.volume.kill()
         downloads = [self.stall_at_master() for _ in range(8)]
         self.wait_for_little_memory(downloads)
-        self.complete(downloads)
+        self.assert_downloads_complete(downloads)
 
     def test_sources_of_an_earlier_release(self):
-        self.prepare(16 * MIB)
+        self.start_with_object(16 * MIB)
         for file in files_of(self.cluster, self.name)[1:3]:
             file.volume.stop()
             file.volume.argv = from_release(build_release(EARLIER), file.volume.argv)
@@ -107,4 +110,4 @@ class StalledDownloads(CodedTest):
         downloads = [self.stall_at_master() for _ in range(12)]
         time.sleep(2)  # The gatherers ask for holds.
         self.overwrite()
-        self.complete(downloads)
+        self.assert_downloads_complete(downloads)
