@@ -2,13 +2,13 @@
 import glob
 import os
 import shutil
-import subprocess
 import unittest
 
 import coding
 import procedures
+from command_runner import ANY, run_command
 from corruption import flip_in_file, url_of
-from harness import BIN, SLOW, build_release, fetch, from_release, poll
+from harness import BIN, build_release, fetch, from_release
 from healing import wait_state
 from locks import LATE, MODE, UNTIL, LockTest
 from masters import MastersTest, have_etcd
@@ -17,46 +17,49 @@ from s3_stores import ANN, READER, ROOT, basic, credentials
 from shards import ShardsTest
 from terminals import on_terminal
 from timing import real_timeouts
-from tool_cases import BackupTest, run
+from tool_cases import BackupTest
 from waiting import wait_for
 
-EARLIER = "bcd1197c"
+EARLIER = "bcd1197c"  # a commit of an earlier release
 ONE_LOSS = "the loss of 1 object has been acknowledged"
 
 
 class LossTest(BackupTest):
-    def lose_files(self, c):
-        """Moves the files of "/lost" to an old disk."""
-        self.expect(c.put("/lost", "value"), 201)
-        self.move_away(c, [file.path for file in coding.files_of(c, "/lost")])
+    def lose_object(self, store):
+        """Stores "/lost", and moves its files to an old disk."""
+        self.expect(store.put("/lost", "value"), 201)
+        self.move_to_old_disk(store, [file.path for file in coding.files_of(store, "/lost")])
 
-    def move_away(self, c, paths):
-        self.old = c.path("old")
+    def move_to_old_disk(self, store, paths):
+        """Moves the files out of the store, and lets `verify` notice that."""
+        self.old = store.path("old")
         for path in paths:
             target = os.path.join(self.old, *path.split("/")[-3:])
             os.makedirs(os.path.dirname(target), exist_ok=True)
             shutil.move(path, target)
-        run(self, c, 1, "verify", "--settle", "1ms")
+        store.run_larder("verify", "--settle", "1ms", exit_status=1)
 
-    def recover(self, c, volume):
+    def recover_from_old_disk(self, store, volume):
         """The steps are those of larder-by-hand(7), 'Copy files from an old disk with rsync'."""
-        missing = self.run_tool(c, 1, "verify", "--missing-files", "--settle", "1ms").stdout
-        subprocess.run(["rsync", "-aXu", "--ignore-missing-args", "--files-from=-", self.old, volume.dir],
-                       input=missing, check=True)
-        c.larder("scrub", "--wait")
-        run(self, c, 0, "repair", "--wait")
-        self.assertEqual(run(self, c, 0, "lost"), "")
-        wait_for("the status has no loss", lambda: not c.admin("/admin/status")["problems"])
+        missing = store.run_larder("verify", "--missing-files", "--settle", "1ms", exit_status=1).stdout
+        run_command("rsync", "-aXu", "--ignore-missing-args", "--files-from=-", self.old, volume.dir,
+                    data=missing)
+        store.run_larder("scrub", "--wait")
+        store.run_larder("repair", "--wait")
+        self.assertEqual(store.run_larder("lost").output, "")
+        wait_for("the status has no loss", lambda: not store.admin("/admin/status")["problems"])
 
-    def acknowledge(self, c, *args):
-        self.assertRegex(run(self, c, 0, "lost", "--acknowledge", *args), "^acknowledged /")
+    def acknowledge(self, store, *args):
+        self.assertRegex(store.run_larder("lost", "--acknowledge", *args).output, "^acknowledged /")
 
-    def assert_healthy(self, c, text=ONE_LOSS):
-        poll("the status succeeds, and counts the loss", 60 * SLOW, every=0.2,
-             condition=lambda: (done := c.larder("status")).returncode == 0 and text.encode() in done.stdout)
+    def assert_healthy(self, store, text=ONE_LOSS):
+        def is_healthy():
+            status = store.run_larder("status", exit_status=ANY)
+            return status.exit_status == 0 and text in status.stdout
+        wait_for("the status succeeds, and counts the loss", is_healthy, every=0.2)
 
-    def refusal(self, c, key):
-        return self.expect(fetch("POST", c.url + "/admin/acknowledge-loss?key=" + key), 409).body.decode()
+    def refusal_to_acknowledge(self, store, key):
+        return self.expect(fetch("POST", store.url + "/admin/acknowledge-loss?key=" + key), 409).body.decode()
 
 
 class Replicas(LossTest, LockTest):
@@ -64,229 +67,261 @@ class Replicas(LossTest, LockTest):
         return self.new_cluster(**{"volumes": 3, "replicas": 2, "subvolumes": 1, **options})
 
     def test_a_locked_version(self):
-        c = self.store(volumes=3, replicas=2, subvolumes=1)
+        store = self.store(volumes=3, replicas=2, subvolumes=1)
         version = self.put({MODE: "COMPLIANCE", UNTIL: LATE})
-        holder = c.volume_of(c.record(self.object_key)["volumes"][0])
-        files = [os.path.join(volume.dir, name) for volume in c.volumes for name in c.files(volume)
+        holder = store.volume_of(store.record(self.object_key)["volumes"][0])
+        files = [os.path.join(volume.dir, name) for volume in store.volumes for name in store.files(volume)
                  if name.endswith("." + version)]
-        self.move_away(c, files)
+        self.move_to_old_disk(store, files)
+
+        # The lost version cannot be deleted. It fails the status and holds up a drain, and both name the
+        # remedy.
         self.denied(self.s3.delete(self.object_key, versionId=version))
-        self.assertIn("'larder lost --acknowledge KEY'", run(self, c, 1, "status"))
-        said = run(self, c, 1, "drain", "--wait", "--patience", "1s", holder.address)
-        self.assertIn("'larder lost --acknowledge KEY'", said)
-        self.assertEqual(run(self, c, 0, "lost"), f"unreadable   {self.object_key}, version {version}\n")
+        self.assertIn("'larder lost --acknowledge KEY'", store.run_larder("status", exit_status=1).output)
+        drain_output = store.run_larder("drain", "--wait", "--patience", "1s", holder.address,
+                                        exit_status=1).output
+        self.assertIn("'larder lost --acknowledge KEY'", drain_output)
+        finished = store.run_larder("lost")
+        self.assertEqual(finished.output, f"unreadable   {self.object_key}, version {version}\n")
 
+        # `lost` accepts a key, a folder or a bucket.
         for name in "s3:/" + self.object_key, self.bucket + "/", "s3:/" + self.bucket:
-            self.assertEqual(run(self, c, 0, "lost", name),
-                             f"unreadable   {self.object_key}, version {version}\n")
-        self.assertIn("not known to be lost", run(self, c, 0, "lost", self.object_key + "2"))
+            finished = store.run_larder("lost", name)
+            self.assertEqual(finished.output, f"unreadable   {self.object_key}, version {version}\n")
+        self.assertIn("not known to be lost", store.run_larder("lost", self.object_key + "2").output)
 
-        self.acknowledge(c, self.object_key)
+        # After the acknowledgement, the volume can be drained and removed.
+        self.acknowledge(store, self.object_key)
         self.put()  # The lost version moves to another record.
-        self.assertEqual(run(self, c, 0, "lost"), f"acknowledged {self.object_key}, version {version}\n")
-        self.assertNotIn("Keep", run(self, c, 0, "drain", "--wait", holder.address))
-        self.assertNotIn("Keep", run(self, c, 0, "remove-volume", holder.address))
+        finished = store.run_larder("lost")
+        self.assertEqual(finished.output, f"acknowledged {self.object_key}, version {version}\n")
+        self.assertNotIn("Keep", store.run_larder("drain", "--wait", holder.address).output)
+        self.assertNotIn("Keep", store.run_larder("remove-volume", holder.address).output)
         holder.stop()
-        c.master.stop()
-        c.start_master()
-        self.assert_healthy(c)
+
+        # The store is healthy after a restart, and the version is still locked and unreadable.
+        store.master.stop()
+        store.start_master()
+        self.assert_healthy(store)
         for command in ("repair", "--wait"), ("scrub", "--wait"), ("rebalance",):
-            run(self, c, 0, *command)
-        self.assertIn("1 lost object acknowledged; all is well", run(self, c, 0, "verify", "--settle", "1ms"))
+            store.run_larder(*command)
+        finished = store.run_larder("verify", "--settle", "1ms")
+        self.assertIn("1 lost object acknowledged; all is well", finished.output)
         self.denied(self.s3.delete(self.object_key, versionId=version))
         self.expect(self.s3.get(self.object_key, versionId=version), 503)
 
-        self.recover(c, next(volume for volume in c.volumes if volume is not holder))
+        # The version returns with its lock.
+        self.recover_from_old_disk(store, next(volume for volume in store.volumes if volume is not holder))
         self.is_locked(version)
-        self.assertNotIn("acknowledged", run(self, c, 0, "verify", "--deep"))
+        self.assertNotIn("acknowledged", store.run_larder("verify", "--deep").output)
 
     def test_a_second_loss_is_reported_again(self):
-        c = self.small_store()
-        self.lose_files(c)
-        procedures.run(c, "tools/manual/larder-recovery.7.md", "Acknowledge a loss", {"KEY": "lost"})
-        self.assertIn(ONE_LOSS, run(self, c, 0, "status"))
-        self.assertIn(ONE_LOSS, on_terminal(c, "status")[1])
-        self.recover(c, c.volume_of(c.record("/lost")["volumes"][0]))
-        self.move_away(c, [file.path for file in coding.files_of(c, "/lost")])
-        run(self, c, 1, "status")
+        store = self.small_store()
+        self.lose_object(store)
+        procedures.run(store, "tools/manual/larder-recovery.7.md", "Acknowledge a loss", {"KEY": "lost"})
+        self.assertIn(ONE_LOSS, store.run_larder("status").output)
+        self.assertIn(ONE_LOSS, on_terminal(store, "status")[1])
+
+        # The recovery ends the acknowledgement.
+        self.recover_from_old_disk(store, store.volume_of(store.record("/lost")["volumes"][0]))
+        self.move_to_old_disk(store, [file.path for file in coding.files_of(store, "/lost")])
+        store.run_larder("status", exit_status=1)
 
     def test_a_new_object_is_not_acknowledged(self):
-        c = self.small_store(master_options=["--overwrite"])
-        self.lose_files(c)
-        self.acknowledge(c, "/lost")
-        self.expect(c.put("/lost", "new"), 200, 201, 204)
-        self.move_away(c, [file.path for file in coding.files_of(c, "/lost")])
-        self.assertEqual(run(self, c, 0, "lost"), "unreadable   /lost\n")
+        store = self.small_store(master_options=["--overwrite"])
+        self.lose_object(store)
+        self.acknowledge(store, "/lost")
+        self.expect(store.put("/lost", "new"), 200, 201, 204)
+        self.move_to_old_disk(store, [file.path for file in coding.files_of(store, "/lost")])
+        self.assertEqual(store.run_larder("lost").output, "unreadable   /lost\n")
 
     def test_a_readable_object_is_refused(self):
-        c = self.small_store()
-        self.lose_files(c)
-        self.expect(c.put("/intact", "value"), 201)
-        self.assertIn("can be read", self.refusal(c, "/intact"))
-        self.assertIn("not known to be lost", run(self, c, 1, "lost", "--acknowledge", "/intact"))
-        self.assertIn("keys or --all", run(self, c, 2, "lost", "--acknowledge"))
-        self.assertIn("Set those again", self.refusal(c, "/admin/s3/c/bucket"))
-        self.expect(fetch("POST", c.url + "/admin/acknowledge-loss?key=/absent"), 404)
+        store = self.small_store()
+        self.lose_object(store)
+        self.expect(store.put("/intact", "value"), 201)
+        self.assertIn("can be read", self.refusal_to_acknowledge(store, "/intact"))
+
+        # Only an object that is known to be lost can be acknowledged.
+        finished = store.run_larder("lost", "--acknowledge", "/intact", exit_status=1)
+        self.assertIn("not known to be lost", finished.output)
+        self.assertIn("keys or --all", store.run_larder("lost", "--acknowledge", exit_status=2).output)
+        self.assertIn("Set those again", self.refusal_to_acknowledge(store, "/admin/s3/c/bucket"))
+        self.expect(fetch("POST", store.url + "/admin/acknowledge-loss?key=/absent"), 404)
+
         # The index does not know that this replica is back.
-        subprocess.run(["rsync", "-aX", self.old + "/", c.volume_of(c.record("/lost")["volumes"][0]).dir],
-                       check=True)
-        self.assertIn("can be read", run(self, c, 1, "lost", "--acknowledge", "/lost"))
-        self.assertEqual(self.expect(c.get("/lost"), 200).body, b"value")
+        run_command("rsync", "-aX", self.old + "/", store.volume_of(store.record("/lost")["volumes"][0]).dir)
+        self.assertIn("can be read", store.run_larder("lost", "--acknowledge", "/lost", exit_status=1).output)
+        self.assertEqual(self.expect(store.get("/lost"), 200).body, b"value")
 
     def test_a_volume_must_be_given_up_first(self):
-        c = self.small_store(replicas=1)
-        self.expect(c.put("/lost", "value"), 201)
-        [dead] = map(c.volume_of, c.places_with("/lost"))
+        store = self.small_store(replicas=1)
+        self.expect(store.put("/lost", "value"), 201)
+        [dead] = map(store.volume_of, store.places_with("/lost"))
         dead.kill()
-        wait_state(c, dead, "down")
-        self.assertIn(dead.address + " is offline", run(self, c, 1, "lost", "--acknowledge", "--all"))
-        run(self, c, 0, "remove-volume", "--lost", "--yes", dead.address)
-        self.acknowledge(c, "--all")
-        self.assert_healthy(c)
+        wait_state(store, dead, "down")
 
-        backup, _ = self.backup(c)
-        self.lose_index(c)
-        self.start_restored(c, backup)
-        self.assertNotIn(b"dropped", c.larder("verify", "--repair").stderr)
-        self.assert_healthy(c)
+        # The loss can be acknowledged only after the offline volume has been given up.
+        finished = store.run_larder("lost", "--acknowledge", "--all", exit_status=1)
+        self.assertIn(dead.address + " is offline", finished.output)
+        store.run_larder("remove-volume", "--lost", "--yes", dead.address)
+        self.acknowledge(store, "--all")
+        self.assert_healthy(store)
+
+        # The acknowledgement survives a restore.
+        backup, _ = self.backup(store)
+        self.lose_index(store)
+        self.start_restored(store, backup)
+        self.assertNotIn("dropped", store.run_larder("verify", "--repair", exit_status=ANY).stderr)
+        self.assert_healthy(store)
+
+        # The object can still be recovered from the old disk.
         self.old = dead.dir
-        self.recover(c, next(volume for volume in c.volumes if volume is not dead))
-        self.assertEqual(self.expect(c.get("/lost"), 200).body, b"value")
+        self.recover_from_old_disk(store, next(volume for volume in store.volumes if volume is not dead))
+        self.assertEqual(self.expect(store.get("/lost"), 200).body, b"value")
 
     def test_only_an_admin_may_acknowledge(self):
-        c = self.small_store(master_options=credentials(self))
-        url = c.url + "/admin/acknowledge-loss?key=/home/ann/a"
+        store = self.small_store(master_options=credentials(self))
+        url = store.url + "/admin/acknowledge-loss?key=/home/ann/a"
         for headers, status in ({}, 401), (basic(READER), 403), (basic(ANN), 403), (basic(ROOT), 404):
             self.expect(fetch("POST", url, None, headers), status)
 
     def test_a_loss_that_release_1_4_has_acknowledged(self):
         def run_master_of(programs):
-            c.master.stop()
-            c.master.argv = from_release(programs, c.master.argv)
-            c.start_master()
-        c = self.small_store()
+            store.master.stop()
+            store.master.argv = from_release(programs, store.master.argv)
+            store.start_master()
+
+        store = self.small_store()
         run_master_of(build_release("7081097b"))
-        self.lose_files(c)
-        self.acknowledge(c, "/lost")
+        self.lose_object(store)
+        self.acknowledge(store, "/lost")
         run_master_of(BIN)
-        self.assert_healthy(c)
-        self.recover(c, c.volumes[0])
+        self.assert_healthy(store)
+        self.recover_from_old_disk(store, store.volumes[0])
 
     def test_an_earlier_release(self):
         programs = build_release(EARLIER)
-        c = self.small_store()
-        self.lose_files(c)
-        self.acknowledge(c, "/lost")
+        store = self.small_store()
+        self.lose_object(store)
+        self.acknowledge(store, "/lost")
 
         # The earlier command shows the acknowledged loss.
-        done = subprocess.run([programs + "/larder", "status", "-m", c.url], capture_output=True, text=True)
-        self.assertEqual((done.returncode, ONE_LOSS in done.stdout), (0, True), done)
+        self.assertIn(ONE_LOSS, store.run_larder("status", programs=programs).stdout)
 
         # The earlier master counts the object as lost again, and cannot acknowledge it.
-        c.master.stop()
-        c.master.argv = from_release(programs, c.master.argv)
-        c.start_master()
-        wait_for("the master has counted its objects", lambda: c.admin("/admin/status")["census"]["whole"])
-        self.assertIn("no available replica", run(self, c, 1, "status"))
-        self.assertIn("too old", run(self, c, 1, "lost", "--acknowledge", "/lost"))
+        store.master.stop()
+        store.master.argv = from_release(programs, store.master.argv)
+        store.start_master()
+        wait_for("the master has counted its objects",
+                 lambda: store.admin("/admin/status")["census"]["whole"])
+        self.assertIn("no available replica", store.run_larder("status", exit_status=1).output)
+        self.assertIn("too old", store.run_larder("lost", "--acknowledge", "/lost", exit_status=1).output)
 
         # If the object is recovered under that release, the acknowledgement is gone after the upgrade.
-        self.recover(c, c.volumes[0])
-        c.master.stop()
-        c.master.argv = from_release(BIN, c.master.argv)
-        c.start_master()
-        self.assertNotIn("loss_acknowledged", c.record("/lost"))
+        self.recover_from_old_disk(store, store.volumes[0])
+        store.master.stop()
+        store.master.argv = from_release(BIN, store.master.argv)
+        store.start_master()
+        self.assertNotIn("loss_acknowledged", store.record("/lost"))
 
 
 class Remnants(LossTest, coding.CodedTest):
     def test_a_fragment_is_kept(self):
-        c = self.coded_store("2+1", volumes=4)
-        value = self.put_coded(c, "/lost")
-        *gone, kept = coding.files_of(c, "/lost")
-        holder = c.volume_of(c.record("/lost")["volumes"][2])
-        self.move_away(c, [file.path for file in gone])
-        self.acknowledge(c, "/lost")
+        store = self.coded_store("2+1", volumes=4)
+        value = self.put_coded(store, "/lost")
+        *gone, kept = coding.files_of(store, "/lost")
+        holder = store.volume_of(store.record("/lost")["volumes"][2])
+        self.move_to_old_disk(store, [file.path for file in gone])
+        self.acknowledge(store, "/lost")
 
         # The acknowledgement survives a restore.
-        backup, _ = self.backup(c)
-        self.lose_index(c)
-        self.start_restored(c, backup)
-        c.larder("verify", "--repair")
-        self.assert_healthy(c)
+        backup, _ = self.backup(store)
+        self.lose_index(store)
+        self.start_restored(store, backup)
+        store.run_larder("verify", "--repair", exit_status=ANY)
+        self.assert_healthy(store)
 
         # Neither a scrub nor the removal of its volume deletes the last fragment.
-        run(self, c, 0, "scrub", "--wait")
-        self.assertIn("Keep its disks", run(self, c, 0, "drain", "--wait", holder.address))
-        self.assertIn("Keep its disks", run(self, c, 0, "remove-volume", holder.address))
-        self.assertEqual(coding.files_of(c, "/lost"), [kept])
-        self.assert_healthy(c)
+        store.run_larder("scrub", "--wait")
+        self.assertIn("Keep its disks", store.run_larder("drain", "--wait", holder.address).output)
+        self.assertIn("Keep its disks", store.run_larder("remove-volume", holder.address).output)
+        self.assertEqual(coding.files_of(store, "/lost"), [kept])
+        self.assert_healthy(store)
 
         # The object can still be recovered.
-        self.recover(c, next(volume for volume in c.volumes if volume is not holder))
-        self.reads(c, "/lost", value)
+        self.recover_from_old_disk(store, next(volume for volume in store.volumes if volume is not holder))
+        self.reads(store, "/lost", value)
 
-    def quarantine(self, offsets):
+    def store_with_quarantined_object(self, offsets):
         """Corrupts both replicas of an object that has block checksums, while no master can repair them."""
-        c, self.value = self.store(volumes=2, subvolumes=1), coding.content("lost", 2 * MIB)
-        self.expect(c.put("/lost", self.value), 201)
-        c.settle()
-        c.client.close()
-        c.master.stop()
-        for file, offset in zip(coding.files_of(c, "/lost"), offsets):
+        store = self.store(volumes=2, subvolumes=1)
+        self.value = coding.content("lost", 2 * MIB)
+        self.expect(store.put("/lost", self.value), 201)
+        store.settle()
+        store.client.close()
+        store.master.stop()
+        for file, offset in zip(coding.files_of(store, "/lost"), offsets):
             flip_in_file(file.path, offset)
-            fetch("GET", url_of(c, file.path), None,
+            fetch("GET", url_of(store, file.path), None,
                   {"Larder-Internal": "1", "Range": f"bytes={offset}-{offset}"})
-        wait_for("both are in the quarantine", lambda: len(self.quarantined(c)) == 2)
-        c.start_master()
-        return c
+        wait_for("both are in the quarantine", lambda: len(self.quarantined(store)) == 2)
+        store.start_master()
+        return store
 
-    def quarantined(self, c):
-        return sorted(glob.glob(c.path("volume*/.larder/quarantine/*%*")))
+    def quarantined(self, store):
+        return sorted(glob.glob(store.path("volume*/.larder/quarantine/*%*")))
 
     def test_a_salvageable_object_is_refused(self):
-        c = self.quarantine([0, MIB])
-        self.refusal(c, "/lost")
-        self.reads(c, "/lost", self.value)
+        store = self.store_with_quarantined_object([0, MIB])
+        self.refusal_to_acknowledge(store, "/lost")
+        self.reads(store, "/lost", self.value)
 
     def test_the_intact_blocks_stay_readable(self):
-        c = self.quarantine([MIB, MIB])
-        files = self.quarantined(c)
-        run(self, c, 1, "scrub", "--wait")
-        self.acknowledge(c, "/lost")
-        run(self, c, 0, "scrub", "--wait")
-        self.assert_healthy(c)
-        self.assertEqual(self.quarantined(c), files)
-        self.assertIn("32768 of 2097152 bytes", run(self, c, 1, "get", "--salvage", "/lost", c.path("rest")))
-        c.catch_up()
-        said = run(self, c, 0, "remove-volume", "--lost", "--yes", c.volumes[0].address)
-        self.assertIn("Keep its disks", said)
+        store = self.store_with_quarantined_object([MIB, MIB])
+        files = self.quarantined(store)
+
+        # The acknowledgement satisfies the scrub, and removes no file.
+        store.run_larder("scrub", "--wait", exit_status=1)
+        self.acknowledge(store, "/lost")
+        store.run_larder("scrub", "--wait")
+        self.assert_healthy(store)
+        self.assertEqual(self.quarantined(store), files)
+
+        # Only one block is lost, so the disks are still worth keeping.
+        finished = store.run_larder("get", "--salvage", "/lost", store.path("rest"), exit_status=1)
+        self.assertIn("32768 of 2097152 bytes", finished.output)
+        store.catch_up()
+        removal_output = store.run_larder("remove-volume", "--lost", "--yes", store.volumes[0].address).output
+        self.assertIn("Keep its disks", removal_output)
 
 
 class SeveralMasters(LossTest, ShardsTest, MastersTest):
     def test_shards(self):
-        c = self.new_store(shards=2, volumes=3, replicas=2, subvolumes=1)
-        keys = [c.key_of(shard) for shard in c.shards]
+        store = self.new_store(shards=2, volumes=3, replicas=2, subvolumes=1)
+        keys = [store.key_of(shard) for shard in store.shards]
         for key in keys:
-            self.expect(c.put(key, "value"), 201)
-        self.move_away(c, [file.path for key in keys for file in coding.files_of(c, key)])
-        self.acknowledge(c, "--all")
-        self.assert_healthy(c, "the loss of 2 objects")
-        c.remove(c.shards[1])
-        self.assert_healthy(c, "the loss of 2 objects")
-        holder = c.record(keys[1])["volumes"][0]
-        run(self, c, 0, "drain", "--wait", holder)
+            self.expect(store.put(key, "value"), 201)
+        self.move_to_old_disk(store, [file.path for key in keys for file in coding.files_of(store, key)])
+        self.acknowledge(store, "--all")
+        self.assert_healthy(store, "the loss of 2 objects")
+
+        # The acknowledgements move with their keys when a shard leaves.
+        store.remove(store.shards[1])
+        self.assert_healthy(store, "the loss of 2 objects")
+        holder = store.record(keys[1])["volumes"][0]
+        store.run_larder("drain", "--wait", holder)
 
     @real_timeouts
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     def test_a_follower_and_a_failover(self):
-        c = self.new_masters(masters=2, etcds=1, volumes=2, subvolumes=1)
-        self.lose_files(c)
-        [follower] = c.followers()
-        self.run_tool(c, 0, "lost", "-m", follower.url, "--acknowledge", "/lost", master=False)
-        c.writer().stop()
-        self.assertIs(c.writer(), follower)
-        c.url = follower.url
-        self.assert_healthy(c)
+        store = self.new_masters(masters=2, etcds=1, volumes=2, subvolumes=1)
+        self.lose_object(store)
+        [follower] = store.followers()
+        store.run_larder("lost", "-m", follower.url, "--acknowledge", "/lost", master=False)
+        store.writer().stop()
+        self.assertIs(store.writer(), follower)
+        store.url = follower.url
+        self.assert_healthy(store)
 
 
 if __name__ == "__main__":

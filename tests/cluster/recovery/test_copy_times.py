@@ -6,12 +6,13 @@ from waiting import wait_for
 
 class CopyTimes(S3Test):
     def setUp(self):
-        self.cluster = c = self.new_cluster(**with_endpoint("--voltimeout", "60s", volumes=1), start=False)
-        self.clock = Clock(c.path("clock"))
-        self.clock.govern(c.master)
-        c.volumes[0].start()
-        c.start_master()
-        self.enter(c.master)
+        store = self.new_cluster(**with_endpoint("--voltimeout", "60s", volumes=1), start=False)
+        self.cluster = store
+        self.clock = Clock(store.path("clock"))
+        self.clock.govern(store.master)
+        store.volumes[0].start()
+        store.start_master()
+        self.enter(store.master)
         self.source, self.copy = self.bucket + "/source", self.bucket + "/copy"
         self.ok(self.s3.put(self.source, b"value"))
 

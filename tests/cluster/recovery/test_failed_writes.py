@@ -11,27 +11,27 @@ from waiting import wait_for
 
 
 class FailedWrites(RebuildTest):
-    def fail_on_first_volume(self, c, *requests):
+    def fail_on_first_volume(self, store, *requests):
         """Each request stores one file on the first volume, and fails. That volume then stays offline."""
-        first, *others = c.volumes
-        c.settle()
-        before = len(c.files(first))
+        first, *others = store.volumes
+        store.settle()
+        before = len(store.files(first))
         with ThreadPoolExecutor(len(requests)) as pool:
             for volume in others:
                 volume.pause()
             responses = [pool.submit(request) for request in requests]
             try:
                 wait_for("the first volume has the files",
-                         lambda: len(c.files(first)) == before + len(requests))
+                         lambda: len(store.files(first)) == before + len(requests))
             finally:
-                for volume in c.volumes:
+                for volume in store.volumes:
                     volume.kill()
         for response in responses:
             self.expect(response.result(), 503)
-        for volume in c.volumes:
-            wait_state(c, volume, "down")
+        for volume in store.volumes:
+            wait_state(store, volume, "down")
         with racing():  # The next requests must not wait for the janitor.
-            self.start_volumes(c, others)
+            self.start_volumes(store, others)
 
     def set_hold(self, key, status):
         body = "<LegalHold><Status>%s</Status></LegalHold>" % status
@@ -39,7 +39,7 @@ class FailedWrites(RebuildTest):
 
     @no_stalls
     def test_changes_without_effect(self):
-        c = self.store()
+        store = self.store()
         held, tagged = self.bucket + "/held", self.bucket + "/tagged"
         versioned, plain = self.plain_bucket("/versioned"), self.plain_bucket("/plain")
         self.ok(self.s3.put(versioned, versioning("Enabled"), versioning=""))
@@ -47,18 +47,24 @@ class FailedWrites(RebuildTest):
         self.ok(self.s3.put(tagged, b"value", {"x-amz-tagging": "t=kept"}))
         self.put()
         self.ok(self.retain("COMPLIANCE", EARLY))
+
+        # Each of these changes reaches one disk, and fails.
         self.fail_on_first_volume(
-            c, lambda: self.set_hold(held, "OFF"), lambda: self.retain("COMPLIANCE", LATE),
+            store,
+            lambda: self.set_hold(held, "OFF"),
+            lambda: self.retain("COMPLIANCE", LATE),
             lambda: self.s3.put(tagged, tagging("failed"), tagging=""),
             lambda: self.s3.put(versioned, versioning("Suspended"), versioning=""),
             lambda: self.s3.put(plain, tagging("failed"), tagging=""))
 
+        # Clients then confirm the earlier state. That changes nothing in the index, but must win in a
+        # rebuild.
         self.ok(self.set_hold(held, "ON"))
         self.ok(self.retain("COMPLIANCE", EARLY))
         self.ok(self.s3.put(tagged, tagging("kept"), tagging=""))
         self.ok(self.s3.put(versioned, versioning("Enabled"), versioning=""))
         self.expect(self.s3.delete(plain, tagging=""), 204)
-        self.rebuild(c)
+        self.rebuild(store)
         self.assertEqual(self.tags(tagged), ["kept"])
         self.assertEqual(self.lock_of(held)[2], "ON")
         self.assertEqual(self.lock_of(self.object_key)[1], EARLY)
@@ -67,60 +73,69 @@ class FailedWrites(RebuildTest):
 
     @no_stalls
     def test_requests_that_remove_nothing(self):
-        c = self.store()
+        store = self.store()
         self.put()
         self.fail_on_first_volume(
-            c, lambda: self.s3.put(self.object_key, tagging("failed"), tagging=""),
+            store,
+            lambda: self.s3.put(self.object_key, tagging("failed"), tagging=""),
             lambda: self.s3.put("/new", None, {"x-amz-bucket-object-lock-enabled": "true"}))
+
+        # Clients then ask for what the index already has, which must win in a rebuild.
         self.expect(self.s3.delete(self.object_key, tagging=""), 204)
         self.plain_bucket("/new")
-        self.rebuild(c)
+        self.rebuild(store)
         self.assertEqual(self.tags(self.object_key), [])
         self.assertEqual(texts(self.read_back("/new", versioning=""), "Status"), [])
 
     @no_stalls
     def test_deletes_and_changes_after_failed_puts(self):
-        c = self.store()
+        store = self.store()
         plain = self.plain_bucket("/plain")
         missing = [plain + "/s3", plain + "/batch", "/native", "/unlinked", self.bucket + "/native"]
         deleted, held, overwritten = self.bucket + "/deleted", self.bucket + "/held", plain + "/overwritten"
         version = self.ok(self.s3.put(deleted, b"value")).headers["x-amz-version-id"]
         for key in (held, overwritten):
             self.ok(self.s3.put(key, b"value"))
+
+        # A failed PUT of each key leaves a file on the first volume, which is then offline.
         self.fail_on_first_volume(
-            c, *(lambda key=key: fetch("PUT", c.url + key, b"failed") for key in missing),
+            store, *(lambda key=key: fetch("PUT", store.url + key, b"failed") for key in missing),
             *(lambda key=key: self.s3.put(key, b"failed") for key in (deleted, held, overwritten)))
 
+        # Clients delete those keys in every way, or change their objects.
         self.expect(self.s3.delete(plain + "/s3"), 204)
         self.assertEqual(texts(self.s3.post(plain, delete_document(["batch"]), delete=""), "Deleted/Key"),
                          ["batch"])
-        self.soon(lambda: c.delete("/native"), 404)
-        self.soon(lambda: c.delete(self.bucket + "/native"), 404)
-        self.soon(lambda: c.request("UNLINK", "/unlinked"), 404)
+        self.soon(lambda: store.delete("/native"), 404)
+        self.soon(lambda: store.delete(self.bucket + "/native"), 404)
+        self.soon(lambda: store.request("UNLINK", "/unlinked"), 404)
         self.expect(self.s3.delete(deleted, versionId=version), 204)
         self.ok(self.set_hold(held, "ON"))
+
         # No tombstone can cover the failed overwrite without covering the object too.
-        self.assertIn(b"failed upload", self.soon(lambda: c.request("UNLINK", overwritten), 503).body)
+        self.assertIn(b"failed upload", self.soon(lambda: store.request("UNLINK", overwritten), 503).body)
         self.expect(self.s3.put(overwritten, tagging("new"), tagging=""), 503)
         self.has(overwritten, b"value")
         self.ok(self.s3.put(overwritten, b"again"))
         self.ok(self.s3.put(overwritten, tagging("new"), tagging=""))
 
-        self.rebuild(c)
+        # A rebuild finds the failed files, and revives none of them.
+        self.rebuild(store)
         self.assertEqual(texts(self.read_back(self.bucket, versions=""), "Version/Key"), ["held"])
         self.assertEqual(self.lock_of(held)[2], "ON")
         self.assertEqual(self.tags(overwritten), ["new"])
         for key in missing:
-            self.patiently(lambda key=key: c.get(key), 404)
-        self.verify(c)
-        self.assertEqual(c.work_left(), [])
+            self.patiently(lambda key=key: store.get(key), 404)
+        self.verify(store)
+        self.assertEqual(store.work_left(), [])
 
     def test_a_stalled_upload_is_not_taken_for_a_failed_one(self):
-        c = self.store()
-        old, new = self.plain_bucket("/plain") + "/old", "/plain/new"
+        store = self.store()
+        old = self.plain_bucket("/plain") + "/old"
+        new = "/plain/new"
         self.ok(self.s3.put(old, b"value"))
         uploads = [self.held(key, b"later") for key in (old, new)]
-        c.volumes[0].kill()
+        store.volumes[0].kill()
         self.ok(self.s3.put(old, tagging("t"), tagging=""))
         self.expect(self.s3.delete(new), 204)
         for key, upload in zip((old, new), uploads):
@@ -128,56 +143,70 @@ class FailedWrites(RebuildTest):
             self.has(key, b"later")
 
     def test_retried_deletions_of_buckets_and_uploads(self):
-        c = self.store(volumes=2, replicas=2)
-        plain, upload = self.plain_bucket("/plain"), self.upload(self.object_key)
-        c.settle()
+        store = self.store(volumes=2, replicas=2)
+        plain = self.plain_bucket("/plain")
+        upload = self.upload(self.object_key)
+        store.settle()
 
         # Both deletions fail while the volumes are down, even when they are repeated.
-        for volume in c.volumes:
+        for volume in store.volumes:
             volume.kill()
-            wait_state(c, volume, "down")
+            wait_state(store, volume, "down")
         requests = [lambda: self.s3.delete(plain), lambda: self.s3.delete(self.object_key, uploadId=upload)]
         for request in requests * 2:
             self.soon(request, 503)
 
         # They succeed once one volume is back.
         with racing():  # The retries must not wait for the janitor.
-            self.start_volumes(c, c.volumes[:1])
+            self.start_volumes(store, store.volumes[:1])
         for request, status in zip(requests, (404, 204), strict=True):
-            wait_for("a volume records the deletion", lambda r=request, s=status: r().status == s)
+            wait_for("a volume records the deletion",
+                     lambda request=request, status=status: request().status == status)
 
         # A rebuild brings back neither the bucket nor the upload.
-        self.rebuild(c)
+        self.rebuild(store)
         self.patiently(lambda: self.s3.head(plain), 404)
         self.assertEqual(texts(self.read_back(self.bucket, uploads=""), "Upload/Key"), [])
 
     def test_retried_deletes_fail_until_a_volume_has_recorded_them(self):
-        c = self.store(volumes=2, replicas=2)
-        plain, version = self.plain_bucket("/plain"), self.put()
+        store = self.store(volumes=2, replicas=2)
+        plain = self.plain_bucket("/plain")
+        version = self.put()
         keys = [plain + "/s3", plain + "/null", plain + "/batch", "/native", "/unlinked"]
         for key in keys:
-            self.expect(c.put(key, b"value"), 201)
-        c.settle()
-        for volume in c.volumes:
+            self.expect(store.put(key, b"value"), 201)
+        store.settle()
+        for volume in store.volumes:
             volume.kill()
-            wait_state(c, volume, "down")
-        requests = [(lambda: self.s3.delete(plain + "/s3"), 204),
-                    (lambda: self.s3.delete(plain + "/null", versionId="null"), 204),
-                    (lambda: self.s3.delete(self.object_key, versionId=version), 204),
-                    (lambda: c.delete("/native"), 404), (lambda: c.request("UNLINK", "/unlinked"), 404)]
+            wait_state(store, volume, "down")
 
-        def batch():
+        requests = [
+            # The request, and its status once a volume has recorded the deletion.
+            (lambda: self.s3.delete(plain + "/s3"), 204),
+            (lambda: self.s3.delete(plain + "/null", versionId="null"), 204),
+            (lambda: self.s3.delete(self.object_key, versionId=version), 204),
+            (lambda: store.delete("/native"), 404),
+            (lambda: store.request("UNLINK", "/unlinked"), 404),
+        ]
+
+        def delete_in_batch():
             return texts(self.ok(self.s3.post(plain, delete_document(["batch"]), delete="")), "Deleted/Key")
 
+        # Every deletion fails while the volumes are down, even when it is repeated.
         for _ in range(2):
             for request, _ in requests:
                 self.soon(request, 503)
-            self.assertEqual(batch(), [])
+            self.assertEqual(delete_in_batch(), [])
+
+        # They succeed once one volume is back.
         with racing():  # The retries must not wait for the janitor.
-            self.start_volumes(c, c.volumes[:1])
+            self.start_volumes(store, store.volumes[:1])
         for request, status in requests:
-            wait_for("a volume records the deletion", lambda r=request, s=status: r().status == s)
-        wait_for("a volume records the deletion", batch)
-        self.rebuild(c)
+            wait_for("a volume records the deletion",
+                     lambda request=request, status=status: request().status == status)
+        wait_for("a volume records the deletion", delete_in_batch)
+
+        # A rebuild brings back none of the objects.
+        self.rebuild(store)
         for key in (*keys, self.object_key):
-            self.patiently(lambda key=key: c.get(key), 404)
+            self.patiently(lambda key=key: store.get(key), 404)

@@ -8,7 +8,8 @@ from supervised import ServerTest
 class FollowWithTls(ServerTest):
     def setUp(self):
         super().setUp()
-        self.store, self.backup = Host(self).start_store(), Host(self)
+        self.store = Host(self).start_store()
+        self.backup = Host(self)
         self.store.larder("put", "photos/cat", "-", data="cat")
 
         name, secret = reader = self.store.add_key("reader", "--permissions", "read")

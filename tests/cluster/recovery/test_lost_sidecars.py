@@ -9,13 +9,14 @@ from rebuilds import RebuildTest, tagging
 from s3 import damage, endpoint_of, files_of, text
 from s3_stores import ROOT, credentials
 from sessions import policy, statement
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
 SETTINGS, SIDECARS = "/admin/s3/c/", "/admin/s3/h"
 
 
 class LostSidecars(RebuildTest):
     def setUp(self):
+        """Stores a version with a legal hold, and a bucket with versioning. `self.files` has both facts."""
         self.cluster = self.store(volumes=1)
         self.version = self.put()
         self.ok(self.hold("ON"))
@@ -40,10 +41,13 @@ class LostSidecars(RebuildTest):
         contents = list(map(self.read, self.files))
         for path in self.files:
             damage(path)
-        self.cluster.larder("scrub", "--wait")
-        wait_for("the files are intact",
-                 lambda: all(map(os.path.exists, self.files))
-                         and list(map(self.read, self.files)) == contents)
+        self.cluster.run_larder("scrub", "--wait")
+
+        def are_intact():
+            return all(map(os.path.exists, self.files)) and list(map(self.read, self.files)) == contents
+        wait_for("the files are intact", are_intact)
+
+        # A rebuild finds the setting and the hold in the new files.
         self.verify(self.cluster)
         self.rebuild(self.cluster)
         self.assertEqual(text(self.read_back(self.other, versioning=""), "Status"), "Enabled")
@@ -51,60 +55,67 @@ class LostSidecars(RebuildTest):
         self.is_locked(self.version)
 
     def check_protected_until_set_again(self):
-        c = self.cluster
+        store = self.cluster
+
+        # The object can be read, but nothing that the lost files may have forbidden is allowed.
         self.assertEqual(self.read_back(self.object_key).body, b"value")
         self.ok(self.s3.put(self.object_key, tagging("t"), tagging=""))
         self.assertIn(b"lock was lost",
                       self.expect(self.s3.delete(self.object_key, versionId=self.version), 503).body)
         self.expect(self.s3.put(self.other + "/k", b"overwritten"), 503)
-        self.expect(c.delete(self.other + "/k"), 503)
-        self.run_tool(c, 1, "verify")
+        self.expect(store.delete(self.other + "/k"), 503)
+        store.run_larder("verify", exit_status=1)
 
+        # Setting the hold and the versioning again makes the store healthy.
         self.ok(self.hold("ON"))
         self.is_locked(self.version)
         self.ok(self.s3.put(self.other, versioning("Enabled"), versioning=""))
         self.has(self.other + "/k", b"value")
-        self.verify(c)
+        self.verify(store)
 
     def test_a_rebuild_finds_them_only_in_the_quarantine(self):
         self.cluster.master.stop()
         self.quarantine(self.files)
         self.wait_gone(self.files)
-        self.assertIn("in quarantine", self.rebuild(self.cluster, 1))
+        self.assertIn("in quarantine", self.rebuild(self.cluster, status=1))
         self.check_protected_until_set_again()
         self.rebuild(self.cluster)
         self.assertEqual(text(self.read_back(self.other, versioning=""), "Status"), "Enabled")
 
     def test_deleting_a_setting_replaces_lost_settings_with_credentials_too(self):
-        c = self.cluster
-        c.master.stop()
+        store = self.cluster
+        store.master.stop()
         self.quarantine(self.files)
         self.wait_gone(self.files)
-        self.rebuild(c, 1)
-        c.master.stop()
-        c.master.argv += credentials(self)
-        c.start_master()
-        admin = endpoint_of(c.master, account=ROOT)
+        self.rebuild(store, status=1)
+
+        # The store gets credentials, and an admin deletes one setting of the bucket.
+        store.master.stop()
+        store.master.argv += credentials(self)
+        store.start_master()
+        admin = endpoint_of(store.master, account=ROOT)
         self.patiently(lambda: admin.delete(self.other, lifecycle=""), 204)
         self.ok(admin.get(self.other, versioning=""))
 
     def test_lost_tags_do_not_lift_a_users_deny(self):
-        c = self.cluster
-        c.master.stop()
+        store = self.cluster
+        store.master.stop()
         self.quarantine(self.files)
         self.wait_gone(self.files)
-        self.rebuild(c, 1)
+        self.rebuild(store, status=1)
 
+        # Ann may not read objects with the tag t=secret.
         secret = {"StringEquals": {"s3:ExistingObjectTag/t": "secret"}}
         rules = policy(statement("s3:*", "*"),
                        statement("s3:GetObject", "*", Effect="Deny", Condition=secret))
-        c.master.stop()
-        c.master.argv += ["--credentials", file_with(
-            "root pw admin\nann pw download #+iam policies=p\n"
-            f"policy#p unused download #+iam document={rules.replace(' ', '')}\n")]
-        c.start_master()
-        self.s3, ann = (endpoint_of(c.master, account=(name, "pw")) for name in ("root", "ann"))
+        store.master.stop()
+        accounts = file_with("root pw admin\nann pw download #+iam policies=p\n"
+                             f"policy#p unused download #+iam document={rules.replace(' ', '')}\n")
+        store.master.argv += ["--credentials", accounts]
+        store.start_master()
+        self.s3, ann = (endpoint_of(store.master, account=(name, "pw")) for name in ("root", "ann"))
 
+        # She can read neither the object whose tags are lost, nor its copy.
         self.assertEqual(self.read_back(self.object_key).body, b"value")
         self.assertIn(b"tags were lost", self.expect(ann.get(self.object_key), 403).body)
         self.ok(self.hold("OFF"))
@@ -112,6 +123,7 @@ class LostSidecars(RebuildTest):
         self.assertEqual([ann.get(key).status for key in (self.object_key, self.object_key + "-copy")],
                          [403, 403])
 
+        # New tags end the doubt.
         self.ok(self.s3.put(self.object_key, tagging("open"), tagging=""))
         self.assertEqual(self.ok(ann.get(self.object_key)).body, b"value")
 
@@ -125,31 +137,37 @@ class LostSidecars(RebuildTest):
         self.check_protected_until_set_again()
 
     def test_the_sidecar_of_an_earlier_object_with_the_same_file_name(self):
-        c, plain = self.cluster, self.plain_bucket("/plain")
+        store = self.cluster
+        plain = self.plain_bucket("/plain")
         again, lost = plain + "/again", plain + "/lost"
 
         def tag(key):
+            """Stores an object and changes its tags, and returns a list with the path of its sidecar."""
             self.ok(self.s3.put(key, b"value", {"x-amz-tagging": "t=first"}))
             self.ok(self.s3.put(key, tagging("changed"), tagging=""))
-            paths = files_of(c, SIDECARS + key)
+            paths = files_of(store, SIDECARS + key)
             self.assertEqual(len(paths), 1)
             return paths
 
+        # Both keys leave a sidecar in the quarantine, and are then deleted.
         paths = tag(again) + tag(lost)
         self.quarantine(paths)
-        wait_for("the sidecars are rewritten",
-                 lambda: c.master.log_text().count("rewrite-from-index") >= 2
-                         and all(map(os.path.exists, paths)))
-        c.wait_idle()
+        wait_for_log(store.master, "rewrite-from-index", count=2)
+        wait_for("the sidecars are rewritten", lambda: all(map(os.path.exists, paths)))
+        store.wait_idle()
         for key in (again, lost):
             self.expect(self.s3.delete(key), 204)
-        c.wait_idle()
+        store.wait_idle()
+
+        # Both keys are used again. Only `lost` gets a new sidecar, which is quarantined too.
         self.ok(self.s3.put(again, b"value", {"x-amz-tagging": "t=second"}))
         paths = tag(lost)
-        c.master.stop()
+        store.master.stop()
         self.quarantine(paths)
         self.wait_gone(paths)
-        self.rebuild(c, 1)
+
+        # The rebuild does not take the old sidecar for a loss of the new object's tags.
+        self.rebuild(store, status=1)
         self.assertEqual(self.tags(again), ["second"])
         self.assertEqual(self.tags(lost), [])
 
@@ -157,26 +175,30 @@ class LostSidecars(RebuildTest):
 class DeletedSidecars(RebuildTest):
     def restore_with_a_leftover(self):
         """The delete is acknowledged before the janitor removes the sidecar or stores its tombstone."""
-        c = self.store(volumes=2, replicas=2)
+        store = self.store(volumes=2, replicas=2)
         version = self.put()
         self.ok(self.s3.put(self.object_key, tagging("changed"), tagging=""))
-        c.settle()
-        c.volumes[0].stop()
+        store.settle()
+
+        # The first volume misses the delete.
+        store.volumes[0].stop()
         self.expect(self.s3.delete(self.object_key, versionId=version), 204)
-        backup, _ = self.backup(c)
-        self.lose_index(c)
-        c.volumes[1].stop()
-        for path in glob.glob(c.volumes[1].dir + "/*/.larder/tombstones/*/*/*"):
+        backup, _ = self.backup(store)
+        self.lose_index(store)
+
+        # The second volume loses the sidecar's tombstone.
+        store.volumes[1].stop()
+        for path in glob.glob(store.volumes[1].dir + "/*/.larder/tombstones/*/*/*"):
             if key_of_path("/".join(path.split("/")[-3:]))[0].endswith(b"s"):
                 os.remove(path)
-        start_together(c.volumes)
-        self.assertTrue(files_of(c, SIDECARS + self.object_key))
-        self.start_restored(c, backup)
-        return c
+        start_together(store.volumes)
+        self.assertTrue(files_of(store, SIDECARS + self.object_key))
+        self.start_restored(store, backup)
+        return store
 
     def test_a_restore_removes_one_that_the_janitor_had_not_reached(self):
-        c = self.restore_with_a_leftover()
-        self.assertNotIn("uncertain", self.repair(c))
-        c.settle()
-        self.assertEqual(files_of(c, SIDECARS + self.object_key), [])
-        self.verify(c)
+        store = self.restore_with_a_leftover()
+        self.assertNotIn("uncertain", self.repair(store))
+        store.settle()
+        self.assertEqual(files_of(store, SIDECARS + self.object_key), [])
+        self.verify(store)

@@ -26,7 +26,8 @@ class Expiry(ServerTest):
         return token
 
     def test_a_token_lasts_a_day_and_the_next_finishes_its_restore(self):
-        host, target = Host(self).start_store(), new_directory(self)
+        host = Host(self).start_store()
+        target = new_directory(self)
         (target / "docs").mkdir()
         (target / "docs/x").write_text("saved")
         restore = "offsite", "restore", "--from", target, "--yes"
@@ -60,7 +61,8 @@ class Deletions(ServerTest):
         return sorted(os.listdir(self.target / "photos"))
 
     def test_a_restore_neither_releases_withheld_deletions_nor_withholds_others(self):
-        lost, self.target = Host(self).start_store(), new_directory(self)
+        lost = Host(self).start_store()
+        self.target = new_directory(self)
         self.fill(lost.server, objects(3))
         lost.larder("offsite", "setup", self.target, "--nightly")
         lost.destroy()

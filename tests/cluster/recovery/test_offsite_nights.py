@@ -8,7 +8,8 @@ import time
 import unittest
 
 from block_devices import can_mount, works
-from harness import BIN, SLOW
+from command_runner import run_command
+from harness import BIN
 from kinds import succeeded
 from offsite_drill import ODD_NAMES, Host, configure, needs_rclone, new_directory
 from s3 import texts
@@ -25,11 +26,12 @@ class CopyTest(ServerTest):
     def setUp(self):
         super().setUp()
         self.host = Host(self).start_store()
-        self.s3, self.target = self.host.s3, new_directory(self)
+        self.s3 = self.host.s3
+        self.target = new_directory(self)
         configure(self.s3, "docs", {})
 
-    def offsite(self, *args, **how):
-        return self.host.larder("offsite", *args, **how)
+    def offsite(self, *args, **options):
+        return self.host.larder("offsite", *args, **options)
 
     def put(self, objects, headers=None):
         for name, body in objects.items():
@@ -40,15 +42,17 @@ class CopyTest(ServerTest):
         for name in names:
             succeeded(self.s3.delete("/docs/" + name))
 
-    def set_up(self, *names, **how):
+    def set_up_nightly_copy(self, *names, **options):
+        """Stores an object for each name, makes the first copy, and returns the objects."""
         stored = self.put({name: b"content of " + name.encode() for name in names})
-        self.offsite("setup", self.target, "--nightly", **how)
+        self.offsite("setup", self.target, "--nightly", **options)
         return stored
 
-    def night(self, **how):
-        return self.offsite("run", "--once", **how)
+    def run_night(self, **options):
+        return self.offsite("run", "--once", **options)
 
     def nights(self):
+        """Returns the directories of the nights in the copy, oldest first."""
         return sorted((self.target / "@larder/nights").glob("2*"))
 
     def pass_days(self, days, count=None):
@@ -63,7 +67,8 @@ class CopyTest(ServerTest):
 
     def flip_bit(self, name):
         path = self.target / name
-        before, content = path.stat(), bytearray(path.read_bytes())
+        before = path.stat()
+        content = bytearray(path.read_bytes())
         content[len(content) // 2] ^= 1
         path.write_bytes(content)
         os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
@@ -83,14 +88,17 @@ class CopyTest(ServerTest):
 @needs_rclone
 class Nights(CopyTest):
     def test_one_command_undoes_ransomware_after_three_nights(self):
-        stored = self.set_up("a", "b/c", "b/d")
+        stored = self.set_up_nightly_copy("a", "b/c", "b/d")
+
+        # An application's key overwrites and deletes objects, and three nights copy that.
         self.s3 = self.host.s3_as(self.host.add_key("app", "--bucket", "docs"))
         self.put({name: body.upper() for name, body in stored.items()})
         self.delete("b/d")
         for _ in range(3):
-            self.night()
+            self.run_night()
         self.assertEqual((self.target / "docs/a").read_bytes(), b"CONTENT OF A")
 
+        # The nights are made a day apart, and the oldest is restored.
         for count in 1, 2, 3:
             self.pass_days(1, count)
         self.assertIn("use --at " + self.nights()[0].name, self.offsite("restore", "docs/b/d", exit_status=1))
@@ -99,10 +107,10 @@ class Nights(CopyTest):
 
     def test_a_change_of_metadata_leaves_the_earlier_night_alone(self):
         self.put({"a": b"same"}, {"x-amz-meta-mtime": "1000", "x-amz-meta-draft": "1"})
-        self.set_up("b")
+        self.set_up_nightly_copy("b")
         self.put({"a": b"same"}, {"x-amz-meta-mtime": "2000", "x-amz-meta-draft": "2"})
         self.host.env["RCLONE_INPLACE"] = "true"
-        self.assertIn("1 object copied", self.night())
+        self.assertIn("1 object copied", self.run_night())
 
         files = [night / "docs/a" for night in self.nights()]
         self.assertEqual([(file.stat().st_mtime, os.getxattr(file, "user.draft")) for file in files],
@@ -130,7 +138,7 @@ class Nights(CopyTest):
     def test_a_directory_preserves_the_metadata_of_s3fs(self):
         s3fs = {"uid": "1234", "gid": "0", "mode": "33188", "atime": "1700000000", "larder-uid": "own"}
         self.put({"a": b"x"}, {"x-amz-meta-" + name: value for name, value in s3fs.items()})
-        self.set_up("plain")
+        self.set_up_nightly_copy("plain")
         self.assertEqual((self.target / "docs/a").stat().st_uid, os.getuid())
         self.delete("a", "plain")
 
@@ -140,21 +148,22 @@ class Nights(CopyTest):
             self.assertEqual({name: headers.get("x-amz-meta-" + name) for name in s3fs}, wanted)
 
     def test_seven_expired_days_stay(self):
-        self.set_up("a")
+        self.set_up_nightly_copy("a")
         first, = self.nights()
         for day in range(1, 10):
+
             shutil.copytree(first, first.with_name(f"2001-01-0{day}T03:00:00Z"))
         shutil.rmtree(first)
 
-        self.night()
+        self.run_night()
         self.assertEqual([night.name[9] for night in self.nights() if night.name < "2002"], list("456789"))
 
     @unittest.skipUnless(shutil.which("strace"), "needs strace")
     def test_setup_promises_no_nights_without_hard_links(self):
         like_exfat = "strace", "-o", os.devnull, "-e", "inject=link,linkat:error=EPERM"
-        set_up = *like_exfat, f"{BIN}/larder", "offsite", "setup", self.target, "--nightly"
-        self.assertIn("cannot keep nights", self.host.run(*set_up, "--keep", "30d", exit_status=1))
-        self.assertIn("keeps no old versions", self.host.run(*set_up))
+        command = *like_exfat, f"{BIN}/larder", "offsite", "setup", self.target, "--nightly"
+        self.assertIn("cannot keep nights", self.host.run(*command, "--keep", "30d", exit_status=1))
+        self.assertIn("keeps no old versions", self.host.run(*command))
 
     def test_nights_behind_crypt(self):
         self.host.run("rclone", "config", "create", "usb-vault", "crypt", f"remote={self.target}",
@@ -166,7 +175,7 @@ class Nights(CopyTest):
         first, = self.nights()
         linked = files_below(first)
 
-        self.assertIn("1 object copied, 1 deleted", self.night())
+        self.assertIn("1 object copied, 1 deleted", self.run_night())
         self.assertEqual(files_below(first), linked)
 
         output = self.offsite("restore", "--at", self.nights()[0].name, "--overwrite", "--yes")
@@ -174,20 +183,20 @@ class Nights(CopyTest):
         self.assertEqual(self.contents(), stored)
 
     def test_a_very_long_path_leaves_the_night_usable(self):
-        self.set_up("a")
+        self.set_up_nightly_copy("a")
         deep = self.target / "docs"
         while len(str(deep)) < 4080:
             deep /= "x" * 10
         deep.mkdir(parents=True)
 
-        self.night()
+        self.run_night()
         self.assertIn("Found 1 intact", self.offsite("check", self.nights()[-1]))
 
 
 @needs_rclone
 class List(CopyTest):
     def test_faults_are_named_and_replace_nothing(self):
-        stored = self.set_up("flipped", "short", "missing", "intact")
+        stored = self.set_up_nightly_copy("flipped", "short", "missing", "intact")
         self.flip_bit("docs/flipped")
         os.truncate(self.target / "docs/short", 3)
         (self.target / "docs/missing").unlink()
@@ -200,7 +209,7 @@ class List(CopyTest):
                                    "missing in the copy: /docs/missing"])
         del stored["short"]
         self.assertEqual(self.contents(), stored)
-        self.assertIn("paused", self.night(exit_status=1))
+        self.assertIn("paused", self.run_night(exit_status=1))
         self.assertIn("last attempt failed", self.host.larder("status"))
 
         self.assertNotIn("verified", self.offsite("restore", "docs/short", "--salvage", exit_status=1))
@@ -208,10 +217,10 @@ class List(CopyTest):
 
     def test_a_file_that_a_power_cut_has_truncated_replaces_nothing(self):
         """The job has copied two objects, but neither synced their files nor saved its list."""
-        stored = self.set_up("listed")
+        stored = self.set_up_nightly_copy("listed")
         earlier_list = (self.target / "@larder/list").read_bytes()
         stored |= self.put({"torn": b"complete content", "sound": b"original"}, {"x-amz-meta-mtime": "1000"})
-        self.night()
+        self.run_night()
         (self.target / "@larder/list").unlink()
         (self.target / "@larder/list").write_bytes(earlier_list)
 
@@ -225,17 +234,17 @@ class List(CopyTest):
 
     def test_odd_names_are_checked_without_a_store(self):
         names = [*ODD_NAMES, "\u240a", "\u2400\u2421\x7f\t", "\uff0f", "\uff0e", "a\u201b\u201bb", "#a;b\\"]
-        self.set_up(*names)
+        self.set_up_nightly_copy(*names)
         self.put(dict.fromkeys(names, b"later"))
-        self.night()
+        self.run_night()
 
         self.host.server.stop()
         self.assertIn(f"Found {len(names)} intact", Host(self).larder("offsite", "check", self.target))
 
     def test_a_restore_names_what_was_never_copied(self):
-        self.set_up("report")
+        self.set_up_nightly_copy("report")
         self.put({"report/1": b"1", "a//b": b"2", "../@larder/up": b"4", "new": b"3"})
-        self.assertIn("both the object /docs/report and the folder", self.night(exit_status=1))
+        self.assertIn("both the object /docs/report and the folder", self.run_night(exit_status=1))
         self.assertTrue(self.nights()[-1].name.endswith("-incomplete"))
         self.assertFalse((self.target / "@larder/up").exists())
         self.delete("report", "report/1", "new")
@@ -245,51 +254,51 @@ class List(CopyTest):
             self.assertIn(part, output)
 
     def test_each_night_checks_and_repairs_other_files(self):
-        self.set_up("a", "b")
+        self.set_up_nightly_copy("a", "b")
         for name in "ab":
             self.flip_bit("docs/" + name)
 
         for name in "ab":
-            self.assertRegex(self.night(), f"(?s)1 object copied.*corrupt in the copy: /docs/{name}")
+            self.assertRegex(self.run_night(), f"(?s)1 object copied.*corrupt in the copy: /docs/{name}")
         self.assertIn("Found 2 intact", self.offsite("check"))
 
     def test_the_next_night_repairs_what_a_check_has_found(self):
-        self.set_up("a", "b", "c")
+        self.set_up_nightly_copy("a", "b", "c")
         self.flip_bit("docs/c")
         self.offsite("check", exit_status=1)
         self.assertIn("such as /docs/c", self.offsite("status", exit_status=1))
 
-        self.assertIn("1 object copied", self.night())
+        self.assertIn("1 object copied", self.run_night())
         self.assertEqual((self.target / "docs/c").read_bytes(), b"content of c")
         self.offsite("status")
 
     def test_the_next_night_replaces_a_file_that_someone_has_edited(self):
-        self.set_up("a", "b", "c")
+        self.set_up_nightly_copy("a", "b", "c")
         (self.target / "docs/c").write_text("CONTENT OF C")
-        self.assertIn("1 object copied", self.night())
+        self.assertIn("1 object copied", self.run_night())
         self.assertEqual((self.target / "docs/c").read_bytes(), b"content of c")
 
     def test_a_corrupt_list_is_refused_and_replaced(self):
-        self.set_up("a")
+        self.set_up_nightly_copy("a")
         self.flip_bit("@larder/list")
         for command in "check", "restore":
             self.assertIn("list in TARGET is corrupt", self.offsite(command, exit_status=1))
 
-        self.assertIn("0 objects copied", self.night())
+        self.assertIn("0 objects copied", self.run_night())
         self.assertIn("Found 1 intact", self.offsite("check"))
 
     def test_a_write_during_the_copy_is_unchecked_until_the_next_night(self):
-        self.set_up("a", "b")
+        self.set_up_nightly_copy("a", "b")
         self.put({"a": b"second", "gone": b"soon"})
         self.before_rclone("copy", f"echo third | {BIN}/larder put docs/a - && {BIN}/larder rm docs/gone")
-        self.night()
+        self.run_night()
         self.assertIn("unchecked: /docs/a\nLeft 1 file unchecked", self.offsite("check"))
 
-        self.night()
+        self.run_night()
         self.assertIn("Found 2 intact", self.offsite("check"))
 
     def test_a_night_during_the_check_causes_no_finding(self):
-        self.set_up("a", "b", "c")
+        self.set_up_nightly_copy("a", "b", "c")
         self.put({"a": b"CONTENT OF A"})
         self.delete("b")
         self.before_rclone("md5sum", f"{BIN}/larder offsite run --once")
@@ -297,7 +306,7 @@ class List(CopyTest):
 
     def test_unfinished_files_that_are_newer_than_the_list_are_named(self):
         """Old rclones leave such files on a full disk. The job had deleted "a" before it came back."""
-        stored = self.set_up("a")
+        stored = self.set_up_nightly_copy("a")
         (self.target / "@larder/changes").mkdir()
         (self.target / "@larder/changes/1").write_text("docs/a\n")
         (self.target / "docs/a").unlink()
@@ -310,17 +319,17 @@ class List(CopyTest):
         self.assertEqual(self.contents(), stored)
 
     def test_a_failed_overwrite_keeps_its_entry_and_stays_due(self):
-        self.set_up("a")
+        self.set_up_nightly_copy("a")
         self.put({"a": b"CONTENT OF A"})
         wrapper = self.host.home / "rclone"
         wrapper.write_text(f'#!/bin/bash\n[[ " $* " != *" copy "* ]] && exec {shutil.which("rclone")} "$@"\n')
         wrapper.chmod(0o755)
         self.host.env["PATH"] = f"{self.host.home}:{os.environ['PATH']}"
-        self.night(exit_status=1)
+        self.run_night(exit_status=1)
         self.assertRegex(self.offsite("check"), "(?s)may be outdated.*Found 1 intact")
 
         wrapper.unlink()
-        self.assertIn("1 object copied", self.night())
+        self.assertIn("1 object copied", self.run_night())
 
     def test_a_continuous_copy_hides_no_fault_and_invents_none(self):
         self.put(dict.fromkeys("abcd", b"first"))
@@ -331,15 +340,17 @@ class List(CopyTest):
                                stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         self.addCleanup(job.wait)
         self.addCleanup(job.terminate)
-        wait_for("the job has compared", stamp.exists, within=180 * SLOW)
+        wait_for("the job has compared", stamp.exists)
 
+        # Changes that are newer than the list are no faults, and leave the nights alone.
         self.delete("b")
         self.put({"a": b"later"})
         file = self.target / "docs/a"
-        wait_for("the changes are copied", lambda: works("grep", "later", file), within=180 * SLOW)
+        wait_for("the changes are copied", lambda: works("grep", "later", file))
         self.assertRegex(self.offsite("check"), "(?s)1 newer file.*1 file unchecked")
         self.assertEqual([(night / "docs/a").read_bytes() for night in self.nights()], [b"first"] * 2)
 
+        # Real faults are still found.
         self.flip_bit("docs/c")
         (self.target / "docs/d").unlink()
         self.assertRegex(self.offsite("check", exit_status=1), "missing.*/docs/d\nchanged.*/docs/c\n")
@@ -352,11 +363,11 @@ class List(CopyTest):
         self.put(dict.fromkeys("abc", b"first"))
         self.offsite("setup", "far:copy", "--nightly")
         self.put({"a": b"later"})
-        self.night()
+        self.run_night()
 
         succeeded(site.s3.put("/copy/docs/b", b"wrong"))
         self.assertIn("changed in the copy: /docs/b\nFound 2 intact", self.offsite("check", exit_status=1))
-        self.assertIn("1 object copied", self.night())
+        self.assertIn("1 object copied", self.run_night())
         self.assertIn("Found 3 intact", self.offsite("check"))
 
 
@@ -366,21 +377,21 @@ class Disk(CopyTest):
     def setUp(self):
         super().setUp()
         self.image = self.host.home / "image"
-        subprocess.run(["mkfs.ext4", "-q", "-m0", self.image, "16M"], check=True, capture_output=True)
+        run_command("mkfs.ext4", "-q", "-m0", self.image, "16M")
         self.target = self.mount(self.image)
 
     def mount(self, image):
         point = new_directory(self)
-        subprocess.check_call(["mount", "-o", "loop,commit=600", image, point])
+        run_command("mount", "-o", "loop,commit=600", image, point)
         self.addCleanup(works, "umount", point)
         return point / "copy"
 
     def test_a_full_disk_keeps_its_nights(self):
-        stored = self.set_up("a", "b", "c")
+        stored = self.set_up_nightly_copy("a", "b", "c")
         self.put({name: os.urandom(6 << 20) for name in stored})
-        self.assertIn("removes no night", self.night(exit_status=1))
+        self.assertIn("removes no night", self.run_night(exit_status=1))
         works("dd", "if=/dev/zero", f"of={self.target.parent}/rest", "bs=1k", "count=16k")
-        self.assertIn("removes no night", self.night(exit_status=1))
+        self.assertIn("removes no night", self.run_night(exit_status=1))
         status = self.offsite("status", exit_status=1)
         self.assertIn("removes no night", status)
         self.assertLessEqual(sum("rclone" in line for line in status.splitlines()), 3, status)
@@ -390,10 +401,10 @@ class Disk(CopyTest):
 
     def test_a_pulled_disk_has_every_finished_night(self):
         """A copy of the image lacks what is only in the file system's cache."""
-        self.set_up("a", "b")
+        self.set_up_nightly_copy("a", "b")
         self.put({"a": b"later", "c": b"new"})
         self.before_rclone("delete", f"cp {self.image} {self.image}.during")
-        self.night()
+        self.run_night()
         shutil.copy(self.image, f"{self.image}.after")
 
         for moment, counts in ("during", [2]), ("after", [2, 3]):

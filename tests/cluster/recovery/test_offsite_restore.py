@@ -58,10 +58,11 @@ class Restore(ServerTest):
     def setUp(self):
         super().setUp()
         self.host = Host(self).start_store()
-        self.s3, self.target = self.host.s3, new_directory(self)
+        self.s3 = self.host.s3
+        self.target = new_directory(self)
 
-    def restore(self, *args, **how):
-        return self.host.larder("offsite", "restore", "--from", self.target, *args, **how)
+    def restore(self, *args, **options):
+        return self.host.larder("offsite", "restore", "--from", self.target, *args, **options)
 
     def before_rclone(self, verb, script):
         """Makes rclone run a line of bash first, whenever it gets this verb."""
@@ -78,16 +79,20 @@ class Restore(ServerTest):
     def test_a_killed_restore_exposes_nothing_and_is_finished_by_the_next(self):
         app = self.host.s3_as(self.host.add_key("app"))
         write_copy(self.target, "site/private/x", "site/y", site=SETTINGS["site"])
+
+        # Neither a restore without --yes nor a dry run creates the bucket.
         self.assertRegex(self.restore(exit_status=1), '(?s)Days: 7.*"Allow".*--yes')
         self.assertIn("add 2 objects", self.restore("--dry-run", "--yes"))
         self.expect(self.s3.get("/site"), 404)
 
+        # The restore is killed after it has copied the objects. The bucket stays closed.
         self.before_rclone("check", "kill -9 $PPID; exit")
         self.restore("--yes", exit_status=-signal.SIGKILL)
         self.assertEqual(self.host.larder("get", "site/private/x"), "saved")
         self.assertIn("run it again", text(self.expect(app.get("/site/private/x"), 403), "Message"))
         self.assertNotIn("tmp/", self.host.larder("bucket", "site"))
 
+        # The next restore applies the bucket's settings.
         self.before_rclone("check", ":")
         self.restore("--yes")
         self.expect(app.get("/site/private/x"), 403)
@@ -157,18 +162,21 @@ class Restore(ServerTest):
         by_hand = new_directory(self)
         write_copy(by_hand, "site/private/x", site={"policy": PUBLIC_BUT_PRIVATE})
 
+        # A store without access keys gets nothing.
         other = Host(self).start_open_store()
         restore = "offsite", "restore", "--from"
         for target in self.target, by_hand:
             self.assertIn("open to everyone", other.larder(*restore, target, "--yes", exit_status=1))
         self.assertNotIn("/x", other.larder("ls", "/"))
 
+        # A store with other objects needs --yes.
         other = Host(self).start_store()
         other.larder("put", "unrelated/y", "-", data="y")
         token = other.token("--restore")
         self.assertIn("this store is not empty", self.restore(data=token, exit_status=1))
         self.expect(other.s3.get("/docs"), 404)
 
+        # The restore names a command that revokes its token.
         revoke = re.search("'larder (key remove .*?)'", self.restore("--yes", data=token))[1]
         other.larder(*revoke.split())
         self.assertIn("get a new token", self.restore("--yes", data=token, exit_status=1))
@@ -182,6 +190,7 @@ class Restore(ServerTest):
         self.assertEqual(set(self.contents("docs")), {"a/1", odd})
         self.expect(self.s3.get("/docs2"), 404)
 
+        # A directory inside the copy needs --copy-of, which says where its files belong.
         self.target /= "docs2"
         self.assertIn("--copy-of", self.restore("--yes", exit_status=1))
         self.restore("--copy-of", "docs/c/")
@@ -194,6 +203,7 @@ class Restore(ServerTest):
         output = self.restore("--yes", exit_status=1)
         self.assertEqual(self.contents("site"), {})
 
+        # The refusal shows the Deny that the bucket needs.
         deny = policy(json.loads(re.search(r'{.*"Deny".*}', output)[0]))
         configure(self.s3, "site", {"policy": deny})
         self.assertIn("differ from the copy: versioning, policy", self.restore())
@@ -207,11 +217,13 @@ class Restore(ServerTest):
         self.assertIn("depend on objects' tags", self.restore("--yes", exit_status=1))
         self.expect(self.s3.get("/docs"), 404)
 
+        # A user's policy on tags stops the restore too.
         del grant["Principal"]
         (self.host.home / "policy").write_text(policy(grant))
         self.host.larder("key", "policy", "set", "untagged", self.host.home / "policy")
         self.assertIn("depend on tags: untagged", self.restore("--yes", exit_status=1))
 
+        # --without-tags restores the objects, but not the grant.
         self.assertIn("stricter policy", self.restore("--yes", "--without-tags", exit_status=1))
         self.assertEqual(self.contents("docs"), {"x": b"saved"})
         self.expect(self.host.s3_as(None).get("/docs/x"), 403)
@@ -251,6 +263,7 @@ class Restore(ServerTest):
         succeeded(self.s3.delete("/sealed/x"))
         self.assertIn("no night that old", self.restore("--at", "1d", exit_status=1))
 
+        # A restore that fails, or that covers only another object, leaves the copy paused.
         self.before_rclone("copy", "exit 0")
         self.assertIn("not restored: /sealed/x", self.restore(exit_status=1))
         self.before_rclone("copy", ":")
@@ -264,7 +277,8 @@ class Restore(ServerTest):
         self.host.larder("offsite", "run", "--once")
 
     def test_a_folder_as_it_was(self):
-        site, packed = Host(self).start_store(), gzip.compress(b"first")
+        site = Host(self).start_store()
+        packed = gzip.compress(b"first")
         configure(site.s3, "copy", {"versioning": VERSIONING})
         self.host.define_vault(site)
         configure(self.s3, "docs", {})
@@ -274,6 +288,7 @@ class Restore(ServerTest):
         succeeded(self.s3.put("/gone/x", packed, {"content-encoding": "gzip"}))
         self.host.larder("offsite", "setup", "vault:", "--nightly")
 
+        # After this moment, objects are changed and deleted, and so is a bucket.
         then = datetime.datetime.now(datetime.timezone.utc).isoformat(timespec="milliseconds")
         time.sleep(1)  # A listing's times have whole seconds.
         succeeded(self.s3.put("/docs/a/changed", b"second"))
@@ -283,6 +298,7 @@ class Restore(ServerTest):
         succeeded(self.s3.delete("/gone"))
         self.host.larder("offsite", "run", "--once")
 
+        # A restore with --at brings back the earlier state.
         self.host.larder("offsite", "restore", "docs/a/", "--at", then, "--overwrite", "--yes")
         self.assertEqual(self.contents("docs"), {"a/deleted": b"first", "a/changed": b"first"})
         self.assertEqual(self.s3.head("/docs/a/changed").headers["x-amz-meta-draft"], "1")
@@ -304,7 +320,8 @@ class SeveralMasters(ShardsTest, MastersTest):
         self.access = [*self.secret.options, "--credentials", file_with("owner pw keys\nanonymous - admin\n")]
 
     def restore_through(self, master, other):
-        host, target = Host(self), new_directory(self)
+        host = Host(self)
+        target = new_directory(self)
         names = [f"site/{number}" for number in range(20)]
         write_copy(target, *names, site=SETTINGS["site"])
 

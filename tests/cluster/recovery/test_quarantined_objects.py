@@ -12,60 +12,64 @@ from locks import LATE, MODE, UNTIL
 from rebuilds import RebuildTest
 from s3 import MIB, texts
 from supervised import ServerTest
-from tool_cases import run
 from waiting import wait_for
 
 BLOCK = 32 * 1024
 
 
-def paths_of(c, key, version=""):
-    return [os.path.join(volume.dir, name) for volume in c.volumes for name in c.files(volume)
+def paths_of(store, key, version=""):
+    """Returns the paths of an object's replicas. `version` is a dot and the version's ID."""
+    return [os.path.join(volume.dir, name) for volume in store.volumes for name in store.files(volume)
             if name.endswith(file_path(key)[1:] + version)]
 
 
-def quarantine(c, paths, offsets=None):
+def quarantine(store, paths, offsets=None):
     """Flips a bit in each file, and lets its volume server find that."""
     assert paths
     for path, offset in zip(paths, offsets or [0] * len(paths), strict=True):
         flip_in_file(path, offset)
-        fetch("GET", url_of(c, path), None, {"Larder-Internal": "1", "Range": f"bytes={offset}-{offset}"})
+        fetch("GET", url_of(store, path), None, {"Larder-Internal": "1", "Range": f"bytes={offset}-{offset}"})
     wait_for("the files are in quarantine", lambda: not any(map(os.path.exists, paths)))
 
 
 class OneDisk(RebuildTest):
     def corrupt_objects(self):
         """Corrupts a plain object, a locked current version, an old version, and two that are gone."""
-        c, self.plain = self.cluster, self.plain_bucket("/plain")
+        store = self.cluster
+        self.plain = self.plain_bucket("/plain")
         self.old, self.intact = self.put(), self.put()
         self.locked = self.put({MODE: "COMPLIANCE", UNTIL: LATE})
         for name in "lost", "deleted", "again":
             self.ok(self.s3.put("/plain/" + name, b"value"))
-            quarantine(c, paths_of(c, "/plain/" + name))
+            quarantine(store, paths_of(store, "/plain/" + name))
         for version in self.old, self.locked:
-            quarantine(c, paths_of(c, self.object_key, "." + version))
+            quarantine(store, paths_of(store, self.object_key, "." + version))
         for name in "deleted", "again":
             self.patiently(lambda name=name: self.s3.delete("/plain/" + name), 204)
-        wait_for("the records are gone", lambda: all(
-            fetch("GET", f"{c.url}/plain/{name}?record").status == 404 for name in ("deleted", "again")))
+        for name in "deleted", "again":
+            url = f"{store.url}/plain/{name}?record"
+            wait_for("the record is gone", lambda url=url: fetch("GET", url).status == 404)
         self.ok(self.s3.put("/plain/again", b"successor"))
 
-    def lost(self):
-        done = self.run_tool(self.cluster, 0, "lost")
-        return sorted(" ".join(line.split()) for line in done.stdout.decode().splitlines())
+    def lost_lines(self):
+        done = self.cluster.run_larder("lost")
+        return sorted(" ".join(line.split()) for line in done.stdout.splitlines())
 
-    def check_common(self):
+    def check_reads_and_verify(self):
+        """Checks what holds whichever release has quarantined the files, and returns the output of
+        `verify`."""
         self.assertEqual(self.read_back("/plain/again").body, b"successor")
         self.expect(self.s3.get("/plain/deleted"), 404)
         self.expect(self.s3.get(self.object_key), 503)
         self.denied(self.s3.delete(self.object_key, versionId=self.locked))
         self.assertEqual(self.read_back(self.object_key, versionId=self.intact).body, b"value")
-        return run(self, self.cluster, 1, "verify", "--settle", "1ms")
+        return self.cluster.run_larder("verify", "--settle", "1ms", exit_status=1).stdout
 
     def check_remembered(self):
-        self.assertEqual(self.lost(), [f"unreadable {self.object_key}, version {self.old}",
-                                       f"unreadable {self.object_key}, version {self.locked}",
-                                       "unreadable /plain/lost"])
-        self.check_common()
+        self.assertEqual(self.lost_lines(),
+                         [f"unreadable {self.object_key}, version {self.old}",
+                          f"unreadable {self.object_key}, version {self.locked}", "unreadable /plain/lost"])
+        self.check_reads_and_verify()
         self.expect(self.s3.get("/plain/lost"), 503)
         self.expect(self.s3.get(self.object_key, versionId=self.old), 503)
         listing = self.read_back(self.plain)
@@ -73,22 +77,25 @@ class OneDisk(RebuildTest):
         self.assertIn(md5(b"value"), texts(listing, "Contents/ETag")[1])
 
     def test_a_rebuild_and_a_restore(self):
-        c = self.cluster = self.store(volumes=1, subvolumes=1)
-        backup, _ = self.backup(c)
+        store = self.cluster = self.store(volumes=1, subvolumes=1)
+        backup, _ = self.backup(store)
         self.corrupt_objects()
-        self.assertIn("see 'larder lost'", self.rebuild(c, 1))
+
+        # Both a rebuild and a restore remember the lost objects.
+        self.assertIn("see 'larder lost'", self.rebuild(store, status=1))
         self.check_remembered()
-        self.lose_index(c)
-        self.start_restored(c, backup)
-        self.repair(c, status=1)
+        self.lose_index(store)
+        self.start_restored(store, backup)
+        self.repair(store, status=1)
         self.check_remembered()
 
+        # A later rebuild does not bring back those that were deleted.
         self.patiently(lambda: self.s3.delete("/plain/lost"), 204)
         self.patiently(lambda: self.s3.delete(self.object_key, versionId=self.old), 204)
-        self.rebuild(c, 1)
-        self.assertEqual(self.lost(), [f"unreadable {self.object_key}, version {self.locked}"])
+        self.rebuild(store, status=1)
+        self.assertEqual(self.lost_lines(), [f"unreadable {self.object_key}, version {self.locked}"])
 
-    def run_volume_of(self, programs):
+    def restart_volume_from(self, programs):
         [volume] = self.cluster.volumes
         volume.stop()
         volume.argv = from_release(programs, volume.argv)
@@ -97,83 +104,89 @@ class OneDisk(RebuildTest):
         self.cluster.start_master()
 
     def test_the_quarantine_of_release_1_5(self):
-        c = self.cluster = self.store(volumes=1, subvolumes=1)
-        self.run_volume_of(build_release("4fd1e56f"))
+        store = self.cluster = self.store(volumes=1, subvolumes=1)
+        self.restart_volume_from(build_release("4fd1e56f"))
         self.corrupt_objects()
-        self.run_volume_of(BIN)
-        self.rebuild(c, 1)
+        self.restart_volume_from(BIN)
+        self.rebuild(store, status=1)
         self.check_remembered()
 
     def test_the_quarantine_of_release_1_4(self):
-        c = self.cluster = self.store(volumes=1, subvolumes=1)
-        [volume] = c.volumes
-        self.run_volume_of(build_release("7081097b"))
+        store = self.cluster = self.store(volumes=1, subvolumes=1)
+        [volume] = store.volumes
+        self.restart_volume_from(build_release("7081097b"))
         self.corrupt_objects()
-        self.run_volume_of(BIN)
-        self.assertNotIn("uncertain", run(self, c, 0, "lost"))  # This index knows of the deletion.
+        self.restart_volume_from(BIN)
+        self.assertNotIn("uncertain", store.run_larder("lost").output)  # This index knows of the deletion.
         self.patiently(lambda: self.s3.delete(self.object_key, versionId=self.old), 204)
 
-        self.rebuild(c, 1)
+        # That release's quarantine does not show whether a plain object was deleted.
+        self.rebuild(store, status=1)
         locked = f"unreadable {self.object_key}, version {self.locked}"
-        self.assertEqual(self.lost(), ["uncertain /plain/deleted", "uncertain /plain/lost", locked])
-        self.assertRegex(self.check_common(), r"unknown +/plain/lost on ")
+        self.assertEqual(self.lost_lines(), ["uncertain /plain/deleted", "uncertain /plain/lost", locked])
+        self.assertRegex(self.check_reads_and_verify(), r"unknown +/plain/lost on ")
         self.expect(self.s3.get("/plain/lost"), 404)
+
+        # Removing those files ends the uncertainty.
         for path in glob.glob(volume.dir + "/.larder/quarantine/*%*"):
             if not path.endswith(self.locked):
                 os.unlink(path)
-        self.assertEqual(self.lost(), [locked])
+        self.assertEqual(self.lost_lines(), [locked])
 
     def test_an_unlinked_key_stays_hidden(self):
-        c = self.new_cluster(volumes=1, subvolumes=1)
-        self.expect(c.put("/key", "value"), 201)
-        quarantine(c, paths_of(c, "/key"))
-        self.soon(lambda: c.request("UNLINK", "/key"), 204)
-        self.rebuild(c, 1)
-        self.expect(c.get("/key"), 404)
-        self.assertEqual(c.record("/key")["state"], "unlinked")
+        store = self.new_cluster(volumes=1, subvolumes=1)
+        self.expect(store.put("/key", "value"), 201)
+        quarantine(store, paths_of(store, "/key"))
+        self.soon(lambda: store.request("UNLINK", "/key"), 204)
+        self.rebuild(store, status=1)
+        self.expect(store.get("/key"), 404)
+        self.assertEqual(store.record("/key")["state"], "unlinked")
 
 
 class Salvage(RebuildTest, CodedTest):
-    def check_salvaged(self, c, value):
-        paths = [file.path for file in files_of(c, "/key")]
-        c.master.stop()
-        quarantine(c, paths, [i * BLOCK for i in range(len(paths))])
-        self.rebuild(c, 1)
+    def check_salvaged(self, store, value):
+        """Quarantines all files for different blocks. After a rebuild, the object must be repaired."""
+        paths = [file.path for file in files_of(store, "/key")]
+        store.master.stop()
+        quarantine(store, paths, [i * BLOCK for i in range(len(paths))])
+        self.rebuild(store, status=1)
         wait_for("the object is repaired", lambda: all(map(os.path.exists, paths)), every=0.2)
-        self.assertEqual(md5(self.soon(lambda: c.get("/key"), 200).body), md5(value))
+        self.assertEqual(md5(self.soon(lambda: store.get("/key"), 200).body), md5(value))
 
     def test_replicas(self):
-        c, value = self.new_cluster(volumes=2, replicas=2, subvolumes=1), content("key", MIB + BLOCK)
-        self.expect(c.put("/key", value), 201)
-        self.check_salvaged(c, value)
+        store = self.new_cluster(volumes=2, replicas=2, subvolumes=1)
+        value = content("key", MIB + BLOCK)
+        self.expect(store.put("/key", value), 201)
+        self.check_salvaged(store, value)
 
     def test_fragments(self):
-        c = self.coded_store("2+1", volumes=3)
-        self.check_salvaged(c, self.put_coded(c, "/key", 2 * (MIB + BLOCK)))
+        store = self.coded_store("2+1", volumes=3)
+        self.check_salvaged(store, self.put_coded(store, "/key", 2 * (MIB + BLOCK)))
 
     def test_a_replica_whose_corruption_is_found_after_the_rebuild(self):
-        c, value = self.new_cluster(volumes=2, replicas=2, subvolumes=1), content("key", MIB + BLOCK)
-        self.expect(c.put("/key", value), 201)
-        first, second = paths_of(c, "/key")
-        c.master.stop()
-        quarantine(c, [first])
+        store = self.new_cluster(volumes=2, replicas=2, subvolumes=1)
+        value = content("key", MIB + BLOCK)
+        self.expect(store.put("/key", value), 201)
+        first, second = paths_of(store, "/key")
+        store.master.stop()
+        quarantine(store, [first])
         flip_in_file(second, BLOCK)
-        self.rebuild(c, 0)
-        run(self, c, 0, "repair", "--wait")
-        self.assertTrue(self.expect(c.get("/key"), 200).body == value)
+        self.rebuild(store)
+        store.run_larder("repair", "--wait")
+        self.assertTrue(self.expect(store.get("/key"), 200).body == value)
 
     def test_a_file_that_the_rebuilt_record_does_not_list(self):
-        c = self.new_cluster(volumes=2, replicas=2, subvolumes=1, master_options=["--grace", "0"])
-        self.expect(c.put("/key", "value"), 201)
-        c.master.stop()
-        quarantine(c, paths_of(c, "/key")[:1])
-        self.rebuild(c)
-        for volume in c.volumes:
-            wait_state(c, volume, "up")
-        self.soon(lambda: c.delete("/key"), 204)
-        c.wait_idle()
-        self.rebuild(c)
-        self.expect(c.get("/key"), 404)
+        store = self.new_cluster(volumes=2, replicas=2, subvolumes=1, master_options=["--grace", "0"])
+        self.expect(store.put("/key", "value"), 201)
+        store.master.stop()
+        quarantine(store, paths_of(store, "/key")[:1])
+        self.rebuild(store)
+        for volume in store.volumes:
+            wait_state(store, volume, "up")
+        self.soon(lambda: store.delete("/key"), 204)
+        store.wait_idle()
+        self.rebuild(store)
+        self.expect(store.get("/key"), 404)
 
 
 class Server(ServerTest):
@@ -181,12 +194,12 @@ class Server(ServerTest):
         store = self.local_machine()
         store.start("a")
         (store / "file").write_bytes(b"value of the object")
-        store.larder("put", "key", store / "file")
+        store.run_larder("put", "key", store / "file")
         [path] = (path for path in pathlib.Path(store / "a/volume").glob("??/??/*")
                   if path.read_bytes() == b"value of the object")
         flip_in_file(path, 0)
-        store.larder("scrub", "--wait", status=1)
+        store.run_larder("scrub", "--wait", exit_status=1)
         store.stop()
         shutil.rmtree(store / "a/index")
         store.start("a", "--replace", "a")
-        self.assertEqual(store.larder("lost"), "unreadable   /key\n")
+        self.assertEqual(store.run_larder("lost").output, "unreadable   /key\n")

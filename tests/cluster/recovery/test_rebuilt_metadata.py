@@ -3,12 +3,12 @@ import os
 import pathlib
 import re
 import shutil
-import subprocess
 import unittest
 
 from access import file_with
 from clocks import YEAR, Clock
-from harness import BIN, build_release, fetch, file_path, from_release, start_together
+from command_runner import run_command, run_larder
+from harness import build_release, fetch, file_path, from_release, start_together
 from layout import placement
 from locks import LATE, MODE, UNTIL, LockTest
 from no_attributes import deny_attributes
@@ -18,143 +18,153 @@ from tool_cases import BackupTest
 from waiting import wait_for
 
 LOCKED = {MODE: "COMPLIANCE", UNTIL: LATE, "Content-Type": "text/odd", "x-amz-meta-m": "kept"}
-NAMES = (*LOCKED, "Last-Modified")
+COMPARED_HEADERS = (*LOCKED, "Last-Modified")
 FIELDS = "user.larder.fields"
 
 
 def copy_without_attributes(volume):
     volume.stop()
     os.rename(volume.dir, volume.dir + ".old")
-    subprocess.check_call(["cp", "-r", volume.dir + ".old", volume.dir])
+    run_command("cp", "-r", volume.dir + ".old", volume.dir)
     volume.start()
 
 
 class MetadataTest(LockTest, BackupTest):
-    def rebuild(self, c, status=0):
-        self.lose_index(c)
-        done = self.run_tool(c, status, "rebuild", "--db", c.path("index"), "--replicas", str(c.replicas),
-                             "--subvolumes", str(c.subvolumes), "--volumes", ",".join(c.names()))
-        c.start_master()
-        return done.stdout.decode()
+    def rebuild(self, store, **options):
+        """Loses the index, rebuilds it, and starts the master. Returns the finished command."""
+        self.lose_index(store)
+        finished = store.run_larder("rebuild", "--db", store.path("index"),
+                                    "--replicas", str(store.replicas), "--subvolumes", str(store.subvolumes),
+                                    "--volumes", ",".join(store.names()), **options)
+        store.start_master()
+        return finished
 
-    def files(self, c, volume, attribute=FIELDS):
-        paths = (os.path.join(volume.dir, name) for name in c.files(volume))
+    def files_with_attribute(self, store, volume, attribute=FIELDS):
+        paths = (os.path.join(volume.dir, name) for name in store.files(volume))
         return [path for path in paths if attribute in os.listxattr(path)]
 
-    def headers(self, version, names=NAMES):
+    def headers(self, version, names=COMPARED_HEADERS):
         found = self.patiently(lambda: self.s3.head(self.object_key, versionId=version), 200).headers
         return {name: found.get(name.lower()) for name in names}
 
-    def times(self, c):
+    def times(self, store):
         """Returns the times of current objects in milliseconds, and those of all versions."""
         page = self.patiently(lambda: self.s3.get(self.bucket, versions=""), 200)
-        listed = re.findall(rb'"time":(\d+)', self.run_tool(c, 0, "ls", "--sizes", "--json").stdout)
+        listed = re.findall(r'"time":(\d+)', store.run_larder("ls", "--sizes", "--json").stdout)
         self.assertTrue(listed)
         return (listed, texts(page, "Version/LastModified"), texts(page, "DeleteMarker/LastModified"))
 
 
 class LostAttributes(MetadataTest):
-    def check(self, c, spoil, names=NAMES):
+    def check_rebuild_after(self, store, spoil, names=COMPARED_HEADERS):
+        """Stores locked versions, calls spoil(), and checks that a rebuild keeps their headers and locks."""
         versions = [self.put(LOCKED) for _ in range(12)]
         expected = {version: self.headers(version, names) for version in versions}
         spoil()
-        self.assertNotIn("metadata lost", self.rebuild(c))
+        self.assertNotIn("metadata lost", self.rebuild(store).stdout)
         for version, headers in expected.items():
             self.assertEqual(self.headers(version, names), headers)
             self.is_locked(version)
 
     def test_two_of_three_disks_were_copied_without_them(self):
-        c = self.store(volumes=3)
-        self.check(c, lambda: [copy_without_attributes(volume) for volume in c.volumes[:2]])
+        store = self.store(volumes=3)
+
+        def copy_two_disks():
+            for volume in store.volumes[:2]:
+                copy_without_attributes(volume)
+        self.check_rebuild_after(store, copy_two_disks)
 
     def test_the_master_compares_the_replicas_of_older_volume_servers(self):
         earlier = build_release("d51e1cb")
-        c = self.new_cluster(**with_endpoint(volumes=3), start=False)
-        for volume in c.volumes:
+        store = self.new_cluster(**with_endpoint(volumes=3), start=False)
+        for volume in store.volumes:
             volume.argv = from_release(earlier, volume.argv)
-        start_together(c.volumes)
-        c.start_master()
-        self.enter(c.master)
-        self.check(c, lambda: copy_without_attributes(c.volumes[0]), LOCKED)
+        start_together(store.volumes)
+        store.start_master()
+        self.enter(store.master)
+        self.check_rebuild_after(store, lambda: copy_without_attributes(store.volumes[0]), LOCKED)
 
     def test_one_replica_has_a_corrupt_attribute(self):
         def spoil():
-            for number, path in enumerate(self.files(c, c.volumes[0])):
+            for number, path in enumerate(self.files_with_attribute(store, store.volumes[0])):
                 fields = os.getxattr(path, FIELDS)
-                os.setxattr(path, FIELDS, [b"\xff\x01rot", fields[:20], fields.replace(b"CE 5", b"CE 1"),
-                                           fields.replace(b"COMPL", b"COMPM")][number % 4])
-        c = self.store(volumes=3)
-        self.check(c, spoil)
+                corruptions = [b"\xff\x01rot", fields[:20], fields.replace(b"CE 5", b"CE 1"),
+                               fields.replace(b"COMPL", b"COMPM")]
+                os.setxattr(path, FIELDS, corruptions[number % len(corruptions)])
+
+        store = self.store(volumes=3)
+        self.check_rebuild_after(store, spoil)
 
     def test_an_unlinked_key_stays_unlinked(self):
-        c = self.store(volumes=2, replicas=2)
-        copy, other = c.volumes
-        self.expect(c.put("/k", b"value"), 201)
-        self.expect(c.request("UNLINK", "/k"), 204)
+        store = self.store(volumes=2, replicas=2)
+        copy, other = store.volumes
+        self.expect(store.put("/k", b"value"), 201)
+        self.expect(store.request("UNLINK", "/k"), 204)
         copy_without_attributes(copy)
-        self.rebuild(c)
-        self.patiently(lambda: c.get("/k"), 404)
+        self.rebuild(store)
+        self.patiently(lambda: store.get("/k"), 404)
 
-        c.larder("scrub", "--wait")
-        self.assertIn(files_of(c, "/k")[0], self.files(c, copy, "user.larder.md5"))
-        c.master.stop()
-        for name in c.files(other):
+        # The scrub restores the copy's attributes, which then suffice for a rebuild.
+        store.run_larder("scrub", "--wait")
+        self.assertIn(files_of(store, "/k")[0], self.files_with_attribute(store, copy, "user.larder.md5"))
+        store.master.stop()
+        for name in store.files(other):
             os.remove(os.path.join(other.dir, name))
-        self.rebuild(c)
-        self.patiently(lambda: c.get("/k"), 404)
-        self.assertIn(b'"/k"', self.ok(fetch("GET", c.url + "/?unlinked")).body)
+        self.rebuild(store)
+        self.patiently(lambda: store.get("/k"), 404)
+        self.assertIn(b'"/k"', self.ok(fetch("GET", store.url + "/?unlinked")).body)
 
-    def rebuild_with_a_deny(self, c, status=0):
+    def rebuild_with_a_deny(self, store, **options):
         """Returns an admin, and a user who may not read objects with the tag t=secret."""
         secret = {"StringEquals": {"s3:ExistingObjectTag/t": "secret"}}
         rules = policy(statement("s3:*", "*"),
                        statement("s3:GetObject", "*", Effect="Deny", Condition=secret))
-        c.master.argv += ["--credentials", file_with(
-            "root pw admin\nann pw download #+iam policies=p\n"
-            f"policy#p unused download #+iam document={rules.replace(' ', '')}\n")]
-        self.rebuild(c, status)
-        return (endpoint_of(c.master, account=(name, "pw")) for name in ("root", "ann"))
+        accounts = file_with("root pw admin\nann pw download #+iam policies=p\n"
+                             f"policy#p unused download #+iam document={rules.replace(' ', '')}\n")
+        store.master.argv += ["--credentials", accounts]
+        self.rebuild(store, **options)
+        return (endpoint_of(store.master, account=(name, "pw")) for name in ("root", "ann"))
 
-    def assert_denied_until_untagged(self, c, key, status=0):
-        root, ann = self.rebuild_with_a_deny(c, status)
+    def assert_denied_until_untagged(self, store, key, **options):
+        root, ann = self.rebuild_with_a_deny(store, **options)
         self.patiently(lambda: root.get(key), 200)
         self.assertIn(b"tags were lost", self.expect(ann.get(key), 403).body)
         self.patiently(lambda: root.delete(key, tagging=""), 204)
         self.ok(ann.get(key))
 
     def test_lost_tags_do_not_lift_a_deny(self):
-        c = self.store(volumes=1)
+        store = self.store(volumes=1)
         self.put({"x-amz-tagging": "t=secret"})
-        copy_without_attributes(c.volumes[0])
-        self.assert_denied_until_untagged(c, self.object_key, status=1)
+        copy_without_attributes(store.volumes[0])
+        self.assert_denied_until_untagged(store, self.object_key, exit_status=1)
 
     def test_a_first_upload_does_not_pass_for_untagged(self):
-        c = self.new_cluster(**with_endpoint(volumes=1))
-        self.expect(c.put("/plain/other", b"value"), 201)  # Such a bucket has no internal object.
-        self.ok(endpoint_of(c.master).put("/plain/k", b"value", {"x-amz-tagging": "t=secret"}))
-        copy_without_attributes(c.volumes[0])
-        self.assert_denied_until_untagged(c, "/plain/k")
+        store = self.new_cluster(**with_endpoint(volumes=1))
+        self.expect(store.put("/plain/other", b"value"), 201)  # Such a bucket has no internal object.
+        self.ok(endpoint_of(store.master).put("/plain/k", b"value", {"x-amz-tagging": "t=secret"}))
+        copy_without_attributes(store.volumes[0])
+        self.assert_denied_until_untagged(store, "/plain/k")
 
     def test_a_file_that_the_rebuild_could_not_read_does_not_pass_for_untagged(self):
-        c = self.new_cluster(**with_endpoint(volumes=1))
-        self.expect(c.put("/plain/other", b"value"), 201)
-        self.ok(endpoint_of(c.master).put("/plain/k", b"value", {"x-amz-tagging": "t=secret"}))
-        copy_without_attributes(c.volumes[0])
-        [path] = pathlib.Path(c.volumes[0].dir).glob("sv*" + file_path("/plain/k"))
+        store = self.new_cluster(**with_endpoint(volumes=1))
+        self.expect(store.put("/plain/other", b"value"), 201)
+        self.ok(endpoint_of(store.master).put("/plain/k", b"value", {"x-amz-tagging": "t=secret"}))
+        copy_without_attributes(store.volumes[0])
+        [path] = pathlib.Path(store.volumes[0].dir).glob("sv*" + file_path("/plain/k"))
         path.write_bytes(b"")  # Unlike a file's mode, this also has an effect on root.
-        root, ann = self.rebuild_with_a_deny(c, status=1)
+        root, ann = self.rebuild_with_a_deny(store, exit_status=1)
 
         path.write_bytes(b"value")
         self.patiently(lambda: root.get("/plain/k"), 200)
         self.assertIn(b"tags were lost", self.expect(ann.get("/plain/k"), 403).body)
 
     def test_a_copy_to_a_disk_without_attributes_does_not_lift_a_deny(self):
-        c = self.new_cluster(**with_endpoint(volumes=1))
-        self.expect(c.put("/plain/other", b"value"), 201)
-        self.ok(endpoint_of(c.master).put("/plain/k", b"value", {"x-amz-tagging": "t=secret"}))
-        deny_attributes(c.volumes[0])
-        copy_without_attributes(c.volumes[0])
-        root, ann = self.rebuild_with_a_deny(c)
+        store = self.new_cluster(**with_endpoint(volumes=1))
+        self.expect(store.put("/plain/other", b"value"), 201)
+        self.ok(endpoint_of(store.master).put("/plain/k", b"value", {"x-amz-tagging": "t=secret"}))
+        deny_attributes(store.volumes[0])
+        copy_without_attributes(store.volumes[0])
+        root, ann = self.rebuild_with_a_deny(store)
 
         self.patiently(lambda: root.copy("/plain/k", "/plain/copy"), 200)
         for key in "/plain/k", "/plain/copy":
@@ -162,40 +172,42 @@ class LostAttributes(MetadataTest):
 
     def store_of_bare_files(self, *keys):
         """Returns a store whose disks no master has used. Each file is where minikeyvalue would put it."""
-        c = self.new_cluster(**with_endpoint(volumes=1), start=False)
+        store = self.new_cluster(**with_endpoint(volumes=1), start=False)
         for key in keys:
-            [location] = placement(key, c.names(), c.subvolumes)
-            path = pathlib.Path(c.volumes[0].dir, os.path.basename(location) + file_path(key))
+            [location] = placement(key, store.names(), store.subvolumes)
+            path = pathlib.Path(store.volumes[0].dir, os.path.basename(location) + file_path(key))
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_bytes(b"" if key.startswith("/admin/") else b"value")
-        os.makedirs(c.path("index"), exist_ok=True)
-        c.volumes[0].start()
-        return c
+        os.makedirs(store.path("index"), exist_ok=True)
+        store.volumes[0].start()
+        return store
 
     def test_a_copy_without_the_hidden_directory_is_not_minikeyvalues(self):
-        c = self.store_of_bare_files("/plain/k", "/admin/s3/b/plain")
-        self.assert_denied_until_untagged(c, "/plain/k")
+        store = self.store_of_bare_files("/plain/k", "/admin/s3/b/plain")
+        self.assert_denied_until_untagged(store, "/plain/k")
 
     def test_minikeyvalues_objects_are_untagged(self):
         _, ann = self.rebuild_with_a_deny(self.store_of_bare_files("/plain/k"))
         self.patiently(lambda: ann.get("/plain/k"), 200)
 
     def test_a_version_whose_lock_is_lost_gets_a_hold(self):
-        c = self.store(volumes=1)
+        store = self.store(volumes=1)
         version = self.put(LOCKED)
         before = self.headers(version)["Last-Modified"]
-        copy_without_attributes(c.volumes[0])
+        copy_without_attributes(store.volumes[0])
+
+        report = self.rebuild(store, exit_status=1).stdout
         self.assertIn(
             f"{self.object_key}, version {version}: no replica has intact attributes; it has a legal hold",
-                      self.rebuild(c, status=1))
+            report)
         self.is_locked(version)
         self.assertEqual(self.headers(version)["Last-Modified"], before)
 
         # The new replica has attributes, so a later rebuild believes it.
-        self.run_tool(c, 0, "add-volume", "127.0.0.1:%d" % c.new_volume().port)
-        self.run_tool(c, 0, "drain", c.names()[0])
-        wait_for("the old replicas are gone", lambda: not c.files(c.volumes[0]))
-        self.rebuild(c)
+        store.run_larder("add-volume", "127.0.0.1:%d" % store.new_volume().port)
+        store.run_larder("drain", store.names()[0])
+        wait_for("the old replicas are gone", lambda: not store.files(store.volumes[0]))
+        self.rebuild(store)
         self.is_locked(version)
         self.ok(self.hold("OFF", versionId=version))
         self.expect(self.s3.delete(self.object_key, versionId=version), 204)
@@ -203,81 +215,86 @@ class LostAttributes(MetadataTest):
 
 class Times(MetadataTest):
     def test_no_copy_or_rebuild_changes_a_time(self):
-        c = self.new_cluster(**with_endpoint(volumes=1), start=False)
-        behind, ahead = Clock(c.path("behind")), Clock(c.path("ahead"))
+        store = self.new_cluster(**with_endpoint(volumes=1), start=False)
+
+        # The first volume's clock is ten minutes behind, and the second's is ten minutes ahead.
+        behind, ahead = Clock(store.path("behind")), Clock(store.path("ahead"))
         behind.shift(-600)
         ahead.shift(600)
-        behind.govern(c.volumes[0])
-        c.volumes[0].start()
-        c.start_master()
-        self.enter(c.master)
+        behind.govern(store.volumes[0])
+        store.volumes[0].start()
+        store.start_master()
+        self.enter(store.master)
+
+        # Objects are written in every way.
         self.put()
         self.expect(self.s3.delete(self.object_key), 204)
         self.ok(self.s3.put(self.bucket + "/large", b"x" * 1100000))
         self.ok(self.s3.copy(self.bucket + "/large", self.bucket + "/copy"))
         self.put_in_parts(self.bucket + "/parts", [b"part"])
-        self.expect(c.put("/native", b"value"), 201)
-        expected = self.times(c)
+        self.expect(store.put("/native", b"value"), 201)
+        expected = self.times(store)
 
-        target = c.new_volume(start=False)
+        # They move to the second volume, and the index is rebuilt.
+        target = store.new_volume(start=False)
         ahead.govern(target)
         target.start()
-        self.run_tool(c, 0, "add-volume", c.names()[1])
-        self.run_tool(c, 0, "drain", c.names()[0])
-        wait_for("the old replicas are gone", lambda: not c.files(c.volumes[0]))
-        self.rebuild(c)
-        self.assertEqual(self.times(c), expected)
+        store.run_larder("add-volume", store.names()[1])
+        store.run_larder("drain", store.names()[0])
+        wait_for("the old replicas are gone", lambda: not store.files(store.volumes[0]))
+        self.rebuild(store)
+        self.assertEqual(self.times(store), expected)
 
     @unittest.skipUnless(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"), "nginx is not installed")
     def test_nginx_keeps_the_masters_time(self):
-        c = self.new_cluster(volumes=1, nginx=True, start=False)
-        clock = Clock(c.path("clock"))
+        store = self.new_cluster(volumes=1, nginx=True, start=False)
+        clock = Clock(store.path("clock"))
         clock.shift(-600)
-        clock.govern(c.master)
-        start_together(c.volumes)
-        c.start_master()
-        self.expect(c.put("/k", b"value"), 201)
-        expected = self.expect(c.request("GET", "/k", query="relay", follow=False), 200).headers
-        self.rebuild(c)
-        found = self.expect(c.request("GET", "/k", query="relay", follow=False), 200).headers
+        clock.govern(store.master)
+        start_together(store.volumes)
+        store.start_master()
+        self.expect(store.put("/k", b"value"), 201)
+        expected = self.expect(store.request("GET", "/k", query="relay", follow=False), 200).headers
+        self.rebuild(store)
+        found = self.expect(store.request("GET", "/k", query="relay", follow=False), 200).headers
         self.assertEqual(found["last-modified"], expected["last-modified"])
 
     def test_a_clock_that_is_far_ahead_during_a_rebuild_is_not_trusted(self):
-        c = self.store(volumes=1)
+        store = self.store(volumes=1)
         self.put()
-        self.lose_index(c)
-        clock = Clock(c.path("clock"))
+        self.lose_index(store)
+        clock = Clock(store.path("clock"))
         clock.shift(5 * YEAR)
-        clock.govern(*c.servers())
-        c.volumes[0].stop()
-        c.volumes[0].start()
-        subprocess.run([BIN + "/larder", "rebuild", "--db", c.path("index"), "--replicas", "1",
-                        "--subvolumes", "2", "--volumes", c.names()[0]],
-                       env={**os.environ, **clock.environment()}, capture_output=True, check=True)
-        c.start_master()
-        wait_for("a warning", lambda: "confirm-clock" in str(c.admin("/admin/status")["problems"]))
+        clock.govern(*store.servers())
+        store.volumes[0].stop()
+        store.volumes[0].start()
+        run_larder("rebuild", "--db", store.path("index"), "--replicas", "1", "--subvolumes", "2",
+                   "--volumes", store.names()[0], variables=clock.environment())
+        store.start_master()
+        wait_for("the status warns of the clock",
+                 lambda: "confirm-clock" in str(store.admin("/admin/status")["problems"]))
 
 
 class CompleteEntries(MetadataTest):
     def test_a_rebuilt_index_lists_without_the_volumes(self):
-        c = self.store(volumes=1)
+        store = self.store(volumes=1)
         self.put(LOCKED)
         self.put()
-        expected = self.times(c)
-        self.rebuild(c)
-        c.volumes[0].stop()
-        self.assertEqual(self.times(c), expected)
-        self.assertNotIn("event=settings-read", c.master.log_text())
+        expected = self.times(store)
+        self.rebuild(store)
+        store.volumes[0].stop()
+        self.assertEqual(self.times(store), expected)
+        self.assertNotIn("event=settings-read", store.master.log_text())
 
     def test_a_restore_writes_complete_entries_and_reports_a_lost_lock(self):
-        c = self.store(volumes=1)
-        backup, _ = self.backup(c)
+        store = self.store(volumes=1)
+        backup, _ = self.backup(store)
         version = self.put(LOCKED)
-        expected = self.times(c)
-        self.lose_index(c)
-        copy_without_attributes(c.volumes[0])
-        self.start_restored(c, backup)
-        self.assertIn("it has a legal hold", self.repair(c, status=1))
+        expected = self.times(store)
+        self.lose_index(store)
+        copy_without_attributes(store.volumes[0])
+        self.start_restored(store, backup)
+        self.assertIn("it has a legal hold", self.repair(store, status=1))
         self.is_locked(version)
-        c.volumes[0].stop()
-        self.assertEqual(self.times(c), expected)
+        store.volumes[0].stop()
+        self.assertEqual(self.times(store), expected)

@@ -15,70 +15,73 @@ from shards import ShardsTest
 
 class Replicas(OldDiskTest):
     def test_a_disk_that_was_given_up(self):
-        c = self.one_replica(subvolumes=4)
+        store = self.one_replica(subvolumes=4)
         self.upload("/twice", "/twice", "/???", "/" + "long" * 100, "/deleted", "/reused", "/unlinked")
         self.upload("/large", size=2 << 20)
         held = self.put({HOLD: "ON"})
         self.put()
-        self.expect(c.request("UNLINK", "/unlinked"), 204)
+        self.expect(store.request("UNLINK", "/unlinked"), 204)
         del self.values["/unlinked"]
         self.wait_for_owners()
 
         # After the disk has been given up, one key is deleted, one is reused and one loss is acknowledged.
-        old = self.give_up(c.volumes[0])
+        old = self.give_up(store.volumes[0])
         self.forget("/deleted")
         self.forget("/reused")
         self.upload("/reused")
-        self.run_tool(c, 0, "lost", "--acknowledge", "large")
+        store.run_larder("lost", "--acknowledge", "large")
 
         # A dry run copies nothing.
         before = snapshot(old)
         self.assertRegex(self.recovers(0, "--dry-run", old + "/larder/"), r"(?s)found +/large\n.*would copy")
-        self.assertEqual(files_of(c, "/large"), [])
+        self.assertEqual(files_of(store, "/large"), [])
 
         # The recovery skips the deleted objects, and does not change the old disk.
-        said = self.recovers(0, old)
-        self.assertRegex(said, r"(?s)Recovered \d+ objects.*1 file of objects that were deleted")
+        report = self.recovers(0, old)
+        self.assertRegex(report, r"(?s)Recovered \d+ objects.*1 file of objects that were deleted")
         self.assertEqual(snapshot(old), before)
 
         # Without the old disk, a rebuild still has the objects, the unlinked key and the lock.
-        self.erase(said)
+        self.erase(report)
         self.survives_a_rebuild("/deleted", "/unlinked")
-        self.assertEqual(c.list(what="unlinked")["keys"], ["/unlinked"])
+        self.assertEqual(store.list(what="unlinked")["keys"], ["/unlinked"])
         self.is_locked(held)
 
     def test_a_volume_is_down(self):
-        c = self.one_replica()
+        store = self.one_replica()
         self.upload("/key")
-        down = c.volumes[0]
-        self.run_tool(c, 0, "add-volume", c.new_volume().address)
+        down = store.volumes[0]
+        store.run_larder("add-volume", store.new_volume().address)
         down.stop()
-        wait_state(c, down, "down")
+        wait_state(store, down, "down")
         self.assertIn(down.address + " is unavailable", self.recovers(1, down.dir))
-        self.reads(c, "/key", self.values["/key"])
+        self.reads(store, "/key", self.values["/key"])
 
     def test_corruption_that_the_store_has_not_noticed(self):
-        c = self.one_replica()
+        store = self.one_replica()
         self.upload("/small")
         self.upload("/large", size=2 << 20)
-        bad, good = (self.copy_of(c.volumes[0], name) for name in ("bad", "good"))
+
+        # The store's files and those of one old disk are corrupt. The other old disk is intact.
+        bad, good = (self.copy_of(store.volumes[0], name) for name in ("bad", "good"))
         for key in self.values:
-            for directory in bad, c.volumes[0].dir:
+            for directory in bad, store.volumes[0].dir:
                 flip_in_file(directory + file_path(key), 7)
-        said = self.recovers(0, bad, good)
-        self.assertRegex(said, "copied +/small")
-        self.assertNotIn("skipped", said)
+        report = self.recovers(0, bad, good)
+        self.assertRegex(report, "copied +/small")
+        self.assertNotIn("skipped", report)
         self.is_intact()
 
     def check_predecessor(self, *master_options):
-        c = self.one_replica(*master_options)
+        """The old disk has only an earlier object under a reused key. That file must not be copied."""
+        store = self.one_replica(*master_options)
         self.upload("/reused", "/kept")
-        old = self.copy_of(c.volumes[0])
+        old = self.copy_of(store.volumes[0])
         self.forget("/reused")
         self.upload("/reused")
-        self.give_up(c.volumes[0])
+        self.give_up(store.volumes[0])
         self.assertRegex(self.recovers(1, old), r"(?s)skipped +/reused.*lost +/reused.*cannot read 1 object")
-        self.assertEqual(files_of(c, "/reused"), [])
+        self.assertEqual(files_of(store, "/reused"), [])
         self.forget("/reused")
         self.survives_a_rebuild("/reused")
 
@@ -91,24 +94,24 @@ class Replicas(OldDiskTest):
 
 class Fragments(OldDiskTest):
     def test_two_disks_that_were_given_up(self):
-        c = self.begin()
+        store = self.begin()
         self.write_coded("/coded")
-        self.assertIn("Recovered 1 object", self.recovers(0, self.give_up(*c.volumes[:2])))
+        self.assertIn("Recovered 1 object", self.recovers(0, self.give_up(*store.volumes[:2])))
         self.survives_a_rebuild()
 
     def test_one_disk_after_the_other(self):
-        c = self.begin()
+        store = self.begin()
         self.write_coded("/coded", "/" + "long" * 100, "/deleted")
         self.wait_for_owners()
-        first, second, third = (self.copy_of(volume, "old-" + volume.name) for volume in c.volumes)
+        first, second, third = (self.copy_of(volume, "old-" + volume.name) for volume in store.volumes)
         for path in pathlib.Path(second).glob(file_path("/coded")[1:] + "*"):
             flip_in_file(str(path), 7)
 
-        c.client.close()
-        c.master.stop()
-        for volume in c.volumes:
+        store.client.close()
+        store.master.stop()
+        for volume in store.volumes:
             self.wipe(volume)
-        c.start_master()
+        store.start_master()
         self.forget("/deleted")
 
         # Two disks are not enough for the object with a corrupt fragment. The third disk completes it.
@@ -120,73 +123,89 @@ class Fragments(OldDiskTest):
 class Mistakes(OldDiskTest):
     def test_wrong_directories(self):
         foreign = self.copy_of(self.one_replica().volumes[0])
-        c = self.one_replica()
+        store = self.one_replica()
         self.upload("/key")
-        old = self.give_up(c.volumes[0])
-        os.mkdir(c.path("unmounted"))
-        for directory, why in ((c.path("typo"), "No such file"), (c.path("unmounted"), "disk is mounted"),
-                               (c.path("index"), "a running store"), (c.master.log, "contains no volume"),
-                               (c.volumes[0].dir, "a running store uses it"), (foreign, "another store")):
+        old = self.give_up(store.volumes[0])
+        os.mkdir(store.path("unmounted"))
+
+        # One wrong directory stops the command before it copies from the right one.
+        cases = [
+            (store.path("typo"), "No such file"),
+            (store.path("unmounted"), "disk is mounted"),
+            (store.path("index"), "a running store"),
+            (store.master.log, "contains no volume"),
+            (store.volumes[0].dir, "a running store uses it"),
+            (foreign, "another store"),
+        ]
+        for directory, why in cases:
             self.assertIn(why, self.recovers(2, old, directory))
-        self.assertEqual(files_of(c, "/key"), [])
+        self.assertEqual(files_of(store, "/key"), [])
 
     def test_the_verdict_leaves_out_a_running_volume(self):
-        c = self.one_replica()
+        store = self.one_replica()
         self.upload("/key")
-        old = self.copy_of(c.volumes[0], "volume.old-1")
-        self.assertRegex(self.recovers(0, c.dir), f"(?s)nothing to copy.*You may erase {old}\\. ")
+        old = self.copy_of(store.volumes[0], "volume.old-1")
+        self.assertRegex(self.recovers(0, store.dir), f"(?s)nothing to copy.*You may erase {old}\\. ")
         for branch in pathlib.Path(old).glob("??"):
             shutil.rmtree(branch)
         self.assertIn("has no objects", self.recovers(0, old))
 
     def test_links_and_other_files_in_the_volume_are_left_alone(self):
-        c = self.one_replica()
+        store = self.one_replica()
         self.upload("/linked", "/occupied")
-        old = self.give_up(c.volumes[0])
-        os.mkdir(c.path("elsewhere"))
-        os.symlink(c.path("elsewhere"), c.volumes[0].dir + file_path("/linked")[:3])
-        other = pathlib.Path(c.volumes[0].dir + file_path("/occupied"))
+        old = self.give_up(store.volumes[0])
+
+        # A link and another file are in the way of the two objects.
+        os.mkdir(store.path("elsewhere"))
+        os.symlink(store.path("elsewhere"), store.volumes[0].dir + file_path("/linked")[:3])
+        other = pathlib.Path(store.volumes[0].dir + file_path("/occupied"))
         other.parent.mkdir(parents=True)
         other.write_text("other")
+
         self.assertIn("cannot copy /linked", self.recovers(1, old))
-        self.assertEqual((os.listdir(c.path("elsewhere")), other.read_text()), ([], "other"))
+        self.assertEqual((os.listdir(store.path("elsewhere")), other.read_text()), ([], "other"))
 
     def test_an_earlier_master_gets_no_files(self):
-        c = self.one_replica()
+        store = self.one_replica()
         self.upload("/key")
-        old = self.give_up(c.volumes[0])
-        c.client.close()
-        c.master.stop()
-        c.master.argv = from_release(build_release("7081097b"), c.master.argv)
-        c.start_master()
+        old = self.give_up(store.volumes[0])
+        store.client.close()
+        store.master.stop()
+        store.master.argv = from_release(build_release("7081097b"), store.master.argv)
+        store.start_master()
         self.assertIn("upgrade it", self.recovers(2, old))
-        self.assertEqual(files_of(c, "/key"), [])
+        self.assertEqual(files_of(store, "/key"), [])
 
 
 class Announcements(OldDiskTest):
     def test_a_deletion_waits_for_the_announced_file(self):
-        c = self.one_replica()
+        store = self.one_replica()
         self.upload("/key")
 
         def announce(**changes):
-            query = {"arrival": c.volumes[0].address, "files": 1, "md5": c.record("/key")["md5"], **changes}
-            return fetch("POST", c.url + "/admin/findings?key=/key"
-                         + "".join(f"&{name}={value}" for name, value in query.items()), b"")
+            query = {"arrival": store.volumes[0].address, "files": 1, "md5": store.record("/key")["md5"],
+                     **changes}
+            return fetch("POST", store.url + "/admin/findings?key=/key" + "".join(
+                f"&{name}={value}" for name, value in query.items()), b"")
+
+        # Malformed and outdated announcements are refused.
         for bad in {"arrival": "nowhere"}, {"files": 2}, {"code": "9"}, {"md5": "x"}, {"size": "x"}:
             self.expect(announce(**bad), 400)
         self.expect(announce(generation=1), 412)
+
+        # A valid announcement locks the key for five seconds.
         began = time.monotonic()
         self.expect(announce(), 204)
-        self.expect(c.delete("/key"), 204)
+        self.expect(store.delete("/key"), 204)
         self.assertGreater(time.monotonic() - began, 4.5)
 
 
 class Shards(OldDiskTest, ShardsTest):
     def test_each_shard_takes_its_files(self):
-        c = self.cluster = self.new_store(shards=2, volumes=1)
+        store = self.cluster = self.new_store(shards=2, volumes=1)
         self.values = {}
         self.upload(*("/k%d" % i for i in range(12)))
-        old = self.copy_of(c.volumes[0])
-        self.wipe(c.volumes[0])
+        old = self.copy_of(store.volumes[0])
+        self.wipe(store.volumes[0])
         self.assertIn("Recovered 12 objects", self.recovers(0, old))
         self.is_intact()

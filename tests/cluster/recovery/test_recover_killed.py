@@ -7,28 +7,29 @@ import subprocess
 import unittest
 
 from coding import files_of
-from harness import BIN, SLOW, file_path
+from harness import BIN, file_path
 from old_disks import OldDiskTest
-from waiting import wait_for
+from waiting import LIMIT, wait_for
 
 
 @unittest.skipUnless(shutil.which("strace"), "strace is not installed")
 class Killed(OldDiskTest):
-    def lose(self, *keys):
-        c = self.one_replica()
+    def store_that_has_lost(self, *keys):
+        store = self.one_replica()
         self.upload(*keys)
         self.wait_for_owners()
-        self.old = self.give_up(c.volumes[0])
-        return c
+        self.old = self.give_up(store.volumes[0])
+        return store
 
-    def only(self, key):
+    def old_disk_with(self, key):
         """Returns an old disk that has just this object."""
         top = self.cluster.path("only") + key
         os.makedirs(os.path.dirname(top + file_path(key)))
         shutil.copy2(self.old + "/larder/volume1" + file_path(key), top + file_path(key))
         return top
 
-    def start(self, old, call=None, fault=None, options=()):
+    def start_recover(self, old, call=None, fault=None, options=()):
+        """Starts `larder recover`. strace injects `fault` into the system call `call`."""
         tracer = ["strace", "-f", "-o", self.cluster.path("trace"), "-e", f"trace={call}",
                   "-e", f"inject={call}:{fault}"] if call else []
         process = subprocess.Popen(
@@ -44,73 +45,75 @@ class Killed(OldDiskTest):
         process.wait()
         process.stdout.close()
 
-    def kill_after(self, process, words):
+    def kill_after_line(self, process, words):
         self.assertTrue(any(words in line for line in process.stdout), words)
         self.kill(process)
 
     def test_at_each_step(self):
+        """The command is killed in a system call, just after linkat(), or after a line of its output."""
         calls, lines = ("mkdirat", "fsetxattr", "linkat"), ("Waiting", "Reading")
         steps = (*calls, "linked", *lines)
-        c = self.lose(*(f"/{fate}-{step}" for step in steps for fate in ("kept", "deleted")))
+        store = self.store_that_has_lost(*(f"/{fate}-{step}" for step in steps
+                                           for fate in ("kept", "deleted")))
 
         # After each interruption, deleting the object leaves no file.
         for step in steps:
             for key in f"/kept-{step}", f"/deleted-{step}":
                 if step in calls:
-                    process = self.start(self.only(key), step, "signal=KILL")
-                    self.assertEqual(process.wait(120 * SLOW), -signal.SIGKILL)
+                    process = self.start_recover(self.old_disk_with(key), step, "signal=KILL")
+                    self.assertEqual(process.wait(LIMIT), -signal.SIGKILL)
                 elif step in lines:
-                    self.kill_after(self.start(self.only(key)), step)
+                    self.kill_after_line(self.start_recover(self.old_disk_with(key)), step)
                 else:
-                    process = self.start(self.only(key), "linkat", "delay_exit=600s")
-                    wait_for("the file has its name", lambda key=key: files_of(c, key))
+                    process = self.start_recover(self.old_disk_with(key), "linkat", "delay_exit=600s")
+                    wait_for("the file has its name", lambda key=key: files_of(store, key))
                     self.kill(process)
             self.forget(key)
-            self.assertEqual(files_of(c, key), [])
+            self.assertEqual(files_of(store, key), [])
 
         # A complete run then recovers the other objects.
         self.erase(self.recovers(0, self.old))
         self.survives_a_rebuild(*("/deleted-" + step for step in steps))
 
     def test_between_an_unknown_record_and_its_file(self):
-        c = self.one_replica()
+        store = self.one_replica()
         self.upload("/key")
-        old = self.copy_of(c.volumes[0])
-        os.unlink(c.volumes[0].dir + file_path("/key"))
-        self.rebuild(c)
+        old = self.copy_of(store.volumes[0])
+        os.unlink(store.volumes[0].dir + file_path("/key"))
+        self.rebuild(store)
 
-        process = self.start(old, "linkat", "signal=KILL", ["--all-unknown"])
-        self.assertEqual(process.wait(120 * SLOW), -signal.SIGKILL)
-        self.assertEqual(files_of(c, "/key"), [])
+        process = self.start_recover(old, "linkat", "signal=KILL", ["--all-unknown"])
+        self.assertEqual(process.wait(LIMIT), -signal.SIGKILL)
+        self.assertEqual(files_of(store, "/key"), [])
         self.erase(self.recovers(0, old))
         self.survives_a_rebuild()
 
     def test_a_deletion_overtakes_the_copy(self):
         """The command stops before it announces the file. The master must then refuse it."""
-        c = self.lose("/key")
-        process = self.start(self.only("/key"), "utimensat", "signal=STOP")
-        trace = pathlib.Path(c.path("trace"))
-        wait_for("it has stopped", lambda: trace.exists() and "stopped by" in trace.read_text())
+        store = self.store_that_has_lost("/key")
+        process = self.start_recover(self.old_disk_with("/key"), "utimensat", "signal=STOP")
+        trace = pathlib.Path(store.path("trace"))
+        wait_for("the command has stopped", lambda: trace.exists() and "stopped by" in trace.read_text())
         self.forget("/key")
         os.killpg(process.pid, signal.SIGCONT)
-        self.kill_after(process, "does not confirm")
-        self.assertEqual(files_of(c, "/key"), [])
+        self.kill_after_line(process, "does not confirm")
+        self.assertEqual(files_of(store, "/key"), [])
 
     def test_the_file_appears_after_the_lock_has_ended(self):
-        c = self.lose("/key")
-        process = self.start(self.only("/key"), "linkat", "delay_enter=8s:when=1")
-        wait_for("the file is announced", lambda: c.record("/key").get("garbage"))
+        store = self.store_that_has_lost("/key")
+        process = self.start_recover(self.old_disk_with("/key"), "linkat", "delay_enter=8s:when=1")
+        wait_for("the file is announced", lambda: store.record("/key").get("garbage"))
         self.forget("/key")
-        self.kill_after(process, "Waiting")
-        self.assertEqual(files_of(c, "/key"), [])
+        self.kill_after_line(process, "Waiting")
+        self.assertEqual(files_of(store, "/key"), [])
 
     def test_a_crash_of_the_master_ends_the_lock(self):
         """The master's successor could have deleted the object, so the unconfirmed file must go."""
-        c = self.lose("/key")
-        process = self.start(self.only("/key"), "linkat", "signal=STOP")
-        trace = pathlib.Path(c.path("trace"))
-        wait_for("it has stopped", lambda: trace.exists() and "stopped by" in trace.read_text())
-        c.master.kill()
-        self.addCleanup(c.start_master)
+        store = self.store_that_has_lost("/key")
+        process = self.start_recover(self.old_disk_with("/key"), "linkat", "signal=STOP")
+        trace = pathlib.Path(store.path("trace"))
+        wait_for("the command has stopped", lambda: trace.exists() and "stopped by" in trace.read_text())
+        store.master.kill()
+        self.addCleanup(store.start_master)
         os.killpg(process.pid, signal.SIGCONT)
-        wait_for("the file is withdrawn", lambda: not files_of(c, "/key"))
+        wait_for("the file is withdrawn", lambda: not files_of(store, "/key"))

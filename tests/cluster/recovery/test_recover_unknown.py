@@ -26,28 +26,32 @@ HEADERS = {"content-type": "text/plain", "x-amz-meta-colour": "blue", "x-amz-tag
 
 
 class UnknownTest(OldDiskTest):
-    def lose(self, *keys):
+    def rebuild_without(self, *keys):
         """Copies the disks, and rebuilds the index without these objects. Returns the copies' directory."""
-        c = self.cluster
-        c.catch_up()
-        self.lose_index(c)
-        for volume in c.volumes:
+        store = self.cluster
+        store.catch_up()
+        self.lose_index(store)
+        for volume in store.volumes:
             self.copy_of(volume, "mount/" + volume.name)
             for key, path in self.keys_in(volume.dir):
                 if key.removeprefix("/admin/s3/h").split("\1")[0] in keys or key in keys:
                     path.unlink()
-        self.run_tool(c, 0, *self.rebuild_options(), "--replicas", str(c.replicas))
-        c.start_master()
-        return c.path("mount")
+        store.run_larder(*self.rebuild_options(), "--replicas", str(store.replicas))
+        store.start_master()
+        return store.path("mount")
 
-    def verify_old(self, status, old):
-        return self.run_tool(self.cluster, status, "verify", "--settle", "1ms", "--old-disk",
-                             old).stdout.decode()
+    def verify_old_disk(self, old, **options):
+        return self.cluster.run_larder("verify", "--settle", "1ms", "--old-disk", old, **options)
+
+    def sidecar_keys(self):
+        """Returns the internal keys that hold later changes to tags and locks."""
+        return [key for key, _ in self.keys_in(self.cluster.volumes[0].dir) if "\1" in key]
 
     def versions(self, bucket):
         return self.read_back(bucket, versions="").body
 
-    def view(self, key, fields=None, **query):
+    def client_view(self, key, fields=None, **query):
+        """Returns the object's content, headers and tags."""
         response = self.patiently(lambda: self.s3.get(key, fields, **query), 200)
         headers = {name: value for name, value in response.headers.items()
                    if name != "date" and "request-id" not in name}
@@ -68,8 +72,10 @@ class Objects(UnknownTest):
                  lambda: not any(upload in name for name, _ in self.keys_in(self.cluster.volumes[0].dir)))
 
     def test_objects_return_as_they_were(self):
-        c = self.one_replica("--client-keys")
+        store = self.one_replica("--client-keys")
         self.plain_bucket("/plain")
+
+        # The plain bucket gets objects of many kinds.
         sent = {"/plain/headers": HEADERS, "/plain/" + "long" * 200: HEADERS, "/plain/???": {},
                 "/plain/packed": {"content-type": "a/b", "x-amz-checksum-crc32": "HXdYNA=="}}
         for key, fields in {**sent, "/plain/secret": keyed(), "/plain/unlinked": {}}.items():
@@ -77,34 +83,39 @@ class Objects(UnknownTest):
         self.ok(self.s3.put("/plain/folder/", b""))
         self.ok(self.s3.put("/plain/headers", tagging("later"), tagging=""))
         self.put_encrypted_parts("/plain/parts", [os.urandom(5 << 20), b"end"])
-        self.expect(c.request("UNLINK", "/plain/unlinked"), 204)
+        self.expect(store.request("UNLINK", "/plain/unlinked"), 204)
         reads = {**dict.fromkeys([*sent, "/plain/folder/"]),
                  "/plain/secret": keyed(), "/plain/parts": keyed()}
 
+        # The locked bucket gets a retained version, a held version and a delete marker.
         retained, held = self.put({MODE: "COMPLIANCE", UNTIL: LATE}), self.put()
         self.ok(self.hold("ON"))
         self.expect(self.s3.delete(self.object_key), 204)
 
         def everything():
-            return ([self.view(key, fields) for key, fields in reads.items()],
-                    [self.view(self.object_key, versionId=version) for version in (retained, held)],
-                    self.versions("/plain"), self.versions(self.bucket), c.list(what="unlinked")["keys"])
+            return ([self.client_view(key, fields) for key, fields in reads.items()],
+                    [self.client_view(self.object_key, versionId=version) for version in (retained, held)],
+                    self.versions("/plain"), self.versions(self.bucket), store.list(what="unlinked")["keys"])
+
         before = everything()
-        old = self.lose(*reads, "/plain/unlinked", self.object_key)
+        old = self.rebuild_without(*reads, "/plain/unlinked", self.object_key)
         files = snapshot(old)
 
+        # Nothing returns without --all-unknown, or in a dry run.
         self.assertIn("--all-unknown", self.recovers(1, old))
         self.assertRegex(self.recovers(0, "--dry-run", "--all-unknown", old), "found +/plain/secret")
         self.expect(self.s3.get("/plain/secret", keyed()), 404)
 
-        said = self.recovers(0, "--all-unknown", old)
-        self.assertIn("deleted objects may return", said)
-        self.assertRegex(said, r"Recovered 11 objects \(counting each version.*\) and \d+ internal records")
-        self.assertNotRegex(said, "(?m)^public")
+        # With it, everything returns, and the old disk is unchanged.
+        report = self.recovers(0, "--all-unknown", old)
+        self.assertIn("deleted objects may return", report)
+        self.assertRegex(report, r"Recovered 11 objects \(counting each version.*\) and \d+ internal records")
+        self.assertNotRegex(report, "(?m)^public")
         self.assertEqual(snapshot(old), files)
-        self.erase(said)
+        self.erase(report)
         self.assertTrue(everything() == before)
 
+        # The objects also survive a rebuild, with their encryption and their locks.
         self.survives_a_rebuild(self.object_key)
         self.assertTrue(everything() == before)
         self.expect(self.s3.get("/plain/secret"), 400)
@@ -112,63 +123,69 @@ class Objects(UnknownTest):
         self.is_locked(held)
 
     def test_only_named_and_intact_objects_return(self):
-        c = self.one_replica()
+        store = self.one_replica()
         keys = "/a,b", "/unwanted", "/flipped", "/bare", "/rewritten", "/c/a, b%é10 "
         self.upload(*keys)
-        old = self.lose(*keys) + "/" + c.volumes[0].name
+        old = self.rebuild_without(*keys) + "/" + store.volumes[0].name
         self.upload("/rewritten")
         flip_in_file(old + file_path("/flipped"), 7)
         os.removexattr(old + file_path("/bare"), "user.larder.info")
 
+        # Keys can be named in several spellings. Only the first two of these can return.
         names = "a,b", "s3://c/a, b%é10 ", "%66lipped", "bare", "/rewritten", "/never"
-        said = self.recovers(1, *("--unknown=" + name for name in names), old)
-        self.assertIn("Recovered 2 objects.", said)
+        report = self.recovers(1, *("--unknown=" + name for name in names), old)
+        self.assertIn("Recovered 2 objects.", report)
         for line in ("/flipped: the file is corrupt", "/bare: no attribute", "/never: no unknown object",
                      "/rewritten: the store has another file"):
-            self.assertIn(line, said)
+            self.assertIn(line, report)
+
         for key in keys[1:4]:
-            self.expect(c.get(key), 404)
+            self.expect(store.get(key), 404)
             del self.values[key]
         self.survives_a_rebuild(*keys[1:4])
 
     def test_an_object_that_a_client_has_created_again(self):
-        c = self.one_replica()
+        store = self.one_replica()
         self.upload("/state", "/written-twice", "/same")
-        old = self.lose(*self.values)
+        old = self.rebuild_without(*self.values)
         for key in "/state", "/written-twice", "/written-twice":
-            self.soon(lambda key=key: c.put(key, b"{}"), 201, 204)
-        self.expect(c.put("/same", self.values["/same"]), 201)
-        c.settle()
+            self.soon(lambda key=key: store.put(key, b"{}"), 201, 204)
+        self.expect(store.put("/same", self.values["/same"]), 201)
+        store.settle()
 
-        for said in self.recovers(1, old), self.verify_old(1, old):
-            named = re.findall(r"(?m)^unknown +(\S+) .*a later object", said)
+        # Both commands name the keys whose content differs, and neither replaces the later object.
+        for report in self.recovers(1, old), self.verify_old_disk(old, exit_status=1).stdout:
+            named = re.findall(r"(?m)^unknown +(\S+) .*a later object", report)
             self.assertEqual(named, ["/state", "/written-twice"])
         self.assertIn("first rename", self.recovers(1, "--all-unknown", old))
-        self.assertEqual(c.get("/state").body, b"{}")
+        self.assertEqual(store.get("/state").body, b"{}")
 
+        # After the later objects have been renamed, the old ones return.
         for key in named:
-            self.run_tool(c, 0, "mv", key, key + ".later")
-        c.settle()
+            store.run_larder("mv", key, key + ".later")
+        store.settle()
         self.erase(self.recovers(0, "--all-unknown", old))
         self.is_intact()
 
     def test_an_old_file_without_an_md5_is_read(self):
-        c = self.one_replica()
+        store = self.one_replica()
         self.upload("/same", "/other")
-        old = self.lose(*self.values) + "/" + c.volumes[0].name
+        old = self.rebuild_without(*self.values) + "/" + store.volumes[0].name
         for key in self.values:
             os.removexattr(old + file_path(key), "user.larder.info")
-            self.soon(lambda key=key: c.put(key, self.values["/same"]), 201)
+            self.soon(lambda key=key: store.put(key, self.values["/same"]), 201)
 
         self.assertEqual(re.findall(r"(?m)^unknown +(\S+)", self.recovers(1, old)), ["/other"])
 
     def test_public_acls_are_named(self):
         secret = Secret().options
         self.enterContext(mock.patch.dict(os.environ, LARDER_SECRET_FILE=secret[1]))
-        c = self.cluster = self.store("--credentials", file_with("root secret admin\n"), *secret, volumes=1,
-                                      subvolumes=1, volume_options=secret, account=("root", "secret"))
+        store = self.cluster = self.store("--credentials", file_with("root secret admin\n"),
+                                          *secret, volumes=1, subvolumes=1, volume_options=secret,
+                                          account=("root", "secret"))
         self.plain_bucket("/pln")
-        public, nobody = {"x-amz-acl": "public-read"}, endpoint_of(c.master)
+        public = {"x-amz-acl": "public-read"}
+        nobody = endpoint_of(store.master)
         shared = ["/pln/large", "/pln/later", "/pln/only-acl", "/pln/uploaded"]
         for key in shared[1:3]:
             self.ok(self.s3.put(key, b"value"))
@@ -183,77 +200,96 @@ class Objects(UnknownTest):
         tags = "".join(f"<Tag><Key>{n}</Key><Value>{'é' * 200}</Value></Tag>" for n in range(10))
         self.ok(self.s3.put("/pln/large", f"<Tagging><TagSet>{tags}</TagSet></Tagging>".encode(), tagging=""))
 
-        old = self.lose(*(key for key, _ in self.keys_in(c.volumes[0].dir)
-                          if "/pln/" in key and key != "/pln/only-acl"))
+        # The objects are lost, except for /pln/only-acl, which loses only its ACL.
+        old = self.rebuild_without(*(key for key, _ in self.keys_in(store.volumes[0].dir)
+                                     if "/pln/" in key and key != "/pln/only-acl"))
         self.read_back("/pln")
-        self.run_tool(c, 0, "bucket", "pln", "--public", "off")
-        said = self.recovers(0, "--all-unknown", old)
-        self.assertRegex(said, "warning: .*ACL")
-        advice = dict(re.findall(r"(?m)^public +(\S+): .*'larder (.*)'", said))
+        store.run_larder("bucket", "pln", "--public", "off")
+
+        # The recovery names each object that becomes public again.
+        report = self.recovers(0, "--all-unknown", old)
+        self.assertRegex(report, "warning: .*ACL")
+        advice = dict(re.findall(r"(?m)^public +(\S+): .*'larder (.*)'", report))
         self.assertEqual(sorted(advice), shared)
         for key in shared:
             self.patiently(lambda key=key: nobody.get(key), 200)
 
+        # The command that it advises makes them private.
         (command,) = set(advice.values())
-        self.run_tool(c, 0, *command.split())
+        store.run_larder(*command.split())
         for key in *shared, "/pln/closed":
             self.expect(nobody.get(key), 403)
             self.has(key, b"value")
 
     def test_fragments_need_enough_disks(self):
-        c = self.begin()
+        store = self.begin()
         keys = "/coded", "/" + "long" * 100
         self.write_coded(*keys)
-        old = self.lose(*keys)
-        first, second, _ = (f"{old}/{volume.name}" for volume in c.volumes)
+        old = self.rebuild_without(*keys)
+        first, second, _ = (f"{old}/{volume.name}" for volume in store.volumes)
 
         self.assertIn("too few of its fragments", self.recovers(1, "--all-unknown", first))
-        self.expect(c.get("/coded"), 404)
+        self.expect(store.get("/coded"), 404)
         self.erase(self.recovers(0, "--all-unknown", first, second))
         self.survives_a_rebuild()
 
     def test_a_disk_with_the_only_headers_is_kept(self):
-        c = self.one_replica("--client-keys")
+        store = self.one_replica("--client-keys")
         key = self.plain_bucket("/plain") + "/secret"
         self.ok(self.s3.put(key, b"value", keyed()))
-        before, ciphertext = self.view(key, keyed()), pathlib.Path(files_of(c, key)[0].path).read_bytes()
-        old = self.lose(key)
-        self.soon(lambda: c.put(key, ciphertext), 201)
+
+        # A client stores the same bytes again, but without the headers that decrypt them.
+        before = self.client_view(key, keyed())
+        ciphertext = pathlib.Path(files_of(store, key)[0].path).read_bytes()
+        old = self.rebuild_without(key)
+        self.soon(lambda: store.put(key, ciphertext), 201)
         self.assertIn("lacks some of its headers", self.recovers(1, old))
 
+        # Once that object has been deleted, the original returns.
         self.values[key] = ciphertext
         self.forget(key)
         self.erase(self.recovers(0, "--unknown", key, old))
-        self.assertEqual(self.view(key, keyed()), before)
+        self.assertEqual(self.client_view(key, keyed()), before)
 
     def test_a_file_in_doubt(self):
-        c = self.one_replica()
+        store = self.one_replica()
         key = self.plain_bucket("/plain") + "/k"
         self.ok(self.s3.put(key, b"served", HEADERS))
-        before, path = self.view(key), file_path(key)
-        old = self.copy_of(c.volumes[0])
-        self.upload(key)
-        wait_for("the first file is gone", lambda: len(files_of(c, key)) == 1)
-        c.catch_up()
-        os.renames(old + path, c.volumes[0].dir + path)
+        before = self.client_view(key)
+        path = file_path(key)
 
-        self.erase(procedures.run(c, PAGE, "Extra files", {
-            "DIR": c.volumes[0].dir, "FILE": path[1:], "ASIDE": c.path("aside"), "KEY": key}))
+        # The file of an earlier object appears beside the one that is served.
+        old = self.copy_of(store.volumes[0])
+        self.upload(key)
+        wait_for("the first file is gone", lambda: len(files_of(store, key)) == 1)
+        store.catch_up()
+        os.renames(old + path, store.volumes[0].dir + path)
+
+        # The manual's procedure keeps both objects.
+        fill = {"DIR": store.volumes[0].dir, "FILE": path[1:], "ASIDE": store.path("aside"), "KEY": key}
+        self.erase(procedures.run(store, PAGE, "Extra files", fill))
         self.values = {key + ".served": self.values[key]}
         self.survives_a_rebuild()
-        self.assertEqual(self.view(key), before)
+        self.assertEqual(self.client_view(key), before)
 
     def test_malformed_revivals(self):
-        c = self.one_replica()
+        store = self.one_replica()
 
-        def body(location):
-            return ('{"version":{"value":"HASH%s%s","meta":"I1 0 1 1 00000000%%0A"}}' % ("0" * 32, location))
-        good = body(c.volumes[0].address)
-        for key, sent, status in (("/k", "{}", 400), ("/k", body("nowhere:1"), 400),
-                                  ("/admin/s3/h/k%01" + "0" * 17, good, 400),
-                                  ("/admin/s3/c/admin", good, 412),
-                                  ("/k", good, 204), ("/k", good, 200)):
-            self.expect(fetch("POST", f"{c.url}/admin/findings?revival&key={key}", sent.encode()), status)
+        def revival(location):
+            return '{"version":{"value":"HASH%s%s","meta":"I1 0 1 1 00000000%%0A"}}' % ("0" * 32, location)
+
+        valid = revival(store.volumes[0].address)
+        cases = [
+            # The key, the request's body, and the expected status.
+            ("/k", "{}", 400),
+            ("/k", revival("nowhere:1"), 400),
+            ("/admin/s3/h/k%01" + "0" * 17, valid, 400),
+            ("/admin/s3/c/admin", valid, 412),
+            ("/k", valid, 204),
+            ("/k", valid, 200),
+        ]
+        for key, body, status in cases:
+            self.expect(fetch("POST", f"{store.url}/admin/findings?revival&key={key}", body.encode()), status)
 
 
 class Versions(UnknownTest):
@@ -270,7 +306,8 @@ class Versions(UnknownTest):
         self.ok(self.s3.put(bucket, versioning("Enabled"), versioning=""))
         before = texts(self.read_back(bucket, versions=""), "Version/VersionId")
 
-        old = self.lose(*keys)
+        # All versions are lost. One key then gets a delete marker, and another's newest old file is corrupt.
+        old = self.rebuild_without(*keys)
         flip_in_file(f"{old}/{self.cluster.volumes[0].name}{file_path(corrupt)}.{newest}", 1)
         self.patiently(lambda: self.s3.delete(hidden), 204)
         self.assertIn("a newer version was skipped", self.recovers(1, "--all-unknown", old))
@@ -278,67 +315,70 @@ class Versions(UnknownTest):
         self.expect(self.s3.get(hidden), 404)
         self.expect(self.s3.get(corrupt), 404)
 
+        # The older version of that key returns only if the key is named.
         self.recovers(1, "--unknown", corrupt, old)
         self.assertEqual(texts(self.read_back(bucket, versions=""), "Version/VersionId"), before[1:])
 
     def test_a_delete_marker_is_not_superseded(self):
-        c = self.one_replica()
+        store = self.one_replica()
         self.expect(self.s3.delete(self.object_key), 204)
         version = self.put()
-        old = self.copy_of(c.volumes[0])
-        os.unlink(f"{c.volumes[0].dir}{file_path(self.object_key)}.{version}")
-        self.rebuild(c)
+        old = self.copy_of(store.volumes[0])
+        os.unlink(f"{store.volumes[0].dir}{file_path(self.object_key)}.{version}")
+        self.rebuild(store)
         self.assertIn("delete the key again", self.recovers(1, "--all-unknown", old))
 
         self.expect(self.s3.delete(self.object_key), 204)
         self.erase(self.recovers(0, "--all-unknown", old))
         self.expect(self.s3.get(self.object_key), 404)
-        self.assertEqual(self.view(self.object_key, versionId=version)[0], b"value")
+        self.assertEqual(self.client_view(self.object_key, versionId=version)[0], b"value")
 
     def test_the_advice_makes_a_newer_version_current(self):
-        c = self.one_replica()
+        store = self.one_replica()
         self.ok(self.s3.put(self.object_key, b"older"))
         version = self.put()
-        old = self.copy_of(c.volumes[0])
-        os.unlink(f"{c.volumes[0].dir}{file_path(self.object_key)}.{version}")
-        self.rebuild(c)
+        old = self.copy_of(store.volumes[0])
+        os.unlink(f"{store.volumes[0].dir}{file_path(self.object_key)}.{version}")
+        self.rebuild(store)
 
         advice = self.recovers(1, "--all-unknown", old)
         delete, undo = re.findall(r"'larder (\w+) KEY'", advice)
-        self.run_tool(c, 0, delete, self.object_key)
+        store.run_larder(delete, self.object_key)
         self.erase(self.recovers(0, "--all-unknown", old))
-        self.run_tool(c, 0, undo, self.object_key)
-        self.assertEqual(self.view(self.object_key)[0], b"value")
+        store.run_larder(undo, self.object_key)
+        self.assertEqual(self.client_view(self.object_key)[0], b"value")
 
     def test_a_lock_returns_to_its_version(self):
-        c = self.one_replica()
+        self.one_replica()
         version = self.put()
         self.ok(self.hold("ON"))
-        old = self.lose(*(key for key, _ in self.keys_in(c.volumes[0].dir) if "\1" in key))
+        old = self.rebuild_without(*self.sidecar_keys())
         self.assertIn("tags, lock or ACL", self.recovers(1, old))
         self.erase(self.recovers(0, "--unknown", self.object_key, old))
         self.is_locked(version)
 
     def test_a_sidecar_cannot_lift_a_compliance_lock(self):
-        c = self.one_replica()
+        store = self.one_replica()
         version = self.put({MODE: "COMPLIANCE", UNTIL: LATE})
-        sidecar = {"value": "HASH" + "0" * 32 + c.volumes[0].address,
+        sidecar = {"value": "HASH" + "0" * 32 + store.volumes[0].address,
                    "meta": "I1 0 23 1 00000000%0ALarder-Legal-Hold: OFF%0A"}
         body = json.dumps({"sidecar": sidecar, "generation": int(version[:-1])})
-        response = fetch("POST", f"{c.url}/admin/findings?revival&key={self.object_key}", body.encode())
+        response = fetch("POST", f"{store.url}/admin/findings?revival&key={self.object_key}", body.encode())
         self.is_locked(version)
         self.assertIn(b"compliance", self.expect(response, 412).body)
 
     def test_later_tags_do_not_hide_a_lost_lock(self):
-        c = self.one_replica()
+        self.one_replica()
         version = self.put({MODE: "GOVERNANCE", UNTIL: LATE, "x-amz-tagging": "t=first"})
         self.ok(self.hold("ON"))
-        old = self.lose(*(key for key, _ in self.keys_in(c.volumes[0].dir) if "\1" in key))
+        old = self.rebuild_without(*self.sidecar_keys())
         self.patiently(lambda: self.s3.put(self.object_key, tagging("later"), tagging=""), 200)
-        said = self.recovers(1, old)
-        self.assertRegex(said, f"weaker lock.*\n +key: {self.object_key}\n +version ID: {version}\n"
-                               f" +retention: GOVERNANCE until {LATE}\n +legal hold: ON\n +tags: t=first\n")
-        self.assertNotIn("--all-unknown", said)
+
+        # The report shows what the old disk has, so that the administrator can set it again.
+        report = self.recovers(1, old)
+        self.assertRegex(report, f"weaker lock.*\n +key: {self.object_key}\n +version ID: {version}\n"
+                         f" +retention: GOVERNANCE until {LATE}\n +legal hold: ON\n +tags: t=first\n")
+        self.assertNotIn("--all-unknown", report)
 
         self.ok(self.hold("ON", versionId=version))
         self.assertIn("lacks its tags", self.recovers(1, old))
@@ -349,10 +389,10 @@ class Versions(UnknownTest):
         self.is_locked(version, {"x-amz-bypass-governance-retention": "true"})
 
     def test_a_later_lock_does_not_hide_lost_tags(self):
-        c = self.one_replica()
+        self.one_replica()
         self.put()
         self.ok(self.s3.put(self.object_key, tagging("lost"), tagging=""))
-        old = self.lose(*(key for key, _ in self.keys_in(c.volumes[0].dir) if "\1" in key))
+        old = self.rebuild_without(*self.sidecar_keys())
         self.patiently(lambda: self.hold("ON"), 200)
         self.assertIn("lacks its tags", self.recovers(1, old))
 
@@ -364,30 +404,32 @@ class Versions(UnknownTest):
             tags = "".join(f"<Tag><Key>{n}</Key><Value>{letter * 256}</Value></Tag>" for n in range(10))
             body = f"<Tagging><TagSet>{tags}</TagSet></Tagging>".encode()
             self.patiently(lambda: self.s3.put(self.object_key, body, tagging=""), 200)
-            c.settle()
+            store.settle()
 
-        c = self.one_replica()
+        store = self.one_replica()
         self.put()
         self.ok(self.hold("ON"))
-        only_held = self.copy_of(c.volumes[0])
+        only_held = self.copy_of(store.volumes[0])
         set_large_tags("ä")
-        tagged = self.lose()
+        tagged = self.rebuild_without()  # No object is lost.
         self.recovers(0, only_held)
 
+        # The disk is needed as long as the store has other tags.
         set_large_tags("ö")
         self.assertIn("lacks its tags", self.recovers(1, tagged))
         set_large_tags("ä")
         self.recovers(0, tagged)
 
     def test_a_corrupt_sidecar_still_locks_and_a_replaced_one_stays_out(self):
-        c = self.one_replica()
-        version, replaced = self.put(), self.plain_bucket("/plain") + "/k"
+        store = self.one_replica()
+        version = self.put()
+        replaced = self.plain_bucket("/plain") + "/k"
         self.ok(self.hold("ON"))
         self.upload(replaced)
         self.ok(self.s3.put(replaced, tagging("earlier"), tagging=""))
-        old = self.lose(self.object_key, replaced)
+        old = self.rebuild_without(self.object_key, replaced)
         self.upload(replaced)
-        for key, path in self.keys_in(f"{old}/{c.volumes[0].name}"):
+        for key, path in self.keys_in(f"{old}/{store.volumes[0].name}"):
             if self.object_key + "\1" in key:
                 flip_in_file(str(path), 1)
 
@@ -395,7 +437,7 @@ class Versions(UnknownTest):
         self.assertEqual(self.tags(replaced), [])
 
         # The administrator does not need the earlier object.
-        for key, path in list(self.keys_in(f"{old}/{c.volumes[0].name}")):
+        for key, path in list(self.keys_in(f"{old}/{store.volumes[0].name}")):
             if replaced in key:
                 path.unlink()
         self.erase(self.recovers(0, "--all-unknown", old))
@@ -407,31 +449,33 @@ class Versions(UnknownTest):
         self.one_replica()
         version = self.put({HOLD: "ON"})
         self.expect(self.s3.put(self.bucket, tagging("bucket"), tagging=""), 200, 204)
-        old = self.lose(self.object_key, "/admin/s3/c" + self.bucket, "/admin/s3/b" + self.bucket)
+        old = self.rebuild_without(self.object_key, "/admin/s3/c" + self.bucket, "/admin/s3/b" + self.bucket)
         self.assertRegex(self.recovers(1, "--all-unknown", old),
                          "(?s)settings never return.*has no versioning")
         self.expect(self.s3.get(self.object_key), 404)
 
+        # With versioning and object lock set again, the bucket's tags are still missing.
         self.ok(self.s3.put(self.bucket, versioning("Enabled"), versioning=""))
         self.ok(self.s3.put(self.bucket, configuration(), object_lock=""))
         self.assertIn("changed the bucket's tagging, in", self.recovers(1, "--all-unknown", old))
         self.assertNotIn("--all-unknown", self.recovers(1, old))
-        self.assertIn("changed the bucket's tagging, in", self.verify_old(1, old))
+        self.assertIn("changed the bucket's tagging, in", self.verify_old_disk(old, exit_status=1).stdout)
 
+        # With the tags too, the old disk may be erased.
         self.expect(self.s3.put(self.bucket, tagging("bucket"), tagging=""), 200, 204)
-        self.verify_old(0, old)
+        self.verify_old_disk(old)
         self.erase(self.recovers(0, "--all-unknown", old))
         self.is_locked(version)
 
 
 class Quarantine(UnknownTest):
     def test_the_last_trace_of_an_object_or_a_lock_is_kept(self):
-        c = self.one_replica()
-        volume, corrupt = c.volumes[0], "/" + "long" * 100
+        store = self.one_replica()
+        volume, corrupt = store.volumes[0], "/" + "long" * 100
         self.upload(corrupt, "/deleted", "/rewritten")
         self.put()
         self.ok(self.hold("ON"))
-        c.catch_up()
+        store.catch_up()
 
         def quarantine(is_chosen):
             for key, path in self.keys_in(volume.dir):
@@ -440,27 +484,30 @@ class Quarantine(UnknownTest):
                     fetch("GET", f"{volume.url}/{path.relative_to(volume.dir)}", follow=False)
                     wait_for("the file is in quarantine", lambda path=path: not path.exists())
 
+        # The objects and the sidecar go into the quarantine, which then exists only on the old disk.
         quarantine(lambda key: key in self.values)
         self.forget("/deleted")
-        self.lose_index(c)  # A running master would write the sidecar again.
+        self.lose_index(store)  # A running master would write the sidecar again.
         quarantine(lambda key: "\1" in key)
         old = self.copy_of(volume)
         shutil.rmtree(volume.dir + "/.larder/quarantine")
         dict(self.keys_in(volume.dir))[self.object_key].unlink()
-        self.run_tool(c, 0, *self.rebuild_options(), "--replicas", "1")
-        c.start_master()
+        store.run_larder(*self.rebuild_options(), "--replicas", "1")
+        store.start_master()
         self.upload("/rewritten")
-        self.assertRegex(self.verify_old(1, old), f"unknown +{corrupt} .*quarantine")
+        self.assertRegex(self.verify_old_disk(old, exit_status=1).stdout, f"unknown +{corrupt} .*quarantine")
 
-        said = self.recovers(1, "--all-unknown", old)
-        self.assertRegex(said, f"unknown +{corrupt} .*quarantine")
-        self.assertRegex(said, "unknown +/rewritten .*quarantine")  # Its writer found the key missing.
-        self.assertNotIn("/deleted", said)
-        self.assertIn("would lose its tags, lock and ACL", said)
-        self.assertRegex(said, "(?s)cannot bring back.*out of the old volume.*remount,rw")
+        # The command names what only the quarantine shows, and does not revive the version without its lock.
+        report = self.recovers(1, "--all-unknown", old)
+        self.assertRegex(report, f"unknown +{corrupt} .*quarantine")
+        self.assertRegex(report, "unknown +/rewritten .*quarantine")  # Its writer found the key missing.
+        self.assertNotIn("/deleted", report)
+        self.assertIn("would lose its tags, lock and ACL", report)
+        self.assertRegex(report, "(?s)cannot bring back.*out of the old volume.*remount,rw")
         self.expect(self.s3.get(self.object_key), 404)
 
-        os.rename(old + "/.larder/quarantine", c.path("saved"))
+        # Once the quarantine has been moved out, the version returns.
+        os.rename(old + "/.larder/quarantine", store.path("saved"))
         self.erase(self.recovers(0, "--all-unknown", old))
         self.has(self.object_key, b"value")
 
@@ -471,45 +518,47 @@ class Deletions(UnknownTest):
             for path in self.bucket, self.object_key:
                 self.expect(self.s3.put(path, tagging(value), tagging=""), 200, 204)
 
-        c = self.one_replica()
+        store = self.one_replica()
         self.put()
         set_tags("earlier")
         self.wait_for_owners()
-        c.settle()
-        old = self.copy_of(c.volumes[0])
+        store.settle()
+        old = self.copy_of(store.volumes[0])
         set_tags("later")
-        self.verify_old(0, old)
+        self.verify_old_disk(old)
 
     def test_only_an_unbroken_history_proves_a_deletion(self):
-        c = self.one_replica()
+        store = self.one_replica()
         self.upload("/deleted", "/kept")
         self.wait_for_owners()
-        old, spare = self.copy_of(c.volumes[0]), self.copy_of(c.volumes[0], "spare")
+        old, spare = self.copy_of(store.volumes[0]), self.copy_of(store.volumes[0], "spare")
         self.forget("/deleted")
         self.erase(self.recovers(0, "--all-unknown", old))
 
-        self.run_tool(c, 0, "verify", "--repair", "--adopt")
+        # After --adopt or a rebuild, the index can no longer prove the deletion.
+        store.run_larder("verify", "--repair", "--adopt")
         self.assertRegex(self.recovers(1, spare), "unknown +/deleted")
         self.survives_a_rebuild("/deleted")
         self.assertRegex(self.recovers(1, spare), "unknown +/deleted")
 
     def test_a_rollback_is_no_deletion(self):
-        c = self.one_replica()
-        volume = c.volumes[0]
+        store = self.one_replica()
+        volume = store.volumes[0]
 
         def while_stopped(change):
-            c.client.close()
-            c.master.stop()
+            store.client.close()
+            store.master.stop()
             volume.stop()
-            for directory in volume.dir, c.path("index"):
+            for directory in volume.dir, store.path("index"):
                 change(directory)
             volume.start()
-            c.start_master()
+            store.start_master()
 
         def roll_back(directory):
             os.rename(directory, directory + ".old")
             os.rename(directory + ".snapshot", directory)
 
+        # The disk and the index go back to a snapshot from before the upload.
         while_stopped(lambda directory: shutil.copytree(directory, directory + ".snapshot"))
         self.upload("/later")
         while_stopped(roll_back)
@@ -528,10 +577,10 @@ class PendingMd5(UnknownTest, LateTest):
         return self.cluster.path(name)
 
     def test_the_block_digest_verifies_the_file(self):
-        c = self.one_replica()
+        store = self.one_replica()
         self.bucket = self.plain_bucket("/plain")
-        unfinished = self.postpone_md5s(c)
-        key = self.pending(c)
+        unfinished = self.postpone_md5s(store)
+        key = self.pending(store)
         bad, good = self.old_disk_with(key, "bad"), self.old_disk_with(key, "good")
         flip_in_file(bad + file_path(key), 7)
         unfinished.close()
@@ -544,50 +593,54 @@ class PendingMd5(UnknownTest, LateTest):
         self.survives_a_rebuild()
 
     def test_a_known_object_comes_from_the_intact_old_file(self):
-        c = self.one_replica()
+        store = self.one_replica()
         self.bucket = self.plain_bucket("/plain")
-        unfinished = self.postpone_md5s(c)
-        key = self.pending(c)
+        unfinished = self.postpone_md5s(store)
+        key = self.pending(store)
         bad, good = self.old_disk_with(key, "bad"), self.old_disk_with(key, "good")
         flip_in_file(bad + file_path(key), 7)
-        os.unlink(files_of(c, key)[0].path)
+        os.unlink(files_of(store, key)[0].path)
         unfinished.close()
 
-        said = self.recovers(0, bad, good)
+        report = self.recovers(0, bad, good)
 
-        self.assertIn("Recovered 1 object", said)
-        self.reads(c, key, WHOLE)
+        self.assertIn("Recovered 1 object", report)
+        self.reads(store, key, WHOLE)
 
 
 class Followers(UnknownTest, MastersTest):
     def test_the_command_may_ask_a_follower(self):
-        c = self.cluster = self.new_masters(masters=2)
+        store = self.cluster = self.new_masters(masters=2)
         self.values = {}
         self.upload("/key")
         self.wait_for_owners()
-        old, value = self.copy_of(c.volumes[0]), self.values["/key"]
+        old = self.copy_of(store.volumes[0])
+        value = self.values["/key"]
         self.forget("/key")
-        (follower,) = c.followers()
+        (follower,) = store.followers()
         self.assertIn("were deleted", self.recovers(0, "-m", follower.url, old))
 
+        # Without its owner file, the disk cannot show that the object was deleted.
         os.unlink(old + "/.larder/owner")
         self.erase(self.recovers(0, "-m", follower.url, "--unknown", "key", old))
-        self.assertEqual(self.expect(c.get_at(follower, "/key"), 200).body, value)
-        self.assertEqual(len(files_of(c, "/key")), 3)
-        self.wait_same(c)
+        self.assertEqual(self.expect(store.get_at(follower, "/key"), 200).body, value)
+        self.assertEqual(len(files_of(store, "/key")), 3)
+        self.wait_same(store)
 
 
 class Shards(UnknownTest, ShardsTest):
     def test_each_shard_takes_its_objects(self):
-        c = self.cluster = self.new_store(shards=2, volumes=1)
+        store = self.cluster = self.new_store(shards=2, volumes=1)
         self.values = {}
         self.upload(*("/k%d" % i for i in range(12)))
         self.wait_for_owners()
-        old, values = self.copy_of(c.volumes[0]), dict(self.values)
+        old = self.copy_of(store.volumes[0])
+        values = dict(self.values)
         for key in values:
             self.forget(key)
         self.assertIn("12 files of objects that were deleted", self.recovers(0, old))
 
+        # Without the second shard's owner file, the deletions can no longer be proven.
         for owner in pathlib.Path(old).rglob("owner.2"):
             owner.unlink()
         self.erase(self.recovers(0, "--all-unknown", old))
@@ -595,11 +648,11 @@ class Shards(UnknownTest, ShardsTest):
         self.is_intact()
 
     def test_a_shard_that_has_left_ends_the_proof(self):
-        c = self.cluster = self.new_store(shards=1, volumes=1)
+        store = self.cluster = self.new_store(shards=1, volumes=1)
         self.values = {}
         self.upload("/key")
         self.wait_for_owners()
-        old = self.copy_of(c.volumes[0])
+        old = self.copy_of(store.volumes[0])
         self.forget("/key")
-        c.remove(c.join())
+        store.remove(store.join())
         self.assertRegex(self.recovers(1, old), "unknown +/key")

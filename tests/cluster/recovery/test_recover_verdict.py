@@ -11,80 +11,89 @@ from supervised import ServerTest
 
 class Secrets(ServerTest):
     def test_the_secrets_directory_is_never_erased(self):
-        store, args = self.local_machine(), ["a", "--tls", "--secrets-dir", "home/secrets"]
+        store = self.local_machine()
+        args = ["a", "--tls", "--secrets-dir", "home/secrets"]
         (store / "home").mkdir()
         store.start(*args)
-        store.larder("put", "/key", "-", data=b"value")
+        store.run_larder("put", "/key", "-", data=b"value")
         store.stop()
+
+        # The old volume's files lie in the directory that also has the secrets.
         shutil.copytree(store / "a/volume", store / "home", dirs_exist_ok=True)
         store.start(*args)
-        self.assertRegex(store.larder("recover", store / "home", status=1),
-                         r"not objects, such as\s.*/secrets/")
+        finished = store.run_larder("recover", store / "home", exit_status=1)
+        self.assertRegex(finished.output, r"not objects, such as\s.*/secrets/")
 
+        # With the old volume in a directory of its own, only that directory may be erased.
         for entry in [*(store / "home").glob("??"), store / "home/.larder"]:
             os.renames(entry, store / "home/store/volume" / entry.name)
-        store.larder("rm", "/key")
+        store.run_larder("rm", "/key")
         (store / "home/store/volume/.larder/owner").unlink()
         store.settle()
-        said = store.larder("recover", "--unknown", "key", store / "home")
-        named = re.search(r"You may erase (.*)\. The store", said)[1]
+        report = store.run_larder("recover", "--unknown", "key", store / "home").stdout
+        named = re.search(r"You may erase (.*)\. The store", report)[1]
         self.assertEqual(named, str(store / "home/store/volume"))
         shutil.rmtree(named)
 
         store.stop()
         store.start(*args)
-        self.assertEqual(store.larder("get", "/key"), "value")
+        self.assertEqual(store.run_larder("get", "/key").output, "value")
 
 
 class Verdicts(OldDiskTest):
     def test_a_running_webdav_volume(self):
-        c = self.cluster = self.new_cluster(volumes=1, subvolumes=1, nginx=True)
-        self.expect(c.put("/key", "value"), 201)
-        self.assertIn("WebDAV servers uses it", self.recovers(1, c.volumes[0].dir))
+        store = self.cluster = self.new_cluster(volumes=1, subvolumes=1, nginx=True)
+        self.expect(store.put("/key", "value"), 201)
+        self.assertIn("WebDAV servers uses it", self.recovers(1, store.volumes[0].dir))
 
     def test_an_open_index_beside_or_inside_the_old_volume(self):
-        c = self.one_replica()
-        old = self.copy_of(c.volumes[0], "mount/volume")
-        os.symlink(c.path("index"), c.path("mount/index"))
-        self.assertIn(f"You may erase {old}. ", self.recovers(0, c.path("mount")))
-        os.rename(c.path("mount/index"), old + "/index")
+        store = self.one_replica()
+        old = self.copy_of(store.volumes[0], "mount/volume")
+        os.symlink(store.path("index"), store.path("mount/index"))
+        self.assertIn(f"You may erase {old}. ", self.recovers(0, store.path("mount")))
+        os.rename(store.path("mount/index"), old + "/index")
         self.assertIn("inside the old volume", self.recovers(1, old))
 
     def test_a_running_disk_that_the_server_sees_at_another_path(self):
         """Without the lock, the directory looks as a container's subvolume does on the host."""
-        c = self.one_replica()
-        os.unlink(c.volumes[0].dir + "/.larder/lock")
-        self.assertIn("a disk that the store is using", self.recovers(1, c.volumes[0].dir))
+        store = self.one_replica()
+        os.unlink(store.volumes[0].dir + "/.larder/lock")
+        self.assertIn("a disk that the store is using", self.recovers(1, store.volumes[0].dir))
 
     @unittest.skipIf(os.geteuid(), "only root can give a link to another user")
     def test_a_link_of_another_user(self):
-        c = self.one_replica()
+        store = self.one_replica()
         self.upload("/key")
-        private = shutil.move(self.give_up(c.volumes[0]), c.path("private"))
-        link = c.path("mount/volume.old-1")
-        os.mkdir(c.path("mount"))
+        private = shutil.move(self.give_up(store.volumes[0]), store.path("private"))
+        link = store.path("mount/volume.old-1")
+        os.mkdir(store.path("mount"))
         os.symlink(private, link)
         os.lchown(link, 1, 1)
-        for directory in c.path("mount"), link:
+        for directory in store.path("mount"), link:
             self.assertIn("belongs to another user", self.recovers(2, directory))
-        self.assertEqual(files_of(c, "/key"), [])
+        self.assertEqual(files_of(store, "/key"), [])
         os.lchown(link, 0, 0)
         self.recovers(0, link)
 
 
 class AccessKeys(ServerTest):
     def test_a_rebuilt_store_must_have_inherited_them(self):
-        store, args = self.local_machine(), ["a", "b", "--tls", "--replicas", "2"]
+        store = self.local_machine()
+        args = ["a", "b", "--tls", "--replicas", "2"]
         store.start(*args)
-        store.larder("key", "add", "first", "--permissions", "keys")
+        store.run_larder("key", "add", "first", "--permissions", "keys")
         store.settle()
         store.stop()
+
+        # The disk with the index is replaced. The new index inherits the access key.
         (store / "a").rename(store / "old")
         store.run(*args, "--replace", "a", "--setup-only")
         store.start(*args)
         store.settle()
-        store.larder("recover", store / "old")
+        store.run_larder("recover", store / "old")
 
+        # Later keys hide whether it has done so.
         for name in "second", "third":
-            store.larder("key", "add", name, "--permissions", "read")
-        self.assertIn("some of these access keys", store.larder("recover", store / "old", status=1))
+            store.run_larder("key", "add", name, "--permissions", "read")
+        finished = store.run_larder("recover", store / "old", exit_status=1)
+        self.assertIn("some of these access keys", finished.output)

@@ -4,6 +4,7 @@ import os
 import unittest
 
 import procedures
+from command_runner import ANY
 from harness import key_of_path
 from masters import have_etcd
 from shards import Groups, ShardsTest
@@ -32,7 +33,7 @@ def index_of(master):
     return master.argv[master.argv.index("--db") + 1]
 
 
-def follow(store, master, start, skip, shard=None):
+def follow_procedure(store, master, start, skip, shard=None):
     """Recovers the index of one master, without the commands that contain a string in `skip`."""
     instead = {}
     for line in (line for step in procedures.steps(SERVICES, INDEX) for line in step):
@@ -48,13 +49,13 @@ def follow(store, master, start, skip, shard=None):
 
 
 class RecoveryPageTest(ShardsTest):
-    def used_store(self, shards, **options):
+    def store_with_backup(self, shards, **options):
         """Returns a store in which keys were added and deleted after a backup."""
         store = self.new_store(shards=shards, master_options=["--grace", "0s"], **options)
         self.objects = {}
         for i in range(12):
             if i == 6:
-                self.assertEqual(store.larder("backup", store.path("index.backup")).returncode, 0)
+                store.run_larder("backup", store.path("index.backup"))
             self.objects[b"/k%d" % i] = b"object %d" % i
             self.expect(store.put("/k%d" % i, b"object %d" % i), 201)
         self.expect(store.delete("/k0"), 204)
@@ -72,19 +73,20 @@ class RecoveryPageTest(ShardsTest):
                 wait_for("the master is ready", lambda: store.admin("/admin/status", master)["ready"])
                 store.wait_connected()
 
-        follow(store, master, start, skip, shard)
-        self.confirm(store)
+        follow_procedure(store, master, start, skip, shard)
+        self.assert_intact(store)
 
-    def confirm(self, store):
-        verified = store.larder("verify")
-        self.assertEqual(verified.returncode, 0, verified)
-        self.assertTrue(verified.stdout.endswith(b"all is well\n"), verified)
-        wait_for("the status is good", lambda: store.larder("status").returncode == 0, every=0.2)
+    def assert_intact(self, store):
+        """Checks the store with larder, and then that every volume has exactly the expected files."""
+        self.assertRegex(store.run_larder("verify").stdout, r"all is well\n\Z")
+        wait_for("the status is good",
+                 lambda: store.run_larder("status", exit_status=ANY).exit_status == 0, every=0.2)
+
         found = collections.defaultdict(list)
         for volume in store.volumes:
             for path in store.files(volume):
-                with open(os.path.join(volume.dir, path), "rb") as f:
-                    found[key_of_path(path.partition("/")[2])[0]].append((volume.name, f.read()))
+                with open(os.path.join(volume.dir, path), "rb") as file:
+                    found[key_of_path(path.partition("/")[2])[0]].append((volume.name, file.read()))
         self.assertEqual(found, {key: [(volume.name, data) for volume in store.volumes]
                                  for key, data in self.objects.items()})
 
@@ -96,21 +98,23 @@ class RecoveryPageTest(ShardsTest):
         self.assertEqual(separate[separate.index(INDEX):], [INDEX, *ETCD])
 
     def test_one_index(self):
-        store = self.used_store(1)
+        store = self.store_with_backup(shards=1)
         self.recover(store, store.master, RESTORE)
         self.recover(store, store.master, REBUILD)
+
+        # The check repairs a missing replica.
         os.remove(os.path.join(store.volumes[0].dir, store.files(store.volumes[0])[0]))
         procedures.assert_shown(PAGE, CHECK, procedures.run(store, PAGE, CHECK))
-        self.confirm(store)
+        self.assert_intact(store)
 
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     def test_cluster(self):
-        store = self.used_store(1, kind=Groups, masters=2, etcds=1)
+        store = self.store_with_backup(shards=1, kind=Groups, masters=2, etcds=1)
         first, second = store.masters
 
         def start():
             first.start()
-            wait_for("it is the leader", lambda: store.report(first)["writes"])
+            wait_for("the first master is the leader", lambda: store.report(first)["writes"])
             second.start()
             if way == REBUILD:
                 wait_for("the master is ready", lambda: store.admin("/admin/status", first)["ready"])
@@ -119,28 +123,28 @@ class RecoveryPageTest(ShardsTest):
             for master in store.masters:
                 store.lose_index(master)
                 master.argv += ["--cluster-prefix", prefix]
-            follow(store, first, start, way)
-            self.confirm(store)
+            follow_procedure(store, first, start, way)
+            self.assert_intact(store)
 
     def test_shards(self):
-        store = self.used_store(2)
+        store = self.store_with_backup(shards=2)
         self.recover(store, store.shards[1], RESTORE, shard="2")
         # If only one shard is lost, its rebuilt index must be complete even without the last step.
         self.recover(store, store.shards[1], REBUILD, shard="2")
 
     def test_several_shards(self):
-        store = self.used_store(3)
+        store = self.store_with_backup(shards=3)
         second, third = store.shards[1:]
         for master in second, third:
             store.lose_index(master)
         # The last step waits until all shards are running.
-        follow(store, second, second.start, REBUILD, shard="2")
+        follow_procedure(store, second, second.start, REBUILD, shard="2")
         with racing():  # The status stays partial until the index is repaired.
-            follow(store, third, third.start, ["larder restore"], shard="3")
-            self.confirm(store)
+            follow_procedure(store, third, third.start, ["larder restore"], shard="3")
+            self.assert_intact(store)
 
     def test_all_shards(self):
-        store = self.used_store(2)
+        store = self.store_with_backup(shards=2)
         store.lose_index(store.shards[1])
         self.recover(store, store.master, REBUILD)
 

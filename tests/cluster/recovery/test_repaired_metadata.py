@@ -12,91 +12,91 @@ LOCKED = {MODE: "COMPLIANCE", UNTIL: LATE}
 FIELDS = "user.larder.fields"
 
 
-def paths(c, volume):
-    return [os.path.join(volume.dir, name) for name in c.files(volume)]
+def paths_on(store, volume):
+    return [os.path.join(volume.dir, name) for name in store.files(volume)]
 
 
-def with_lock(c, volume):
-    return [path for path in paths(c, volume)
+def files_with_lock(store, volume):
+    return [path for path in paths_on(store, volume)
             if FIELDS in os.listxattr(path) and b"COMPLIANCE" in os.getxattr(path, FIELDS)]
 
 
 class RepairedMetadata(RebuildTest):
-    def add_volume(self, c):
-        volume = c.new_volume()
-        self.run_tool(c, 0, "add-volume", c.names()[-1])
-        wait_state(c, volume, "up")
+    def add_volume(self, store):
+        volume = store.new_volume()
+        store.run_larder("add-volume", store.names()[-1])
+        wait_state(store, volume, "up")
 
     def test_a_new_replica_gets_the_lock_that_its_source_has_lost(self):
-        c = self.store(volumes=1)
+        store = self.store(volumes=1)
         keys = []
         for size in (5, 100000):  # The target fetches a large object directly from the source.
             for damage in ("lost", "altered"):
                 keys.append("%s/%s-%d" % (self.bucket, damage, size))
                 self.ok(self.s3.put(keys[-1], b"x" * size, LOCKED))
-                path, = with_lock(c, c.volumes[0])
+                path, = files_with_lock(store, store.volumes[0])
                 if damage == "lost":
                     os.removexattr(path, FIELDS)
                 else:
                     os.setxattr(path, FIELDS, os.getxattr(path, FIELDS).replace(b"COMPLIANCE", b"GOVERNANCE"))
 
         # The drain writes the locks from the index, so a rebuild finds them.
-        self.add_volume(c)
-        self.run_tool(c, 0, "drain", c.names()[0])
-        wait_for("the old replicas are gone", lambda: not c.files(c.volumes[0]))
-        self.rebuild(c)
+        self.add_volume(store)
+        store.run_larder("drain", store.names()[0])
+        wait_for("the old replicas are gone", lambda: not store.files(store.volumes[0]))
+        self.rebuild(store)
         self.read_back(keys[0])
         self.assertEqual([self.lock_of(key) for key in keys], [("COMPLIANCE", LATE, None)] * 4)
 
     def test_sidecars_and_settings_are_rewritten_to_another_volume(self):
-        c = self.store(volumes=1)
+        store = self.store(volumes=1)
         self.put()
         self.ok(self.hold("ON"))
         other = self.plain_bucket("/other")
         self.ok(self.s3.put(other, versioning("Enabled"), versioning=""))
-        c.settle()
-        lost = c.volumes[0]
-        contents = set(map(self.read, files_of(c, "/admin/s3/h") + files_of(c, "/admin/s3/c/")))
+        store.settle()
+        lost = store.volumes[0]
+        contents = set(map(self.read, files_of(store, "/admin/s3/h") + files_of(store, "/admin/s3/c/")))
         self.assertEqual(len(contents), 3)
 
         # The only volume with the sidecar and the settings is lost, and the master writes them again.
-        self.add_volume(c)
+        self.add_volume(store)
         lost.kill()
-        self.run_tool(c, 0, "remove-volume", "--lost", "--yes", c.names()[0])
-        wait_for("the other volume has them", lambda: contents <= set(map(self.read, paths(c, c.volumes[1]))))
+        store.run_larder("remove-volume", "--lost", "--yes", store.names()[0])
+        wait_for("the other volume has them",
+                 lambda: contents <= set(map(self.read, paths_on(store, store.volumes[1]))))
 
         self.ok(self.s3.put(other + "/k", b"value"))
-        member_list = os.path.join(c.volumes[1].dir, ".larder/members")
-        wait_for("the other volume knows of the removal",
-                 lambda: os.path.exists(member_list)
+        member_list = os.path.join(store.volumes[1].dir, ".larder/members")
+        wait_for("the other volume knows of the removal", lambda: os.path.exists(member_list)
                  and lost.address not in str(json.loads(self.read(member_list))["volumes"]))
 
         # A rebuild from the other volume finds the settings.
-        self.lose_index(c)
-        self.run_tool(c, 0, "rebuild", "--db", c.path("index"), "--replicas", "1",
-                      "--subvolumes", str(c.subvolumes), "--volumes", c.names()[1])
-        c.volumes.remove(lost)
-        c.start_master()
+        self.lose_index(store)
+        store.run_larder("rebuild", "--db", store.path("index"), "--replicas", "1",
+                         "--subvolumes", str(store.subvolumes), "--volumes", store.names()[1])
+        store.volumes.remove(lost)
+        store.start_master()
         self.assertEqual(text(self.read_back(other, versioning=""), "Status"), "Enabled")
 
     def test_a_restore_reports_no_loss_of_what_the_backup_has(self):
-        c = self.store(volumes=2)
+        store = self.store(volumes=2)
         versions = [self.put(LOCKED) for _ in range(2)]
-        c.settle()
-        backup, _ = self.backup(c)
-        self.lose_index(c)
+        store.settle()
+        backup, _ = self.backup(store)
+        self.lose_index(store)
 
         # One replica of each version loses its attributes, and the other disappears.
-        for path in with_lock(c, c.volumes[0]):
+        for path in files_with_lock(store, store.volumes[0]):
             for name in os.listxattr(path):
                 os.removexattr(path, name)
-        for path in with_lock(c, c.volumes[1]):
+        for path in files_with_lock(store, store.volumes[1]):
             os.remove(path)
 
         # The locks come from the backup.
-        self.start_restored(c, backup)
-        said = self.repair(c)
-        self.assertRegex(said, r"moved +2 ")
-        self.assertNotIn("metadata lost", said)
+        self.start_restored(store, backup)
+        report = self.repair(store)
+        self.assertRegex(report, r"moved +2 ")
+        self.assertNotIn("metadata lost", report)
         for version in versions:
             self.assertEqual(self.lock_of(self.object_key, versionId=version), ("COMPLIANCE", LATE, None))

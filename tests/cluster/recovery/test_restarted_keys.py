@@ -7,17 +7,18 @@ from s3 import S3Test, files_of, with_endpoint
 from tool_cases import BackupTest
 from waiting import wait_for
 
-HIDDEN = ": a file that is not served may be newer"
+MAY_BE_NEWER = ": a file that is not served may be newer"
 
 
 class RestartedKeys(S3Test, BackupTest):
-    def start(self):
-        self.cluster = c = self.new_cluster(**with_endpoint(volumes=1), start=False)
-        self.clock = Clock(c.path("clock"))
-        self.clock.govern(c.volumes[0])
-        c.volumes[0].start()
-        c.start_master()
-        self.enter(c.master)
+    def start_with_fake_clock(self):
+        store = self.new_cluster(**with_endpoint(volumes=1), start=False)
+        self.cluster = store
+        self.clock = Clock(store.path("clock"))
+        self.clock.govern(store.volumes[0])
+        store.volumes[0].start()
+        store.start_master()
+        self.enter(store.master)
 
     def write(self, key, *values):
         for value in values:
@@ -41,13 +42,13 @@ class RestartedKeys(S3Test, BackupTest):
             self.has(key, b"last")
 
     def test_a_restored_index_does_not_serve_the_earlier_object(self):
-        self.cluster = c = self.store(volumes=2, replicas=2)
+        self.cluster = store = self.store(volumes=2, replicas=2)
         gone, left = keys = self.bucket + "/gone", self.bucket + "/left"
         for key in keys:
             self.write(key, b"first", b"second")
-        c.settle()
-        path = max(files_of(c, left), key=len)
-        shutil.copy2(path, c.path("second"))
+        store.settle()
+        path = max(files_of(store, left), key=len)
+        shutil.copy2(path, store.path("second"))
 
         # Both keys are deleted and written again after the backup.
         backup = self.back_up_and_delete(*keys)
@@ -55,16 +56,16 @@ class RestartedKeys(S3Test, BackupTest):
             self.write(key, b"last")
 
         # The restored index serves neither, although one file of an earlier object is still there.
-        self.lose_index(c)
+        self.lose_index(store)
         os.makedirs(os.path.dirname(path), exist_ok=True)
-        shutil.copy2(c.path("second"), path)
-        self.start_restored(c, backup)
+        shutil.copy2(store.path("second"), path)
+        self.start_restored(store, backup)
         for key in (gone, left):
-            self.expect(c.get(key), 503)
+            self.expect(store.get(key), 503)
             self.expect(self.s3.get(key), 503)
 
     def test_the_volumes_clock_is_slow(self):
-        self.start()
+        self.start_with_fake_clock()
         self.clock.shift(-600)
         overwritten, unlinked = self.bucket + "/overwritten", self.bucket + "/unlinked"
         self.write(overwritten, b"first", b"second")
@@ -75,28 +76,26 @@ class RestartedKeys(S3Test, BackupTest):
             self.write(key, b"last")
         self.check_restore(backup, overwritten, unlinked, status=1)
 
-    def restore_and_reconcile(self, backup, status, *options):
-        self.lose_index(self.cluster)
-        self.start_restored(self.cluster, backup)
-        return self.run_tool(self.cluster, status, "verify", "--repair", *options).stderr.decode()
-
     def test_the_new_object_is_only_on_a_volume_that_is_left_out(self):
-        self.cluster = c = self.store(volumes=2, replicas=1)
+        self.cluster = store = self.store(volumes=2, replicas=1)
         key = self.bucket + "/k"
         self.write(key, b"first")
-        holder = c.volume_of(c.record(key)["volumes"][0])
+        holder = store.volume_of(store.record(key)["volumes"][0])
 
         # The backup is made while the deletion is pending.
         holder.stop()
-        self.expect(c.delete(key), 204)
-        backup, _ = self.backup(c)
+        self.expect(store.delete(key), 204)
+        backup, _ = self.backup(store)
 
         holder.start()
-        wait_for("the deletion has ended", lambda: not c.record(key))
+        wait_for("the deletion has ended", lambda: not store.record(key))
         self.write(key, b"last")
 
         # The repair without the volume reports the key, and a later repair adopts the new object.
-        self.assertIn(key + HIDDEN, self.restore_and_reconcile(backup, 1, "--without", holder.address))
-        c.settle()
-        self.repair(c, "--adopt")
+        self.lose_index(store)
+        self.start_restored(store, backup)
+        repair = store.run_larder("verify", "--repair", "--without", holder.address, exit_status=1)
+        self.assertIn(key + MAY_BE_NEWER, repair.stderr)
+        store.settle()
+        self.repair(store, "--adopt")
         self.has(key, b"last")

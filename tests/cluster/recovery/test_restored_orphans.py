@@ -7,24 +7,24 @@ from s3 import files_of
 
 class RestoredOrphans(RebuildTest):
     def test_an_orphan_from_before_the_backup_is_reported(self):
-        c = self.store(volumes=1)
+        store = self.store(volumes=1)
         key = self.plain_bucket("/plain") + "/k"
         for value in (b"first", b"second"):
             self.ok(self.s3.put(key, value))
-        c.settle()
-        orphan, = files_of(c, key)
-        os.link(orphan, c.path("orphan"))
+        store.settle()
+        orphan, = files_of(store, key)
+        os.link(orphan, store.path("orphan"))
         self.ok(self.s3.put(key, b"third"))
-        c.settle()
+        store.settle()
 
-        backup, _ = self.backup(c)
+        backup, _ = self.backup(store)
         self.expect(self.s3.delete(key), 204)
-        c.settle()
+        store.settle()
 
         # The second version's file reappears after the key has been deleted.
-        self.lose_index(c)
+        self.lose_index(store)
         os.makedirs(os.path.dirname(orphan), exist_ok=True)
-        os.rename(c.path("orphan"), orphan)
-        self.start_restored(c, backup)
-        done = self.run_tool(c, 1, "verify", "--repair")
-        self.assertIn(key + ": kept, but it may be", done.stderr.decode())
+        os.rename(store.path("orphan"), orphan)
+        self.start_restored(store, backup)
+        repair = store.run_larder("verify", "--repair", exit_status=1)
+        self.assertIn(key + ": kept, but it may be", repair.stderr)

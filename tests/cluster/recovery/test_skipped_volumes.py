@@ -12,104 +12,112 @@ OPTIONS = ["--overwrite", "--grace", "0s"]
 
 
 class SkippedVolumes(HealingTest, BackupTest):
-    def said(self, c, status, *command):
-        done = self.run_tool(c, status, *command)
-        return (done.stdout + done.stderr).decode()
+    def write_a(self, store, value):
+        self.soon(lambda: store.put("/a", value), 201, 204)
 
-    def write(self, c, value):
-        self.soon(lambda: c.put("/a", value), 201, 204)
+    def restore_index(self, store, backup):
+        self.lose_index(store)
+        self.start_restored(store, backup)
 
-    def restore_index(self, c, backup):
-        self.lose_index(c)
-        self.start_restored(c, backup)
+    def check_cleanup_after_return(self, *cleanup):
+        """A volume misses a restore. When it is back, the command `cleanup` must remove its outdated file."""
+        store = self.new_cluster(volumes=3, replicas=3, master_options=OPTIONS)
+        away = store.volumes[2]
+        self.write_a(store, "v1")
+        self.expect(store.put("/b", "b"), 201)
+        store.settle()
+        backup, _ = self.backup(store)
 
-    def check_return(self, *cleanup):
-        c = self.new_cluster(volumes=3, replicas=3, master_options=OPTIONS)
-        away = c.volumes[2]
-        self.write(c, "v1")
-        self.expect(c.put("/b", "b"), 201)
-        c.settle()
-        backup, _ = self.backup(c)
-        self.write(c, "v2")
-        self.expect(c.delete("/b"), 204)
-        c.settle()
-        [old] = [path for path in files_of(c, "/a") if path.startswith(away.dir + "/")]
-        self.lose_index(c)
+        # After the backup, /a is overwritten and /b is deleted.
+        self.write_a(store, "v2")
+        self.expect(store.delete("/b"), 204)
+        store.settle()
+        [old] = [path for path in files_of(store, "/a") if path.startswith(away.dir + "/")]
+
+        # The backup is restored while one volume is offline. The repair needs --without.
+        self.lose_index(store)
         away.stop()
-        self.restore(c, backup)
-        c.start_master(ready=False)
-        for volume in c.volumes[:2]:
-            self.wait_state(c, volume, "up")
-        self.assertIn("lost for good", self.said(c, 2, *VERIFY, "--repair"))
-        self.assertIn("/b: in doubt; it may have been deleted",
-                      self.said(c, 0, *VERIFY, "--repair", "--without", away.address))
-        self.write(c, "v3")
+        self.restore(store, backup)
+        store.start_master(ready=False)
+        for volume in store.volumes[:2]:
+            self.wait_state(store, volume, "up")
+        self.assertIn("lost for good", store.run_larder(*VERIFY, "--repair", exit_status=2).output)
+        finished = store.run_larder(*VERIFY, "--repair", "--without", away.address)
+        self.assertIn("/b: in doubt; it may have been deleted", finished.output)
+
+        # /a is overwritten again, and the volume returns with the second version.
+        self.write_a(store, "v3")
         away.start()
-        self.wait_state(c, away, "up")
-        self.expect(c.delete("/b"), 204)
-        self.run_tool(c, 0, "repair", "--wait")
-        c.settle()
-        self.run_tool(c, 0, *cleanup)
+        self.wait_state(store, away, "up")
+        self.expect(store.delete("/b"), 204)
+        store.run_larder("repair", "--wait")
+        store.settle()
+        store.run_larder(*cleanup)
         self.assertFalse(os.path.exists(old))
-        self.expect(c.delete("/a"), 204)
-        c.settle()
-        self.restore_index(c, backup)
-        self.repair(c)
-        self.expect(c.get("/a"), 404)
+
+        # No file is left that could bring /a back in another restore.
+        self.expect(store.delete("/a"), 204)
+        store.settle()
+        self.restore_index(store, backup)
+        self.repair(store)
+        self.expect(store.get("/a"), 404)
 
     def test_a_scrub_removes_superseded_files(self):
-        self.check_return("scrub", "--wait")
+        self.check_cleanup_after_return("scrub", "--wait")
 
     def test_verify_removes_superseded_files(self):
-        self.check_return(*VERIFY, "--repair")
+        self.check_cleanup_after_return(*VERIFY, "--repair")
 
     def test_files_that_may_be_needed_stay(self):
-        c = self.new_cluster(volumes=1, master_options=OPTIONS)
-        self.write(c, "v1")
-        c.settle()
-        [old] = files_of(c, "/a")
-        shutil.copy2(old, c.path("v1"))
-        self.write(c, "v2")
-        c.settle()
-        os.rename(c.path("v1"), old)
-        os.utime(old)  # The key may have been deleted and written again.
-        self.run_tool(c, 0, "scrub", "--wait")
-        said = self.said(c, 1, *VERIFY, "--repair")
-        self.assertIn(", in " + "/".join(old.split("/")[-3:]), said)
-        self.assertIn("files, not the keys", said)
-        self.assertNotIn("no intact replica", said)
+        store = self.new_cluster(volumes=1, master_options=OPTIONS)
+        self.write_a(store, "v1")
+        store.settle()
+        [old] = files_of(store, "/a")
+        shutil.copy2(old, store.path("v1"))
 
-        self.write(c, "v3")
-        c.settle()
-        [current] = set(files_of(c, "/a")) - {old}
+        # The first version's file returns with a new time. Neither the scrub nor the repair removes it.
+        self.write_a(store, "v2")
+        store.settle()
+        os.rename(store.path("v1"), old)
+        os.utime(old)  # The key may have been deleted and written again.
+        store.run_larder("scrub", "--wait")
+        report = store.run_larder(*VERIFY, "--repair", exit_status=1).output
+        self.assertIn(", in " + "/".join(old.split("/")[-3:]), report)
+        self.assertIn("files, not the keys", report)
+        self.assertNotIn("no intact replica", report)
+
+        # It also stays when the current version's file is lost.
+        self.write_a(store, "v3")
+        store.settle()
+        [current] = set(files_of(store, "/a")) - {old}
         os.remove(current)
-        self.run_tool(c, 1, "scrub", "--wait")
-        self.assertIn("; no intact replica", self.said(c, 1, *VERIFY, "--repair"))
+        store.run_larder("scrub", "--wait", exit_status=1)
+        self.assertIn("; no intact replica", store.run_larder(*VERIFY, "--repair", exit_status=1).output)
         self.assertTrue(os.path.exists(old))
-        status = " ".join(c.larder("status").stdout.decode().split())
+        status = " ".join(store.run_larder("status", exit_status=1).stdout.split())
         self.assertIn("list them with 'larder lost'", status)
         self.assertNotIn("delete", status)
 
     def test_an_ordinary_restore_blames_no_disk_or_master(self):
-        c = self.new_cluster(volumes=1)
-        self.write(c, "v1")
+        store = self.new_cluster(volumes=1)
+        self.write_a(store, "v1")
 
         # One object is already missing when the backup is made.
-        os.remove(*files_of(c, "/a"))
-        self.run_tool(c, 1, *VERIFY)
-        backup, _ = self.backup(c)
-        self.expect(c.put("/b", "b"), 201)
-        c.master.stop()
-        c.start_master()  # The backup does not know this epoch.
-        c.settle()
+        os.remove(*files_of(store, "/a"))
+        store.run_larder(*VERIFY, exit_status=1)
+        backup, _ = self.backup(store)
+        self.expect(store.put("/b", "b"), 201)
+        store.master.stop()
+        store.start_master()  # The backup does not know this epoch.
+        store.settle()
 
         # The status explains that the newer epoch is usual after a restore.
-        c.master.stop()
-        self.restore_index(c, backup)
-        why = wait_for("the disk is judged", lambda: c.admin("/admin/volumes")["volumes"][0]["why"])
+        store.master.stop()
+        self.restore_index(store, backup)
+        why = wait_for("the disk is judged", lambda: store.admin("/admin/volumes")["volumes"][0]["why"])
         self.assertIn("usual after a restore", why)
 
         # The repair says that the loss is older than the backup.
-        said = self.said(c, 1, *VERIFY, "--repair")
-        self.assertIn("/a: in doubt; its files were already missing", said)
-        self.assertNotRegex(said, "lost disks|lost machines|not scanned")
+        report = store.run_larder(*VERIFY, "--repair", exit_status=1).output
+        self.assertIn("/a: in doubt; its files were already missing", report)
+        self.assertNotRegex(report, "lost disks|lost machines|not scanned")

@@ -7,25 +7,25 @@ from rebuilds import RebuildTest
 
 class SplitNames(RebuildTest):
     def test_a_file_whose_name_begins_with_a_dot(self):
-        c = self.store("--grace", "0", volumes=1, subvolumes=1)
+        store = self.store("--grace", "0", volumes=1, subvolumes=1)
         self.ok(self.s3.put(self.bucket, b"<VersioningConfiguration><Status>Enabled</Status>"
                                     b"</VersioningConfiguration>", versioning=""))
         key = (self.bucket + "/").ljust(374, "k")
         self.ok(self.s3.put(key, b"content"))
-        self.assertIn(".", [os.path.basename(path)[0] for path in c.files(c.volumes[0])])
-        self.rebuild(c)
+        self.assertIn(".", [os.path.basename(path)[0] for path in store.files(store.volumes[0])])
+        self.rebuild(store)
         self.assertEqual(self.read_back(key).body, b"content")
 
     def test_a_rebuild_warns_that_nginx_hides_it(self):
-        c = self.new_cluster(volumes=1, subvolumes=1, nginx=True,
-                             master_options=["--overwrite", "--grace", "0"])
+        store = self.new_cluster(volumes=1, subvolumes=1, nginx=True,
+                                 master_options=["--overwrite", "--grace", "0"])
         for length in 372, 374, 376:
             for value in b"old", b"new":
-                self.expect(c.put("/".ljust(length, "k"), value), 201, 204)
-        self.lose_index(c)
-        done = self.run_tool(c, 0, "rebuild", "--db", c.path("index"), "--replicas", "1",
-                             "--subvolumes", "1", "--volumes", c.names()[0])
-        self.assertEqual(done.stderr.count(b"may be hiding a replica"), 1, done)
+                self.expect(store.put("/".ljust(length, "k"), value), 201, 204)
+        self.lose_index(store)
+        rebuild = store.run_larder("rebuild", "--db", store.path("index"), "--replicas", "1",
+                                   "--subvolumes", "1", "--volumes", store.names()[0])
+        self.assertEqual(rebuild.stderr.count("may be hiding a replica"), 1, rebuild)
 
 
 if __name__ == "__main__":

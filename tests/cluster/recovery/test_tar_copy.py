@@ -1,9 +1,10 @@
 """A store that tar has copied while clients were writing works again after the remedy that its status names.
 
 The writes come between the two halves of the copy, so every run has the same mismatch."""
-import subprocess
 
+from command_runner import ANY, run_command
 from supervised import ServerTest, objects, wipe
+from waiting import wait_for
 
 INDEX, REST = ["a/index"], ["--exclude=a/index", "a"]
 REMEDY = "restored from a tar file or snapshot, run 'larder verify --repair --adopt'"
@@ -15,16 +16,14 @@ INDEX_FIRST = [OWNER, *INDEX], ["--exclude=" + OWNER, *REST]
 
 
 class TarCopy(ServerTest):
-    def copy(self, store, options, part):
+    def append_to_archive(self, store, options, part):
         """A file may change or vanish while tar reads it, which gives the exit status 1."""
-        done = subprocess.run(["tar", "-C", store.top, *options, "-rf", store / "copy.tar", *part],
-                              capture_output=True)
-        self.assertIn(done.returncode, (0, 1), done.stderr)
+        run_command("tar", "-C", store.top, *options, "-rf", store / "copy.tar", *part, exit_status=(0, 1))
 
     def unpack(self, store, *options):
         store.stop()
         wipe(store / "a")
-        subprocess.run(["tar", "-C", store.top, *options, "-xf", store / "copy.tar"], check=True)
+        run_command("tar", "-C", store.top, *options, "-xf", store / "copy.tar")
 
     def filled_store(self):
         store = self.local_machine()
@@ -41,11 +40,13 @@ class TarCopy(ServerTest):
         store.settle()
         return changed
 
-    def restore(self, first, second, *options):
+    def restore_mismatched_copy(self, first, second, *options):
+        """Archives the part `first`, overwrites five objects, archives `second`, and starts from the
+        archive."""
         store, before = self.filled_store()
-        self.copy(store, options, first)
+        self.append_to_archive(store, options, first)
         changed = self.overwrite_five(store, before)
-        self.copy(store, options, second)
+        self.append_to_archive(store, options, second)
 
         self.unpack(store, *options)
         store.start("a")
@@ -53,40 +54,45 @@ class TarCopy(ServerTest):
         return store, before, changed
 
     def follow_advice(self, store):
-        store.until("the status names the remedy", lambda: REMEDY in store.larder("status", status=None))
-        return store.larder("verify", "--repair", "--adopt", status=None)
+        wait_for("the status names the remedy",
+                 lambda: REMEDY in store.run_larder("status", exit_status=ANY).output, every=0.1,
+                 ignoring=OSError)
+        return store.run_larder("verify", "--repair", "--adopt", exit_status=ANY)
 
     def assert_restored(self, store, expected):
         self.assert_readable(store, expected)
-        store.until("the status has no problem", lambda: not store.admin("status")["problems"])
+        wait_for("the status has no problem",
+                 lambda: not store.admin("status")["problems"], every=0.1, ignoring=OSError)
 
     def test_the_index_is_older_than_the_objects(self):
-        store, before, changed = self.restore(*INDEX_FIRST, "--xattrs")
-        store.larder("scrub", "--wait", status=None)  # It must keep the files that the remedy needs.
+        store, before, changed = self.restore_mismatched_copy(*INDEX_FIRST, "--xattrs")
+        store.run_larder("scrub", "--wait", exit_status=ANY)  # It must keep the files that the remedy needs.
         self.follow_advice(store)
         self.assert_restored(store, before | changed)
 
     def test_the_disk_shows_that_the_index_is_older(self):
         store, before = self.filled_store()
-        self.copy(store, ["--xattrs"], INDEX)
+        self.append_to_archive(store, ["--xattrs"], INDEX)
         sequence = store.admin("status")["sequence"]
         changed = self.overwrite_five(store, before)
-        store.until("the disk has saved a later sequence number",
-                    lambda: int((store / OWNER).read_text().split()[2]) > sequence)
-        self.copy(store, ["--xattrs"], REST)
+        wait_for("the disk has saved a later sequence number",
+                 lambda: int((store / OWNER).read_text().split()[2]) > sequence, every=0.1, ignoring=OSError)
+        self.append_to_archive(store, ["--xattrs"], REST)
 
         self.unpack(store, "--xattrs")
         store.start("a")
-        store.until("the status names the remedy",
-                    lambda: "'larder verify --repair'" in store.larder("status", status=None))
-        store.larder("verify", "--repair")
+        wait_for("the status names the remedy",
+                 lambda: "'larder verify --repair'" in store.run_larder("status", exit_status=ANY).output,
+                 every=0.1, ignoring=OSError)
+        store.run_larder("verify", "--repair")
         self.assert_restored(store, before | changed)
 
     def test_the_index_is_newer_than_the_objects(self):
-        store, before, _ = self.restore(REST, INDEX, "--xattrs")
-        store.larder("scrub", "--wait", status=None)
-        self.assertIn("in doubt", self.follow_advice(store))
+        store, before, _ = self.restore_mismatched_copy(REST, INDEX, "--xattrs")
+        store.run_larder("scrub", "--wait", exit_status=ANY)
+        self.assertIn("in doubt", self.follow_advice(store).output)
 
+        # The files are still there, so a rebuild from the archive brings back the earlier objects.
         self.assertEqual(store.holds("a", before), set(before))
         self.unpack(store, "--xattrs")
         (store / "a/index").rename(store / "old-index")
@@ -94,6 +100,6 @@ class TarCopy(ServerTest):
         self.assert_restored(store, before)
 
     def test_the_copy_lacks_extended_attributes(self):
-        store, before, changed = self.restore(*INDEX_FIRST)
-        self.assertIn("metadata lost", self.follow_advice(store))
+        store, before, changed = self.restore_mismatched_copy(*INDEX_FIRST)
+        self.assertIn("metadata lost", self.follow_advice(store).output)
         self.assert_restored(store, before | changed)

@@ -1,59 +1,68 @@
 """`larder verify --old-disk` finds the objects that a rebuilt index has never known."""
-import json
 import pathlib
 import re
 import shutil
 
+from command_runner import ANY
 from harness import file_path
 from supervised import ServerTest, objects, snapshot
+from waiting import wait_for
 
 
 class OldDisksTest(ServerTest):
-    def replace_first(self, store, *args):
+    def replace_first_disk(self, store, *args):
         store.stop()
         (store / "a").rename(store / "old")
         store.run(*args, "--replace", "a", "--setup-only")
         store.start(*args)
-        store.until("the store is intact", lambda: "all is well" in store.larder(
-            "verify", "--settle", "1ms", status=None))
+        wait_for("the store is intact", lambda: "all is well" in store.run_larder(
+            "verify", "--settle", "1ms", exit_status=ANY).output, every=0.1, ignoring=OSError)
 
-    def verify(self, store, directory, status, *options):
-        return store.larder("verify", "--settle", "1ms", "--old-disk", store / directory, *options,
-                            status=status)
+    def verify_old_disk(self, store, directory, *more_arguments, **options):
+        return store.run_larder("verify", "--settle", "1ms", "--old-disk", store / directory, *more_arguments,
+                                **options)
 
     def test_a_rebuild_has_missed_the_only_replicas(self):
-        store, args = self.local_machine(), ["a", "b", "--replicas", "1"]
+        store = self.local_machine()
+        args = ["a", "b", "--replicas", "1"]
         store.start(*args)
         stored = self.fill(store, objects(40))
         store.settle()
         lost = store.holds("a", stored)
-        self.replace_first(store, *args)
+        self.replace_first_disk(store, *args)
         before = snapshot(store / "old")
 
-        said = self.verify(store, "old", 1)
-        found = re.findall(r"(?m)^unknown +(/photos/\S+) on ([^:,]+).*, in (\S+)$", said)
+        # `verify` names each missed object, with its disk and its file.
+        report = self.verify_old_disk(store, "old", exit_status=1).output
+        found = re.findall(r"(?m)^unknown +(/photos/\S+) on ([^:,]+).*, in (\S+)$", report)
         self.assertEqual({key for key, _, _ in found}, lost)
-        self.assertEqual(json.loads(self.verify(store, "old/volume", 1, "--json"))["problems"]["unknown"],
-                         len(lost))
+        summary = self.verify_old_disk(store, "old/volume", "--json", exit_status=1).json()
+        self.assertEqual(summary["problems"]["unknown"], len(lost))
+
+        # Once those files have been uploaded, the old disk has nothing more to offer.
         self.fill(store, {key: pathlib.Path(disk, path).read_bytes() for key, disk, path in found})
         self.assert_readable(store, stored)
-        self.assertIn("all is well", self.verify(store, "old", 0))
+        self.assertIn("all is well", self.verify_old_disk(store, "old").output)
         self.assertEqual(snapshot(store / "old"), before)
 
+        # Wrong directories and options are refused.
         (store / "unmounted").mkdir()
         part = "old/volume" + file_path(min(lost))[:3]
         for directory in "a", "unmounted", "old/volume/.larder", part:
-            self.assertIn("no volume with objects", " ".join(self.verify(store, directory, 2).split()))
-        self.assertIn("No such file", store.larder("verify", "--old-disk", "", status=2))
-        self.assertIn("needs a directory", store.larder("verify", "--old-disk", status=2))
+            refusal = self.verify_old_disk(store, directory, exit_status=2).output
+            self.assertIn("no volume with objects", " ".join(refusal.split()))
+        self.assertIn("No such file", store.run_larder("verify", "--old-disk", "", exit_status=2).output)
+        self.assertIn("needs a directory", store.run_larder("verify", "--old-disk", exit_status=2).output)
         for option in "--repair", "--without=127.0.0.1:1":
-            self.assertIn("cannot be used", self.verify(store, "old", 2, option))
+            self.assertIn("cannot be used", self.verify_old_disk(store, "old", option, exit_status=2).output)
 
     def test_old_disks_in_disorder(self):
         store = self.local_machine()
         store.start("a")
         self.fill(store, {"/kept": b"intact"})
         store.settle()
+
+        # Two old disks have several generations of one object, an empty mount point, and a file from fsck.
         for disk, generation in ("one", 7), ("one", 9), ("two", 8), ("two", 9):
             path = store / f"{disk}/sv00{file_path('/lost')}.{generation}"
             path.parent.mkdir(parents=True, exist_ok=True)
@@ -61,12 +70,14 @@ class OldDisksTest(ServerTest):
         (store / "two/sv01").mkdir()
         (store / "two/lost+found").mkdir()
         (store / "two/lost+found/#12").write_text("object")
-        said = self.verify(store, "one", 2, store / "two")
-        self.assertEqual(re.findall(r"unknown +/lost .*generation (\d+)", said), ["9"])
-        for cause in "is not mounted", "fsck", "the check is not complete":
-            self.assertIn(cause, " ".join(said.split()))
 
+        report = self.verify_old_disk(store, "one", store / "two", exit_status=2).output
+        self.assertEqual(re.findall(r"unknown +/lost .*generation (\d+)", report), ["9"])
+        for cause in "is not mounted", "fsck", "the check is not complete":
+            self.assertIn(cause, " ".join(report.split()))
+
+        # A copy without .larder is needed only once the store's own file is corrupt.
         shutil.copytree(store / "a/volume", store / "copy", ignore=shutil.ignore_patterns(".larder"))
-        self.verify(store, "copy", 0)
+        self.verify_old_disk(store, "copy")
         (store / f"a/volume{file_path('/kept')}").write_text("rotten")
-        self.assertIn("/kept", self.verify(store, "copy", 1))
+        self.assertIn("/kept", self.verify_old_disk(store, "copy", exit_status=1).output)

@@ -110,7 +110,7 @@ class ReplicasTest(AttributesTest):
         flip_in_file(paths[0], 5000)
         os.truncate(paths[1], 500)
 
-        store.run_larder("scrub", "--wait", exit_status=ANY)
+        store.run_larder("scrub", "--wait")
         self.wait_repaired(store, key, LARGE)
         self.assertEqual([attributes(path).get("md5") for path in files_of(store, key)], [md5(LARGE)] * 3)
         self.has(key, LARGE, HEADERS)

@@ -124,7 +124,7 @@ class Fragments(SalvageTest):
         for number, file in enumerate(files):
             flip_in_file(file.path, (12 + number) * BLOCK)
         self.assertEqual(md5(self.ok(self.s3.get(self.key)).body), md5(self.value))
-        store.run_larder("scrub", "--wait", exit_status=ANY)
+        store.run_larder("scrub", "--wait")
         self.await_repair(labels_of("2+1"))
 
     def test_a_block_that_is_beyond_repair_costs_only_its_own_bytes(self):
@@ -156,7 +156,7 @@ class Fragments(SalvageTest):
         self.corrupt_and_stop_master({0: [0], 2: [BLOCK]})
         shutil.rmtree(store.path("index"))
         store.run_larder("rebuild", "--db", store.path("index"), "--subvolumes", "1",
-                         "--volumes", ",".join(store.names()), exit_status=ANY)
+                         "--volumes", ",".join(store.names()), exit_status=1)
         store.start_master()
         self.await_repair(labels_of("2+1"))
 
@@ -370,7 +370,7 @@ class Votes(SalvageTest):
         self.corrupt_and_stop_master(dict.fromkeys(range(3), [5 * BLOCK]))
         self.restart_volumes(undo_their_move)
         # The scrub removes checksums that have no file.
-        store.run_larder("scrub", "--wait", "--patience", "1s", exit_status=ANY)
+        store.run_larder("scrub", "--wait", "--patience", "1s", exit_status=1)
         self.assert_only_a_block_is_lost(5)
 
 

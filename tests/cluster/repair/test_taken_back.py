@@ -2,7 +2,7 @@
 import os
 import shutil
 
-from command_runner import ANY, run_command
+from command_runner import run_command
 from harness import SLOW, Raw
 from healing import HealingTest
 from waiting import wait_for
@@ -35,7 +35,7 @@ class TakenBack(HealingTest):
         store.catch_up()
 
         # The scrub takes back only the files that still belong to their keys.
-        store.run_larder("scrub", "--wait", exit_status=ANY)
+        store.run_larder("scrub", "--wait", exit_status=1)
         for key, value in values.items():
             self.assertEqual(self.expect(store.get(key), 200).body, value)
         self.expect(store.get("/deleted"), 404)

@@ -2,7 +2,6 @@
 import os
 
 import minikeyvalue
-from command_runner import ANY
 from corruption import LARGE, SMALL, attributes, start, strip, url_of
 from harness import fetch, md5, mkv_path, placement
 from s3 import S3Test
@@ -53,7 +52,7 @@ class TruncatedTest(S3Test):
         self.start_imported(store)
 
         # Only the truncated replica may be blamed.
-        found = store.run_larder("verify", "--settle", "0s", "--json", exit_status=ANY).json()
+        found = store.run_larder("verify", "--settle", "0s", "--json", exit_status=1).json()
         findings = next(value for value in found.values() if isinstance(value, list))
         self.assertLessEqual({finding["volume"] for finding in findings}, {places[0], ""})
         self.assertLessEqual(set(store.record(KEY.decode()).get("corrupt", [])), {places[0]})
