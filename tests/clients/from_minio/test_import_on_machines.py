@@ -2,7 +2,7 @@
 import pathlib
 import shutil
 
-from jobs import JobsTest
+from jobs import AWAIT_FAILOVER, JobsTest
 from real_minio import ROOT_PASSWORD, ROOT_USER, program
 from simulated_machines import AWS, HOSTS, on
 from timing import real_timeouts
@@ -11,7 +11,6 @@ from transcript import SECRET_KEY
 DISK = "/mnt/disk1/larder"
 MINIO = "http://127.0.0.1:9100"
 OLD_OBJECTS = 'PYTHONPATH=$(echo "$TOP"/venv/lib/python*/site-packages) python3 $TOP/old_objects.py'
-AWAIT_FAILOVER = "await 'larder status | grep \"any one machine fails\"'"
 
 
 def compare(host):
@@ -28,9 +27,10 @@ class ThreeMachines(JobsTest):
         shutil.copy(program(self, "minio"), self.home)
         shutil.copy(pathlib.Path(__file__).with_name("old_objects.py"), self.home)
 
-        store = self.alone("store1", 1) + on("store1", "larder token --listen 0.0.0.0 >/dev/null")
+        store = self.new_store("store1", disks=1) + on("store1", "larder token --listen 0.0.0.0 >/dev/null")
         for host in HOSTS[1:]:
-            store += self.installed(host, 1) + on(host, f"ssh store1 larder token | larder join {DISK}")
+            store += self.new_machine(host, disks=1)
+            store += on(host, f"ssh store1 larder token | larder join {DISK}")
 
         move = on("store2", f"""
             {AWAIT_FAILOVER}
@@ -57,5 +57,13 @@ class ThreeMachines(JobsTest):
                    + "".join(on(host, "systemctl start larder-server") for host in HOSTS)
                    + on("store1", "await larder rebuild --yes --take-over; await larder verify"))
 
-        self.check(AWS, store, move, compare("store1"), failovers, coding, compare("store3"), rebuild,
-                   compare("store1"))
+        self.run_isolated(
+            AWS,
+            store,
+            move,
+            compare("store1"),
+            failovers,
+            coding,
+            compare("store3"),
+            rebuild,
+            compare("store1"))

@@ -1,5 +1,8 @@
-"""`larder disk` on the service of one machine: the usual cases and mistakes, and kills at each step."""
-from jobs import CONF, KEEP, VERIFY, JobsTest
+"""`larder disk` on the service of one machine: the usual cases and mistakes, and kills at each step.
+
+support/jobs.py explains the shell functions, such as `says`, `refuses` and `plug`.
+"""
+from jobs import CONF, KEEP_OLD_DISK, VERIFY, JobsTest
 from simulated_machines import on
 from timing import real_timeouts
 
@@ -7,242 +10,446 @@ from timing import real_timeouts
 class Basics(JobsTest):
     def test_disks_and_a_machine_come_and_go(self):
         """Directories stand in for disks here, so that the first tier needs no tools for file systems."""
-        self.check(self.installed("store1", 0), on("store1", f"""
-            refuses 'no store yet' larder disk add /mnt/a
-            systemctl start larder-server; fill; cp {CONF} before
-            says 'port, 3002.*Done: /mnt/a is up' larder disk add --allow-shared /mnt/a
-            larder repair --wait; mv /mnt/a /mnt/old
-            says 'Done: /mnt/a is up.*{KEEP}' larder disk replace --allow-shared /mnt/a
-            refuses 'only on loopback.*https.*access key.*9000 for S3.*--listen' larder token
-            (echo Welcome; larder token --listen 0.0.0.0) >$TOP/token
-            grep 'larder token | larder join' $TOP/clone/store1-larder-server.log
-            """), self.installed("store2", 0), on("store2", """
-            says '3080 for the console.*whole store.*as the volume store2:3001' \
-                larder join /var/lib/larder/store <$TOP/token
-            test -e /etc/larder-server.enabled; larder repair --wait
-            """), on("store1", f"""
-            refuses "add '--replicas 2'" larder disk remove /mnt/a
-            says 'is store1.*You may erase that directory on store1' larder disk remove --replicas 2 /mnt/a
-            printf 'listen = 0.0.0.0\\nreplicas = 2\\n' | cat before - | diff - {CONF}; {VERIFY}"""))
+        self.run_isolated(
+            self.new_machine("store1", disks=0),
+            on("store1", f"""
+                refuses 'no store yet' larder disk add /mnt/a
+                systemctl start larder-server
+                fill
+                cp {CONF} before
+
+                # Add a disk, and replace it.
+                says 'port, 3002.*Done: /mnt/a is up' larder disk add --allow-shared /mnt/a
+                larder repair --wait
+                mv /mnt/a /mnt/old
+                says 'Done: /mnt/a is up.*{KEEP_OLD_DISK}' larder disk replace --allow-shared /mnt/a
+
+                # A token needs --listen. The word Welcome stands for a login banner.
+                refuses 'only on loopback.*https.*access key.*9000 for S3.*--listen' larder token
+                (echo Welcome; larder token --listen 0.0.0.0) >$TOP/token
+                grep 'larder token | larder join' $TOP/clone/store1-larder-server.log"""),
+            self.new_machine("store2", disks=0),
+            on("store2", """
+                says '3080 for the console.*whole store.*as the volume store2:3001' \
+                    larder join /var/lib/larder/store <$TOP/token
+                test -e /etc/larder-server.enabled
+                larder repair --wait"""),
+            on("store1", f"""
+                # After the removal, server.conf differs by only two settings.
+                refuses "add '--replicas 2'" larder disk remove /mnt/a
+                says 'is store1.*You may erase that directory on store1' \\
+                    larder disk remove --replicas 2 /mnt/a
+                printf 'listen = 0.0.0.0\\nreplicas = 2\\n' | cat before - | diff - {CONF}
+                {VERIFY}"""))
 
     def test_a_removed_disk_is_added_again(self):
-        self.check(self.alone("store1", 2, "replicas=1"), on("store1", f"""
-            fill; larder disk remove /mnt/disk2
-            refuses "run 'larder recover /mnt/disk2/larder'" larder disk add /mnt/disk2/larder
-            says 'You may erase /mnt/disk2/larder/volume[.]' larder recover /mnt/disk2/larder
-            rm -r /mnt/disk2/larder/volume
-            refuses 'such as /mnt/disk2/larder-2' larder disk add /mnt/disk2/larder
-            says 'Done: /mnt/disk2/larder-2 is up' larder disk add /mnt/disk2/larder-2; {VERIFY}"""))
+        self.run_isolated(
+            self.new_store("store1", disks=2, settings=["replicas=1"]),
+            on("store1", f"""
+                fill
+                larder disk remove /mnt/disk2
+
+                # The directory still has the old volume.
+                refuses "run 'larder recover /mnt/disk2/larder'" larder disk add /mnt/disk2/larder
+                says 'You may erase /mnt/disk2/larder/volume[.]' larder recover /mnt/disk2/larder
+                rm -r /mnt/disk2/larder/volume
+
+                # Even without that volume, the disk needs another directory.
+                refuses 'such as /mnt/disk2/larder-2' larder disk add /mnt/disk2/larder
+                says 'Done: /mnt/disk2/larder-2 is up' larder disk add /mnt/disk2/larder-2
+                {VERIFY}"""))
 
     def test_a_disk_with_a_file_that_the_index_lacks_must_be_kept(self):
-        self.check(self.alone("store1", 2), on("store1", f"""
-            fill; larder put forgotten $TOP/objects/9
-            cd /mnt/disk2/larder; file=$(find volume -name $(printf /forgotten | base64)); cp -a $file ~/file
-            larder rm forgotten; await "test ! -e $file"; larder repair --wait
-            install -d -o larder $(dirname $file); cp -a ~/file $file; cd
-            says '{KEEP}' larder disk remove --replicas 1 --yes /mnt/disk2
-            expect 1 'unknown +/forgotten' larder verify --old-disk /mnt/disk2/larder"""))
+        self.run_isolated(
+            self.new_store("store1", disks=2),
+            on("store1", f"""
+                fill
+
+                # Delete an object, and put its file back on the disk.
+                larder put forgotten $TOP/objects/9
+                cd /mnt/disk2/larder
+                file=$(find volume -name $(printf /forgotten | base64))
+                cp -a $file ~/file
+                larder rm forgotten
+                await "test ! -e $file"
+                larder repair --wait
+                install -d -o larder $(dirname $file)
+                cp -a ~/file $file
+                cd
+
+                says '{KEEP_OLD_DISK}' larder disk remove --replicas 1 --yes /mnt/disk2
+                expect 1 'unknown +/forgotten' larder verify --old-disk /mnt/disk2/larder"""))
 
     def test_a_store_moves_off_the_system_disk(self):
-        self.check(self.installed("store1", 1), on("store1", f"""
-            systemctl start larder-server; fill
-            refuses 'objects depend on that disk' larder disk replace /var/lib/larder/store
-            refuses 'no working disk left' larder disk remove /var/lib/larder/store
-            larder disk add /mnt/disk1/larder; larder repair --wait
-            export RCLONE_CONFIG_STORE_{{TYPE=s3,PROVIDER=Other,ENDPOINT=http://127.0.0.1:9000}}
-            follow='larder follow --once -m 127.0.0.1:3000 store:objects ./copy'; $follow
-            says 'moves its index.*You may erase' larder disk remove --replicas 1 /var/lib/larder/store
-            rm -r /var/lib/larder/store; systemctl restart larder-server; {VERIFY}
-            echo new | tee $TOP/objects/1 | larder put objects/1; larder rm objects/2; rm $TOP/objects/2
-            $follow; diff -r copy $TOP/objects
-            systemctl stop larder-server; plug new /mnt/disk1
-            refuses 'mount the old disk again' larder disk replace /mnt/disk1/larder"""))
+        self.run_isolated(
+            self.new_machine("store1", disks=1),
+            on("store1", f"""
+                systemctl start larder-server
+                fill
+
+                # The only disk can be neither replaced nor removed.
+                refuses 'objects depend on that disk' larder disk replace /var/lib/larder/store
+                refuses 'no working disk left' larder disk remove /var/lib/larder/store
+
+                # Add a disk, make a copy of the store, and remove the first disk.
+                larder disk add /mnt/disk1/larder
+                larder repair --wait
+                export RCLONE_CONFIG_STORE_{{TYPE=s3,PROVIDER=Other,ENDPOINT=http://127.0.0.1:9000}}
+                follow='larder follow --once -m 127.0.0.1:3000 store:objects ./copy'
+                $follow
+                says 'moves its index.*You may erase' larder disk remove --replicas 1 /var/lib/larder/store
+                rm -r /var/lib/larder/store
+                systemctl restart larder-server
+                {VERIFY}
+
+                # The copy still follows an overwrite and a deletion.
+                echo new | tee $TOP/objects/1 | larder put objects/1
+                larder rm objects/2
+                rm $TOP/objects/2
+                $follow
+                diff -r copy $TOP/objects
+
+                # The new disk is now the only one.
+                systemctl stop larder-server
+                plug new /mnt/disk1
+                refuses 'mount the old disk again' larder disk replace /mnt/disk1/larder"""))
 
 
 class Mistakes(JobsTest):
     def test_wrong_directories_change_nothing(self):
-        self.check(self.alone("store1", 2), on("store1", f"""
-            fill; mkdir /mnt/disk3
-            refuses 'root file system' larder disk add /mnt/disk3/larder
-            echo '/dev/none /mnt/disk3 xfs nofail 0 0' >/etc/fstab
-            refuses 'is not mounted' larder disk add --allow-shared /mnt/disk3/larder
-            plug new /mnt/disk3; mkdir /mnt/disk3/photos /mnt/disk3/private; touch /mnt/disk3/photos/a
-            refuses 'not empty' larder disk add /mnt/disk3/photos
-            refuses 'same file system as /mnt/disk2/larder' larder disk add /mnt/disk2/more
-            refuses 'inside the other' larder disk add --allow-shared /mnt/disk2/larder/more
-            refuses 'ReadWritePaths=-/data' larder disk add /data/larder
-            refuses 'is a device' larder disk add /dev/null
-            refuses 'on /mnt/disk1/larder.*moves its index' \\
-                answers n 'larder disk remove --replicas 1 127.0.0.1:3001'
-            refuses 'with spaces' larder disk add /mnt/disk3/a,/mnt/disk3/b
-            runuser -u larder -- ln -s /mnt/disk3/private /var/lib/larder/planted
-            refuses 'follows no links' larder disk add /var/lib/larder/planted
-            refuses 'follows no links' larder disk add /var/lib/larder/planted/larder
-            refuses 'not a disk of this machine' larder disk replace /mnt/disk3/larder
-            refuses 'not a disk of this machine' larder disk remove /mnt/disk3/larder
-            refuses 'working disk.*is finished.*can do without' larder disk replace /mnt/disk2/larder/volume
-            refuses 'on store1.*sudo' runuser -u nobody -- larder disk add /mnt/disk3/larder
-            refuses 'by hand.*--replace DIR' env LARDER_CONFIG_DIR= larder disk replace /mnt/disk2/larder
-            refuses 'by hand.*--forget DIR' larder --store /mnt/other disk remove /mnt/disk2/larder
-            harmless 0 'port, 3003.*--dry-run' larder disk add --dry-run /mnt/disk3/larder/
-            harmless 0 'will move.*--dry-run' larder disk remove --dry-run --replicas 1 /mnt/disk2
-            sed -i 's|,/mnt/disk2/larder||' {CONF}
-            for job in 'disk add /mnt/disk3/larder' 'disk replace /mnt/disk2' 'token --listen 0.0.0.0'; do
-                refuses "Add the line 'dir = /mnt/disk2/larder'" larder $job
-            done
-            echo 'dir = /mnt/disk2/larder' >>{CONF}; echo 'secrets-dir = /var/tmp/secrets' >>{CONF}
-            refuses 'systemd would delete it' larder disk add /mnt/disk3/larder
-            sed -i '$d' {CONF}
-            echo 'replica = 2' >>{CONF}
-            refuses 'unknown option' larder disk add /mnt/disk3/larder
-            sed -i '$s/.*/console = 3003/' {CONF}; cp {CONF} before
-            expect 1 'would use port 3003.*undone' larder disk add /mnt/disk3/larder
-            cmp before {CONF}; intact
-            umount --lazy /mnt/disk2
-            refuses 'root file system' larder disk replace /mnt/disk2/larder
-            refuses 'larder disk replace /mnt/disk2/larder' larder disk add /mnt/disk3/larder
-            plug boot1-2 /mnt/disk2; systemctl restart larder-server; {VERIFY}"""))
+        self.run_isolated(
+            self.new_store("store1", disks=2),
+            on("store1", f"""
+                fill
+
+                # The disk is not mounted.
+                mkdir /mnt/disk3
+                refuses 'root file system' larder disk add /mnt/disk3/larder
+                echo '/dev/none /mnt/disk3 xfs nofail 0 0' >/etc/fstab
+                refuses 'is not mounted' larder disk add --allow-shared /mnt/disk3/larder
+
+                # The directory is unsuitable.
+                plug new /mnt/disk3
+                mkdir /mnt/disk3/photos /mnt/disk3/private
+                touch /mnt/disk3/photos/a
+                refuses 'not empty' larder disk add /mnt/disk3/photos
+                refuses 'same file system as /mnt/disk2/larder' larder disk add /mnt/disk2/more
+                refuses 'inside the other' larder disk add --allow-shared /mnt/disk2/larder/more
+                refuses 'ReadWritePaths=-/data' larder disk add /data/larder
+                refuses 'is a device' larder disk add /dev/null
+                refuses 'on /mnt/disk1/larder.*moves its index' \\
+                    answers n 'larder disk remove --replicas 1 127.0.0.1:3001'
+                refuses 'with spaces' larder disk add /mnt/disk3/a,/mnt/disk3/b
+
+                # The service's user has planted a link.
+                runuser -u larder -- ln -s /mnt/disk3/private /var/lib/larder/planted
+                refuses 'follows no links' larder disk add /var/lib/larder/planted
+                refuses 'follows no links' larder disk add /var/lib/larder/planted/larder
+
+                # The disk is not the store's, or still works.
+                refuses 'not a disk of this machine' larder disk replace /mnt/disk3/larder
+                refuses 'not a disk of this machine' larder disk remove /mnt/disk3/larder
+                refuses 'working disk.*is finished.*can do without' \\
+                    larder disk replace /mnt/disk2/larder/volume
+
+                # The command is not run by root, or not for the service's store.
+                refuses 'on store1.*sudo' runuser -u nobody -- larder disk add /mnt/disk3/larder
+                refuses 'by hand.*--replace DIR' env LARDER_CONFIG_DIR= larder disk replace /mnt/disk2/larder
+                refuses 'by hand.*--forget DIR' larder --store /mnt/other disk remove /mnt/disk2/larder
+
+                # A dry run changes nothing.
+                harmless 0 'port, 3003.*--dry-run' larder disk add --dry-run /mnt/disk3/larder/
+                harmless 0 'will move.*--dry-run' larder disk remove --dry-run --replicas 1 /mnt/disk2
+
+                # server.conf lacks a disk, or has a bad setting.
+                sed -i 's|,/mnt/disk2/larder||' {CONF}
+                for job in 'disk add /mnt/disk3/larder' 'disk replace /mnt/disk2' 'token --listen 0.0.0.0'; do
+                    refuses "Add the line 'dir = /mnt/disk2/larder'" larder $job
+                done
+                echo 'dir = /mnt/disk2/larder' >>{CONF}
+                echo 'secrets-dir = /var/tmp/secrets' >>{CONF}
+                refuses 'systemd would delete it' larder disk add /mnt/disk3/larder
+                sed -i '$d' {CONF}
+                echo 'replica = 2' >>{CONF}
+                refuses 'unknown option' larder disk add /mnt/disk3/larder
+
+                # The new volume's port is taken, so the change is undone.
+                sed -i '$s/.*/console = 3003/' {CONF}
+                cp {CONF} before
+                expect 1 'would use port 3003.*undone' larder disk add /mnt/disk3/larder
+                cmp before {CONF}
+                intact
+
+                # One of the store's disks is not mounted.
+                umount --lazy /mnt/disk2
+                refuses 'root file system' larder disk replace /mnt/disk2/larder
+                refuses 'larder disk replace /mnt/disk2/larder' larder disk add /mnt/disk3/larder
+                plug store1-disk2 /mnt/disk2
+                systemctl restart larder-server
+                {VERIFY}"""))
 
     def test_a_second_replacement_comes_too_early(self):
         """The first replacement is killed before its refill, so the test does not depend on speed."""
-        self.check(self.alone("store1", 3, "replicas=2"), on("store1", f"""
-            fill; plug new /mnt/disk2
-            refuses 'must stay for now' larder disk remove --replicas 1 /mnt/disk3/larder
-            refuses 'must stay for now' larder disk replace /mnt/disk3/larder
-            killed 'before start' larder disk replace /mnt/disk2/larder
-            plug early /mnt/disk1
-            refuses 'may be lost.*--allow-loss' larder disk replace /mnt/disk1/larder
-            plug boot1-1 /mnt/disk1; plug early /mnt/disk3; systemctl start larder-server
-            refuses 'would be lost.*--allow-loss' larder disk replace /mnt/disk3/larder
-            refuses 'would be lost.*--allow-loss' larder disk remove /mnt/disk3/larder
-            refuses 'accept the loss' answers n 'larder disk replace /mnt/disk3/larder'
-            plug boot1-3 /mnt/disk3; systemctl restart larder-server
-            says 'continued.*Done' larder disk replace /mnt/disk2/larder; {VERIFY}"""))
+        self.run_isolated(
+            self.new_store("store1", disks=3, settings=["replicas=2"]),
+            on("store1", f"""
+                fill
+
+                # While disk 2 is dead, disk 3 is needed.
+                plug new /mnt/disk2
+                refuses 'must stay for now' larder disk remove --replicas 1 /mnt/disk3/larder
+                refuses 'must stay for now' larder disk replace /mnt/disk3/larder
+
+                # While disk 2 is not refilled, replacing another disk would lose objects.
+                killed 'before start' larder disk replace /mnt/disk2/larder
+                plug early /mnt/disk1
+                refuses 'may be lost.*--allow-loss' larder disk replace /mnt/disk1/larder
+                plug store1-disk1 /mnt/disk1
+                plug early /mnt/disk3
+                systemctl start larder-server
+                refuses 'would be lost.*--allow-loss' larder disk replace /mnt/disk3/larder
+                refuses 'would be lost.*--allow-loss' larder disk remove /mnt/disk3/larder
+                refuses 'accept the loss' answers n 'larder disk replace /mnt/disk3/larder'
+
+                # With the other disks back, the first replacement finishes.
+                plug store1-disk3 /mnt/disk3
+                systemctl restart larder-server
+                says 'continued.*Done' larder disk replace /mnt/disk2/larder
+                {VERIFY}"""))
 
     def test_an_accepted_loss_is_reported_and_can_be_recovered(self):
-        self.check(self.alone("store1", 2, "replicas=1"), on("store1", f"""
-            fill; plug new /mnt/disk1
-            refuses 'objects would be lost' larder disk replace /mnt/disk1
-            plug boot1-1 /mnt/disk1; systemctl restart larder-server; plug new /mnt/disk2
-            expect 1 'would be lost.*lack replicas.*{KEEP}' answers y 'larder disk replace /mnt/disk2'
-            plug boot1-2 /mnt/old; larder recover /mnt/old
-            says Done larder disk replace /mnt/disk2; {VERIFY}"""))
+        self.run_isolated(
+            self.new_store("store1", disks=2, settings=["replicas=1"]),
+            on("store1", f"""
+                fill
+                plug new /mnt/disk1
+                refuses 'objects would be lost' larder disk replace /mnt/disk1
+
+                # The user accepts the loss of disk 2.
+                plug store1-disk1 /mnt/disk1
+                systemctl restart larder-server
+                plug new /mnt/disk2
+                expect 1 'would be lost.*lack replicas.*{KEEP_OLD_DISK}' \\
+                    answers y 'larder disk replace /mnt/disk2'
+
+                # The old disk turns up again.
+                plug store1-disk2 /mnt/old
+                larder recover /mnt/old
+                says Done larder disk replace /mnt/disk2
+                {VERIFY}"""))
 
     def test_two_disks_are_dead(self):
-        self.check(self.alone("store1", 4), on("store1", f"""
-            fill; systemctl stop larder-server; plug a /mnt/disk1; plug b /mnt/disk2
-            refuses 'add its directory' larder disk replace /mnt/disk2
-            says 'rebuilds its index.*Done' larder disk replace /mnt/disk1 /mnt/disk2; {VERIFY}
-            umount --lazy /mnt/disk3; plug c /mnt/disk4
-            expect 1 'has accepted the change' larder disk replace /mnt/disk4
-            says 'without a drain.*Done.*{KEEP}' larder disk remove /mnt/disk3; {VERIFY}
-            systemctl stop larder-server; rm -r /mnt/disk2/larder/volume
-            says Done larder disk replace /mnt/disk2; {VERIFY}"""))
+        self.run_isolated(
+            self.new_store("store1", disks=4),
+            on("store1", f"""
+                fill
+
+                # Disks 1 and 2 must be replaced together.
+                systemctl stop larder-server
+                plug a /mnt/disk1
+                plug b /mnt/disk2
+                refuses 'add its directory' larder disk replace /mnt/disk2
+                says 'rebuilds its index.*Done' larder disk replace /mnt/disk1 /mnt/disk2
+                {VERIFY}
+
+                # Disk 4 is replaced while disk 3 is missing, and then disk 3 is removed.
+                umount --lazy /mnt/disk3
+                plug c /mnt/disk4
+                expect 1 'has accepted the change' larder disk replace /mnt/disk4
+                says 'without a drain.*Done.*{KEEP_OLD_DISK}' larder disk remove /mnt/disk3
+                {VERIFY}
+
+                # Disk 2 loses only its volume.
+                systemctl stop larder-server
+                rm -r /mnt/disk2/larder/volume
+                says Done larder disk replace /mnt/disk2
+                {VERIFY}"""))
 
     def test_a_removal_needs_space_and_must_finish(self):
-        self.check(self.alone("store1", 3, "replicas=2"), on("store1", f"""
-            fill
-            for i in 1 2; do fallocate -l 512M /mnt/disk$i/ballast || true; done
-            await '[ $(larder status | grep -c ":300[12] *full") = 2 ]'
-            refuses 'must move.*free' larder disk remove /mnt/disk3
-            rm /mnt/disk?/ballast; systemctl restart larder-server; umount --lazy /mnt/disk3
-            killed 'Waiting until every' larder disk remove /mnt/disk3
-            systemctl stop larder-server; plug early /mnt/disk1
-            refuses 'may be lost' larder disk replace /mnt/disk1
-            plug boot1-1 /mnt/disk1; says Done larder disk remove /mnt/disk3; {VERIFY}"""))
+        self.run_isolated(
+            self.new_store("store1", disks=3, settings=["replicas=2"]),
+            on("store1", f"""
+                fill
+
+                # The other two disks are full.
+                for i in 1 2; do fallocate -l 512M /mnt/disk$i/ballast || true; done
+                await '[ $(larder status | grep -c ":300[12] *full") = 2 ]'
+                refuses 'must move.*free' larder disk remove /mnt/disk3
+
+                # An unfinished removal of a dead disk blocks the replacement of another.
+                rm /mnt/disk?/ballast
+                systemctl restart larder-server
+                umount --lazy /mnt/disk3
+                killed 'Waiting until every' larder disk remove /mnt/disk3
+                systemctl stop larder-server
+                plug early /mnt/disk1
+                refuses 'may be lost' larder disk replace /mnt/disk1
+
+                plug store1-disk1 /mnt/disk1
+                says Done larder disk remove /mnt/disk3
+                {VERIFY}"""))
 
 
 class Interruptions(JobsTest):
     """release/test_apt_upgrade.py sends the signals at every step."""
 
     def test_a_hangup_leaves_the_service_running(self):
-        self.check(self.alone("store1", 2), on("store1", f"""
-            fill; plug new /mnt/disk2
-            signalled 'after stop' larder disk replace /mnt/disk2
-            is_running larder-server; intact
-            says 'continued.*Done' larder disk replace /mnt/disk2; {VERIFY}"""))
+        self.run_isolated(
+            self.new_store("store1", disks=2),
+            on("store1", f"""
+                fill
+                plug new /mnt/disk2
+                signalled 'after stop' larder disk replace /mnt/disk2
+                is_running larder-server
+                intact
+                says 'continued.*Done' larder disk replace /mnt/disk2
+                {VERIFY}"""))
 
     @real_timeouts
     def test_a_volume_pauses_during_the_wait(self):
         """The volume stays stopped until the repair has failed because of it."""
-        self.check(self.alone("store1", 3), on("store1", f"""
-            fill; plug new /mnt/disk2; touch said
-            larder disk replace /mnt/disk2 2>said &
-            job=$!; repair=$(until pgrep -P $job -f 'repair --wait'; do sleep 0.02; done); kill -STOP $repair
-            volume=$(pgrep -P $(cat /run/larder-server.pid) -f /mnt/disk3/larder/volume); kill -STOP $volume
-            await 'grep ":3003 *down" <(larder status)'; kill -CONT $repair
-            await 'grep under-replicated said'; kill -CONT $volume
+        self.run_isolated(
+            self.new_store("store1", disks=3),
+            on("store1", f"""
+                fill
+                plug new /mnt/disk2
+                touch said
 
-            wait $job; grep 'has paused' said; {VERIFY}"""))
+                # Pause the job's repair as soon as it starts.
+                larder disk replace /mnt/disk2 2>said &
+                job=$!
+                repair=$(until pgrep -P $job -f 'repair --wait'; do sleep 0.02; done)
+                kill -STOP $repair
+
+                # Let the repair continue while another volume is down.
+                volume=$(pgrep -P $(cat /run/larder-server.pid) -f /mnt/disk3/larder/volume)
+                kill -STOP $volume
+                await 'grep ":3003 *down" <(larder status)'
+                kill -CONT $repair
+                await 'grep under-replicated said'
+                kill -CONT $volume
+
+                wait $job
+                grep 'has paused' said
+                {VERIFY}"""))
 
     def test_a_removal_is_called_off(self):
         """The test takes the service's lock, so that the job cannot get past its drain."""
-        self.check(self.alone("store1", 2, "replicas=1"), on("store1", f"""
-            fill; larder drain --no-wait /mnt/disk2/larder
-            touch said; larder disk remove /mnt/disk2 2>said &
-            job=$!; await 'grep Checking said'
-            flock /run/larder-command.lock bash -c "await 'grep Moving said'; kill -INT $job"
-            wait $job || true
-            advice=$(grep -o 'larder drain --stop [0-9.:]*' said)
-            refuses "being drained.*$advice" larder disk add /mnt/disk2
-            $advice; says 'Done: /mnt/disk2/larder is up' larder disk add /mnt/disk2; {VERIFY}"""))
+        self.run_isolated(
+            self.new_store("store1", disks=2, settings=["replicas=1"]),
+            on("store1", f"""
+                fill
+                larder drain --no-wait /mnt/disk2/larder
+
+                # Interrupt the removal during its drain.
+                touch said
+                larder disk remove /mnt/disk2 2>said &
+                job=$!
+                await 'grep Checking said'
+                flock /run/larder-command.lock bash -c "await 'grep Moving said'; kill -INT $job"
+                wait $job || true
+
+                # The advice that it has printed brings the disk back.
+                advice=$(grep -o 'larder drain --stop [0-9.:]*' said)
+                refuses "being drained.*$advice" larder disk add /mnt/disk2
+                $advice
+                says 'Done: /mnt/disk2/larder is up' larder disk add /mnt/disk2
+                {VERIFY}"""))
 
     def test_fewer_replicas_are_called_off(self):
-        self.check(self.alone("store1", 2), on("store1", f"""
-            fill; touch said; larder disk remove --replicas 1 /mnt/disk2 2>said &
-            job=$!; await 'grep Checking said'
-            flock /run/larder-command.lock bash -c "await 'larder status | grep draining'; kill -INT $job"
-            wait $job || true
-            $(grep -o 'larder drain --stop [0-9.:]*' said)
-            sed -i "s/^replicas.*/$(grep -o 'replicas = auto' said)/" {CONF}
-            $(grep -o 'systemctl restart larder-server' said)
-            await 'larder repair --wait && larder status | grep "survives: any one"'; {VERIFY}"""))
+        self.run_isolated(
+            self.new_store("store1", disks=2),
+            on("store1", f"""
+                fill
+
+                # Interrupt the removal during its drain.
+                touch said
+                larder disk remove --replicas 1 /mnt/disk2 2>said &
+                job=$!
+                await 'grep Checking said'
+                flock /run/larder-command.lock bash -c "await 'larder status | grep draining'; kill -INT $job"
+                wait $job || true
+
+                # Follow the advice that it has printed.
+                $(grep -o 'larder drain --stop [0-9.:]*' said)
+                sed -i "s/^replicas.*/$(grep -o 'replicas = auto' said)/" {CONF}
+                $(grep -o 'systemctl restart larder-server' said)
+                await 'larder repair --wait && larder status | grep "survives: any one"'
+                {VERIFY}"""))
 
     def test_jobs_that_release_1_5_0_left_unfinished(self):
         comment = "# Unfinished, so run it again: larder disk"
-        self.check(self.alone("store1", 3, "replicas=2"), on("store1", f"""
-            fill; echo '{comment} replace /mnt/disk2/larder' >>{CONF}
-            says 'continued.*Done' larder disk replace /mnt/disk2/larder
-            larder drain --wait /mnt/disk3/larder; sed -i 's|,/mnt/disk3/larder||' {CONF}; cp {CONF} after
-            echo 'forget = /mnt/disk3/larder' >>{CONF}; echo '{comment} remove /mnt/disk3/larder' >>{CONF}
-            systemctl restart larder-server
-            says 'continued.*Done' larder disk remove /mnt/disk3/larder
-            cmp after {CONF}; expect 1 '' grep Unfinished {CONF}; {VERIFY}"""))
+        self.run_isolated(
+            self.new_store("store1", disks=3, settings=["replicas=2"]),
+            on("store1", f"""
+                fill
+
+                # That release noted an unfinished job in server.conf: first a replacement.
+                echo '{comment} replace /mnt/disk2/larder' >>{CONF}
+                says 'continued.*Done' larder disk replace /mnt/disk2/larder
+
+                # Then a removal.
+                larder drain --wait /mnt/disk3/larder
+                sed -i 's|,/mnt/disk3/larder||' {CONF}
+                cp {CONF} after
+                echo 'forget = /mnt/disk3/larder' >>{CONF}
+                echo '{comment} remove /mnt/disk3/larder' >>{CONF}
+                systemctl restart larder-server
+                says 'continued.*Done' larder disk remove /mnt/disk3/larder
+                cmp after {CONF}
+                expect 1 '' grep Unfinished {CONF}
+                {VERIFY}"""))
 
 
 class Kills(JobsTest):
     """After each kill, the service must start with all objects, and the same command must finish the job."""
 
     def test_adding_and_removing(self):
-        self.check(self.alone("store1", 2, "replicas=2"), on("store1", f"""
-            fill; cp {CONF} before
-            for point in 'before restart' 'after restart' 'Moving the' 'Waiting until every'; do
-                plug "$point" /mnt/disk3
-                [[ $point != *restart ]] || killed "$point" larder disk add /mnt/disk3/larder
-                [[ $point != *restart ]] || systemctl restart larder-server
-                says Done larder disk add /mnt/disk3/larder; larder rebalance
-                killed "$point" larder disk remove /mnt/disk3/larder
-                systemctl restart larder-server; intact
-                says 'Done: /mnt/disk3/larder is removed' larder disk remove /mnt/disk3/larder
+        self.run_isolated(
+            self.new_store("store1", disks=2, settings=["replicas=2"]),
+            on("store1", f"""
+                fill
+                cp {CONF} before
+
+                # The service restarts between the kill and the second attempt.
+                for point in 'before restart' 'after restart' 'Moving the' 'Waiting until every'; do
+                    plug "$point" /mnt/disk3
+                    [[ $point != *restart ]] || killed "$point" larder disk add /mnt/disk3/larder
+                    [[ $point != *restart ]] || systemctl restart larder-server
+                    says Done larder disk add /mnt/disk3/larder
+                    larder rebalance
+                    killed "$point" larder disk remove /mnt/disk3/larder
+                    systemctl restart larder-server
+                    intact
+                    says 'Done: /mnt/disk3/larder is removed' larder disk remove /mnt/disk3/larder
+                    cmp before {CONF}
+                done
+
+                # The second attempt follows without a restart.
+                plug last /mnt/disk3
+                for verb in add remove; do
+                    killed 'before restart' larder disk $verb /mnt/disk3/larder
+                    [ $verb = add ] || refuses 'being removed' larder disk add /mnt/disk3/larder
+                    says Done larder disk $verb /mnt/disk3/larder
+                done
                 cmp before {CONF}
-            done
-            plug last /mnt/disk3
-            for verb in add remove; do
-                killed 'before restart' larder disk $verb /mnt/disk3/larder
-                [ $verb = add ] || refuses 'being removed' larder disk add /mnt/disk3/larder
-                says Done larder disk $verb /mnt/disk3/larder
-            done
-            cmp before {CONF}; {VERIFY}"""))
+                {VERIFY}"""))
 
     def test_replacing(self):
-        self.check(self.alone("store1", 2), on("store1", f"""
-            fill; cp {CONF} before
-            for point in 'before stop' 'after stop' 'before start' 'after start' 'Waiting until every'; do
-                for disk in 2 1; do
-                    plug "$disk $point" /mnt/disk$disk
-                    killed "$point" larder disk replace /mnt/disk$disk/larder
-                    [[ "$disk $point" = 1*stop ]] || {{ systemctl restart larder-server; intact; }}
-                    says Done larder disk replace /mnt/disk$disk/larder
+        self.run_isolated(
+            self.new_store("store1", disks=2),
+            on("store1", f"""
+                fill
+                cp {CONF} before
+                for point in 'before stop' 'after stop' 'before start' 'after start' 'Waiting until every'; do
+                    for disk in 2 1; do
+                        plug "$disk $point" /mnt/disk$disk
+                        killed "$point" larder disk replace /mnt/disk$disk/larder
+
+                        # Disk 1 has the index, so the service cannot start before that disk is set up.
+                        [[ "$disk $point" = 1*stop ]] || {{ systemctl restart larder-server; intact; }}
+                        says Done larder disk replace /mnt/disk$disk/larder
+                    done
                 done
-            done
-            cmp before {CONF}; {VERIFY}"""))
+                cmp before {CONF}
+                {VERIFY}"""))

@@ -1,5 +1,8 @@
-"""`larder init` and `larder config set`. test_first_steps and test_production follow their pages."""
-from jobs import CONF, FAILOVER, JobsTest
+"""`larder init` and `larder config set`. test_first_steps and test_production follow their pages.
+
+support/jobs.py explains the shell functions, such as `says`, `refuses` and `plug`.
+"""
+from jobs import CONF, HAS_FAILOVER, JobsTest
 from simulated_machines import on
 
 DIRS = "/mnt/disk1/larder /mnt/disk2/larder"
@@ -10,140 +13,172 @@ SIGN_IN = ("curl -fsS --cacert /mnt/disk1/larder/security/ca.pem "
 
 class Init(JobsTest):
     def test_it_refuses_before_it_changes_anything(self):
-        self.check(self.installed("store1", 2), on("store1", f"""
-            refuses 'larder init DIR' larder status
-            harmless 0 'created on 2 disks.*--dry-run' larder init --dry-run {DIRS}
-            refuses 'on the root file system' larder init /mnt/disk1/larder /mnt/disk3/larder
-            refuses 'same file system' larder init /mnt/disk1/a /mnt/disk1/b
-            harmless 2 'without a scheme' larder init --advertise https://store1:9000 {DIRS}
-            harmless 2 'root-user is not valid' larder init --root-user 'a b' {DIRS}
+        self.run_isolated(
+            self.new_machine("store1", disks=2),
+            on("store1", f"""
+                refuses 'larder init DIR' larder status
+                harmless 0 'created on 2 disks.*--dry-run' larder init --dry-run {DIRS}
+                refuses 'on the root file system' larder init /mnt/disk1/larder /mnt/disk3/larder
+                refuses 'same file system' larder init /mnt/disk1/a /mnt/disk1/b
+                harmless 2 'without a scheme' larder init --advertise https://store1:9000 {DIRS}
+                harmless 2 'root-user is not valid' larder init --root-user 'a b' {DIRS}
 
-            install -m 644 /dev/stdin /etc/larder/root-password <<<'my own password'
-            refuses 'every user of this machine can read' larder init {DIRS}
-            chgrp larder /etc/larder/root-password; chmod 640 /etc/larder/root-password
+                # An existing password file must be private.
+                install -m 644 /dev/stdin /etc/larder/root-password <<<'my own password'
+                refuses 'every user of this machine can read' larder init {DIRS}
+                chgrp larder /etc/larder/root-password
+                chmod 640 /etc/larder/root-password
 
-            cp {CONF} ~/conf
-            echo 'dir = /mnt/disk2/mine' >>{CONF}
-            refuses 'lists other directories' larder init {DIRS}
-            cat ~/conf - >{CONF} <<<'machines = store1,store2,store3'
-            refuses "has the line 'machines'" larder init {DIRS}
-            cat ~/conf - >{CONF} <<<'advertise = other'
-            refuses "another value for 'advertise'" larder init --advertise store1 {DIRS}
+                # server.conf contradicts the command.
+                cp {CONF} ~/conf
+                echo 'dir = /mnt/disk2/mine' >>{CONF}
+                refuses 'lists other directories' larder init {DIRS}
+                cat ~/conf - >{CONF} <<<'machines = store1,store2,store3'
+                refuses "has the line 'machines'" larder init {DIRS}
+                cat ~/conf - >{CONF} <<<'advertise = other'
+                refuses "another value for 'advertise'" larder init --advertise store1 {DIRS}
 
-            cat ~/conf - >{CONF} <<<'s3 = 3000'
-            cp {CONF} ~/conf
-            expect 1 'was undone.*was not created' larder init {DIRS}
-            cmp {CONF} ~/conf
-            says 'my own password' cat /etc/larder/root-password"""))
+                # The start fails because two ports collide, so the command undoes its changes.
+                cat ~/conf - >{CONF} <<<'s3 = 3000'
+                cp {CONF} ~/conf
+                expect 1 'was undone.*was not created' larder init {DIRS}
+                cmp {CONF} ~/conf
+                says 'my own password' cat /etc/larder/root-password"""))
 
     def test_it_never_replaces_a_store(self):
-        self.check(self.installed("store1", 2), on("store1", f"""
-            cp {CONF} ~/conf
-            says {READY} larder init {DIRS}; fill
-            harmless 0 'already have the store.*Done' larder init {DIRS}
-            refuses 'already has a store.*larder disk add' larder init /mnt/disk1/larder
-            refuses 'already has a store' larder init --secrets-on-system-disk {DIRS}
+        self.run_isolated(
+            self.new_machine("store1", disks=2),
+            on("store1", f"""
+                cp {CONF} ~/conf
+                says {READY} larder init {DIRS}
+                fill
+                harmless 0 'already have the store.*Done' larder init {DIRS}
+                refuses 'already has a store.*larder disk add' larder init /mnt/disk1/larder
+                refuses 'already has a store' larder init --secrets-on-system-disk {DIRS}
 
-            systemctl stop larder-server; umount /mnt/disk1 /mnt/disk2
-            refuses 'has had a store' larder init --allow-shared {DIRS}
+                # The disks are not mounted.
+                systemctl stop larder-server
+                umount /mnt/disk1 /mnt/disk2
+                refuses 'has had a store' larder init --allow-shared {DIRS}
 
-            plug boot1-1 /mnt/disk1; plug boot1-2 /mnt/disk2
-            cp ~/conf {CONF}; rm /var/lib/larder/has-store
-            refuses 'already has a store.*Reinstall the system' larder init {DIRS}
+                # The system is reinstalled, and the disks still have the store.
+                plug store1-disk1 /mnt/disk1
+                plug store1-disk2 /mnt/disk2
+                cp ~/conf {CONF}
+                rm /var/lib/larder/has-store
+                refuses 'already has a store.*Reinstall the system' larder init {DIRS}
 
-            sed -i 's|^dir = .*|dir = {DIRS.replace(" ", ",")}\\nlisten = 0.0.0.0|' {CONF}
-            systemctl start larder-server; intact; {SIGN_IN.format(user="owner", port=9000)}"""))
+                sed -i 's|^dir = .*|dir = {DIRS.replace(" ", ",")}\\nlisten = 0.0.0.0|' {CONF}
+                systemctl start larder-server
+                intact
+                {SIGN_IN.format(user="owner", port=9000)}"""))
 
     def test_it_keeps_settings_and_finishes_after_each_kill(self):
         init = f"larder init --root-user ann --secrets-on-system-disk {DIRS}"
-        self.check(self.installed("store1", 2), on("store1", f"""
-            says 'Saved in' larder config set s3 9100
-            test ! -e /var/lib/larder/store
+        self.run_isolated(
+            self.new_machine("store1", disks=2),
+            on("store1", f"""
+                says 'Saved in' larder config set s3 9100
+                test ! -e /var/lib/larder/store
 
-            for point in 'before enable' 'before start' 'after start'; do
-                killed "$point" {init}
-                test -e ~/password || cp /etc/larder/root-password ~/password
-            done
-            says 'https://store1:9100.*ann, whose password.*only in /var/lib/larder/secrets' {init}
+                for point in 'before enable' 'before start' 'after start'; do
+                    killed "$point" {init}
+                    test -e ~/password || cp /etc/larder/root-password ~/password
+                done
+                says 'https://store1:9100.*ann, whose password.*only in /var/lib/larder/secrets' {init}
 
-            cmp /etc/larder/root-password ~/password
-            says '^root:larder 640$' stat -c '%U:%G %a' /etc/larder/root-password
-            test -e /etc/larder-server.enabled
-            says '^$' find /mnt -name secret -o -name token -o -name credentials
-            {SIGN_IN.format(user="ann", port=9100)}"""))
+                cmp /etc/larder/root-password ~/password
+                says '^root:larder 640$' stat -c '%U:%G %a' /etc/larder/root-password
+                test -e /etc/larder-server.enabled
+                says '^$' find /mnt -name secret -o -name token -o -name credentials
+                {SIGN_IN.format(user="ann", port=9100)}"""))
 
 
 class ConfigSet(JobsTest):
-    def initialized(self):
-        return self.installed("store1", 2) + on("store1", f"larder init {DIRS}; fill")
+    def filled_store(self):
+        return self.new_machine("store1", disks=2) + on("store1", f"larder init {DIRS}; fill")
 
     def test_it_refuses_mistakes_and_asks_before_harm(self):
-        self.check(self.initialized(), on("store1", """
-            harmless 2 "no setting 'colour'" larder config set colour red
-            harmless 2 'Separate the items' larder config set name a.example b.example c.example
-            harmless 2 'config set relay on' larder config set relay
-            harmless 2 'scrub-days' larder config set scrub-days soon
-            harmless 2 'neither a number' larder config set replicas many
-            harmless 2 'must be one line' larder config set zone $'a\\nallow-loss'
-            harmless 2 'larder disk add' larder config set dir /mnt/disk1/larder
-            harmless 2 'larder take-over' larder config set sole-master on
-            refuses 'cannot read /root/cert.pem' larder config set tls-cert cert.pem
-            refuses 'requires 3 disks' larder config set replicas 3
+        self.run_isolated(
+            self.filled_store(),
+            on("store1", """
+                harmless 2 "no setting 'colour'" larder config set colour red
+                harmless 2 'Separate the items' larder config set name a.example b.example c.example
+                harmless 2 'config set relay on' larder config set relay
+                harmless 2 'scrub-days' larder config set scrub-days soon
+                harmless 2 'neither a number' larder config set replicas many
+                harmless 2 'must be one line' larder config set zone $'a\\nallow-loss'
+                harmless 2 'larder disk add' larder config set dir /mnt/disk1/larder
+                harmless 2 'larder take-over' larder config set sole-master on
+                refuses 'cannot read /root/cert.pem' larder config set tls-cert cert.pem
+                refuses 'requires 3 disks' larder config set replicas 3
 
-            refuses 'will delete replicas.*add --yes' larder config set replicas 1
-            refuses 'add --yes' answers n 'larder config set replicas 1'
-            harmless 0 'from 2 .auto. to 1.*--dry-run' larder config set --dry-run replicas 1
-            says 'Done: replicas is 1' answers y 'larder config set replicas 1'
-            says 'Done: replicas is 2 .auto.' larder config set replicas auto
-            intact"""))
+                refuses 'will delete replicas.*add --yes' larder config set replicas 1
+                refuses 'add --yes' answers n 'larder config set replicas 1'
+                harmless 0 'from 2 .auto. to 1.*--dry-run' larder config set --dry-run replicas 1
+                says 'Done: replicas is 1' answers y 'larder config set replicas 1'
+                says 'Done: replicas is 2 .auto.' larder config set replicas auto
+                intact"""))
 
     def test_it_undoes_a_failure_and_finishes_after_a_kill(self):
-        self.check(self.initialized(), on("store1", f"""
-            cp {CONF} ~/conf
-            expect 1 'was undone' larder config set s3 3000
-            cmp {CONF} ~/conf; intact
+        self.run_isolated(
+            self.filled_store(),
+            on("store1", f"""
+                # The master already has port 3000, so the restart fails.
+                cp {CONF} ~/conf
+                expect 1 'was undone' larder config set s3 3000
+                cmp {CONF} ~/conf
+                intact
 
-            killed 'before restart' larder config set s3 3000
-            expect 1 'cannot be undone' larder config set s3 3000
-            larder config set s3 9000
-            systemctl start larder-server
+                # After a kill, the former value is unknown.
+                killed 'before restart' larder config set s3 3000
+                expect 1 'cannot be undone' larder config set s3 3000
+                larder config set s3 9000
+                systemctl start larder-server
 
-            killed 'before restart' larder config set S3=9100 access_log = all
-            says 'Restarting.*s3 is 9100.*access-log is all' larder config set S3=9100 access_log = all
-            harmless 0 'Done: s3 is 9100' larder config set s3 9100
-            {SIGN_IN.format(user="owner", port=9100)}
+                # Other spellings are accepted, and a second run finishes the change.
+                killed 'before restart' larder config set S3=9100 access_log = all
+                says 'Restarting.*s3 is 9100.*access-log is all' larder config set S3=9100 access_log = all
+                harmless 0 'Done: s3 is 9100' larder config set s3 9100
+                {SIGN_IN.format(user="owner", port=9100)}
 
-            says 'name is a.example,b.example' larder config set name 'a.example, b.example' relay yes
-            says 'name is none.*relay is off' larder config set name '' relay off
+                says 'name is a.example,b.example' larder config set name 'a.example, b.example' relay yes
+                says 'name is none.*relay is off' larder config set name '' relay off
 
-            systemctl stop larder-server
-            says 'applies when you run .systemctl start' larder config set s3 9200
-            says inactive systemctl show --value -p ActiveState larder-server
-            systemctl start larder-server; {SIGN_IN.format(user="owner", port=9200)}"""))
+                # A stopped service stays stopped.
+                systemctl stop larder-server
+                says 'applies when you run .systemctl start' larder config set s3 9200
+                says inactive systemctl show --value -p ActiveState larder-server
+                systemctl start larder-server
+                {SIGN_IN.format(user="owner", port=9200)}"""))
 
     def test_it_drops_a_certificate_that_a_failed_start_has_remembered(self):
-        self.check(self.initialized(), on("store1", f"""
-            openssl req -x509 -newkey ed25519 -nodes -keyout key.pem -out cert.pem \\
-                -subj /CN=store1 -addext subjectAltName=DNS:store1
-            openssl genpkey -algorithm ed25519 -out other-key.pem
-            install -g larder -m 640 cert.pem other-key.pem /etc/larder
-            cp {CONF} ~/conf
+        self.run_isolated(
+            self.filled_store(),
+            on("store1", f"""
+                openssl req -x509 -newkey ed25519 -nodes -keyout key.pem -out cert.pem \\
+                    -subj /CN=store1 -addext subjectAltName=DNS:store1
+                openssl genpkey -algorithm ed25519 -out other-key.pem
+                install -g larder -m 640 cert.pem other-key.pem /etc/larder
+                cp {CONF} ~/conf
 
-            expect 1 'was undone.*former settings' \\
-                larder config set tls-cert /etc/larder/cert.pem tls-key /etc/larder/other-key.pem
-            cmp {CONF} ~/conf
-            intact
-            {SIGN_IN.format(user="owner", port=9000)}"""))
+                expect 1 'was undone.*former settings' \\
+                    larder config set tls-cert /etc/larder/cert.pem tls-key /etc/larder/other-key.pem
+                cmp {CONF} ~/conf
+                intact
+                {SIGN_IN.format(user="owner", port=9000)}"""))
 
     def test_three_machines(self):
         join = f"ssh store1 larder token | larder join {DIRS}"
-        self.check(
-            self.initialized(), self.installed("store2", 2), self.installed("store3", 2),
+        self.run_isolated(
+            self.filled_store(),
+            self.new_machine("store2", disks=2),
+            self.new_machine("store3", disks=2),
             on("store2", f"""
                 {join}
                 refuses 'this machine has no master' larder config set cors https://app.example"""),
             on("store3", f"""
-                says {FAILOVER} eval '{join}'
+                says {HAS_FAILOVER} eval '{join}'
                 refuses 'other machines depend' larder config set advertise other
                 says 'applies only to this machine' larder config set scrub-days 7
                 says 'other machines adopt it' larder config set cors https://app.example"""),
@@ -151,12 +186,14 @@ class ConfigSet(JobsTest):
 
     def test_failover_gets_no_line(self):
         join = f"ssh store1 larder token | larder join {DIRS}"
-        self.check(
-            self.initialized(), *(self.installed(host, 2) + on(host, join) for host in ("store2", "store3")),
+        self.run_isolated(
+            self.filled_store(),
+            *(self.new_machine(host, disks=2) + on(host, join) for host in ("store2", "store3")),
             on("store2", f"""
                 cp {CONF} ~/conf
                 refuses 'Only one machine will serve' larder config set failover off
                 killed 'after stop' larder config set --yes failover off
                 says 'failover is off.*Failover is turned off' larder config set --yes failover off
-                says {FAILOVER} larder config set failover on
-                cmp {CONF} ~/conf; intact"""))
+                says {HAS_FAILOVER} larder config set failover on
+                cmp {CONF} ~/conf
+                intact"""))

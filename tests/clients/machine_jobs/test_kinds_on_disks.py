@@ -1,4 +1,7 @@
-"""Every kind of object survives each job of `larder disk` unchanged; see test_kinds_and_paths.py."""
+"""Every kind of object survives each job of `larder disk` unchanged; see test_kinds_and_paths.py.
+
+support/jobs.py explains the shell functions, such as `says`, `refuses` and `plug`.
+"""
 import pathlib
 import shutil
 
@@ -18,10 +21,25 @@ class DiskJobs(JobsTest):
             shutil.copy(module, support)
         shutil.copy(pathlib.Path(__file__).with_name("kinds_on_machine.py"), support)
 
-        self.check(self.alone("store1", 3, "replicas=2", "erasure=2+1"), on("store1", f"""
-            {KINDS} fill; larder rebalance
-            plug added /mnt/disk4; larder disk add /mnt/disk4/larder; {KINDS} check
-            plug second /mnt/disk2; larder disk replace /mnt/disk2/larder; {KINDS} check
-            says 'You may erase' larder disk remove /mnt/disk1/larder; rm -r /mnt/disk1/larder; {KINDS} check
-            plug first /mnt/disk2; says rebuild larder disk replace /mnt/disk2/larder; {KINDS} check
-            says 'all is well' larder verify --deep"""))
+        self.run_isolated(
+            self.new_store("store1", disks=3, settings=["replicas=2", "erasure=2+1"]),
+            on("store1", f"""
+                {KINDS} fill
+                larder rebalance
+
+                plug added /mnt/disk4
+                larder disk add /mnt/disk4/larder
+                {KINDS} check
+
+                plug second /mnt/disk2
+                larder disk replace /mnt/disk2/larder
+                {KINDS} check
+
+                says 'You may erase' larder disk remove /mnt/disk1/larder
+                rm -r /mnt/disk1/larder
+                {KINDS} check
+
+                plug first /mnt/disk2
+                says rebuild larder disk replace /mnt/disk2/larder
+                {KINDS} check
+                says 'all is well' larder verify --deep"""))

@@ -1,145 +1,230 @@
-"""`larder rebuild` and `larder restore` replace the index of the package's service."""
+"""`larder rebuild` and `larder restore` replace the index of the package's service.
+
+support/jobs.py explains the shell functions, such as `says`, `refuses` and `plug`.
+"""
 import by_hand
-from jobs import CONF, VERIFY, JobsTest
+from jobs import AWAIT_FAILOVER, CONF, VERIFY, JobsTest
 from simulated_machines import HOSTS, START, STOP, on, runbook
 
-HOME = "/mnt/disk1/larder"
+FIRST_DISK = "/mnt/disk1/larder"
 REBUILD, RESTORE = "Rebuild the index from the objects", "Restore the index from a backup"
-CORRUPT = f"{STOP}; echo corrupt >{HOME}/index/CURRENT; {START} || true"
+CORRUPT_INDEX = f"{STOP}; echo corrupt >{FIRST_DISK}/index/CURRENT; {START} || true"
 # Sets $advice to the last command `larder rebuild` that the service's log quotes.
 READ_ADVICE = """advice=$(journalctl -u larder-server | grep -o "larder rebuild[^']*" | tail -n 1)"""
-AWAIT_FAILOVER = "await 'larder status | grep \"any one machine fails\"'"
 SERVING = "'Done: the store is serving'"
 
 
 class OneMachine(JobsTest):
     def test_a_corrupt_index_takes_one_command(self):
-        self.check(self.alone("store1", 2, "listen=0.0.0.0"), on("store1", f"""
-            fill; set_up_copy
-            {CORRUPT}; {READ_ADVICE}
-            refuses "master is not running.*'larder rebuild'" larder status
-            harmless 0 'Nothing was changed' $advice --dry-run
-            refuses 'add --yes' $advice
-            refuses 'nothing was changed' answers n "$advice"
+        self.run_isolated(
+            self.new_store("store1", disks=2, settings=["listen=0.0.0.0"]),
+            on("store1", f"""
+                fill
+                set_up_copy
+                {CORRUPT_INDEX}
+                {READ_ADVICE}
+                refuses "master is not running.*'larder rebuild'" larder status
+                harmless 0 'Nothing was changed' $advice --dry-run
+                refuses 'add --yes' $advice
+                refuses 'nothing was changed' answers n "$advice"
 
-            says 'withholds deletions.*larder offsite status.*'{SERVING} answers y "$advice"
-            grep -qx corrupt {HOME}/index.old-*/CURRENT
-            {VERIFY}; run_night --no-deletion"""))
+                says 'withholds deletions.*larder offsite status.*'{SERVING} answers y "$advice"
+                grep -qx corrupt {FIRST_DISK}/index.old-*/CURRENT
+                {VERIFY}
+                run_night --no-deletion"""))
 
     def test_a_rebuild_that_loses_an_object_fails(self):
-        self.check(self.alone("store1", 1), on("store1", f"""
-            fill; echo intact | larder put corrupt
-            {STOP}; rm -r {HOME}/index
-            truncate -s 1 $(find {HOME}/volume -type f -name "$(printf /corru | base64)*")
+        self.run_isolated(
+            self.new_store("store1", disks=1),
+            on("store1", f"""
+                fill
+                echo intact | larder put corrupt
+                {STOP}
+                rm -r {FIRST_DISK}/index
+                truncate -s 1 $(find {FIRST_DISK}/volume -type f -name "$(printf /corru | base64)*")
 
-            expect 1 'need attention.*/corrupt.*could not recover everything' larder rebuild
-            grep 'could not recover everything' $TOP/clone/store1-larder-server.log
-            intact"""))
+                expect 1 'need attention.*/corrupt.*could not recover everything' larder rebuild
+                grep 'could not recover everything' $TOP/clone/store1-larder-server.log
+                intact"""))
 
     def test_root_restores_a_private_backup(self):
-        self.check(self.alone("store1", 2, "listen=0.0.0.0"), on("store1", f"""
-            echo early | larder put early
-            (umask 077; larder backup backup); fill; set_up_copy
-            head -c 100 backup >part
-            refuses 'is incomplete' larder restore --yes part
+        self.run_isolated(
+            self.new_store("store1", disks=2, settings=["listen=0.0.0.0"]),
+            on("store1", f"""
+                echo early | larder put early
+                (umask 077; larder backup backup)
+                fill
+                set_up_copy
+                head -c 100 backup >part
+                refuses 'is incomplete' larder restore --yes part
 
-            {CORRUPT}
-            says 'keys written after the backup.*'{SERVING} larder restore --yes backup
-            test -z "$(find {HOME} ! -user larder)"
-            {VERIFY}; run_night --no-deletion"""))
+                {CORRUPT_INDEX}
+                says 'keys written after the backup.*'{SERVING} larder restore --yes backup
+                test -z "$(find {FIRST_DISK} ! -user larder)"
+                {VERIFY}
+                run_night --no-deletion"""))
 
     def test_the_commands_of_the_manual_replace_a_deleted_index(self):
-        lose = on("store1", f"{STOP}; rm -r {HOME}/index")
-        self.check(self.alone("store1", 1), on("store1", "larder backup backup; fill"),
-                   lose, runbook("store1", RESTORE, BACKUP="backup"), on("store1", VERIFY),
-                   lose, runbook("store1", REBUILD), on("store1", VERIFY))
+        lose = on("store1", f"{STOP}; rm -r {FIRST_DISK}/index")
+        self.run_isolated(
+            self.new_store("store1", disks=1),
+            on("store1", "larder backup backup; fill"),
+            lose,
+            runbook("store1", RESTORE, BACKUP="backup"),
+            on("store1", VERIFY),
+            lose,
+            runbook("store1", REBUILD),
+            on("store1", VERIFY))
 
     def test_a_killed_command_is_finished_by_the_next(self):
-        self.check(self.alone("store1", 2), on("store1", f"""
-            fill; larder backup backup
-            for command in 'rebuild --yes' 'restore --yes backup'; do
-                for point in 'after stop' 'before start' 'after start'; do
-                    killed "$point" larder $command
-                    says {SERVING} larder $command
-                    intact
+        self.run_isolated(
+            self.new_store("store1", disks=2),
+            on("store1", f"""
+                fill
+                larder backup backup
+                for command in 'rebuild --yes' 'restore --yes backup'; do
+                    for point in 'after stop' 'before start' 'after start'; do
+                        killed "$point" larder $command
+                        says {SERVING} larder $command
+                        intact
+                    done
                 done
-            done
-            signalled 'after stop' larder rebuild --yes
-            await intact; {VERIFY}"""))
+                signalled 'after stop' larder rebuild --yes
+                await intact
+                {VERIFY}"""))
 
     def test_a_disk_is_lost_with_the_index(self):
-        self.check(self.alone("store1", 3), on("store1", f"""
-            fill; larder repair --wait
-            {STOP}; rm -r {HOME}/index; umount /mnt/disk3
-            refuses 'larder rebuild --forget /mnt/disk3/larder' larder rebuild
+        self.run_isolated(
+            self.new_store("store1", disks=3),
+            on("store1", f"""
+                fill
+                larder repair --wait
+                {STOP}
+                rm -r {FIRST_DISK}/index
+                umount /mnt/disk3
+                refuses 'larder rebuild --forget /mnt/disk3/larder' larder rebuild
 
-            says 'The index is rebuilt' larder rebuild --forget /mnt/disk3/larder --allow-loss
-            test -z "$(grep disk3 {CONF})"
-            intact"""))
+                says 'The index is rebuilt' larder rebuild --forget /mnt/disk3/larder --allow-loss
+                test -z "$(grep disk3 {CONF})"
+                intact"""))
 
 
 class ThreeMachines(JobsTest):
-    def store(self):
-        machines = "".join(self.installed(host, 2) for host in HOSTS)
-        return (machines + by_hand.prepare(HOSTS) + by_hand.found()
+    def three_machines(self):
+        machines = "".join(self.new_machine(host, disks=2) for host in HOSTS)
+        return (machines + by_hand.prepare(HOSTS) + by_hand.found_cluster()
                 + on("store1", f"{AWAIT_FAILOVER}; fill; set_up_copy; larder backup backup"))
 
     def test_one_index_is_fetched(self):
-        self.check(self.store(), on("store2", f"""
-            {CORRUPT}; {READ_ADVICE}
-            await '{{ larder status 2>&1 || true; }} | grep "master is not running.*larder rebuild"'
-            refuses 'Leave out --take-over' larder rebuild --yes --take-over
-            says 'Done: this machine has the current index' answers y "$advice"
-            grep -qx corrupt {HOME}/index.old-*/CURRENT"""), on("store1", f"""
-            says 'needs no backup.*Done' larder restore --yes backup
-            {AWAIT_FAILOVER}; says 'all 3 masters have the same index' larder verify --masters
-            intact; run_night"""))
+        self.run_isolated(
+            self.three_machines(),
+            on("store2", f"""
+                {CORRUPT_INDEX}
+                {READ_ADVICE}
+                await '{{ larder status 2>&1 || true; }} | grep "master is not running.*larder rebuild"'
+                refuses 'Leave out --take-over' larder rebuild --yes --take-over
+                says 'Done: this machine has the current index' answers y "$advice"
+                grep -qx corrupt {FIRST_DISK}/index.old-*/CURRENT"""),
+            on("store1", f"""
+                says 'needs no backup.*Done' larder restore --yes backup
+                {AWAIT_FAILOVER}
+                says 'all 3 masters have the same index' larder verify --masters
+                intact
+                run_night"""))
 
     def test_every_index_is_lost(self):
         def lose_all(*running):
-            lose = f"{STOP}; mv {HOME}/index {HOME}/corrupt-$(date +%s%N)"
+            """Returns a script that stops all machines, takes their indexes away, and starts these."""
+            lose = f"{STOP}; mv {FIRST_DISK}/index {FIRST_DISK}/corrupt-$(date +%s%N)"
             return ("".join(on(host, lose) for host in HOSTS)
                     + "".join(on(host, START) for host in running))
 
-        self.check(self.store(), lose_all("store1", "store2"), on("store1", """
-            refuses 'add --take-over.*If every index is corrupt.*rename' larder rebuild --yes
-            refuses 'store3:3001 is not available' larder rebuild --yes --take-over"""),
-            on("store3", START), on("store1", f"""
-            advice=$({{ larder status || true; }} | grep -o "larder rebuild[^']*")
-            says {SERVING} answers y "$advice"
-            {AWAIT_FAILOVER}; {VERIFY}; run_night --no-deletion"""),
-            lose_all(*HOSTS), on("store1", f"""
-            says {SERVING} larder restore --yes --take-over backup
-            {AWAIT_FAILOVER}; {VERIFY}"""))
+        self.run_isolated(
+            self.three_machines(),
+
+            # A rebuild needs --take-over, and every volume.
+            lose_all("store1", "store2"),
+            on("store1", """
+                refuses 'add --take-over.*If every index is corrupt.*rename' larder rebuild --yes
+                refuses 'store3:3001 is not available' larder rebuild --yes --take-over"""),
+            on("store3", START),
+            on("store1", f"""
+                advice=$({{ larder status || true; }} | grep -o "larder rebuild[^']*")
+                says {SERVING} answers y "$advice"
+                {AWAIT_FAILOVER}
+                {VERIFY}
+                run_night --no-deletion"""),
+
+            # A backup works too.
+            lose_all(*HOSTS),
+            on("store1", f"""
+                says {SERVING} larder restore --yes --take-over backup
+                {AWAIT_FAILOVER}
+                {VERIFY}"""))
 
     def test_every_index_is_corrupt(self):
         """store2 can open its index, and finds the corruption only when it reads the middle."""
-        machines = "".join(self.installed(host, 1) for host in HOSTS)
-        self.check(machines + by_hand.prepare(HOSTS) + by_hand.found(), on("store1", f"""
-            {AWAIT_FAILOVER}; fill
-            mkdir many; for i in $(seq 150); do echo $i >many/$(openssl rand -hex 50); done
-            larder sync many many/"""), on("store3", CORRUPT), on("store2", f"""
-            {STOP}; {START}; {STOP}
-            table=$(ls -S {HOME}/index/*.ldb | head -n 1)
-            printf corrupt | dd of=$table bs=1 seek=$(($(stat -c %s $table) / 2)) conv=notrunc
-            {START}"""), on("store1", f"""
-            {STOP}; mv {HOME}/index {HOME}/first; {START}
-            await '{{ larder rebuild --yes 2>&1 || true; }} | grep "store2:3000.*found corruption"'
-            refuses 'If every index is corrupt.*rename' larder rebuild --yes --take-over"""),
+        machines = "".join(self.new_machine(host, disks=1) for host in HOSTS)
+        self.run_isolated(
+            machines,
+            by_hand.prepare(HOSTS),
+            by_hand.found_cluster(),
+            on("store1", f"""
+                {AWAIT_FAILOVER}
+                fill
+                mkdir many; for i in $(seq 150); do echo $i >many/$(openssl rand -hex 50); done
+                larder sync many many/"""),
+
+            # Each machine loses its index in another way.
+            on("store3", CORRUPT_INDEX),
+            on("store2", f"""
+                {STOP}
+                {START}
+                {STOP}
+                table=$(ls -S {FIRST_DISK}/index/*.ldb | head -n 1)
+                printf corrupt | dd of=$table bs=1 seek=$(($(stat -c %s $table) / 2)) conv=notrunc
+                {START}"""),
+            on("store1", f"""
+                {STOP}
+                mv {FIRST_DISK}/index {FIRST_DISK}/first
+                {START}
+                await '{{ larder rebuild --yes 2>&1 || true; }} | grep "store2:3000.*found corruption"'
+                refuses 'If every index is corrupt.*rename' larder rebuild --yes --take-over"""),
             on("store2", "expect 1 'the index has corrupt records' larder status"),
-            *(on(host, f"{STOP}; mv {HOME}/index {HOME}/corrupt") for host in HOSTS),
+
+            # As advised, rename every index, and rebuild.
+            *(on(host, f"{STOP}; mv {FIRST_DISK}/index {FIRST_DISK}/corrupt") for host in HOSTS),
             *(on(host, START) for host in HOSTS),
             on("store1", f"says {SERVING} larder rebuild --yes --take-over; intact"))
 
     def test_a_separate_store_stays_out_of_the_index(self):
-        self.check(self.store(), on("store2", STOP), on("store3", STOP), on("store1", f"""
-            {STOP}; {by_hand.set_up("--sole-master")}; {START}
-            larder verify --repair --without store2,store3
-            {CORRUPT}"""), on("store2", START), on("store3", f"""
-            {START}; await 'echo separate | larder put separate'"""), on("store1", """
-            refuses 'separate store.*add --allow-loss' larder rebuild --yes
-            refuses 'separate store.*add --allow-loss' larder restore --yes backup
-            refuses 'still responds' larder rebuild --yes --allow-loss --forget store2,store3"""),
-            on("store2", STOP), on("store3", STOP), on("store1", """
-            larder rebuild --yes --allow-loss --forget store2,store3
-            intact; expect 1 404 larder get separate"""))
+        self.run_isolated(
+            self.three_machines(),
+
+            # store1 takes over, and its index becomes corrupt.
+            on("store2", STOP),
+            on("store3", STOP),
+            on("store1", f"""
+                {STOP}
+                {by_hand.set_up("--sole-master")}
+                {START}
+                larder verify --repair --without store2,store3
+                {CORRUPT_INDEX}"""),
+
+            # The other two machines continue as a separate store.
+            on("store2", START),
+            on("store3", f"""
+                {START}
+                await 'echo separate | larder put separate'"""),
+            on("store1", """
+                refuses 'separate store.*add --allow-loss' larder rebuild --yes
+                refuses 'separate store.*add --allow-loss' larder restore --yes backup
+                refuses 'still responds' larder rebuild --yes --allow-loss --forget store2,store3"""),
+
+            # Once they are stopped, store1 rebuilds without their writes.
+            on("store2", STOP),
+            on("store3", STOP),
+            on("store1", """
+                larder rebuild --yes --allow-loss --forget store2,store3
+                intact
+                expect 1 404 larder get separate"""))

@@ -1,15 +1,17 @@
 """`larder disk replace` and `larder join` on a machine whose volumes the store refuses.
 
 Each test types the command that the journal or the status advises.
+
+support/jobs.py explains the shell functions, such as `says`, `refuses` and `plug`.
 """
-from jobs import CONF, FAILOVER, VERIFY, JobsTest
+from jobs import CONF, HAS_FAILOVER, VERIFY, JobsTest
 from simulated_machines import START, STOP, on
 from timing import real_timeouts
 
-ONE, TWO = "/mnt/disk1/larder", "/mnt/disk2/larder"
+DISK1, DISK2 = "/mnt/disk1/larder", "/mnt/disk2/larder"
 JOURNAL = "cat $TOP/clone/$HOSTNAME-larder-server.log"
 # Prints the MD5s of the objects in the volumes with this name.
-FILES = """files() {
+DEFINE_FILES = """files() {
     find /mnt/disk?/larder/$1 -name .larder -prune -o -type f -exec md5sum {} + | cut -c-32 | sort
 }"""
 
@@ -22,16 +24,19 @@ def read_advice(source):
 
 
 class Refused(JobsTest):
-    def first(self, *lines):
-        return self.alone("store1", 1, *lines) + on("store1", "fill; larder token --listen 0.0.0.0 >token")
+    def first_machine(self, *settings):
+        """Returns a script that starts and fills a store on store1, which other machines can join."""
+        return (self.new_store("store1", disks=1, settings=settings)
+                + on("store1", "fill; larder token --listen 0.0.0.0 >token"))
 
-    def joined(self, host, *dirs):
-        return (self.installed(host, len(dirs))
+    def joined_machine(self, host, *dirs):
+        return (self.new_machine(host, disks=len(dirs))
                 + on(host, f"ssh store1 larder token | says Done larder join {' '.join(dirs)}"))
 
-    def given_up(self):
+    def given_up_machine(self):
         """Returns a script in which store2 returns with the only replicas of some objects."""
-        return (self.alone("store1", 1, "replicas=1", "listen=0.0.0.0") + self.joined("store2", ONE, TWO)
+        return (self.new_store("store1", disks=1, settings=["replicas=1", "listen=0.0.0.0"])
+                + self.joined_machine("store2", DISK1, DISK2)
                 + on("store2", f"fill; {STOP}")
                 + on("store1", """
                     larder remove-volume --lost --yes store2
@@ -39,74 +44,106 @@ class Refused(JobsTest):
                 + on("store2", START))
 
     def test_a_machine_that_was_given_up_returns(self):
-        self.check(self.given_up(), on("store2", f"""
-            {FILES}; files volume >before
-            {read_advice(JOURNAL)}
-            grep "does not use.*'$advice'" <(larder status 2>&1)
-            refuses 'refuses the volumes.*{ONE}.*{TWO}.*Nothing will be deleted.*--yes' $advice
-            harmless 0 'will be renamed.*--dry-run' $advice --dry-run
-            ssh store1 larder token | harmless 0 'will be renamed.*--dry-run' larder join --dry-run
+        self.run_isolated(
+            self.given_up_machine(),
+            on("store2", f"""
+                {DEFINE_FILES}
+                files volume >before
+                {read_advice(JOURNAL)}
+                grep "does not use.*'$advice'" <(larder status 2>&1)
+                refuses 'refuses the volumes.*{DISK1}.*{DISK2}.*Nothing will be deleted.*--yes' $advice
+                harmless 0 'will be renamed.*--dry-run' $advice --dry-run
+                ssh store1 larder token | harmless 0 'will be renamed.*--dry-run' larder join --dry-run
 
-            fallocate -l 512M /mnt/disk2/ballast || true
-            refuses 'new volume in {TWO} needs up to.*larder recover' $advice --yes
-            rm /mnt/disk2/ballast
+                # The new volume needs free space beside the old one.
+                fallocate -l 512M /mnt/disk2/ballast || true
+                refuses 'new volume in {DISK2} needs up to.*larder recover' $advice --yes
+                rm /mnt/disk2/ballast
 
-            says 'Recovered [0-9]+ objects.*You may erase.*Done: {ONE} is up.*Done: {TWO} is up' \\
-                answers y "$advice"
-            files 'volume.old-*' | diff - before
-            expect 1 '' grep Unfinished {CONF}; {VERIFY}
+                # The job recovers the objects, and leaves the old files unchanged.
+                says 'Recovered [0-9]+ objects.*You may erase.*Done: {DISK1} is up.*Done: {DISK2} is up' \\
+                    answers y "$advice"
+                files 'volume.old-*' | diff - before
+                expect 1 '' grep Unfinished {CONF}
+                {VERIFY}
 
-            refuses 'working disk.*larder recover {ONE}' $advice
-            says 'larder recover {TWO}.*Do not erase' larder disk remove --yes {TWO}"""))
+                refuses 'working disk.*larder recover {DISK1}' $advice
+                says 'larder recover {DISK2}.*Do not erase' larder disk remove --yes {DISK2}"""))
 
     def kill_and_finish(self, command):
         """The second run finds the volumes renamed, as after a kill just before the setup.
 
         A later run cannot read an old volume, and must leave the job unfinished.
         """
-        self.check(self.given_up(), on("store2", f"""
-            {FILES}; files volume >before; ssh store1 larder token >token
-            killed 'after stop' {command}
-            for disk in {ONE} {TWO}; do mv $disk/volume $disk/volume.old-1; done
-            for point in 'before start' 'Searching the old disk'; do killed "$point" {command}; done
+        self.run_isolated(
+            self.given_up_machine(),
+            on("store2", f"""
+                {DEFINE_FILES}
+                files volume >before
+                ssh store1 larder token >token
+                killed 'after stop' {command}
+                for disk in {DISK1} {DISK2}; do mv $disk/volume $disk/volume.old-1; done
+                for point in 'before start' 'Searching the old disk'; do killed "$point" {command}; done
 
-            chmod 0 {TWO}/volume.old-1
-            expect 1 "Permission denied.*'larder recover' did not finish.*Keep the dir" {command}
-            chmod 750 {TWO}/volume.old-1
+                chmod 0 {DISK2}/volume.old-1
+                expect 1 "Permission denied.*'larder recover' did not finish.*Keep the dir" {command}
+                chmod 750 {DISK2}/volume.old-1
 
-            says 'You may erase.*Done: {ONE} is up.*Done: {TWO} is up' {command}
-            files 'volume.old-*' | diff - before
-            expect 1 '' grep Unfinished {CONF}; {VERIFY}"""))
+                says 'You may erase.*Done: {DISK1} is up.*Done: {DISK2} is up' {command}
+                files 'volume.old-*' | diff - before
+                expect 1 '' grep Unfinished {CONF}
+                {VERIFY}"""))
 
     def test_a_killed_replacement_is_finished(self):
-        self.kill_and_finish(f"larder disk replace --yes {ONE}")
+        self.kill_and_finish(f"larder disk replace --yes {DISK1}")
 
     def test_a_killed_join_is_finished(self):
         self.kill_and_finish("larder join --yes --token token")
 
     def test_the_only_disk_is_put_back_after_its_replacement(self):
-        self.check(self.first(), self.joined("store2", ONE), on("store2", f"""
-            larder repair --wait; {STOP}; plug new /mnt/disk1
-            says "old disk also has the store's secrets.*larder secrets replace" larder disk replace {ONE}
-            {STOP}; plug boot2-1 /mnt/disk1; {START}
-            {read_advice(JOURNAL)}
-            ssh store1 larder token | refuses 'has replaced this disk.*--yes' larder join
-            says 'has replaced it will be given up.*You may erase.*Done' answers y "$advice"
-            {VERIFY}"""))
+        self.run_isolated(
+            self.first_machine(),
+            self.joined_machine("store2", DISK1),
+            on("store2", f"""
+                larder repair --wait
+
+                {STOP}
+                plug new /mnt/disk1
+                says "old disk also has the store's secrets.*larder secrets replace" \\
+                    larder disk replace {DISK1}
+                {STOP}
+                plug store2-disk1 /mnt/disk1
+                {START}
+                {read_advice(JOURNAL)}
+                ssh store1 larder token | refuses 'has replaced this disk.*--yes' larder join
+                says 'has replaced it will be given up.*You may erase.*Done' answers y "$advice"
+                {VERIFY}"""))
 
     @real_timeouts
     def test_writes_that_the_others_have_lost_to_a_snapshot_are_recovered(self):
-        self.check(self.first(), self.joined("store2", ONE), self.joined("store3", ONE),
-                   on("store3", f"larder repair --wait; {STOP}"),
-                   on("store2", f"{STOP}; cp -a {ONE} /mnt/disk1/snapshot; {START}"),
-                   on("store1", f"await 'echo abandoned | larder put abandoned'; {STOP}"),
-                   on("store2", f"""
-                       {STOP}; rm -r {ONE}; mv /mnt/disk1/snapshot {ONE}
-                       ssh store3 {START} & {START}; wait $!
-                       for i in {{1..20}}; do await "echo $i | larder put later/$i"; done"""),
-                   on("store1", f"""
-                       {START}; {read_advice("larder status 2>&1")}
-                       says 'never received.*unknown +/abandoned.*'{FAILOVER} answers y "$advice" | tee said
-                       grep "use 'larder recover {ONE}'" said
-                       says 'You may erase' larder recover --unknown abandoned {ONE}
-                       says '^abandoned$' larder get abandoned -; {VERIFY}"""))
+        self.run_isolated(
+            self.first_machine(),
+            self.joined_machine("store2", DISK1),
+            self.joined_machine("store3", DISK1),
+            on("store3", f"larder repair --wait; {STOP}"),
+
+            # Only store1 and store2 get a write, and store2 then returns to an earlier snapshot.
+            on("store2", f"{STOP}; cp -a {DISK1} /mnt/disk1/snapshot; {START}"),
+            on("store1", f"await 'echo abandoned | larder put abandoned'; {STOP}"),
+            on("store2", f"""
+                {STOP}
+                rm -r {DISK1}
+                mv /mnt/disk1/snapshot {DISK1}
+                ssh store3 {START} & {START}
+                wait $!
+                for i in {{1..20}}; do await "echo $i | larder put later/$i"; done"""),
+
+            # store1 returns, and its advice leads to the abandoned write.
+            on("store1", f"""
+                {START}
+                {read_advice("larder status 2>&1")}
+                says 'never received.*unknown +/abandoned.*'{HAS_FAILOVER} answers y "$advice" | tee said
+                grep "use 'larder recover {DISK1}'" said
+                says 'You may erase' larder recover --unknown abandoned {DISK1}
+                says '^abandoned$' larder get abandoned -
+                {VERIFY}"""))

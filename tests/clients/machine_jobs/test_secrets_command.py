@@ -1,6 +1,9 @@
-"""`larder secrets replace` refuses what is unsafe, survives being killed, and gives advice that works."""
-from jobs import CONF, VERIFY
-from secret_jobs import AWAIT_FAILOVER, DONE, SecretsTest
+"""`larder secrets replace` refuses what is unsafe, survives being killed, and gives advice that works.
+
+support/jobs.py explains the shell functions, such as `says`, `refuses` and `plug`.
+"""
+from jobs import AWAIT_FAILOVER, CONF, VERIFY
+from secret_jobs import DONE, SecretsTest
 from simulated_machines import HOSTS, on
 from timing import real_timeouts
 
@@ -27,7 +30,8 @@ await 'grep "the store has revoked that secret key" $TOP/clone/$HOSTNAME-larder-
 class StoreTest(SecretsTest):
     def first_machine(self):
         """Returns a script that starts a store with a root access key, and its secrets on its data disks."""
-        return self.alone("store1", 1, "listen=0.0.0.0", "advertise=store1") + on("store1", f"""
+        store = self.new_store("store1", disks=1, settings=["listen=0.0.0.0", "advertise=store1"])
+        return store + on("store1", f"""
             openssl rand -hex 20 | install -g larder -m 640 /dev/stdin {PASSWORD}
             printf '%s\\n' {ROOT_KEY} >>{CONF}; systemctl restart larder-server
             fill; set_up_copy; {KEEP_OLD_SECRETS}""")
@@ -35,10 +39,11 @@ class StoreTest(SecretsTest):
 
 class OneMachine(StoreTest):
     def test_a_killed_job_is_finished_with_the_same_secret(self):
-        self.check(
+        self.run_isolated(
             self.first_machine(),
             on("store1", f"""
-                killed 'before restart' {REPLACE} --yes $TOP/new-keys; cp /etc/larder/secret first
+                killed 'before restart' {REPLACE} --yes $TOP/new-keys
+                cp /etc/larder/secret first
                 says {UNFINISHED} larder status
 
                 killed 'after restart' {REPLACE} $TOP/new-keys
@@ -46,19 +51,27 @@ class OneMachine(StoreTest):
                 says 200 status_of -u owner:$(cat $TOP/old-password) https://store1:9000/objects/1
 
                 says "Continuing.*offsite copy has the new secrets.*"{DONE} {REPLACE} $TOP/new-keys | tee said
-                grep 'Skip offsite-' said; expect 1 '' grep 'had refused' said
+                grep 'Skip offsite-' said
+                expect 1 '' grep 'had refused' said
                 refuses 'name a new file' {REPLACE} --yes $TOP/new-keys
-                cmp first /etc/larder/secret; [ $(cat {PASSWORD}) = $(secret_key_of owner $TOP/new-keys) ]
-                {NO_WARNING}; {OLD_SECRETS_FAIL}
-                run_night; {VERIFY}"""),
+                cmp first /etc/larder/secret
+                [ $(cat {PASSWORD}) = $(secret_key_of owner $TOP/new-keys) ]
+                {NO_WARNING}
+                {OLD_SECRETS_FAIL}
+                run_night
+                {VERIFY}"""),
+
+            # Neither a restart nor the old password file brings an old secret back.
             on("store1", "systemctl restart larder-server; await larder status" + OLD_SECRETS_FAIL),
             on("store1", RESTART_WITH_OLD_PASSWORD + OLD_SECRETS_FAIL),
+
+            # A new job makes a new secret.
             on("store1", f"says {DONE} {REPLACE} --yes newer; expect 1 differ cmp first /etc/larder/secret"))
 
     def test_a_refusal_changes_nothing(self):
         security = "/mnt/disk1/larder/security"
-        self.check(
-            self.alone("store1", 1),
+        self.run_isolated(
+            self.new_store("store1", disks=1),
             on("store1", f"""
                 refuses 'no secrets to replace' {REPLACE} --yes keys
                 larder token --listen 0.0.0.0 >/dev/null
@@ -71,61 +84,79 @@ class OneMachine(StoreTest):
                 refuses 'has not written it' {REPLACE} --yes {CONF}
                 [ ! -e keys ]
 
-                chmod 755 /etc/larder; install -m 644 /dev/null /etc/larder/secret
+                # The new secret would be readable. The advice in the refusal repairs that.
+                chmod 755 /etc/larder
+                install -m 644 /dev/null /etc/larder/secret
                 refuses 'every user could read' {REPLACE} --yes keys | tee said
                 eval "$(grep -oP "First run '\\K[^']*" said)"
 
-                mv {security}/token .; refuses 'lost its copy' {REPLACE} --yes keys; mv token {security}
-                says {DONE} answers y '{REPLACE} keys'; says ^600 stat -c %a keys"""))
+                mv {security}/token .
+                refuses 'lost its copy' {REPLACE} --yes keys
+                mv token {security}
+                says {DONE} answers y '{REPLACE} keys'
+                says ^600 stat -c %a keys"""))
 
     def test_a_separate_volume_is_named(self):
-        self.check(self.installed("store1", 2), on("store1", f"""
-            larder init /mnt/disk1/larder
-            {REPLACE} --dry-run keys &>said
-            expect 1 '' grep 'runs the volume' said
+        self.run_isolated(
+            self.new_machine("store1", disks=2),
+            on("store1", f"""
+                larder init /mnt/disk1/larder
+                {REPLACE} --dry-run keys &>said
+                expect 1 '' grep 'runs the volume' said
 
-            security=/mnt/disk1/larder/security
-            mkdir /mnt/disk2/volume
-            larder-volume --dir /mnt/disk2/volume --listen 0.0.0.0 --port 3010 --secret $security/secret \\
-                --tls-cert $security/server.pem --tls-key $security/server.pem --tls-ca $CA &>volume.log &
-            volume=$!
-            await larder add-volume store1:3010
-            await "{REPLACE} --dry-run keys 2>&1 | grep 'volume store1:3010, so it accepts the old'"
-            kill $volume"""))
+                security=/mnt/disk1/larder/security
+                mkdir /mnt/disk2/volume
+                larder-volume --dir /mnt/disk2/volume --listen 0.0.0.0 --port 3010 \\
+                    --secret $security/secret \\
+                    --tls-cert $security/server.pem --tls-key $security/server.pem --tls-ca $CA &>volume.log &
+                volume=$!
+                await larder add-volume store1:3010
+                await "{REPLACE} --dry-run keys 2>&1 | grep 'volume store1:3010, so it accepts the old'"
+                kill $volume"""))
 
     def test_a_replacement_by_hand_is_not_taken_for_finished(self):
-        self.check(
+        self.run_isolated(
             self.first_machine(),
             on("store1", f"""
                 echo larder-new-ca:$(openssl rand -hex 32) >secret
                 install -g larder -m 640 secret /etc/larder
-                echo secret=/etc/larder/secret >>{CONF}; systemctl restart larder-server
+                echo secret=/etc/larder/secret >>{CONF}
+                systemctl restart larder-server
                 await "grep {KEYS_WORK} <(larder status)"
 
                 refuses 'earlier replacement is unfinished' {REPLACE} --yes keys | tee said
-                eval "$(grep -oP "finish it with '\\K[^']*" said)"; {NO_WARNING}"""))
+                eval "$(grep -oP "finish it with '\\K[^']*" said)"
+                {NO_WARNING}"""))
 
 
 class ThreeMachines(StoreTest):
     @real_timeouts
     def test_the_job_runs_on_a_machine_that_has_joined(self):
         """store1 has founded the store, and keeps its old root password."""
-        self.check(
-            self.first_machine(), *(self.installed(host, 1) for host in HOSTS[1:]),
+        self.run_isolated(
+            self.first_machine(),
+            *(self.new_machine(host, disks=1) for host in HOSTS[1:]),
             *(on(host, "ssh store1 larder token | larder join /mnt/disk1/larder") for host in HOSTS[1:]),
+
+            # The advice names store2 by its address, so the simulated ssh must know that.
             "cp $TOP/store2.pid $TOP/192.0.2.2.pid\n",
             on("store2", f"""
-                {AWAIT_FAILOVER}; killed 'after restart' {REPLACE} --yes $TOP/new-keys
-                cp /etc/larder/secret first; begin_replacing $TOP/new-keys
+                {AWAIT_FAILOVER}
+                killed 'after restart' {REPLACE} --yes $TOP/new-keys
+                cp /etc/larder/secret first
+                begin_replacing $TOP/new-keys
                 expect 1 {UNFINISHED} larder status
                 await "grep 'If the secrets are being replaced' <(larder status)"
                 refuses 'half replaced.*larder join' larder take-over --yes"""),
             on("store3", f"""
                 refuses 'running with other secrets' {REPLACE} --yes keys | tee said
                 eval "$(grep -oP "replaced there, run '\\K[^']*" said)"
-                await "grep {KEYS_WORK} <(larder status)"; [ ! -e $TOP/new-keys ]"""),
+                await "grep {KEYS_WORK} <(larder status)"
+                [ ! -e $TOP/new-keys ]"""),
             on("store1", "join_as_advised"),
             on("store2", f"end_replacing 'root password.*'{DONE}; cmp first /etc/larder/secret"),
+
+            # The old secrets fail everywhere, even after an old token or password returns.
             *(on(host, f"{AWAIT_FAILOVER}; {NO_WARNING}; {OLD_SECRETS_FAIL}") for host in HOSTS),
             on("store1", "larder join --token $TOP/old-token || true" + OLD_SECRETS_FAIL),
             on("store1", RESTART_WITH_OLD_PASSWORD + AWAIT_FAILOVER + OLD_SECRETS_FAIL),

@@ -1,4 +1,7 @@
-"""`larder disk` and `larder join` change nothing if the store would refuse the disks as unencrypted."""
+"""`larder disk` and `larder join` change nothing if the store would refuse the disks as unencrypted.
+
+support/jobs.py explains the shell functions, such as `says`, `refuses` and `plug`.
+"""
 from jobs import CONF, JobsTest
 from s3_stores import DEFAULT_ENCRYPTION
 from simulated_machines import on
@@ -8,20 +11,29 @@ REFUSAL = f"\"default encryption.*'encrypted-disks' to {CONF}\""
 
 class Undeclared(JobsTest):
     def test_refused_until_declared(self):
-        self.check(self.installed("store1", 0), on("store1", f"""
-            printf 'buckets = safe\\nencrypted-disks\\n' >>{CONF}; systemctl start larder-server
-            curl -fsS -X PUT -H Content-Type: -d '{DEFAULT_ENCRYPTION.decode()}' \\
-                '127.0.0.1:9000/safe?encryption'
-            says Done larder disk add --allow-shared /mnt/a; larder repair --wait
-            sed -i '$d' {CONF}
-            refuses {REFUSAL} larder disk add --allow-shared /mnt/b
-            mv /mnt/a /mnt/old
-            refuses {REFUSAL} larder disk replace --allow-shared /mnt/a
-            echo encrypted-disks >/etc/larder/more.conf
-            echo 'volume-config = /etc/larder/more.conf' >>{CONF}
-            says Done larder disk replace --allow-shared /mnt/a
-            larder token --listen 0.0.0.0 >$TOP/token
-            """), self.installed("store2", 0), on("store2", f"""
-            refuses {REFUSAL} larder join --token $TOP/token /var/lib/larder/store
-            echo encrypted-disks >>{CONF}
-            says Done larder join --token $TOP/token /var/lib/larder/store"""))
+        self.run_isolated(
+            self.new_machine("store1", disks=0),
+            on("store1", f"""
+                printf 'buckets = safe\\nencrypted-disks\\n' >>{CONF}
+                systemctl start larder-server
+                curl -fsS -X PUT -H Content-Type: -d '{DEFAULT_ENCRYPTION.decode()}' \\
+                    '127.0.0.1:9000/safe?encryption'
+                says Done larder disk add --allow-shared /mnt/a
+                larder repair --wait
+
+                # Without the line encrypted-disks, no disk is accepted.
+                sed -i '$d' {CONF}
+                refuses {REFUSAL} larder disk add --allow-shared /mnt/b
+                mv /mnt/a /mnt/old
+                refuses {REFUSAL} larder disk replace --allow-shared /mnt/a
+
+                # The line also counts in the volumes' own file.
+                echo encrypted-disks >/etc/larder/more.conf
+                echo 'volume-config = /etc/larder/more.conf' >>{CONF}
+                says Done larder disk replace --allow-shared /mnt/a
+                larder token --listen 0.0.0.0 >$TOP/token"""),
+            self.new_machine("store2", disks=0),
+            on("store2", f"""
+                refuses {REFUSAL} larder join --token $TOP/token /var/lib/larder/store
+                echo encrypted-disks >>{CONF}
+                says Done larder join --token $TOP/token /var/lib/larder/store"""))

@@ -20,28 +20,38 @@ def await_down(host, machine):
 
 
 class DisksPageTest(SimulatedMachinesTest):
-    SCRIPT_SECONDS = 480
-
-    def store(self, change="true"):
+    def three_machines(self, change="true"):
         """Returns a script that starts three machines, each after the command `change`, and stores files."""
         return (self.boot(HOSTS) + by_hand.prepare(HOSTS) + "".join(on(host, change) for host in HOSTS)
-                + by_hand.found() + await_status("store1") + on("store1", STORE_FILES))
+                + by_hand.found_cluster() + await_status("store1") + on("store1", STORE_FILES))
 
     def test_disks_and_machines_come_and_go(self):
-        said = self.apart(
-            self.store(f"sed -i 's|,/mnt/disk2.*||' {CONF}") + on("store3", "set_up_copy")
-            + by_hand.scrub("store1")
-            + by_hand.add_disk("store2", "/mnt/disk2") + await_status("store2", "store2:3002")
-            + by_hand.remove_disk("store2", "/mnt/disk2") + await_status("store1")
-            + by_hand.replace_only_disk(self, "store3") + await_status("store1")
-            + "".join(on(host, f"sed -i '/^machines/s/$/,store5/' {CONF}") for host in HOSTS)
-            + self.boot(["store5"]) + by_hand.join("store5", "store1")
-            + await_status("store1", "store5:3001") + runbook("store1", "Zones and weights")
-            + on("store1", "larder rebalance --dry-run")
-            + self.unplug("store5") + await_down("store1", "store5")
-            + runbook("store1", "Give up a dead machine", MACHINE="store5")
-            + await_status("store1") + on("store3", "run_night")
-            + on("store1", COMPARE_FILES + "; larder verify --deep"))
+        said = self.run_isolated(
+            self.three_machines(f"sed -i 's|,/mnt/disk2.*||' {CONF}"),
+            on("store3", "set_up_copy"),
+            by_hand.scrub("store1"),
+
+            # Add, remove and replace a disk.
+            by_hand.add_disk("store2", "/mnt/disk2"),
+            await_status("store2", "store2:3002"),
+            by_hand.remove_disk("store2", "/mnt/disk2"),
+            await_status("store1"),
+            by_hand.replace_only_disk(self, "store3"),
+            await_status("store1"),
+
+            # Add a fourth machine, and give it up when it dies.
+            *(on(host, f"sed -i '/^machines/s/$/,store5/' {CONF}") for host in HOSTS),
+            self.boot(["store5"]),
+            by_hand.join("store5", "store1"),
+            await_status("store1", "store5:3001"),
+            runbook("store1", "Zones and weights"),
+            on("store1", "larder rebalance --dry-run"),
+            self.unplug("store5"),
+            await_down("store1", "store5"),
+            runbook("store1", "Give up a dead machine", MACHINE="store5"),
+            await_status("store1"),
+            on("store3", "run_night"),
+            on("store1", COMPARE_FILES + "; larder verify --deep")).stdout
         self.assertRegex(said, r"\nChecked \d+ keys; 0 selected for moving\.\n")
         self.assertTrue(said.endswith("all is well\n"), said)
 
@@ -49,22 +59,37 @@ class DisksPageTest(SimulatedMachinesTest):
         def follow(host, heading, steps=None, **fill):
             return runbook(host, heading, steps, OTHER="store1", **fill)
 
-        said = self.apart(
-            self.boot(HOSTS) + on("store1", "apt install larder_; " + START)
-            + on("store1", STORE_FILES) + on("store1", "set_up_copy; " + ANNOUNCE_FAR_COPY)
-            + follow("store1", GROW, **{">/dev/null": "2>&1 >/dev/null"}) + on("store1", "run_night")
-            + follow("store2", "Add a machine")
-            + follow("store3", "Add a machine") + on("store1", "larder rebalance; larder status")
-            + self.mount_disk("store2", "/mnt/disk3") + follow("store2", "Add a disk", MOUNT="/mnt/disk3")
-            + follow("store2", "Replace a disk", [2], MOUNT="/mnt/disk1")
-            + self.mount_disk("store2", "/mnt/disk1")
-            + follow("store2", "Replace a disk", [4], MOUNT="/mnt/disk1")
-            + follow("store2", "Remove a disk", MOUNT="/mnt/disk2")
-            + follow("store1", "Replace a machine", [1],
-                     **{"larder ok-to-stop MACHINE": "until larder ok-to-stop store3; do sleep 1; done"})
-            + self.unplug("store3") + self.boot(["store3"])
-            + follow("store3", "Add a machine", join="join --yes") + on("store3", COMPARE_FILES)
-            + on("store1", "run_night"))
+        said = self.run_isolated(
+            self.boot(HOSTS),
+            on("store1", "apt install larder_; " + START),
+            on("store1", STORE_FILES),
+            on("store1", "set_up_copy; " + ANNOUNCE_FAR_COPY),
+
+            # Grow to three machines.
+            follow("store1", GROW, **{">/dev/null": "2>&1 >/dev/null"}),
+            on("store1", "run_night"),
+            follow("store2", "Add a machine"),
+            follow("store3", "Add a machine"),
+            on("store1", "larder rebalance; larder status"),
+
+            # Add, replace and remove a disk.
+            self.mount_disk("store2", "/mnt/disk3"),
+            follow("store2", "Add a disk", MOUNT="/mnt/disk3"),
+            follow("store2", "Replace a disk", [2], MOUNT="/mnt/disk1"),
+            self.mount_disk("store2", "/mnt/disk1"),
+            follow("store2", "Replace a disk", [4], MOUNT="/mnt/disk1"),
+            follow("store2", "Remove a disk", MOUNT="/mnt/disk2"),
+
+            # Replace store3.
+            follow("store1", "Replace a machine", [1],
+                   **{"larder ok-to-stop MACHINE": "until larder ok-to-stop store3; do sleep 1; done"}),
+            self.unplug("store3"),
+            self.boot(["store3"]),
+            follow("store3", "Add a machine", join="join --yes"),
+            on("store3", COMPARE_FILES),
+            on("store1", "run_night")).stdout
+
+        # The commands have printed these texts, in this order.
         rest = said
         for text in ("copies are locked out, unless they run on a machine of the store: far.",
                      "Done: /mnt/disk2/larder is up, as the volume store3:3002.",
@@ -81,12 +106,15 @@ class DisksPageTest(SimulatedMachinesTest):
             rest = rest.partition(text)[2]
 
     def test_two_lost_machines_are_given_up(self):
-        said = self.apart(
-            self.store() + on("store1", "set_up_copy") + self.unplug("store2") + self.unplug("store3")
-            + runbook("store1", "Take over", **{"take-over": "take-over --yes"})
-            + on("store1", "larder config set --yes replicas 2")
-            + on("store1", "larder remove-volume --lost store2")
-            + runbook("store1", "Give up a dead machine", MACHINE="store3")
-            + on("store1", "larder status; " + COMPARE_FILES)
-            + on("store1", "run_night --no-deletion"))  # A takeover makes the copy withhold deletions.
+        said = self.run_isolated(
+            self.three_machines(),
+            on("store1", "set_up_copy"),
+            self.unplug("store2"),
+            self.unplug("store3"),
+            runbook("store1", "Take over", **{"take-over": "take-over --yes"}),
+            on("store1", "larder config set --yes replicas 2"),
+            on("store1", "larder remove-volume --lost store2"),
+            runbook("store1", "Give up a dead machine", MACHINE="store3"),
+            on("store1", "larder status; " + COMPARE_FILES),
+            on("store1", "run_night --no-deletion")).stdout  # A takeover makes the copy withhold deletions.
         self.assertRegex(said.rpartition("The index is reconciled")[2], r"(?s)\nready\n.*with 2 replicas")

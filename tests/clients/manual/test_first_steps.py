@@ -68,11 +68,13 @@ class TutorialTest(CloneTest):
         add_owner = "larder key add owner --permissions keys"
         script = script.replace(add_owner, on_terminal(add_owner))
 
-        said = self.apart(
-            TERMINAL + script + sign_in("http://127.0.0.1:3080", "$owner")
-            + """stop; start tools/start.sh
+        said = self.run_isolated(
+            TERMINAL,
+            script,
+            sign_in("http://127.0.0.1:3080", "$owner"),
+            """stop; start tools/start.sh
                  curl -sL -o /dev/null -w '[%{http_code}]' localhost:3000/greeting
-                 curl -fsSL -u "owner:$owner" localhost:3000/greeting""")
+                 curl -fsSL -u "owner:$owner" localhost:3000/greeting""").stdout
 
         # The output is what the page shows, and the secured store serves only clients with credentials.
         assert_shown(said, page)
@@ -88,7 +90,7 @@ class OneMachineTest(SimulatedMachinesTest):
     def test_the_package_alone(self):
         text = section(INSTALL, "Install the package")
         _build, install = commands(text).split("\n", 1)  # test_package builds the package.
-        said = self.apart("boot 1\n" + on("store1", install + on_terminal("larder status")))
+        said = self.run_isolated("boot 1\n" + on("store1", install + on_terminal("larder status"))).stdout
         self.assertRegex(said, r"(?m)^ready\nsurvives: no failure: there is only one replica$")
 
     def test_without_the_service(self):
@@ -96,7 +98,7 @@ class OneMachineTest(SimulatedMachinesTest):
             "\n".join(lines) for lines in procedures.steps(by_hand.PAGE, "Create a store")]
         script = WITHOUT_SYSTEMD.format(prepare=f"{directories}\n{configuration}", start=shlex.quote(start))
 
-        said = self.apart(self.boot(["store1"]) + on("store1", script))
+        said = self.run_isolated(self.boot(["store1"]) + on("store1", script)).stdout
         self.assertRegex(said, r"(?s)\bready\n.*\bready\n.*\bhello\n$")
 
     def test_every_step(self):
@@ -104,18 +106,29 @@ class OneMachineTest(SimulatedMachinesTest):
         own_certificate = self.follow("Use your own certificate")
         install_files = own_certificate[:own_certificate.index("\nssh ") + 1]
 
-        said = self.apart(
-            AWS + "boot 5 client\n" + self.boot(["store1"], ["/mnt/disk1", "/mnt/disk2", "/mnt/disk3"])
-            + self.follow("Set up the store") + on("store1", on_terminal("larder status"))
-            + on("store1", ADD_APP) + on("client", USE_APP.format(ca=ca))
-            + on("client", "scp store1:/etc/larder/root-password .\n"
-                 + sign_in("https://store1:3080", "$(cat root-password)", "--cacert ca.pem"))
-            + on("store1", "set_up_copy")
-            + on("store1", CREATE_CA + ISSUE_CERTIFICATE.format(name="first"))
-            + on("client", "scp store1:/root/company-ca.pem .") + own_certificate
-            + on("client", "curl --cacert company-ca.pem https://store1:9000/admin/ready")
-            + on("store1", ISSUE_CERTIFICATE.format(name="renewed")) + install_files
-            + on("client", AWAIT_RENEWAL) + on("store1", "run_night; larder get photos/a"))
+        said = self.run_isolated(
+            AWS,
+            "boot 5 client\n",
+            self.boot(["store1"], ["/mnt/disk1", "/mnt/disk2", "/mnt/disk3"]),
+            self.follow("Set up the store"),
+            on("store1", on_terminal("larder status")),
+
+            # A client uses S3 and the console.
+            on("store1", ADD_APP),
+            on("client", USE_APP.format(ca=ca)),
+            on("client", "scp store1:/etc/larder/root-password .\n"
+                + sign_in("https://store1:3080", "$(cat root-password)", "--cacert ca.pem")),
+            on("store1", "set_up_copy"),
+
+            # Install a certificate of the company's CA, and renew it.
+            on("store1", CREATE_CA + ISSUE_CERTIFICATE.format(name="first")),
+            on("client", "scp store1:/root/company-ca.pem ."),
+            own_certificate,
+            on("client", "curl --cacert company-ca.pem https://store1:9000/admin/ready"),
+            on("store1", ISSUE_CERTIFICATE.format(name="renewed")),
+            install_files,
+            on("client", AWAIT_RENEWAL),
+            on("store1", "run_night; larder get photos/a")).stdout
 
         # The store has three replicas on three disks, and serves the renewed certificate.
         assert_shown(said, section(ONE_MACHINE, "Set up the store"))

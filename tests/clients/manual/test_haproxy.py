@@ -9,6 +9,7 @@ import unittest
 from harness import ROOT, SLOW, Raw, Server, fetch, free_port
 from supervised import ServerTest
 from timing import no_stalls
+from waiting import wait_for, wait_for_log
 
 
 @unittest.skipUnless(shutil.which("haproxy"), "needs haproxy")
@@ -18,6 +19,8 @@ class HAProxyTest(ServerTest):
         self.store = store = self.local_machine()
         store.more["master"] = ["--voltimeout=1s"]
         store.start("a", "--tls")
+
+        # Run HAProxy with the package's file, in which only store1 has an address that responds.
         self.port = free_port()
         self.url = f"https://{store.host}:{self.port}"
         text = pathlib.Path(ROOT, "tools/package/proxies/haproxy.cfg").read_text()
@@ -35,42 +38,49 @@ class HAProxyTest(ServerTest):
         self.addCleanup(self.proxy.kill)
         self.await_status("/admin/ready", 200)
         # HAProxy gives up a server after one failed check until the first one has succeeded.
-        self.await_log("Health check for server ready/store1 succeeded")
-
-    def await_log(self, text):
-        self.store.until(f"HAProxy logs '{text}'", lambda: text in self.proxy.log_text())
+        wait_for_log(self.proxy, "Health check for server ready/store1 succeeded")
 
     def await_status(self, path, status):
-        self.store.until(f"{path} returns {status}", lambda: fetch("GET", self.url + path).status == status)
+        wait_for(f"{path} returns {status}", lambda: fetch("GET", self.url + path).status == status,
+                 ignoring=OSError)
 
     def freeze(self, part):
+        """Pauses the master, or the volume with this name, until the test ends."""
         pid = self.store.parts()[part]
         os.kill(pid, signal.SIGSTOP)
         self.addCleanup(os.kill, pid, signal.SIGCONT)
-        self.store.until("every thread has stopped", lambda: all(
-            ") T " in path.read_text() for path in pathlib.Path(f"/proc/{pid}/task").glob("*/stat")))
+
+        threads = pathlib.Path(f"/proc/{pid}/task")
+        wait_for("every thread has stopped",
+                 lambda: all(") T " in path.read_text() for path in threads.glob("*/stat")), ignoring=OSError)
+
+    def connect(self):
+        return Raw(self.port, 60 * SLOW, self.store.host, tls=True)
 
     def test_a_client_of_a_slow_machine_stays_connected(self):
-        def ask():
+        def request_health():
             connection.sock.sendall(b"GET /admin/health HTTP/1.1\r\nHost: a\r\n\r\n")
             response = http.client.HTTPResponse(connection.sock)
             response.begin()
             response.read()
             self.assertEqual(response.status, 200)
 
-        with Raw(self.port, 60 * SLOW, self.store.host, tls=True) as connection:
+        with self.connect() as connection:
             port = connection.sock.getsockname()[1]
-            ask()  # The master soon closes a connection that has never sent a request.
+            request_health()  # The master soon closes a connection that has never sent a request.
+
+            # The master pauses for one health check, which times out after about 5 seconds.
             self.freeze("master")
-            self.await_log("Health check for server ready/store1 failed")
+            wait_for_log(self.proxy, "Health check for server ready/store1 failed")
             os.kill(self.store.parts()["master"], signal.SIGCONT)
             self.assertRegex(self.proxy.log_text(), r"ready/store1 failed.* duration: (49|[5-9]\d)\d\dms")
-            ask()
-        self.await_log(f":{port} [")
+            request_health()
+
+        # HAProxy logs the connection once it is closed.
+        wait_for_log(self.proxy, f":{port} [")
 
     def test_a_client_of_a_frozen_machine_is_disconnected(self):
-        with self.store.until("a client connects",
-                              lambda: Raw(self.port, 60 * SLOW, self.store.host, tls=True)) as connection:
+        with wait_for("a client connects", self.connect, ignoring=OSError) as connection:
             self.freeze("master")
             with self.assertRaises(OSError) as raised:
                 connection.sock.sendall(b"GET /admin/health HTTP/1.1\r\nHost: a\r\n\r\n")
@@ -80,5 +90,5 @@ class HAProxyTest(ServerTest):
 
     def test_a_store_that_refuses_puts_stays_reachable(self):
         self.freeze("a")
-        self.store.until("no machine is ready", lambda: "'ready' has no server" in self.proxy.log_text())
+        wait_for_log(self.proxy, "'ready' has no server")
         self.await_status("/admin/ready", 503)

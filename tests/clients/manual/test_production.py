@@ -52,12 +52,10 @@ def switch_failover(state):
 
 
 class ProductionTest(SimulatedMachinesTest):
-    SCRIPT_SECONDS = 480
-
-    def follow(self, steps, hosts):
+    def follow_steps(self, steps, hosts):
         return "".join(self.blocks(section(PRODUCTION, f"Step {step}"), hosts, typed=True) for step in steps)
 
-    def monitor(self, host):
+    def set_up_prometheus(self, host):
         text = section(METRICS, "Set up Prometheus").replace("# On monitor", f"# On {host}")
         text = text.replace("echo SECRET", f"{SECRET_KEY} $TOP/new-key")
         text = text.replace("promtool", "cp /etc/prometheus/prometheus{-secure,}.yml; promtool")
@@ -66,44 +64,58 @@ class ProductionTest(SimulatedMachinesTest):
     def install(self, host):
         return self.boot([host]) + by_hand.prepare([host])
 
-    def replace(self, host):
+    def replace_machine(self, host):
         """Unplugs a machine, and installs the packages on a new machine with its name."""
-        return self.unplug(host) + self.boot([host]) + self.follow([2], [host])
+        return self.unplug(host) + self.boot([host]) + self.follow_steps([2], [host])
 
     def install_unlisted(self, host):
+        """Installs a machine whose server.conf names only its disks, and no other machine."""
         listen = "; echo 'listen = 0.0.0.0' >>server.conf" if host == "store1" else ""
         return self.install(host) + on(host, "cd /etc/larder; sed -i '/^dir/!d' server.conf" + listen)
 
     def test_one_machine_grows_with_tokens(self):
-        said = self.apart(
-            "".join(map(self.install_unlisted, HOSTS)) + on("store1", "systemctl start larder-server")
-            + "".join(by_hand.copy_token(host, "store1") + on(host, START) for host in HOSTS[1:])
-            + on("store3", "stat -c '%U %a' /etc/larder/token")
-            + await_failover("store3") + on("store3", STORE_FILES)
-            + self.unplug("store1") + self.install_unlisted("store1")
-            + by_hand.replace_with_token("store1", "store3")
-            + await_failover("store1") + on("store1", COMPARE_FILES))
+        said = self.run_isolated(
+            *map(self.install_unlisted, HOSTS),
+            on("store1", "systemctl start larder-server"),
+            *(by_hand.copy_token(host, "store1") + on(host, START) for host in HOSTS[1:]),
+            on("store3", "stat -c '%U %a' /etc/larder/token"),
+            await_failover("store3"),
+            on("store3", STORE_FILES),
+            self.unplug("store1"),
+            self.install_unlisted("store1"),
+            by_hand.replace_with_token("store1", "store3"),
+            await_failover("store1"),
+            on("store1", COMPARE_FILES)).stdout
         self.assertIn("root 600\nready\n", said)
         self.assertIn("\nsurvives: any two machines\n", said)
 
     def test_add_a_machine_and_replace_its_only_disk(self):
-        said = self.apart(
-            "".join(self.install(host) + on(host, "sed -i 's|,/mnt/disk2.*||' /etc/larder/server.conf")
-                    for host in HOSTS)
-            + by_hand.found() + await_failover("store1") + on("store1", STORE_FILES) + self.install("store5")
-            + "".join(on(host, "sed -i 's|,/mnt/disk2.*||; /^machines/s/$/,store5/' /etc/larder/server.conf")
-                      for host in [*HOSTS, "store5"])
-            + by_hand.join("store5", "store1") + by_hand.replace_only_disk(self, "store5")
-            + await_failover("store5") + on("store5", COMPARE_FILES))
+        said = self.run_isolated(
+            *(self.install(host) + on(host, "sed -i 's|,/mnt/disk2.*||' /etc/larder/server.conf")
+              for host in HOSTS),
+            by_hand.found_cluster(),
+            await_failover("store1"),
+            on("store1", STORE_FILES),
+            self.install("store5"),
+            *(on(host, "sed -i 's|,/mnt/disk2.*||; /^machines/s/$/,store5/' /etc/larder/server.conf")
+              for host in [*HOSTS, "store5"]),
+            by_hand.join("store5", "store1"),
+            by_hand.replace_only_disk(self, "store5"),
+            await_failover("store5"),
+            on("store5", COMPARE_FILES)).stdout
         self.assertRegex(said.rpartition("\nready\n")[2], r"store5:3001\S* +up")
 
     def test_change_the_cluster_secret(self):
-        said = self.apart(
-            "".join(map(self.install, HOSTS)) + by_hand.found() + await_failover("store1")
-            + on("store1", ADD_READER + "; set_up_copy")
-            + "".join(on(host, "systemctl stop larder-server") for host in HOSTS)
-            + by_hand.found() + await_failover("store2") + on("store2", "larder key list")
-            + on("store1", "run_night"))
+        said = self.run_isolated(
+            *map(self.install, HOSTS),
+            by_hand.found_cluster(),
+            await_failover("store1"),
+            on("store1", ADD_READER + "; set_up_copy"),
+            *(on(host, "systemctl stop larder-server") for host in HOSTS),
+            by_hand.found_cluster(),
+            await_failover("store2"),
+            on("store2", "larder key list"),
+            on("store1", "run_night")).stdout
         self.assertRegex(said, r"\nreader +read")
 
     def test_from_the_package_to_a_new_disk_and_the_access_log(self):
@@ -113,13 +125,15 @@ class ProductionTest(SimulatedMachinesTest):
         lines, _ = procedures.steps("tools/manual/larder-access-log.7.md", "Who deleted this object?")
         search = "\n".join(lines).replace("DIR", "/mnt/disk1/larder") + " || true"  # It may find nothing.
 
-        said = self.apart(
-            AWS + self.boot(HOSTS) + self.follow([2, 3], HOSTS)
-            + on("store1", f"cp {password} $TOP/password")
-            + on("store1", USE_THE_KEY.format(ca=ca, console=console, user=user))
-            + by_hand.replace_disk(self, "store2", "/mnt/disk2")
-            + on("store1", f"curl -fsS --cacert {ca} https://store3:9000/photos/dog.jpg")
-            + "".join(on(host, search) for host in HOSTS))
+        said = self.run_isolated(
+            AWS,
+            self.boot(HOSTS),
+            self.follow_steps([2, 3], HOSTS),
+            on("store1", f"cp {password} $TOP/password"),
+            on("store1", USE_THE_KEY.format(ca=ca, console=console, user=user)),
+            by_hand.replace_disk(self, "store2", "/mnt/disk2"),
+            on("store1", f"curl -fsS --cacert {ca} https://store3:9000/photos/dog.jpg"),
+            *(on(host, search) for host in HOSTS)).stdout
 
         # The object survives the replacement of a disk, and the access log names who deleted an object.
         self.assertRegex(said, r"(?s)>photos<.*\nready\n.*\nhello\n")
@@ -127,36 +141,61 @@ class ProductionTest(SimulatedMachinesTest):
 
     def test_larder_server(self):
         one_address = section(PRODUCTION, "Give the store one address") + section(PRODUCTION, "HAProxy")
-        said = self.apart(
-            "boot 4 lb\n" + self.boot(HOSTS) + self.follow([2, 3], HOSTS)
-            + on("store1", as_typed("larder status"))
-            + on("store1", STORE_HELLO) + on("store2", "larder get photos/hello.txt; larder verify --deep")
-            + runbook("store2", "Back up the index", page=OFFSITE) + self.monitor("store3")
-            + on("store2", "set_up_copy") + self.blocks(one_address, [*HOSTS, "lb"])
-            + await_failover("store1") + on("store1", "larder key add app --bucket photos")
-            + self.blocks(section(PRODUCTION, "A reverse proxy"), HOSTS) + on("store1", ASK_NGINX)
-            + await_failover("store1") + on("store3", READ_METRICS + "; larder stat photos/hello.txt")
-            + on("store1", STORE_FILES)  # These are newer than the backup.
-            + on("store3", ADD_READER) + on("store1", SHARE_HELLO)
+        said = self.run_isolated(
+            # Set up the store, a backup, monitoring and the proxies.
+            "boot 4 lb\n",
+            self.boot(HOSTS),
+            self.follow_steps([2, 3], HOSTS),
+            on("store1", as_typed("larder status")),
+            on("store1", STORE_HELLO),
+            on("store2", "larder get photos/hello.txt; larder verify --deep"),
+            runbook("store2", "Back up the index", page=OFFSITE),
+            self.set_up_prometheus("store3"),
+            on("store2", "set_up_copy"),
+            self.blocks(one_address, [*HOSTS, "lb"]),
+            await_failover("store1"),
+            on("store1", "larder key add app --bucket photos"),
+            self.blocks(section(PRODUCTION, "A reverse proxy"), HOSTS),
+            on("store1", ASK_NGINX),
+            await_failover("store1"),
+            on("store3", READ_METRICS + "; larder stat photos/hello.txt"),
+            # These are newer than the backup.
+            on("store1", STORE_FILES),
+            on("store3", ADD_READER),
+            on("store1", SHARE_HELLO),
+
             # A store with failover fetches a lost index from another machine instead.
-            + switch_failover("off")
-            + await_status("store1", "Failover is turned off")
-            + restore_index("store1", "store2") + on("store1", COMPARE_FILES)
-            + on("store1", "larder rebuild --yes; larder verify")
-            + on("store2", "run_night --no-deletion")  # A rebuild makes the copy withhold deletions.
-            + switch_failover("on") + await_failover("store1")
-            + by_hand.replace_disk(self, "store2", "/mnt/disk2")
-            + by_hand.replace_disk(self, "store1", "/mnt/disk1")
-            + await_failover("store1") + self.replace("store3")
-            + on("store3", JOIN_AGAIN.format(other="store1"))
-            + await_failover("store3") + self.replace("store1")
-            + on("lb", READ_THROUGH_PROXY) + on("lb", READ_SHARED_LINK)
-            + on("store1", JOIN_AGAIN.format(other="store3"))
-            + await_failover("store1") + on("store1", "larder key list")
-            + access_runbooks("/mnt/disk1/larder/security")
-            + runbook("store3", "Remove a machine")
-            + await_status("store1", "Failover needs a third machine") + on("store1", COMPARE_FILES)
-            + "ip link delete port$(cat $TOP/lb.pid)\n" + on("store2", "run_night"))
+            switch_failover("off"),
+            await_status("store1", "Failover is turned off"),
+            restore_index("store1", "store2"),
+            on("store1", COMPARE_FILES),
+            on("store1", "larder rebuild --yes; larder verify"),
+            # A rebuild makes the copy withhold deletions.
+            on("store2", "run_night --no-deletion"),
+            switch_failover("on"),
+            await_failover("store1"),
+
+            # Replace two disks and two machines. The proxy serves while store1 is away.
+            by_hand.replace_disk(self, "store2", "/mnt/disk2"),
+            by_hand.replace_disk(self, "store1", "/mnt/disk1"),
+            await_failover("store1"),
+            self.replace_machine("store3"),
+            on("store3", JOIN_AGAIN.format(other="store1")),
+            await_failover("store3"),
+            self.replace_machine("store1"),
+            on("lb", READ_THROUGH_PROXY),
+            on("lb", READ_SHARED_LINK),
+            on("store1", JOIN_AGAIN.format(other="store3")),
+            await_failover("store1"),
+            on("store1", "larder key list"),
+
+            # Manage access keys, and remove a machine.
+            access_runbooks("/mnt/disk1/larder/security"),
+            runbook("store3", "Remove a machine"),
+            await_status("store1", "Failover needs a third machine"),
+            on("store1", COMPARE_FILES),
+            "ip link delete port$(cat $TOP/lb.pid)\n",
+            on("store2", "run_night")).stdout
 
         # The first status shows three machines with two disks each, as the page does.
         assert_shown(said, section(PRODUCTION, "Step 3"))

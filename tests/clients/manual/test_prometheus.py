@@ -4,11 +4,11 @@ import math
 import pathlib
 import re
 import shutil
-import subprocess
 import tempfile
 from urllib.parse import urlencode
 
 from certificates import Authority
+from command_runner import run_command
 from harness import ROOT, Server, fetch, free_port
 from receivers import Receiver, targets_file
 from s3 import with_endpoint
@@ -20,24 +20,21 @@ RULES = (FILES / "larder-alerts.yml").read_text()
 
 
 class Prometheus(ShardsTest):
-    def promtool(self, *args, data=b""):
-        done = subprocess.run(["promtool", *args], input=data, capture_output=True, timeout=120)
-        self.assertEqual(done.returncode, 0, (done.stdout + done.stderr).decode())
-
-    def scrape(self, c, example):
-        masters = [server.address for server in c.servers() if server not in c.volumes]
+    def start_prometheus(self, store, example):
+        """Starts Prometheus with an example configuration, and waits until it has scraped every server."""
+        masters = [server.address for server in store.servers() if server not in store.volumes]
         config = (FILES / example).read_text().replace("15s", "500ms")
         config = config.replace('["localhost:3000"]', json.dumps(masters))
-        config = config.replace('["localhost:3001"]', json.dumps(c.names()))
-        pathlib.Path(c.path(example)).write_text(config)
-        pathlib.Path(c.path("larder-alerts.yml")).write_text(re.sub(r"for: \w+", "for: 1s", RULES))
+        config = config.replace('["localhost:3001"]', json.dumps(store.names()))
+        pathlib.Path(store.path(example)).write_text(config)
+        pathlib.Path(store.path("larder-alerts.yml")).write_text(re.sub(r"for: \w+", "for: 1s", RULES))
         port = free_port()
-        argv = ["prometheus", "--config.file", c.path(example), "--storage.tsdb.path", c.path("tsdb"),
-                "--web.listen-address", "127.0.0.1:%d" % port]
-        self.prometheus = Server("prometheus", argv, port, "/-/ready", c.path("prometheus.log"))
+        argv = ["prometheus", "--config.file", store.path(example),
+                "--storage.tsdb.path", store.path("tsdb"), "--web.listen-address", "127.0.0.1:%d" % port]
+        self.prometheus = Server("prometheus", argv, port, "/-/ready", store.path("prometheus.log"))
         self.addCleanup(self.prometheus.kill)
         self.prometheus.start()
-        self.wait_for("sum(up) == %d" % len(c.servers()))
+        self.wait_for_series("sum(up) == %d" % len(store.servers()))
 
     def query(self, query):
         """Returns the series whose value is a number."""
@@ -45,44 +42,51 @@ class Prometheus(ShardsTest):
         series = json.loads(self.expect(answer, 200).body)["data"]["result"]
         return [one for one in series if math.isfinite(float(one["value"][1]))]
 
-    def wait_for(self, query, meanwhile=lambda: None):
+    def wait_for_series(self, query, meanwhile=lambda: None):
         return wait_for(query, lambda: self.query(query) or meanwhile(), every=0.2)
 
-    def wait_for_alert(self, c, text):
+    def wait_for_alert(self, store, text):
         """An alert disappears for a moment whenever a scrape times out."""
-        wait_for("an alert says " + text, lambda: text in str(c.admin("/api/v1/alerts", self.prometheus)))
+        wait_for("an alert says " + text,
+                 lambda: text in str(store.admin("/api/v1/alerts", self.prometheus)))
 
     def test_dashboard_and_alerts(self):
-        c = self.new_cluster(**with_endpoint("--webhooks", targets_file(hook=Receiver(self))))
+        store = self.new_cluster(**with_endpoint("--webhooks", targets_file(hook=Receiver(self))))
 
         def write():
-            self.expect(c.put(self.key(), b"value"), 201)
+            self.expect(store.put(self.key(), b"value"), 201)
 
-        report = c.url + "/admin/offsite?name=usb&schedule=nightly&age="
+        report = store.url + "/admin/offsite?name=usb&schedule=nightly&age="
         self.expect(fetch("POST", report + "0"), 200)
         write()
-        self.promtool("check", "config", FILES / "prometheus.yml")  # This checks the rules too.
-        for server in (c.master, c.volumes[0]):
-            self.promtool("check", "metrics", data=fetch("GET", server.url + "/admin/metrics").body)
-        self.scrape(c, "prometheus.yml")
+
+        # promtool accepts the configuration and the servers' metrics.
+        run_command("promtool", "check", "config", FILES / "prometheus.yml")  # This checks the rules too.
+        for server in (store.master, store.volumes[0]):
+            metrics = fetch("GET", server.url + "/admin/metrics").body
+            run_command("promtool", "check", "metrics", data=metrics)
+
+        # Every query of the dashboard and of the alerts finds data, and no alert fires.
+        self.start_prometheus(store, "prometheus.yml")
         for panel in json.loads((FILES / "larder-dashboard.json").read_text())["panels"]:
             for target in panel["targets"]:
                 query = target["expr"].replace("$store", "main").replace("$__rate_interval", "1m")
-                self.wait_for(query, write)
+                self.wait_for_series(query, write)
         for selector in re.findall(r"larder_(?!shard|\w*expiry)\w+(?:{.*?})?|up{.*?}", RULES):
-            self.wait_for(selector)
+            self.wait_for_series(selector)
         # The machine may be full, or slow.
-        self.wait_for('absent(ALERTS{alertname!~"LarderRoomLow|LarderReadsSlow"})')
+        self.wait_for_series('absent(ALERTS{alertname!~"LarderRoomLow|LarderReadsSlow"})')
 
         self.expect(fetch("POST", report + str(31 * 3600)), 200)
-        self.wait_for_alert(c, "The offsite copy usb is overdue")
+        self.wait_for_alert(store, "The offsite copy usb is overdue")
         self.expect(fetch("POST", report.replace("age=", "failing")), 200)
-        self.wait_for_alert(c, "The offsite copy usb keeps failing")
+        self.wait_for_alert(store, "The offsite copy usb keeps failing")
 
-        c.volumes[0].kill()
-        self.wait_for('ALERTS{alertname="LarderVolumeDown",alertstate="firing",volume="%s"}' % c.names()[0])
-        self.wait_for('ALERTS{alertname="LarderCopiesMissing",alertstate="firing"}')
-        self.wait_for_alert(c, "Volume %s is not up" % c.names()[0])
+        store.volumes[0].kill()
+        volume = store.names()[0]
+        self.wait_for_series('ALERTS{alertname="LarderVolumeDown",alertstate="firing",volume="%s"}' % volume)
+        self.wait_for_series('ALERTS{alertname="LarderCopiesMissing",alertstate="firing"}')
+        self.wait_for_alert(store, "Volume %s is not up" % volume)
 
     def test_webhook_alerts(self):
         """promtool simulates the time, because these alerts need many minutes."""
@@ -102,40 +106,41 @@ class Prometheus(ShardsTest):
         with tempfile.NamedTemporaryFile("w") as file:
             json.dump({"rule_files": [str(FILES / "larder-alerts.yml")], "tests": [test]}, file)
             file.flush()
-            self.promtool("test", "rules", file.name)
+            run_command("promtool", "test", "rules", file.name)
 
     def test_shards_are_added_up(self):
-        c = self.new_store(shards=2, volumes=1)
-        for server in c.shards:
-            self.expect(c.put(c.key_of(server), b"value"), 201)
-        self.promtool("check", "metrics", data=fetch("GET", c.url + "/admin/metrics").body)
-        self.scrape(c, "prometheus.yml")
+        store = self.new_store(shards=2, volumes=1)
+        for server in store.shards:
+            self.expect(store.put(store.key_of(server), b"value"), 201)
+        run_command("promtool", "check", "metrics", data=fetch("GET", store.url + "/admin/metrics").body)
+        self.start_prometheus(store, "prometheus.yml")
         for selector in re.findall(r"larder_shard\w+", RULES):
-            self.wait_for(selector)
-        c.volumes[0].kill()
-        self.wait_for_alert(c, "2 keys have no available replica")
+            self.wait_for_series(selector)
+        store.volumes[0].kill()
+        self.wait_for_alert(store, "2 keys have no available replica")
 
     def test_credentials_and_tls(self):
         ca = Authority()
-        c = self.new_cluster(volumes=1, master_options=ca.options(), volume_options=ca.options(), start=False)
-        shutil.copy(ca.cert, c.path("larder-ca.pem"))
+        store = self.new_cluster(volumes=1, master_options=ca.options(), volume_options=ca.options(),
+                                 start=False)
+        shutil.copy(ca.cert, store.path("larder-ca.pem"))
         for name, text in (("credentials", "prometheus only-for-this-test metrics"),
                            ("larder-password", "only-for-this-test"), ("secret", "sixteen-characters")):
-            file = pathlib.Path(c.path(name))
+            file = pathlib.Path(store.path(name))
             file.touch(0o600)
             file.write_text(text + "\n")
-        c.master.argv += ["--credentials", c.path("credentials")]
-        for server in c.servers():
-            server.argv += ["--secret", c.path("secret")]
+        store.master.argv += ["--credentials", store.path("credentials")]
+        for server in store.servers():
+            server.argv += ["--secret", store.path("secret")]
             server.start()
 
         # The metrics need credentials, which the configuration supplies.
-        self.expect(fetch("GET", c.url + "/admin/metrics"), 401)
-        self.scrape(c, "prometheus-secure.yml")
+        self.expect(fetch("GET", store.url + "/admin/metrics"), 401)
+        self.start_prometheus(store, "prometheus-secure.yml")
 
         # The certificates are valid for two days.
-        self.wait_for('count(ALERTS{alertname="LarderCertificateExpiring",alertstate="firing"}) == 2')
+        self.wait_for_series('count(ALERTS{alertname="LarderCertificateExpiring",alertstate="firing"}) == 2')
 
         # A corrupt CA file raises an alert for both servers.
         pathlib.Path(ca.cert).write_text("not a certificate")
-        self.wait_for('count(ALERTS{alertname="LarderReloadFailed",alertstate="firing"}) == 2')
+        self.wait_for_series('count(ALERTS{alertname="LarderReloadFailed",alertstate="firing"}) == 2')

@@ -17,34 +17,65 @@ get() {
 }
 etag=$(curl -fsI -o /dev/null -w '%header{etag}' -H 'Host: files.example' http://store1/)
 """
+# The path and the options for curl, and what `get` must print.
 CASES = {
-    "/": WELCOME, "/docs/": "200 public", "/a%20b+%C3%A9%2541%3F%23.txt": "200 public",
-    "/docs/ -r 0-2": "206 pub", '/ -H "If-None-Match: $etag"': "304", "/missing": "404", "/missing/": "404",
+    # The bucket's files are served.
+    "/": WELCOME,
+    "/docs/": "200 public",
+    "/a%20b+%C3%A9%2541%3F%23.txt": "200 public",
+    "/docs/ -r 0-2": "206 pub",
+    '/ -H "If-None-Match: $etag"': "304",
+    "/missing": "404",
+    "/missing/": "404",
     "/docs/ -w '%{content_type}' -r 0-0": "text/html p",
-    "'/?list-type=2'": WELCOME, "'/index.html?acl'": WELCOME, "/index.html%3Facl": "404",
-    "/%3Fversions": "404", "//": WELCOME, "/.": WELCOME, "/docs/..": WELCOME, "/ -u a:b": WELCOME,
-    "/private/a": "404", "/www2/a": "404", "/admin/ready": "404", "/ --request-target 2/a": "400",
-    "/../private/a": "400", "/%2e%2e%2fprivate/a": "400", "/%252e%252e/private/a": "404",
-    "/index.html%20HTTP/1.1%0D%0AX:": "404", "/ -X GET -d body": WELCOME,
-    "/index.html -X PUT -d x": "405", "/index.html -X DELETE": "405", "'/?delete' -d x": "405",
+
+    # No request lists the bucket, or passes a query, credentials or a body to the store.
+    "'/?list-type=2'": WELCOME,
+    "'/index.html?acl'": WELCOME,
+    "/index.html%3Facl": "404",
+    "/%3Fversions": "404",
+    "//": WELCOME,
+    "/.": WELCOME,
+    "/docs/..": WELCOME,
+    "/ -u a:b": WELCOME,
+    "/ -X GET -d body": WELCOME,
+
+    # No path leads out of the bucket.
+    "/private/a": "404",
+    "/www2/a": "404",
+    "/admin/ready": "404",
+    "/ --request-target 2/a": "400",
+    "/../private/a": "400",
+    "/%2e%2e%2fprivate/a": "400",
+    "/%252e%252e/private/a": "404",
+    "/index.html%20HTTP/1.1%0D%0AX:": "404",
+
+    # Nothing can be changed.
+    "/index.html -X PUT -d x": "405",
+    "/index.html -X DELETE": "405",
+    "'/?delete' -d x": "405",
 }
 
 
 class PublicFilesTest(SimulatedMachinesTest):
-    def check(self, setup, scheme):
+    def assert_responses(self, setup, scheme):
         text = section(PAGE, "Serve public files under a domain")
         edit = f"sed -i s,https://127,{scheme}://127, /etc/nginx/conf.d/public-files.conf"
-        said = self.apart(setup + self.blocks(text, ["store1"])
-                          + on("store1", f"{edit}; systemctl restart nginx" + FILL) + "boot 5 client\n"
-                          + on("client", GET + "".join(f"get {case}\n" for case in CASES)))
+        said = self.run_isolated(
+            setup,
+            self.blocks(text, ["store1"]),
+            on("store1", f"{edit}; systemctl restart nginx" + FILL),
+            "boot 5 client\n",
+            on("client", GET + "".join(f"get {case}\n" for case in CASES))).stdout
         self.maxDiff = None
-        results = [line[4:] for line in said.splitlines() if line.startswith("got ")]
+        results = [line.removeprefix("got ") for line in said.splitlines() if line.startswith("got ")]
         self.assertEqual(dict(zip(CASES, results)), CASES)
 
     def test_the_store_of_the_page(self):
-        self.check(self.boot(["store1"], ["/mnt/disk1", "/mnt/disk2", "/mnt/disk3"])
-                   + self.blocks(section(PAGE, "Set up the store"), ["store1"]), "https")
+        machine = self.boot(["store1"], ["/mnt/disk1", "/mnt/disk2", "/mnt/disk3"])
+        store = self.blocks(section(PAGE, "Set up the store"), ["store1"])
+        self.assert_responses(machine + store, "https")
 
     def test_a_store_that_is_open_on_loopback(self):
-        self.check("boot 1\n" + on("store1", "apt install larder_1.deb; systemctl start larder-server"),
-                   "http")
+        store = on("store1", "apt install larder_1.deb; systemctl start larder-server")
+        self.assert_responses("boot 1\n" + store, "http")

@@ -4,12 +4,12 @@ import pathlib
 import re
 import shlex
 import shutil
-import subprocess
 import tempfile
 import unittest
 
 from client_store import VENV
 from clone import CloneTest
+from command_runner import run_command
 from harness import ROOT
 from transcript import SECRET_KEY, TERMINAL, assert_shown, commands
 
@@ -35,35 +35,48 @@ class ReadmeTest(CloneTest):
         self.assertIn("`make check`", self.first_screen)
         self.assertIn("`tools/test.sh`", self.first_screen)
         # These curl commands exit with 0 after any response, so the test checks the statuses.
-        said = self.apart(TERMINAL + "curl() { command curl -sS -w '[%{http_code}]' \"$@\"; }\n"
-                          + commands(self.first_screen) + "curl -L localhost:3000/greeting; stop")
+        said = self.run_isolated(
+            TERMINAL,
+            "curl() { command curl -sS -w '[%{http_code}]' \"$@\"; }\n",
+            commands(self.first_screen),
+            "curl -L localhost:3000/greeting; stop").stdout
         self.assertRegex(said, r"(?s)\[201\]hello\[200\]\[204\].*\[404\]$")
         assert_shown(said, self.first_screen)
 
     def test_add_volume(self):
         [request] = re.findall(r"`(curl .*/add-volume)`", self.sections[GROW])
-        said = self.apart(TERMINAL + """
-            echo 'voltimeout = 60s' >~/master.conf  # The response differs if a health check times out.
-            start tools/start.sh --master-config ~/master.conf
-            bin/larder-volume --dir ~/disk2 --port 3010 2>/dev/null & volume=$!
-            until curl -s -o /dev/null localhost:3010; do kill -0 $volume; sleep 0.05; done
-            """ + request.replace("HOST:PORT", "localhost:3010") + "; stop; kill $volume")
+        said = self.run_isolated(
+            TERMINAL,
+            """
+                echo 'voltimeout = 60s' >~/master.conf  # The response differs if a health check times out.
+                start tools/start.sh --master-config ~/master.conf
+                bin/larder-volume --dir ~/disk2 --port 3010 2>/dev/null & volume=$!
+                until curl -s -o /dev/null localhost:3010; do kill -0 $volume; sleep 0.05; done
+                """,
+            request.replace("HOST:PORT", "localhost:3010"),
+            "; stop; kill $volume").stdout
         self.assertTrue(said.endswith("the volume is added\n"), said)
 
     def test_sections_for_one_machine(self):
         use, grow = self.scripts.values()
         # The reader presses Ctrl-C before each block.
         grow = re.sub(r"^(?=start .*disk4\n.*rebalance|rm )", "stop\n", grow, flags=re.M)
-        said = self.apart(TERMINAL + "make install; start tools/start.sh\n" + use + """
-            larder put docs/readme README.md
-            larder rm docs/readme
-            larder undo docs/readme
-            larder get s3://docs/readme copy.md
-            aws --endpoint-url http://localhost:9000 s3 ls s3://docs/\n""" + grow + """
-            larder ls docs/
-            larder get docs/readme | cmp README.md
-            larder stat docs/readme
-            larder status""")
+        said = self.run_isolated(
+            TERMINAL,
+            "make install; start tools/start.sh\n",
+            use,
+            """
+                larder put docs/readme README.md
+                larder rm docs/readme
+                larder undo docs/readme
+                larder get s3://docs/readme copy.md
+                aws --endpoint-url http://localhost:9000 s3 ls s3://docs/\n""",
+            grow,
+            """
+                larder ls docs/
+                larder get docs/readme | cmp README.md
+                larder stat docs/readme
+                larder status""").stdout
         self.assertEqual((self.clone / "copy.md").read_text(), self.readme)
         self.assertRegex(said, r"\n/docs/LICENSE\n(?s:.*) LICENSE\n.* readme\n")
         assert_shown(said, self.sections[GROW])
@@ -71,56 +84,64 @@ class ReadmeTest(CloneTest):
         self.assertRegex(said, r"(?s)( there, .*){3}\nready\n.*:3004 +up")
 
     def test_a_container_needs_no_root_access_key(self):
-        said = self.apart(". " + shlex.quote(os.path.join(ROOT, "tests/clients/support/container.sh")) + f"""
-            docker build -t larder -f tools/package/Containerfile .
-            docker run -d --name larder --hostname larder -v larder:/var/lib/larder \\
-                -p 127.0.0.1:9000:9000 -p 127.0.0.1:3080:3080 larder
-            secret=$(docker exec larder larder key add app | {SECRET_KEY})
-            docker cp larder:/var/lib/larder/store/security/ca.pem .
-            curl -fs --retry 5 --retry-all-errors --cacert ca.pem -u "app:$secret" https://localhost:9000/
-            docker stop larder""")
+        said = self.run_isolated(
+            ". ",
+            shlex.quote(os.path.join(ROOT, "tests/clients/support/container.sh")),
+            f"""
+                docker build -t larder -f tools/package/Containerfile .
+                docker run -d --name larder --hostname larder -v larder:/var/lib/larder \\
+                    -p 127.0.0.1:9000:9000 -p 127.0.0.1:3080:3080 larder
+                secret=$(docker exec larder larder key add app | {SECRET_KEY})
+                docker cp larder:/var/lib/larder/store/security/ca.pem .
+                curl -fs --retry 5 --retry-all-errors --cacert ca.pem -u "app:$secret" https://localhost:9000/
+                docker stop larder""").stdout
         self.assertIn("ListAllMyBuckets", said)
 
     def test_start_keeps_its_store_in_the_clone(self):
-        said = self.apart(TERMINAL + """
-            start=$PWD/tools/start.sh; cd ~/tmp
-            start "$start" --s3 off -p 4000 --console=off
-            curl -fsL -X PUT -d kept localhost:4000/key
-            stop; cd -
-            start tools/start.sh
-            curl -fsL localhost:3000/key
-            stop""")
+        said = self.run_isolated(
+            TERMINAL,
+            """
+                start=$PWD/tools/start.sh
+                cd ~/tmp
+                start "$start" --s3 off -p 4000 --console=off
+                curl -fsL -X PUT -d kept localhost:4000/key
+                stop
+                cd -
+                start tools/start.sh
+                curl -fsL localhost:3000/key
+                stop""").stdout
         self.assertTrue(said.endswith("kept"), said)
         self.assertNotIn("Building", said)
         self.assertEqual(os.listdir(self.home / "tmp"), ["store.log"])
 
     def test_start_uses_only_the_directories_that_it_is_given(self):
-        self.apart("""
-            start=$PWD/tools/start.sh; cd ~/tmp
-            "$start" --setup-only 'a b'
-            "$start" --zone here --setup-only -- -c
-            "$start" --setup-only --dir=d
-            echo 'dir = e' >conf; "$start" --setup-only --config conf""")
+        self.run_isolated(
+            """
+                start=$PWD/tools/start.sh
+                cd ~/tmp
+                "$start" --setup-only 'a b'
+                "$start" --zone here --setup-only -- -c
+                "$start" --setup-only --dir=d
+                echo 'dir = e' >conf
+                "$start" --setup-only --config conf""")
         self.assertEqual(sorted(path.parent.name for path in self.home.rglob("members.json")),
                          ["-c", "a b", "d", "e"])
 
     def test_start_reports_a_failed_build(self):
         (self.clone / "Makefile").write_text("all:\n\t@echo the reason; false\n")
-        done = subprocess.run(["tools/start.sh", "--setup-only"], cwd=self.clone, env=self.env,
-                              capture_output=True, text=True, timeout=60)
-        self.assertEqual(done.returncode, 1)
+        done = run_command("tools/start.sh", "--setup-only", cwd=self.clone, env=self.env, exit_status=1)
         self.assertRegex(done.stderr, r"(?s)the reason\n.*the build failed")
         self.assertFalse((self.clone / "data").exists())
 
     def test_demo_has_the_ports_of_the_readme(self):
         use = self.scripts["Use it"]
-        said = self.apart(DEMO + use + "curl -fs 127.0.0.1:3080; stop; ! ss -Hltn | grep .")
+        said = self.run_isolated(DEMO + use + "curl -fs 127.0.0.1:3080; stop; ! ss -Hltn | grep .").stdout
         self.assertIn("127.0.0.1:3001,127.0.0.1:3002,127.0.0.1:3003", said)
         self.assertNotIn("is taken:", said)
         self.assertEqual(list((self.home / "tmp").iterdir()), [])
 
     def test_demo_gives_way_where_ports_are_taken(self):
-        said = self.apart(DEMO + "tools/demo.sh --once")
+        said = self.run_isolated(DEMO + "tools/demo.sh --once").stdout
         self.assertEqual(sorted(re.findall(r"Port (\d+) is taken: \w+ is on \d+", said)),
                          ["3000", "3001", "3002", "3003", "3080", "9000"])
 
@@ -138,9 +159,10 @@ class LinkCheckerTest(unittest.TestCase):
         for path, content in files.items():
             (root / "tools" / path.replace("@", "larder-")).write_text(content.replace("@", "larder-"))
         script = shutil.copy(os.path.join(ROOT, "tools/internal/check-links.py"), root / "tools/internal")
-        done = subprocess.run(["python3", script], capture_output=True, text=True, timeout=60)
+
+        # The checker always fails, because its own help text refers to pages that this tree lacks.
+        done = run_command("python3", script, exit_status=1)
         self.assertEqual(done.stderr, "")
-        # The checker's own help text refers to pages that this tree lacks.
         lines = done.stdout.replace("larder-", "@").splitlines()
         return [line for line in lines if "check-links" not in line]
 

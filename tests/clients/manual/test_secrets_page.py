@@ -1,4 +1,7 @@
-"""Follows larder-secrets(7) on simulated machines, searches their raw disks, and tries leaked secrets."""
+"""Follows larder-secrets(7) on simulated machines, searches their raw disks, and tries leaked secrets.
+
+support/jobs.py explains the shell functions, such as `says`, `refuses` and `plug`.
+"""
 import base64
 import json
 import pathlib
@@ -12,8 +15,8 @@ from urllib.parse import quote
 import by_hand
 from harness import ROOT
 from issuer import CLIENT_ID, CLIENT_SECRET, DISCOVERY
-from jobs import CONF, FAILOVER, VERIFY
-from secret_jobs import AWAIT_FAILOVER, DONE, SecretsTest
+from jobs import AWAIT_FAILOVER, CONF, HAS_FAILOVER, VERIFY
+from secret_jobs import DONE, SecretsTest
 from secret_peers import HOST, ISSUER_PORT, WEBHOOK_PORT
 from secret_search import BLOCK, MARKERS, search, secrets_in
 from simulated_machines import HOSTS, on, restore_index, runbook
@@ -27,7 +30,7 @@ INSTALL, BY_HAND = "Install a new cluster secret", "Replace the secrets"
 
 ISSUER, WEBHOOK = f"https://{HOST}:{ISSUER_PORT}", f"http://{HOST}:{WEBHOOK_PORT}/"
 WEBHOOK_TOKEN, ROOT_PASSWORD = "the+token/of=the-webhook", "the+password/of=the-owner"
-FILES = f"""
+SECRETS_IN_FILES = f"""
 cd /etc/larder
 echo {ROOT_PASSWORD} >root-password; echo {CLIENT_SECRET} >client-secret
 echo hook {WEBHOOK} {WEBHOOK_TOKEN} >webhooks
@@ -35,12 +38,13 @@ printf '%s\\n' root-user=owner root-password-file=$PWD/root-password webhooks=$P
     oidc-issuer={ISSUER} oidc-ca=$TOP/issuer.pem oidc-client-id={CLIENT_ID} oidc-policies=readwrite \\
     oidc-client-secret-file=$PWD/client-secret >>server.conf
 """
-VARIABLES = f"""
+SECRETS_IN_VARIABLES = f"""
 export MINIO_ROOT_USER=owner MINIO_ROOT_PASSWORD={ROOT_PASSWORD}
 export MINIO_NOTIFY_WEBHOOK_ENDPOINT_HOOK={WEBHOOK} MINIO_NOTIFY_WEBHOOK_AUTH_TOKEN_HOOK={WEBHOOK_TOKEN}
 export MINIO_IDENTITY_OPENID_CONFIG_URL={ISSUER}{DISCOVERY} MINIO_IDENTITY_OPENID_CLIENT_ID={CLIENT_ID}
 export MINIO_IDENTITY_OPENID_CLIENT_SECRET={CLIENT_SECRET}
 """
+CREDENTIALS_TRIED = 13  # by try_credentials in secrets.sh
 LOSE_SECRETS = "systemctl stop larder-server; rm -r /var/lib/larder/secrets"
 REINSTALL = "systemctl stop larder-server; rm -r /etc/larder /var/lib/larder; apt install larder_.deb"
 REFUSES_TO_START = ("expect 1 '' systemctl start larder-server\n"
@@ -62,6 +66,7 @@ expect 60 '' curl -s --cacert ~/old-ca.pem https://localhost:9000
 
 
 def follow(hosts, heading, *steps, **fill):
+    """Returns a script that runs the numbered steps below a heading, or all of them, on each machine."""
     page = by_hand.PAGE if heading in (INSTALL, BY_HAND) else PAGE
     return "".join(runbook(host, heading, steps, page, **fill) for host in hosts)
 
@@ -88,13 +93,13 @@ class ThreeMachines(SecretsTest):
             for path in pathlib.Path(ROOT, "tests").glob(pattern):
                 shutil.copy(path, modules)
         return "".join([
-            *(self.installed(host, 2) for host in [*HOSTS, "store5"]),
+            *(self.new_machine(host, disks=2) for host in [*HOSTS, "store5"]),
             on("store5", f"python3 {modules}/secret_peers.py &>$TOP/peers.out &\n"
                          "until [ -s $TOP/job-token ]; do kill -0 $!; sleep 0.05; done"),
             by_hand.prepare(HOSTS),
             *(on(host, "for disk in /mnt/*; do mount -o remount,sync $disk; done\n" + configure)
               for host in HOSTS),
-            by_hand.found(),
+            by_hand.found_cluster(),
             on("store2", f"""
                 {AWAIT_FAILOVER}; larder bucket objects --create --notify hook
                 mkdir $TOP/objects; for i in {{1..9}}; do seq $i >$TOP/objects/$i; done
@@ -104,10 +109,10 @@ class ThreeMachines(SecretsTest):
 
     def assert_verdicts(self, file, verdict):
         lines = (self.home / file).read_text().splitlines()
-        self.assertEqual(len(lines), 13, lines)
+        self.assertEqual(len(lines), CREDENTIALS_TRIED, lines)
         self.assertEqual([line for line in lines if not line.endswith(": " + verdict)], [], file)
 
-    def found(self, images, *copies):
+    def secrets_on(self, images, *copies):
         """Returns the names of the secrets that the images have, from $TOP/old and these further copies."""
         secrets = [*MARKERS.items(), ("webhook token", WEBHOOK_TOKEN.encode()),
                    ("client secret", CLIENT_SECRET.encode()),
@@ -123,18 +128,30 @@ class ThreeMachines(SecretsTest):
 
     def test_no_leaked_secret_works_after_the_procedure(self):
         """store3 is down during the procedure. The secrets of the operator are in files."""
-        self.check(
-            self.used_store(FILES), on("store3", "copy_secrets store3; systemctl stop larder-server"),
+        self.run_isolated(
+            self.used_store(SECRETS_IN_FILES),
+            on("store3", "copy_secrets store3; systemctl stop larder-server"),
             on("store1", "copy_secrets store1" + KEEP_OLD_SECRETS + READY_WITHOUT_ONE),
+
+            # Replace the secrets. store3 follows when it returns.
             on("store1", "refuses 'do not respond.*store3.*add --yes' larder secrets replace keys"),
             follow(["store1"], LEAK, 2, **{"larder secrets replace": "begin_replacing"}),
-            follow(["store2"], LEAK, 3), on("store1", "end_replacing 'webhook targets.*except on store3'"),
-            follow(["store3"], LEAK, 3), on("store1", AWAIT_FAILOVER), on("store1", OLD_SECRETS_FAIL),
+            follow(["store2"], LEAK, 3),
+            on("store1", "end_replacing 'webhook targets.*except on store3'"),
+            follow(["store3"], LEAK, 3),
+            on("store1", AWAIT_FAILOVER),
+            on("store1", OLD_SECRETS_FAIL),
+
+            # Try the old credentials on each machine, and then the new ones.
             *(on(host, f"try_credentials old >$TOP/after-{host}") for host in HOSTS),
             on("store2", f"""
-                run_night; {SAME_USERS}; {VERIFY}
-                copy_secrets new; scp store1:/root/new-keys $TOP/new/credentials
-                derive_credentials new; try_credentials new >$TOP/renewed"""),
+                run_night
+                {SAME_USERS}
+                {VERIFY}
+                copy_secrets new
+                scp store1:/root/new-keys $TOP/new/credentials
+                derive_credentials new
+                try_credentials new >$TOP/renewed"""),
             *(on(host, "systemctl stop larder-server; sync -f /mnt/*") for host in HOSTS))
 
         # The leaked secrets worked before, and now fail on every machine. The new ones work.
@@ -144,39 +161,54 @@ class ThreeMachines(SecretsTest):
         self.assert_verdicts("renewed", "works")
 
         # No data disk contains an old or a new secret.
-        self.assertEqual(self.found("*.img", "store1", "store3", "new"), set())
+        self.assertEqual(self.secrets_on("*.img", "store1", "store3", "new"), set())
 
     def test_no_job_puts_a_secret_on_a_data_disk(self):
         """The secrets of the operator are in MinIO's variables. As a control, store2 drops the setting."""
         dirs, hosts = "/mnt/disk{1,2}/larder", [*HOSTS, "store5"]
-        self.check(
-            VARIABLES, self.used_store(f"echo oidc-ca=$TOP/issuer.pem >>{CONF}"),
+        self.run_isolated(
+            SECRETS_IN_VARIABLES,
+            self.used_store(f"echo oidc-ca=$TOP/issuer.pem >>{CONF}"),
+
+            # Every machine loses its secrets directory, and starts again.
             *(on(host, f"copy_secrets first-{host}; {LOSE_SECRETS}") for host in HOSTS),
             *(on(host, "systemctl start larder-server") for host in HOSTS),
             on("store1", f"""
-                {AWAIT_FAILOVER}; {SAME_USERS}
-                plug added /mnt/disk3; says Done larder disk add /mnt/disk3/larder
-                plug replaced /mnt/disk1; says Done larder disk replace /mnt/disk1/larder
+                {AWAIT_FAILOVER}
+                {SAME_USERS}
+                plug added /mnt/disk3
+                says Done larder disk add /mnt/disk3/larder
+                plug replaced /mnt/disk1
+                says Done larder disk replace /mnt/disk1/larder
                 {AWAIT_FAILOVER}"""),
+
+            # store3 is reinstalled and gets new disks, and store5 joins.
             on("store3", REINSTALL),
             follow(["store3"], FROM_MACHINE, OTHER="store1",
-                   **{"larder join": f"says 'already belong to the store.*'{FAILOVER} larder join"}),
+                   **{"larder join": f"says 'already belong to the store.*'{HAS_FAILOVER} larder join"}),
             on("store3", f"""
-                plug both1 /mnt/disk1; plug both2 /mnt/disk2; says {FAILOVER} larder disk replace {dirs}"""),
+                plug both1 /mnt/disk1
+                plug both2 /mnt/disk2
+                says {HAS_FAILOVER} larder disk replace {dirs}"""),
             on("store5", f"ssh store3 larder token | says Done larder join {dirs}; {SAME_USERS}; {VERIFY}"),
             on("store2", "run_night"),
+
+            # Save the secrets and the disks for the search, and then make the control.
             *(on(host, f"cp -r $SECURITY $TOP/{host}; sync -f /mnt/*") for host in hosts),
             on("store2", """
-                mkdir $TOP/images; cp $TOP/*.img $TOP/images
-                sed -i /^secrets-dir/d /etc/larder/server.conf; systemctl restart larder-server
-                larder config unset --yes secrets-dir; await ls /mnt/disk1/larder/security/etcd.pem
+                mkdir $TOP/images
+                cp $TOP/*.img $TOP/images
+                sed -i /^secrets-dir/d /etc/larder/server.conf
+                systemctl restart larder-server
+                larder config unset --yes secrets-dir
+                await ls /mnt/disk1/larder/security/etcd.pem
                 sync -f /mnt/*"""))
 
         # No data disk contains a secret, but the search does find them all on the control's disk.
         self.assert_verdicts("before", "works")
-        self.assertEqual(self.found("images/*", "first-store1", "first-store3", *hosts), set())
+        self.assertEqual(self.secrets_on("images/*", "first-store1", "first-store3", *hosts), set())
         copy_key = re.search(r"offsite-\w+", (self.home / "users").read_text())[0]
-        self.assertEqual(self.found("boot2-1.img", "store2"), {
+        self.assertEqual(self.secrets_on("store2-disk1.img", "store2"), {
             "any private key", "any token", "cluster secret", "derived for store CA", "ca-key.pem",
             "server.pem", "etcd.pem", "webhook token", "client secret",
             *(f"secret key of {name}" for name in ("owner", "app", "ann", "job", copy_key))})
@@ -184,7 +216,8 @@ class ThreeMachines(SecretsTest):
 
 class SmallStores(SecretsTest):
     def first_machine(self):
-        return (self.alone("store1", 2, "listen=0.0.0.0") + on("store1", "fill; set_up_copy")
+        return (self.new_store("store1", disks=2, settings=["listen=0.0.0.0"])
+                + on("store1", "fill; set_up_copy")
                 + follow(["store1"], TURN_ON, **{"config set": "config set --yes"})
                 + on("store1", ONLY_THE_CA) + follow(["store1"], BACK_UP)
                 + on("store1", "says var/lib/larder/secrets/security/token tar -tzf ~/larder-secrets.tgz")
@@ -192,32 +225,50 @@ class SmallStores(SecretsTest):
 
     def test_one_machine_loses_its_system_disk(self):
         """The backup is older than the users."""
-        self.check(
-            self.first_machine(), on("store1", REINSTALL),
-            follow(["store1"], FROM_BACKUP), on("store1", READY + "; run_night"),
+        self.run_isolated(
+            self.first_machine(),
+            on("store1", REINSTALL),
+            follow(["store1"], FROM_BACKUP),
+            on("store1", READY + "; run_night"),
+
+            # Without a backup, the objects are recovered with a new secret.
             on("store1", f"{SAME_USERS}; cmp $CA ca.pem; {LOSE_SECRETS}; {REFUSES_TO_START}"),
-            new_secret(["store1"]), follow(["store1"], WITHOUT), on("store1", """
-                says 'all is well' larder verify; intact; expect 1 differ cmp $CA ca.pem; add_users
+            new_secret(["store1"]),
+            follow(["store1"], WITHOUT),
+            on("store1", """
+                says 'all is well' larder verify
+                intact
+                expect 1 differ cmp $CA ca.pem
+                add_users
                 says 200 status_of -u app:$(secret_key_of app) https://store1:9000/objects/1
                 says 403 status_of https://store1:9000/objects/1
                 expect 1 "Run 'larder offsite setup'" larder offsite run --once
-                larder offsite setup /var/backups/copy --nightly --local; run_night"""))
+                larder offsite setup /var/backups/copy --nightly --local
+                run_night"""))
 
     def test_the_data_disks_still_restore_a_machine_after_the_procedure(self):
-        self.check(
-            self.installed("store1", 2), on("store1", "larder init /mnt/disk{1,2}/larder; fill"),
-            follow(["store1"], LEAK, 2, replace="replace --yes"), on("store1", "cp $CA ~; " + REINSTALL),
-            follow(["store1"], FROM_DISK), on("store1", f"""
-                cmp $CA ca.pem; {VERIFY}
+        self.run_isolated(
+            self.new_machine("store1", disks=2),
+            on("store1", "larder init /mnt/disk{1,2}/larder; fill"),
+            follow(["store1"], LEAK, 2, replace="replace --yes"),
+            on("store1", "cp $CA ~; " + REINSTALL),
+            follow(["store1"], FROM_DISK),
+            on("store1", f"""
+                cmp $CA ca.pem
+                {VERIFY}
                 says 200 status_of -u owner:$(secret_key_of owner new-keys) https://store1:9000/objects/1"""))
 
     def test_the_journal_says_how_to_restore_the_new_secret(self):
         """The copy of /etc/larder is older than the replacement, so it has the leaked root password."""
-        self.check(
-            self.installed("store1", 2), on("store1", """
-                larder init /mnt/disk{1,2}/larder; fill; cp -a /etc/larder ~/etc
+        self.run_isolated(
+            self.new_machine("store1", disks=2),
+            on("store1", """
+                larder init /mnt/disk{1,2}/larder
+                fill
+                cp -a /etc/larder ~/etc
                 says 'Include /etc/larder' larder secrets replace --yes new-keys"""),
-            on("store1", REINSTALL), on("store1", f"""
+            on("store1", REINSTALL),
+            on("store1", f"""
                 cp -a ~/etc/. /etc/larder
                 expect 1 '' systemctl start larder-server
                 journalctl -u larder-server >journal
@@ -229,32 +280,51 @@ class SmallStores(SecretsTest):
 
     def test_two_machines_have_one_master(self):
         """The command runs on the machine without the master."""
-        self.check(
-            self.first_machine(), self.installed("store2", 2),
+        self.run_isolated(
+            self.first_machine(),
+            self.new_machine("store2", disks=2),
             follow(["store2"], FROM_MACHINE, OTHER="store1"),
             on("store1", KEEP_OLD_SECRETS + "cp -r $SECURITY $TOP/old"),
             follow(["store2"], LEAK, 2, **{"larder secrets replace": "begin_replacing"}),
-            follow(["store1"], LEAK, 3, store1="store2"), on("store2", f"end_replacing {DONE}"),
-            on("store1", OLD_SECRETS_FAIL), on("store1", f"run_night; {VERIFY}"))
+            follow(["store1"], LEAK, 3, store1="store2"),
+            on("store2", f"end_replacing {DONE}"),
+            on("store1", OLD_SECRETS_FAIL),
+            on("store1", f"run_night; {VERIFY}"))
 
     def test_two_machines_that_joined_with_a_token(self):
         """A backup of the index from before the leak brings back no secret key."""
         hosts = HOSTS[:2]
-        self.check(
-            self.first_machine(), self.installed("store2", 2),
+        self.run_isolated(
+            self.first_machine(),
+            self.new_machine("store2", disks=2),
             follow(["store2"], FROM_MACHINE, OTHER="store1"),
-            new_secret(hosts, prefix=""), on("store1", READY),
+
+            # A new secret without the prefix keeps the CA and the users.
+            new_secret(hosts, prefix=""),
+            on("store1", READY),
             on("store1", f"{SAME_USERS}; cmp $CA ca.pem; copy_secrets old"),
+
+            # store1 gets its lost secrets back from store2.
             on("store1", f"{LOSE_SECRETS}; {REFUSES_TO_START}"),
-            follow(["store1"], FROM_MACHINE, OTHER="store2"), on("store1", "cmp $CA ca.pem"),
+            follow(["store1"], FROM_MACHINE, OTHER="store2"),
+            on("store1", "cmp $CA ca.pem"),
+
+            # Back up the index, replace all secrets, and restore that backup.
             on("store2", "mkdir /var/backups/larder; larder backup /var/backups/larder/index"),
-            on("store1", KEEP_OLD_SECRETS), new_secret(hosts), rotate_all("store1"),
+            on("store1", KEEP_OLD_SECRETS),
+            new_secret(hosts),
+            rotate_all("store1"),
             on("store1", "await larder status; run_night --no-deletion"),
-            restore_index("store1", "store2"), on("store1", """
+            restore_index("store1", "store2"),
+            on("store1", """
                 await request -f -u app:$(secret_key_of app new-keys) https://store1:9000/objects/1"""),
-            on("store1", OLD_SECRETS_FAIL), on("store2", f"""
-                plug both1 /mnt/disk1; plug both2 /mnt/disk2
-                says Done larder disk replace /mnt/disk{{1,2}}/larder; {SAME_USERS}; {VERIFY}"""))
+            on("store1", OLD_SECRETS_FAIL),
+            on("store2", f"""
+                plug both1 /mnt/disk1
+                plug both2 /mnt/disk2
+                says Done larder disk replace /mnt/disk{{1,2}}/larder
+                {SAME_USERS}
+                {VERIFY}"""))
 
 
 class Search(unittest.TestCase):

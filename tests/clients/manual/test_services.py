@@ -29,28 +29,45 @@ class ServicesTest(SimulatedMachinesTest):
         setup = re.sub(r"(?m)^   ", "", section(SERVICES, "Servers on several machines"))
         backup = "\n".join(line for step in procedures.steps(OFFSITE, BACKUP) for line in step)
 
-        said = self.apart(
-            "".join(map(self.install, HOSTS))
-            + self.blocks(setup, HOSTS)
-            + on("store1", "echo hello | larder put photos/a; larder stat photos/a; larder verify --deep")
-            + on("store2", "set_up_copy") + on("store2", backup)
-            + on("store1", "scp store2:/var/backups/larder/index index.backup")
-            + on("store1", STORE_FILES)
-            + runbook("store2", SWAP, [1], DIR=DIR, DISK="sv01") + self.mount_disk("store2", DIR + "/sv01")
-            + runbook("store2", SWAP, [3], DIR=DIR, DISK="sv01") + on("store2", "larder status")
-            + on("store2", "run_night")
-            + runbook("store1", RECOVER, [1, 2, 4, 5], INDEX=INDEX, OPTIONS="")
-            + on("store1", "larder verify")
-            + self.unplug("store3", "larder-volume") + self.install("store3")
-            + on("store3", "cp -a $TOP/saved-store3/. /etc/larder") + refill("store3")
-            + runbook("store1", RECOVER, [1, 3, 4], INDEX=INDEX, OPTIONS=REBUILD)
-            + on("store1", "larder verify")
-            + self.unplug("store1", "larder-master larder-volume") + self.install("store1")
-            + on("store1", "chown -R larder: /var/lib/larder; cp -a $TOP/saved-store1/. /etc/larder")
-            + runbook("store1", RECOVER, [1, 3, 4], INDEX=INDEX, OPTIONS=REBUILD + " --without store1:3001")
-            + refill("store1") + on("store1", "larder verify")
-            + on("store2", "run_night --no-deletion")  # A rebuild makes the copy withhold deletions.
-            + on("store1", COMPARE_FILES) + access_runbooks("/etc/larder"))
+        said = self.run_isolated(
+            *map(self.install, HOSTS),
+            self.blocks(setup, HOSTS),
+            on("store1", "echo hello | larder put photos/a; larder stat photos/a; larder verify --deep"),
+            on("store2", "set_up_copy"),
+            on("store2", backup),
+            on("store1", "scp store2:/var/backups/larder/index index.backup"),
+            on("store1", STORE_FILES),
+
+            # Swap a disk.
+            runbook("store2", SWAP, [1], DIR=DIR, DISK="sv01"),
+            self.mount_disk("store2", DIR + "/sv01"),
+            runbook("store2", SWAP, [3], DIR=DIR, DISK="sv01"),
+            on("store2", "larder status"),
+            on("store2", "run_night"),
+
+            # Restore the index from the backup.
+            runbook("store1", RECOVER, [1, 2, 4, 5], INDEX=INDEX, OPTIONS=""),
+            on("store1", "larder verify"),
+
+            # Replace a volume's machine, and rebuild the index.
+            self.unplug("store3", "larder-volume"),
+            self.install("store3"),
+            on("store3", "cp -a $TOP/saved-store3/. /etc/larder"),
+            refill("store3"),
+            runbook("store1", RECOVER, [1, 3, 4], INDEX=INDEX, OPTIONS=REBUILD),
+            on("store1", "larder verify"),
+
+            # Replace the master's machine.
+            self.unplug("store1", "larder-master larder-volume"),
+            self.install("store1"),
+            on("store1", "chown -R larder: /var/lib/larder; cp -a $TOP/saved-store1/. /etc/larder"),
+            runbook("store1", RECOVER, [1, 3, 4], INDEX=INDEX, OPTIONS=REBUILD + " --without store1:3001"),
+            refill("store1"),
+            on("store1", "larder verify"),
+            # A rebuild makes the copy withhold deletions.
+            on("store2", "run_night --no-deletion"),
+            on("store1", COMPARE_FILES),
+            access_runbooks("/etc/larder")).stdout
 
         self.assertIn("\nready\n", said)
         self.assertRegex(said, r"\n/var/backups/larder/index: \d+ keys?, [\d,]+ bytes, as of ")

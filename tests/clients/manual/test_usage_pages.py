@@ -3,10 +3,10 @@ import os
 import pathlib
 import re
 import shutil
-import subprocess
 
 from client_store import VENV, value
-from harness import BIN, ROOT, SLOW, patience
+from command_runner import ANY, FAILURE, run_command
+from harness import BIN, ROOT
 from namespaces import NetworkTest
 from transcript import SECRET_KEY, on_terminal
 from waiting import wait_for
@@ -51,12 +51,15 @@ class PageTest(NetworkTest):
         if "tls-ca" in self.store.settings:
             (self.home / "ca.pem").write_bytes((self.store.home / "security/ca.pem").read_bytes())
 
-    def run_here(self, *argv):
+    def run_at_home(self, *argv, **options):
+        """Runs a command on store1, in the home directory, with larder and the S3 clients in its PATH."""
         environment = {"PATH": f"{BIN}:{VENV}/bin:{MC}:{os.environ['PATH']}", "HOME": str(self.home),
                        "LC_ALL": "C.UTF-8", "LARDER_STORE": str(self.store.home), "LARDER_CONFIG_DIR": "",
                        "AWS_EC2_METADATA_DISABLED": "true", "MC_UPDATE": "off"}
-        return subprocess.run([*self.store.prefix, "env", "-C", self.home, *argv], env=environment,
-                              input=b"", capture_output=True, timeout=180 * SLOW * patience())
+        return run_command(*self.store.prefix, "env", "-C", self.home, *argv, env=environment, **options)
+
+    def run_bash(self, script, **options):
+        return self.run_at_home("bash", "-eo", "pipefail", "-c", script, **options)
 
     def follow(self, *headings, page=None):
         """Runs the sections, and returns their output. SECRET_KEY stands for the last printed secret key."""
@@ -72,17 +75,14 @@ class PageTest(NetworkTest):
                 block = re.sub(r"\bSECRET_KEY\b", self.secret_key, block)
                 command = {"sh": ["bash", "-eo", "pipefail", "-c", block],
                            "python": ["python3", "-c", block]}[kind]
-                done = self.run_here(*command)
-                self.assertEqual(done.returncode, 0, done)
-                said = done.stdout.decode()
-                self.secret_key = [self.secret_key, *re.findall(r"Secret key: +(\S+)", said)][-1]
+                said = self.run_at_home(*command).stdout
+                if secret_keys := re.findall(r"Secret key: +(\S+)", said):
+                    self.secret_key = secret_keys[-1]
                 output += said
         return output
 
     def assert_prints(self, script, expected):
-        done = self.run_here("bash", "-eo", "pipefail", "-c", script)
-        self.assertEqual(done.returncode, 0, done)
-        self.assert_shows(done.stdout.decode(), expected)
+        self.assert_shows(self.run_bash(script).stdout, expected)
 
     def assert_shows(self, said, shown):
         """The output must end with the lines shown. A line `...` stands for any lines."""
@@ -99,7 +99,7 @@ class Applications(PageTest):
         self.follow("Create a user for one bucket", page=Security.PAGE)
 
     def empty_the_bucket(self):
-        self.assertEqual(self.run_here("larder", "rm", "-r", "photos/").returncode, 0)
+        self.run_at_home("larder", "rm", "-r", "photos/")
 
     def test_aws_boto3_rclone_and_restic(self):
         self.assert_shows(self.follow("aws"), "upload: ./cat.jpg to s3://photos/cat.jpg")
@@ -109,8 +109,8 @@ class Applications(PageTest):
 
         [(_, program)] = blocks(self.PAGE, "boto3")
         program += 'print(s3.head_object(Bucket="photos", Key="cat.jpg")["ContentLength"])'
-        done = self.run_here("python3", "-c", program.replace("SECRET_KEY", self.secret_key))
-        self.assertEqual((done.returncode, done.stdout), (0, b"48213\n"), done)
+        done = self.run_at_home("python3", "-c", program.replace("SECRET_KEY", self.secret_key))
+        self.assertEqual(done.stdout, "48213\n")
         self.empty_the_bucket()
 
         self.follow("rclone")
@@ -121,17 +121,19 @@ class Applications(PageTest):
         self.empty_the_bucket()
 
     def test_rclone_mount(self):
-        if not shutil.which("fusermount3") or self.run_here("sh", "-c", ": </dev/fuse").returncode:
+        can_open_fuse = self.run_at_home("sh", "-c", ": </dev/fuse", exit_status=ANY).exit_status == 0
+        if not (shutil.which("fusermount3") and can_open_fuse):
             self.skipTest("needs fuse3 and /dev/fuse")
         self.follow("rclone")
-        self.addCleanup(self.run_here, "fusermount3", "-uz", "photos")
+        self.addCleanup(self.run_at_home, "fusermount3", "-uz", "photos", exit_status=ANY)
         self.follow("Mount a bucket", page="larder-overview.7.md")
 
-        self.assertEqual(self.run_here("cat", "photos/cat.jpg").stdout, FILES["cat.jpg"])
-        self.assertNotEqual(self.run_here("sh", "-c", "echo more >>photos/cat.jpg").returncode, 0)
-        wait_for("the mount is idle", lambda: self.run_here("fusermount3", "-u", "photos").returncode == 0)
+        self.assertEqual(self.run_at_home("cat", "photos/cat.jpg").stdout_bytes, FILES["cat.jpg"])
+        self.run_at_home("sh", "-c", "echo more >>photos/cat.jpg", exit_status=FAILURE)
+        wait_for("the mount is idle",
+                 lambda: self.run_at_home("fusermount3", "-u", "photos", exit_status=ANY).exit_status == 0)
         for name in "cat.jpg", "monday.tar":
-            self.assertEqual(self.run_here("larder", "get", "photos/" + name).stdout, FILES[name])
+            self.assertEqual(self.run_at_home("larder", "get", "photos/" + name).stdout_bytes, FILES[name])
 
     def test_mc(self):
         if not os.path.exists(MC + "/mc"):
@@ -145,46 +147,49 @@ class Security(PageTest):
 
     def statuses(self, user, *requests):
         """Sends requests such as "GET /inbox/a" with the last secret key, and returns their statuses."""
-        return [int(self.run_here("curl", "-s", "--cacert", "ca.pem", "-u", f"{user}:{self.secret_key}",
-                                  "-o", "/dev/null", "-w", "%{http_code}", "-X", method,
-                                  *(["--data-binary", "x"] if method == "PUT" else []),
-                                  "https://store1:9000" + path).stdout)
-                for method, path in map(str.split, requests)]
-
-    def output_of(self, script):
-        done = self.run_here("bash", "-eo", "pipefail", "-c", script)
-        self.assertEqual(done.returncode, 0, done)
-        return done.stdout.decode()
+        statuses = []
+        for method, path in map(str.split, requests):
+            body = ["--data-binary", "x"] if method == "PUT" else []
+            curl = self.run_at_home("curl", "-s", "--cacert", "ca.pem", "-u", f"{user}:{self.secret_key}",
+                                    "-o", "/dev/null", "-w", "%{http_code}", "-X", method, *body,
+                                    "https://store1:9000" + path)
+            statuses.append(int(curl.stdout))
+        return statuses
 
     def assert_listed(self, *rows):
         """Compares all rows of `larder key list`, with one space between the columns and # for a time."""
-        lines = stable(self.output_of(on_terminal("larder key list")).rstrip())
+        lines = stable(self.run_bash(on_terminal("larder key list")).stdout.rstrip())
         self.assertEqual([" ".join(line.split()) for line in lines[1:]], list(rows))
 
     def test_users_and_policies(self):
         self.follow("Create a user for one bucket")
         self.assertEqual(self.statuses("gallery", "GET /photos", "GET /invoices"), [200, 403])
-        self.assertEqual(self.output_of(f"""
+        self.assertEqual(self.run_bash(f"""
             secret=$(larder key add shop --bucket invoices | {SECRET_KEY})
             curl -s -w '%{{http_code}}' --cacert ca.pem -u shop:$secret -X PUT https://store1:9000/invoices
-            """), "200")
+            """).stdout, "200")
+
         self.follow("Permissions")
         self.assertEqual(self.statuses("auditor", "GET /photos?prefix=2030/", "GET /photos",
                                        "PUT /photos/2030/a"), [200, 403, 403])
+
         self.follow("Upload only")
         self.assertEqual(self.statuses("camera", "PUT /inbox/a", "PUT /inbox/a", "GET /inbox/a", "GET /inbox",
                                        "DELETE /inbox/a"), [200, 200, 403, 403, 403])
+
         self.follow("A folder for each user")
         self.assertEqual(self.statuses("ann", "PUT /home/ann/a", "GET /home/ann/a", "GET /home?prefix=ann/",
                                        "DELETE /home/ann/a"), [200, 200, 200, 204])
         self.assertEqual(self.statuses("ann", "PUT /home/bob/a", "GET /home"), [403, 403])
+
         self.follow("Backups that the client cannot destroy")
         self.assertEqual(self.statuses("laptop", "PUT /vault/a", "GET /vault/a", "GET /vault",
                                        "DELETE /vault/a"), [200, 200, 200, 204])
-        listed = self.run_here("larder", "ls", "--versions", "vault/").stdout.decode()
+        listed = self.run_at_home("larder", "ls", "--versions", "vault/").stdout
         version = re.search(r"\d+v", listed)[0]
         self.assertEqual(self.statuses("laptop", "DELETE /vault/a?versionId=" + version, "DELETE /vault",
                                        "PUT /vault?versioning", "DELETE /vault?lifecycle"), [403] * 4)
+
         self.assert_listed("admin admin,keys never (all objects)", "gallery read,write never /photos/",
                            "shop read,write never /invoices/", "auditor read #Z /photos/2030/",
                            "camera policy never (policies: upload-only)",
@@ -192,11 +197,13 @@ class Security(PageTest):
                            "laptop policy never (policies: keep-history)")
 
         self.follow("Make a bucket public")
-        self.output_of("echo hello | larder put public/a")
-        self.assertEqual(self.output_of("curl -fs --cacert ca.pem https://store1:9000/public/a"), "hello\n")
+        self.run_bash("echo hello | larder put public/a")
+        download = self.run_bash("curl -fs --cacert ca.pem https://store1:9000/public/a")
+        self.assertEqual(download.stdout, "hello\n")
 
         [(_, change)] = blocks(self.PAGE, "Change or remove an access key")
-        self.assert_shows(self.output_of(change), "Changed 'auditor' in the store.\n  Permissions:  read\n"
+        self.assert_shows(self.run_bash(change).stdout,
+                          "Changed 'auditor' in the store.\n  Permissions:  read\n"
                           "  Prefixes:     /photos/ /videos/\nRemoved 'auditor' from the store.")
         self.follow("Rotate an access key")
         self.assert_listed("admin admin,keys (all objects)", "shop read,write /invoices/",
@@ -204,7 +211,7 @@ class Security(PageTest):
                            "laptop policy (policies: keep-history)", "gallery2 read,write /photos/")
 
         self.follow("Groups")
-        self.assert_shows(self.output_of("larder key group show staff"), "Group 'staff':\n"
+        self.assert_shows(self.run_bash("larder key group show staff").stdout, "Group 'staff':\n"
                           "  Status:    enabled\n  Policies:  own-folder\n  Members:   ann,ben")
         self.assertEqual(self.statuses("ben", "PUT /home/ben/a", "PUT /home/ann/a"), [200, 403])
 
@@ -214,8 +221,8 @@ class AnotherMachine(PageTest):
         [(_, exports)] = blocks("larder.1.md", "Choosing a master")
         exports = exports.replace("=gallery", "=admin").replace("=SECRET_KEY", "=" + self.store.account()[1])
         exports = exports.replace(",https://store2:3000", "")
-        done = self.run_here("bash", "-ec", exports + "unset LARDER_STORE; larder key list")
-        self.assertRegex(done.stdout.decode(), r"\nadmin +admin,keys ", done)
+        done = self.run_at_home("bash", "-ec", exports + "unset LARDER_STORE; larder key list")
+        self.assertRegex(done.stdout, r"\nadmin +admin,keys ")
 
 
 class Buckets(PageTest):
@@ -226,7 +233,7 @@ class Buckets(PageTest):
 created the bucket photos
 versioning: on. Overwritten and deleted objects are kept as old versions.""")
 
-        self.run_here("sh", "-ec", "larder put photos/cat.jpg cat.jpg; larder rm photos/cat.jpg")
+        self.run_at_home("sh", "-ec", "larder put photos/cat.jpg cat.jpg; larder rm photos/cat.jpg")
         self.assert_shows(self.follow("Restore a deleted or overwritten object"), """\
 # deleted             0 # /photos/cat.jpg
 #v old             48213 # /photos/cat.jpg
@@ -277,11 +284,12 @@ class Objects(PageTest):
   17B          2 keys /www/
  104K          6 keys /
 ...""")
-        self.assertEqual(self.run_here("larder", "ls").stdout.split(),
-                         [b"/docs/kitten.jpg", b"/docs/welcome", b"/www/css/main.css", b"/www/index.html"])
+        self.assertEqual(self.run_at_home("larder", "ls").stdout.split(),
+                         ["/docs/kitten.jpg", "/docs/welcome", "/www/css/main.css", "/www/index.html"])
         self.assert_prints("cmp cat.jpg copy.jpg; diff -r site restored; larder get docs/welcome", "hello")
         self.assertRegex(self.follow("Find objects"), r"^(/docs/kitten.jpg\n){2} +47K .* /docs/kitten.jpg\n")
 
         (self.home / "site/index.html").write_text("<h1>Hello</h1>\n")
         self.assertEqual(self.follow("Upload what has changed"), "/www/index.html\n")
-        self.assertEqual(self.run_here("larder", "get", "www/index.html").stdout, b"<h1>Hello</h1>\n")
+        download = self.run_at_home("larder", "get", "www/index.html")
+        self.assertEqual(download.stdout_bytes, b"<h1>Hello</h1>\n")

@@ -48,16 +48,20 @@ class CompletionTest(CloneTest):
             seen += os.read(self.terminal, 65536)
         return seen.decode()
 
-    def complete(self, shell, setup):
-        self.shell("make install PREFIX=$HOME")
-        commands = re.findall(r"^  ([a-z-]+) ", self.shell("bin/larder help").split("\n  help ")[0], re.M)
-        self.terminal, other = os.openpty()
+    def assert_completes(self, shell, setup):
+        self.run_in_clone("make install PREFIX=$HOME")
+        help_text = self.run_in_clone("bin/larder help").stdout
+        commands = re.findall(r"^  ([a-z-]+) ", help_text.split("\n  help ")[0], re.M)
+
+        self.terminal, shell_side = os.openpty()
         self.addCleanup(os.close, self.terminal)
         process = self.enterContext(subprocess.Popen(
-            ["setsid", "--ctty", *shell], stdin=other, stdout=other, stderr=other, cwd=self.clone,
-            env=dict(self.env, TERM="vt100", PS1="<prompt>")))
+            ["setsid", "--ctty", *shell], stdin=shell_side, stdout=shell_side, stderr=shell_side,
+            cwd=self.clone, env=dict(self.env, TERM="vt100", PS1="<prompt>")))
         self.addCleanup(process.kill)
-        os.close(other)
+        os.close(shell_side)
+
+        # Ctrl-A puts `show` in front of each completed line, so that the shell only saves it.
         self.type(setup + r"""; PATH=~/bin:$PATH; show() { echo "$*" >~/line; echo \<done\>; }; show""" "\n")
         for typed, added in CASES + [("larder %s --hel" % command, "p") for command in commands]:
             seen = self.type(typed + "\t\x01show \n")
@@ -65,8 +69,8 @@ class CompletionTest(CloneTest):
             self.assertEqual(line.rstrip("=/\n"), typed + added, seen)
 
     def test_bash(self):
-        self.complete(["bash", "--norc"], ". ~/share/bash-completion/completions/larder")
+        self.assert_completes(["bash", "--norc"], ". ~/share/bash-completion/completions/larder")
 
     def test_zsh(self):
-        self.complete(["zsh", "-f"],
+        self.assert_completes(["zsh", "-f"],
                       "bindkey -e; fpath=(~/share/zsh/site-functions $fpath); autoload compinit; compinit -u")

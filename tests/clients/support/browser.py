@@ -6,7 +6,7 @@ import pathlib
 import shutil
 import tempfile
 
-from harness import SLOW, ClusterTest, Server, fetch, free_port
+from harness import ClusterTest, Server, fetch, free_port
 from waiting import wait_for
 
 TAB, ENTER = "\ue004", "\ue007"
@@ -52,20 +52,8 @@ class Browser(contextlib.ExitStack):
         self.do("goog/cdp/execute", cmd="Emulation." + what, params=how)
 
     def until(self, what, condition):
-        """Polls a condition. ChromeDriver fails a command if another page is loaded in the meantime."""
-        last_error = None
-
-        def holds():
-            nonlocal last_error
-            try:
-                return condition()
-            except AssertionError as error:
-                last_error = error
-                return False
-        try:
-            return wait_for(what, holds, within=30 * SLOW, every=0.1)
-        except AssertionError as timeout:
-            raise timeout from last_error
+        """Waits across page loads, during which ChromeDriver fails a command."""
+        return wait_for(what, condition, every=0.1, ignoring=AssertionError)
 
     def shows(self, words):
         self.until("the page says " + words, lambda: words in self.value("document.body?.innerText ?? ''"))

@@ -11,7 +11,7 @@ REPAIR = "larder repair --wait"
 REFILL = f"{AWAIT_STATUS}; {REPAIR}; larder verify"
 
 
-def code(job, beginning):
+def quoted_code(job, beginning):
     """Returns the command or the options that begin with these words in the job's row of the table."""
     found, = [text for text in procedures.rows(PAGE, "The jobs")[job] if text.startswith(beginning)]
     return found
@@ -34,7 +34,7 @@ def prepare(hosts):
                    for host in hosts)
 
 
-def found():
+def found_cluster():
     """Gives the three prepared machines a new cluster secret, and starts them."""
     create_secret = on("store1", """
         cd /etc/larder
@@ -56,9 +56,9 @@ def add_disk(host, mount):
 def remove_disk(host, mount):
     directory = mount + "/larder"
     return on(host, f"""
-        {code("Remove a disk", "larder drain").replace("DIR", directory)}
+        {quoted_code("Remove a disk", "larder drain").replace("DIR", directory)}
         {STOP}; sed -i 's|,{directory}||' {CONF}
-        {set_up(code("Remove a disk", "--forget").replace("DIR", directory))}
+        {set_up(quoted_code("Remove a disk", "--forget").replace("DIR", directory))}
         {START}; {REPAIR}; larder status""")
 
 
@@ -97,7 +97,7 @@ def copy_token(host, other):
 
 
 def replace_with_token(host, other):
-    options = code("Replace a machine with a token", "--token").replace("FILE", "/etc/larder/token")
+    options = quoted_code("Replace a machine with a token", "--token").replace("FILE", "/etc/larder/token")
     return copy_token(host, other) + on(host, f"""
         install -d -o larder -g larder -m 750 /var/lib/larder; chown larder /etc/larder/token
         {set_up(options.replace("DIRS", "/mnt/disk1/larder,/mnt/disk2/larder"))}

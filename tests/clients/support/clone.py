@@ -2,22 +2,21 @@
 import os
 import pathlib
 import shutil
-import subprocess
 import tempfile
 import unittest
 
-from harness import BIN, ROOT, patience
+from command_runner import ANY, run_command
+from harness import BIN, ROOT
 
 # This prefix gives a script its own network, lets it write only below HOME, and ends its processes when the
 # script or the test ends.
-APART = ["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "--pid", "--kill-child", "--mount-proc",
-         *(["--map-root-user"] if os.getuid() else []), "sh", "-ec",
-         'ip link set lo up; mount --bind "$HOME" "$HOME"; mount -o remount,bind,ro /; cd "$PWD"; "$@"', "sh"]
+ISOLATE = ["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "--pid", "--kill-child", "--mount-proc",
+           *(["--map-root-user"] if os.getuid() else []), "sh", "-ec",
+           'ip link set lo up; mount --bind "$HOME" "$HOME"; mount -o remount,bind,ro /; cd "$PWD"; "$@"',
+           "sh"]
 
 
 class CloneTest(unittest.TestCase):
-    SCRIPT_SECONDS = 180
-
     def setUp(self):
         # Avoid TMPDIR, from which programs may not be allowed to run.
         self.home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp")))
@@ -33,19 +32,25 @@ class CloneTest(unittest.TestCase):
         self.env = {"HOME": str(self.home), "TMPDIR": str(self.home / "tmp"), "LC_ALL": "C.UTF-8",
                     "PATH": "/usr/bin:/usr/sbin:/bin:/sbin", "LARDER_CONFIG_DIR": ""}
 
-    def shell(self, script, before=()):
-        """Runs a script, and returns its output. Each of its commands must succeed."""
-        done = subprocess.run([*before, "bash", "-exo", "pipefail", "-c", script], cwd=self.clone,
-                              env=self.env, stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              timeout=self.SCRIPT_SECONDS * patience())
-        logs = "".join(log.read_text()[-2000:] for log in self.clone.glob("*.log"))
-        ending = "".join(done.stdout.splitlines(True)[-3:])  # The summary of a failure shows its first lines.
-        self.assertEqual(done.returncode, 0, ending + logs + done.stdout[-6000:] + done.stderr[-3000:])
-        return done.stdout
+    def run_in_clone(self, script, prefix=(), **options):
+        """Runs a script, which ends at the first command that fails. A failure shows the servers' logs."""
+        try:
+            return run_command(*prefix, "bash", "-exo", "pipefail", "-c", script, cwd=self.clone,
+                               env=self.env, **options)
+        except AssertionError as failure:
+            logs = "".join(f"\n--- {log.name}\n{log.read_text()[-2000:]}" for log in self.clone.glob("*.log"))
+            # The summary of a failure shows its first lines, so the script itself is left out.
+            outcome = str(failure).rpartition("\nended with ")[2]
+            last_lines = outcome.partition("\n--- stderr\n")[0].splitlines(keepends=True)[-3:]
+            raise AssertionError("".join(last_lines) + f"\nThe script ended with {outcome}{logs}") from None
 
-    def apart(self, script):
-        """Works like shell(), but in a private network, so that the script can use the default ports."""
-        tried = subprocess.run([*APART, "true"], cwd=self.clone, env=self.env, capture_output=True, text=True)
-        if tried.returncode:
-            self.skipTest("no namespaces here: " + tried.stderr)
-        return self.shell(script, APART)
+    def run_isolated(self, *steps, **options):
+        """Runs the steps as one script in a private network, in which it can use the default ports."""
+        probe = run_command(*ISOLATE, "true", cwd=self.clone, env=self.env, exit_status=ANY)
+        if probe.exit_status != 0:
+            self.skipTest("no namespaces here: " + probe.stderr)
+
+        finished = self.run_in_clone("".join(steps), ISOLATE, **options)
+        if os.environ.get("CLUSTER_VERBOSE"):
+            print(finished.stdout)
+        return finished

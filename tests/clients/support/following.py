@@ -9,6 +9,7 @@ import subprocess
 import time
 import unittest
 
+from command_runner import run_command
 from harness import BIN, SLOW, patience
 from prerequisites import version_of
 from s3 import S3Test, endpoint_of, with_endpoint
@@ -16,40 +17,50 @@ from shards import ShardsTest
 from waiting import wait_for
 
 SAME_TIME = {"x-amz-meta-mtime": "1700000000"}
+PR_SET_PDEATHSIG = 1
+
+
+def end_with_parent():
+    ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
 
 
 class Follower:
+    """A background process that copies a store, and touches the file `stamp` when the copy is complete."""
+
     def __init__(self, test, argv, env, stamp):
         self.test, self.stamp, self.log_file = test, stamp, stamp.with_suffix(".log")
         self.env = env
         with open(self.log_file, "wb") as log:
             self.process = subprocess.Popen(argv, env=env, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                            preexec_fn=lambda: ctypes.CDLL(None).prctl(1, signal.SIGKILL))
+                                            preexec_fn=end_with_parent)
         test.addCleanup(self.kill)
 
     def log(self):
         return self.log_file.read_text(errors="replace")
 
-    def run_rclone(self, *args):
-        subprocess.run(["rclone", "--quiet", *args], env=self.env, check=True, timeout=90 * SLOW * patience())
+    def run_rclone(self, *args, **options):
+        """Runs rclone with the follower's remotes."""
+        return run_command("rclone", "--quiet", *args, env=self.env, **options)
 
     def comparisons(self):
         return self.log().count("event=comparing")
 
     def stamped(self):
+        """Returns the time of the stamp, or 0 if there is none."""
         return self.stamp.stat().st_mtime if self.stamp.exists() else 0
 
     def wait(self, what, condition):
-        try:
-            return wait_for(what,
-                            lambda: self.process.poll() is not None or condition(),
-                            within=90 * SLOW, every=0.2)
-        except AssertionError as error:
-            raise AssertionError(f"{error}\n{self.log()}") from None
-        finally:
-            self.test.assertIsNone(self.process.poll(), self.log())
+        """Works like wait_for(), but fails at once if the process exits."""
+        result = wait_for(what, lambda: self.process.poll() is not None or condition(), every=0.2,
+                          explain=self.log)
+        self.test.assertIsNone(self.process.poll(), self.log())
+        return result
 
-    def wait_for_stamp(self, moment):
+    def wait_for_log(self, text, count=1):
+        self.wait(f"the log has {text!r}", lambda: self.log().count(text) >= count)
+
+    def wait_for_stamp(self, moment=1):
+        """Waits until the stamp says that the copy was complete at `moment`, by default at any time."""
         self.wait("the stamp is updated", lambda: self.stamped() >= moment)
 
     def wait_for_change(self, change):
@@ -80,6 +91,8 @@ class Follower:
 
 @unittest.skipIf(version_of("rclone") < (1, 60), "needs rclone 1.60 or later")
 class FollowCase(S3Test, ShardsTest):
+    """The rclone remote store: is `self.source`, with the bucket photos, and copy: is `self.target`."""
+
     def start_stores(self, *master_options):
         self.source = self.new_store(**with_endpoint(*master_options, volumes=1))
         self.target = self.new_cluster(**with_endpoint(volumes=1))
@@ -113,6 +126,7 @@ class FollowCase(S3Test, ShardsTest):
         self.expect(self.s3.delete(f"/photos/churn/{round_number}"), 204)
 
     def catch_up(self, follower):
+        """Waits until the follower has copied all changes so far."""
         value = os.urandom(8)
         follower.wait_for_change(lambda: self.put("churn/last", value))
 

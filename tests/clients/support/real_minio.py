@@ -1,11 +1,11 @@
 """A real MinIO on loopback, and its client mc."""
 import os
 import shutil
-import subprocess
 import tempfile
 
 from client_store import VENV
-from harness import SLOW, Server, free_port, patience
+from command_runner import run_command
+from harness import Server, free_port
 from s3 import S3
 
 ROOT_USER, ROOT_PASSWORD = "minio-root", "only-for-these-tests"
@@ -55,10 +55,7 @@ class Minio(Server):
         self.start(wait=False)
         self.mc("--insecure", "ready", "store")
 
-    def mc(self, *args):
+    def mc(self, *args, **options):
         """Runs mc in `self.dir`, with the alias `store`, and returns its output."""
-        done = subprocess.run(["mc", *args], env=mc_environment(self.test, self.dir, self.url), cwd=self.dir,
-                              stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              timeout=120 * SLOW * patience())
-        self.test.assertEqual(done.returncode, 0, f"mc {args}\n{done.stdout}{done.stderr}")
-        return done.stdout
+        environment = mc_environment(self.test, self.dir, self.url)
+        return run_command("mc", *args, env=environment, cwd=self.dir, **options).stdout

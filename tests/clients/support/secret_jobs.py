@@ -3,7 +3,6 @@ import pathlib
 
 from jobs import JobsTest
 
-AWAIT_FAILOVER = "await 'larder status | grep \"any one machine fails\"'"
 DONE = "\"Done: the store's secrets are replaced\\\\.\""
 
 

@@ -6,11 +6,11 @@ import os
 import pathlib
 import re
 import shlex
-import subprocess
 
 import procedures
 from client_store import VENV
 from clone import CloneTest
+from command_runner import run_command
 from harness import ROOT
 from transcript import SECRET_KEY, as_typed, fenced
 
@@ -40,6 +40,7 @@ if [ -n "${KILL_LOG:-}" ] && grep -qs "^$KILL_AT" "$KILL_LOG"; then exec flock "
 
 
 def on(host, commands):
+    """Returns a script that runs the commands on a machine, and stops at the first that fails."""
     return "ssh %s %s\n" % (host, shlex.quote(commands))
 
 
@@ -102,7 +103,7 @@ class SimulatedMachinesTest(CloneTest):
             self.skipTest("needs root and loop devices")
         super().setUp()
         self.home.chmod(0o755)
-        self.shell("make install DESTDIR=~/package PREFIX=/usr")
+        self.run_in_clone("make install DESTDIR=~/package PREFIX=/usr")
         del self.env["LARDER_CONFIG_DIR"]  # Each machine has its own /etc.
         self.env.update(TOP=str(self.home), PATH="%s/package/usr/bin:%s" % (self.home, self.env["PATH"]),
                         BASH_ENV=str(self.home / "machines.sh"))
@@ -113,10 +114,10 @@ class SimulatedMachinesTest(CloneTest):
 
     def new_disk(self):
         image = self.home / ("disk%d" % len(list(self.home.glob("disk*"))))
-        with open(image, "wb") as f:
-            f.truncate(512 << 20)  # etcd reserves 128 MiB for its log.
-        device = subprocess.check_output(["losetup", "--find", "--show", image], text=True).strip()
-        self.addCleanup(subprocess.run, ["losetup", "--detach", device], check=True)
+        with open(image, "wb") as file:
+            file.truncate(512 << 20)  # etcd reserves 128 MiB for its log.
+        device = run_command("losetup", "--find", "--show", image).stdout.strip()
+        self.addCleanup(run_command, "losetup", "--detach", device)
         return device
 
     def mount_disk(self, host, mount):
