@@ -9,7 +9,6 @@ import os
 import pathlib
 import random
 import shutil
-import subprocess
 import sys
 import tempfile
 import unittest
@@ -20,10 +19,12 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "clients/su
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
 
 from browser import ENTER, Browser, BrowserCase
+from command_runner import run_command
 from failover import is_redundant
 from harness import ROOT, Server
 from namespaces import NetworkTest
 from supervised import LARDER
+from waiting import wait_for
 
 # The programs that the script needs, and their packages. No test needs pngquant, so tools/deps.sh lacks it.
 PACKAGES = {"etcd": "etcd-server", "chromium": "chromium", "chromedriver": "chromium-driver",
@@ -50,7 +51,7 @@ class Screenshots(NetworkTest):
             f"{machine.host} {name}\n" for machine, name in zip(machines, HOSTS)))
         secret.touch(0o600)
         secret.write_text(os.urandom(32).hex())
-        subprocess.run(["mount", "--bind", hosts, "/etc/hosts"], check=True)
+        run_command("mount", "--bind", hosts, "/etc/hosts")
         for machine in machines:
             self.inside(machine, "mount", "--bind", hosts, "/etc/hosts")
             self.inside(machine, "mount", "-t", "tmpfs", "none", "/mnt")
@@ -60,22 +61,23 @@ class Screenshots(NetworkTest):
                            *(disk + "/larder" for disk in DISKS))
         for machine in machines:
             machine.await_banner()
-        machines[0].until("all machines serve", lambda: is_redundant(machines[0], len(HOSTS)))
+        wait_for("all machines serve", lambda: is_redundant(machines[0], len(HOSTS)), ignoring=OSError)
         return machines[0]
 
     def fill_store(self, store):
         sizes = random.Random(1)
         for bucket, (settings, names) in BUCKETS.items():
-            store.larder("bucket", bucket, "--create", *settings)
+            store.run_larder("bucket", bucket, "--create", *settings)
             for name in names:
-                store.larder("put", f"{bucket}/{name}", data=bytes(sizes.randrange(200_000, 3_000_000)))
-        store.larder("key", "add", "gallery", "--bucket", "photos")
-        store.larder("key", "add", "auditor", "--permissions", "read", "--expires", "90d")
-        store.larder("key", "group", "add", "staff", "--policy", "readonly")
-        store.larder("key", "add", "ann", "--group", "staff")
-        store.larder("scrub", "--wait")
-        store.larder("repair", "--wait")
-        store.until("the buckets are counted", lambda: '"current":true' in store.larder("bucket", "--json"))
+                store.run_larder("put", f"{bucket}/{name}", data=bytes(sizes.randrange(200_000, 3_000_000)))
+        store.run_larder("key", "add", "gallery", "--bucket", "photos")
+        store.run_larder("key", "add", "auditor", "--permissions", "read", "--expires", "90d")
+        store.run_larder("key", "group", "add", "staff", "--policy", "readonly")
+        store.run_larder("key", "add", "ann", "--group", "staff")
+        store.run_larder("scrub", "--wait")
+        store.run_larder("repair", "--wait")
+        wait_for("the buckets are counted",
+                 lambda: '"current":true' in store.run_larder("bucket", "--json").stdout)
 
     def sign_in(self, store):
         """The browser may reach only 127.0.0.1, so it gets a console of its own there."""
@@ -103,8 +105,8 @@ class Screenshots(NetworkTest):
         self.browser.value("document.documentElement.style.overflow = 'hidden'")
         self.resize(self.browser.value("document.documentElement.scrollHeight"))
         shot = self.browser.do("goog/cdp/execute", cmd="Page.captureScreenshot", params={})
-        small = subprocess.run(["pngquant", "--strip", "--nofs", "64", "-"], stdout=subprocess.PIPE,
-                               input=base64.b64decode(shot["data"]), check=True).stdout
+        png = base64.b64decode(shot["data"])
+        small = run_command("pngquant", "--strip", "--nofs", "64", "-", data=png).stdout_bytes
         target = pathlib.Path(ROOT, "tools/manual", picture)
         target.parent.mkdir(exist_ok=True)
         target.write_bytes(small)

@@ -20,18 +20,20 @@ class FollowTest(FollowCase):
         self.start_stores()
         self.churn(0)
         follower = self.follow("store:", "copy:")
-        follower.wait_for_stamp(1)
+        follower.wait_for_stamp()
         self.churn(1)
         self.expect_equal(follower)
         self.assertEqual(follower.comparisons(), 1)
 
+        # The follower is killed.
         self.churn(2)
         follower.kill()
         self.churn(3)
         follower = self.follow("store:", "copy:")
-        follower.wait_for_stamp(1)
+        follower.wait_for_stamp()
         self.assertEqual(self.contents(self.target), self.contents(self.source))
 
+        # The master is killed.
         self.churn(4)
         self.source.master.kill()
         with racing():  # The next changes happen before the watch has reconnected.
@@ -39,12 +41,12 @@ class FollowTest(FollowCase):
         self.churn(5)
         self.expect_equal(follower)
 
+        # The index is lost, and rebuilt.
         self.churn(6)
         self.catch_up(follower)
         self.source.lose_index(self.source.master)
-        rebuilt = self.source.larder("rebuild", "--db", self.source.path("index"), "--replicas", "1",
-                                     "--subvolumes", "2", "--volumes", *self.source.names(), master=False)
-        self.assertEqual(rebuilt.returncode, 0, rebuilt.stderr)
+        self.source.run_larder("rebuild", "--db", self.source.path("index"), "--replicas", "1",
+                               "--subvolumes", "2", "--volumes", *self.source.names(), master=False)
         moment = time.time()
         self.source.start_master()
         follower.wait_for_stamp(moment)  # The rebuild has lost nothing.
@@ -63,7 +65,7 @@ class FollowTest(FollowCase):
             self.assertIn("--allow-empty", follower.log())
         self.assertEqual(self.contents(self.target), before)
         follower = self.follow("--allow-empty", "store:photos", "copy:photos")
-        follower.wait_for_stamp(1)
+        follower.wait_for_stamp()
         self.assertEqual(self.contents(self.target), {})
         follower.stop()
 
@@ -76,7 +78,7 @@ class FollowTest(FollowCase):
         self.put("undone", b"first")
         newest = self.ok(self.s3.put("/photos/undone", b"later")).headers["x-amz-version-id"]
         follower = self.follow("store:", "copy:")
-        follower.wait_for_stamp(1)
+        follower.wait_for_stamp()
         names = [*ODD_NAMES, " blanks ", "\u00e9", "line", "break", "return", "a/b"]
         for name in names:
             self.put(name)
@@ -114,11 +116,13 @@ class FollowTest(FollowCase):
         for name in "churn", "churning", "churn/0":
             self.put(name)
         follower = self.follow("store:photos/churn", "copy:backup/here/")
-        follower.wait_for_stamp(1)
+        follower.wait_for_stamp()
+
+        # While the target is down, the stamp does not advance.
         self.target.master.stop()
         moment = time.time()
         self.expect(self.s3.delete("/photos/churn/0"), 204)
-        follower.wait("a comparison fails", lambda: "event=comparison_failed" in follower.log())
+        follower.wait_for_log("event=comparison_failed")
         self.assertIn("key=/photos/churn/0 ", follower.log())
         self.assertLess(follower.stamped(), moment)
         self.churn(1)
@@ -127,6 +131,7 @@ class FollowTest(FollowCase):
         self.assertEqual(self.contents(self.target, "/backup/here/"),
                          self.contents(self.source, "/photos/churn/"))
 
+        # Stopping the follower also ends an rclone that hangs.
         self.target.master.pause()
         self.put("churn/stuck")
         children = pathlib.Path("/proc/{0}/task/{0}/children".format(follower.process.pid))
@@ -140,7 +145,7 @@ class FollowTest(FollowCase):
         self.put("first")
         copy = self.home / "files"
         follower = self.follow("store:photos/", str(copy))
-        follower.wait_for_stamp(1)
+        follower.wait_for_stamp()
 
         # A file can replace a directory in the copy.
         follower.wait_for_change(lambda: self.put("a/b/c"))
@@ -151,7 +156,7 @@ class FollowTest(FollowCase):
         # A name that is too long for a file fails. Later keys are copied, but the stamp does not advance.
         moment, too_long = time.time(), "x" * 300
         self.put(too_long)
-        follower.wait("a comparison fails", lambda: "event=comparison_failed" in follower.log())
+        follower.wait_for_log("event=comparison_failed")
         self.put("second")
         follower.wait("the other key is copied", (copy / "second").exists)
         self.assertLess(follower.stamped(), moment)
@@ -162,7 +167,7 @@ class FollowTest(FollowCase):
         self.put("kept")
         copy = self.home / "files"
         follower = self.follow("store:photos", str(copy), masters=self.target.url)
-        follower.wait_for_stamp(1)
+        follower.wait_for_stamp()
         self.assertIn("event=watching master=" + self.target.url, follower.log())
         self.expect(self.target.put("/photos/kept", b"other"), 201)
         self.expect(self.target.delete("/photos/kept"), 204)
@@ -174,7 +179,7 @@ class FollowTest(FollowCase):
         self.start_stores("--watch-log", "64k")
         self.churn(0)
         follower = self.follow("store:", "copy:")
-        follower.wait_for_stamp(1)
+        follower.wait_for_stamp()
 
         # The follower catches up after it has missed events.
         with follower.paused():
@@ -218,7 +223,7 @@ class FollowTest(FollowCase):
         self.ok(self.s3.put("/photos"))
         self.churn(0)
         follower = self.follow("store:", "copy:", masters=f"{leader.url},{survivor.url}")
-        follower.wait_for_stamp(1)
+        follower.wait_for_stamp()
         self.churn(1)
         leader.kill()
         self.source.put_soon(survivor, "/photos/elected", b"x", seconds=60)

@@ -3,9 +3,9 @@ import contextlib
 import json
 import os
 import shutil
-import subprocess
 import time
 
+from command_runner import FAILURE, run_command
 from following import SAME_TIME, FollowCase
 from harness import build_release, from_release, quote
 from kinds import OLD_MS, import_claim
@@ -19,19 +19,15 @@ class DisasterTest(FollowCase):
         for number in range(count):
             self.put(f"old/{number}")
         follower = self.follow("store:", "copy:", **variables)
-        follower.wait_for_stamp(1)
+        follower.wait_for_stamp()
         return follower
 
     def delete(self, numbers):
         for number in numbers:
             self.expect(self.s3.delete(f"/photos/old/{number}"), 204)
 
-    def copied(self, prefix=""):
+    def count_copies(self, prefix=""):
         return len(self.target.list("/photos/" + prefix)["keys"])
-
-    def tool(self, *args, **options):
-        done = self.source.larder(*args, **options)
-        self.assertEqual(done.returncode, 0, done.stderr)
 
     def expect_no_stamp(self, follower, message, since=1):
         """Waits for the message, and for the end of the comparison that logs it."""
@@ -41,9 +37,9 @@ class DisasterTest(FollowCase):
 
     def expect_copying(self, follower, name):
         self.put(name)
-        follower.wait("the new object is copied", lambda: self.copied(name))
+        follower.wait("the new object is copied", lambda: self.count_copies(name))
 
-    def wipe(self):
+    def replace_with_empty_store(self):
         self.source.lose_index(self.source.master)
         self.source.master = self.source.new_master(volumes=[self.source.new_volume().address])
         self.source.start_master()
@@ -51,6 +47,7 @@ class DisasterTest(FollowCase):
         self.source.client.close()
 
     def downgrade(self):
+        """Restarts the source's master from a release that keeps no history."""
         self.source.master.stop()
         self.source.master.argv = from_release(build_release("48906a19"), self.source.master.argv)
         self.source.start_master()
@@ -60,18 +57,21 @@ class DisasterTest(FollowCase):
         for number in range(3):
             self.put(f"old/{number}")
         follower = self.follow("--allow-deletions", "9", "store:", "copy:")  # This covers no later loss.
-        follower.wait_for_stamp(1)
+        follower.wait_for_stamp()
         before = self.contents(self.target, "/photos/old/")
+
+        # The store is replaced while the follower runs. New objects are copied, and nothing is deleted.
         with follower.paused():
-            self.wipe()
+            self.replace_with_empty_store()
             moment = time.time()
             for number in range(30):  # The new store passes the watch's position.
                 self.expect(self.source.put(f"/photos/new/{number}", b"x"), 201)
             self.put("old/0")
         self.expect_no_stamp(follower, "--allow-deletions 2", moment)
-        self.assertEqual(self.copied("new/"), 30)
+        self.assertEqual(self.count_copies("new/"), 30)
         follower.kill()
 
+        # A restarted follower withholds the changes too, until the old objects are restored.
         follower = self.follow("store:", "copy:")
         self.expect_no_stamp(follower, "--allow-deletions 2")
         self.delete([0])
@@ -79,7 +79,7 @@ class DisasterTest(FollowCase):
         self.expect_copying(follower, "later")
         self.assertEqual(self.contents(self.target, "/photos/old/"), before)
         follower.run_rclone("copy", "--metadata", "--ignore-times", "copy:photos/old", "store:photos/old")
-        follower.wait_for_stamp(1)
+        follower.wait_for_stamp()
         self.delete([0])
         self.expect_equal(follower)
         follower.stop()
@@ -87,7 +87,7 @@ class DisasterTest(FollowCase):
     def test_a_new_store_with_the_same_keys(self):
         self.start_copy(1).stop()
         before = self.contents(self.target)
-        self.wipe()
+        self.replace_with_empty_store()
         follower = self.follow("--allow-empty", "store:", "copy:")
         self.assertEqual(follower.exit_status(), 2, follower.log())
         self.expect(self.source.put("/photos/old/0", b"replaced"), 201)
@@ -96,7 +96,7 @@ class DisasterTest(FollowCase):
         follower.stop()
         self.assertEqual(self.contents(self.target), before)
         follower = self.follow("--allow-deletions", "1", "store:", "copy:")
-        follower.wait_for_stamp(1)
+        follower.wait_for_stamp()
         self.assertEqual(self.contents(self.target), {"photos/old/0": b"replaced"})
         self.assertEqual(follower.log().count("event=replacing key=/photos/old/0"), 1)
         follower.stop()
@@ -104,18 +104,19 @@ class DisasterTest(FollowCase):
     def test_the_manual_brings_withheld_copies_back(self):
         self.start_copy(2).stop()
         before = self.contents(self.target)
-        self.wipe()
+        self.replace_with_empty_store()
         self.expect(self.source.put("/photos/old/0", b"outdated"), 201)
         follower = self.follow("store:", "copy:")
         self.expect_no_stamp(follower, "deletions_withheld")
         self.assertIn("event=differs key=/photos/old/0", follower.log())
         self.assertIn("event=only_in_target key=/photos/old/1", follower.log())
+
+        # These are the commands of the manual.
         names, sides = self.source.path("list"), ("--no-unicode-normalization", "copy:", "store:")
         follower.run_rclone("copy", "--metadata", "--ignore-existing", *sides)
-        with self.assertRaises(subprocess.CalledProcessError):
-            follower.run_rclone("check", "--download", "--differ", names, *sides)
+        follower.run_rclone("check", "--download", "--differ", names, *sides, exit_status=FAILURE)
         follower.run_rclone("copy", "--metadata", "--ignore-times", "--files-from-raw", names, *sides)
-        follower.wait_for_stamp(1)
+        follower.wait_for_stamp()
         self.assertEqual(self.contents(self.source), before)
         follower.stop()
 
@@ -125,18 +126,20 @@ class DisasterTest(FollowCase):
         self.source.master.kill()
         self.source.start_master()
         follower = self.follow("store:", "copy:")
-        follower.wait_for_stamp(1)
+        follower.wait_for_stamp()
         follower.stop()
+
+        # Without the history, --allow-deletions must cover every deletion.
         self.forget_history()
         self.delete([110, 111])
         for options in [], ["--allow-deletions", "1"]:
             follower = self.follow(*options, "store:", "copy:")
             self.expect_no_stamp(follower, "--allow-deletions 2")
             follower.stop()
-            self.assertEqual(self.copied(), 10)
+            self.assertEqual(self.count_copies(), 10)
         follower = self.follow("--allow-deletions", "2", "store:", "copy:")
-        follower.wait_for_stamp(1)
-        self.assertEqual(self.copied(), 8)
+        follower.wait_for_stamp()
+        self.assertEqual(self.count_copies(), 8)
         self.assertIn("event=deleting key=/photos/old/110", follower.log())
         follower.stop()
 
@@ -144,7 +147,7 @@ class DisasterTest(FollowCase):
         self.start_copy(3, programs=build_release("bcd1197c")).stop()
         self.delete([0, 1])
         self.copy_once("store:", "copy:")
-        self.assertEqual(self.copied(), 1)
+        self.assertEqual(self.count_copies(), 1)
 
     def expect_one_withheld(self, **options):
         before = self.contents(self.target)
@@ -155,6 +158,8 @@ class DisasterTest(FollowCase):
 
     def test_a_source_that_returns_from_a_snapshot(self):
         follower = self.start_copy(2)
+
+        # Take a snapshot of the source.
         servers = self.source.master, self.source.volumes[0]
         directories = self.source.path("index"), self.source.volumes[0].dir
         for server in servers:
@@ -163,6 +168,8 @@ class DisasterTest(FollowCase):
             shutil.copytree(directory, directory + ".snapshot")
         self.source.volumes[0].start()
         self.source.start_master()
+
+        # Copy later changes, and then return to the snapshot.
         self.put("old/0")
         self.catch_up(follower)
         follower.stop()
@@ -184,7 +191,7 @@ class DisasterTest(FollowCase):
         self.delete([0])
         reboot()
         follower = self.follow("store:", "copy:")
-        follower.wait_for_stamp(1)
+        follower.wait_for_stamp()
         follower.stop()
         self.delete([1])
         reboot()
@@ -195,13 +202,13 @@ class DisasterTest(FollowCase):
     def forget_history(self):
         shutil.rmtree(self.home / ".local/state/larder")
 
-    def next_second(self):
+    def wait_for_next_second(self):
         moment = int(time.time()) + 1.1
-        wait_for("the next second begins", lambda: time.time() > moment, within=10)
+        wait_for("the next second begins", lambda: time.time() > moment)
 
     def copy_once(self, *args):
         follower = self.follow(*args)
-        follower.wait_for_stamp(1)
+        follower.wait_for_stamp()
         follower.stop()
 
     def expect_refusal(self, message, *args):
@@ -216,7 +223,7 @@ class DisasterTest(FollowCase):
             self.put("a", value, SAME_TIME)
             for target in targets:
                 self.copy_once("store:", target)
-            self.next_second()
+            self.wait_for_next_second()
             self.assertEqual([self.target.get("/photos/a").body, file.read_bytes()], [value] * 2)
             self.forget_history()
 
@@ -228,8 +235,8 @@ class DisasterTest(FollowCase):
             self.expect_refusal("overwrites_withheld", "store:", target)
 
         self.forget_history()
-        self.next_second()
-        self.wipe()
+        self.wait_for_next_second()
+        self.replace_with_empty_store()
         self.expect(self.source.put("/photos/a", b"4"), 201)
         self.expect_refusal("overwrites_withheld", "store:", "copy:")
         self.assertEqual([self.target.get("/photos/a").body, file.read_bytes()], [b"3"] * 2)
@@ -239,9 +246,9 @@ class DisasterTest(FollowCase):
         self.put("a", b"1")
         self.copy_once("store:", "copy:")
         self.forget_history()
-        self.next_second()
+        self.wait_for_next_second()
 
-        self.wipe()
+        self.replace_with_empty_store()
         self.ok(self.s3.put("/photos"))
         self.put("imported", b"x", import_claim(OLD_MS))
         self.put("a", b"other")
@@ -250,15 +257,15 @@ class DisasterTest(FollowCase):
 
     def test_permission_for_one_break_does_not_cover_the_next(self):
         self.start_copy(1).stop()
-        self.wipe()
+        self.replace_with_empty_store()
         self.expect(self.source.put("/photos/second", b"2"), 201)
         self.copy_once("--allow-deletions", "1", "store:", "copy:")
-        self.wipe()
+        self.replace_with_empty_store()
         self.expect(self.source.put("/photos/third", b"3"), 201)
         self.expect_refusal("--allow-deletions 2", "--allow-deletions", "1", "store:", "copy:")
-        self.assertEqual(self.copied("second"), 1)
+        self.assertEqual(self.count_copies("second"), 1)
         self.copy_once("--allow-deletions", "2", "store:", "copy:")
-        self.wipe()
+        self.replace_with_empty_store()
         self.assertEqual(self.follow("--allow-deletions", "1", "store:", "copy:").exit_status(), 2)
         self.assertEqual(self.contents(self.target), {"photos/third": b"3"})
 
@@ -267,12 +274,12 @@ class DisasterTest(FollowCase):
         self.start_stores()
         self.put("a")
         self.copy_once("--allow-empty", "store:", "copy:")
-        self.next_second()
-        self.wipe()
+        self.wait_for_next_second()
+        self.replace_with_empty_store()
         self.downgrade()
         follower = self.follow("--allow-empty", "store:", "copy:")
         wait_for("the command decides", lambda: follower.stamped() or follower.process.poll())
-        self.assertEqual(self.copied(), 1)
+        self.assertEqual(self.count_copies(), 1)
         self.assertEqual(follower.exit_status(), 2, follower.log())
         self.expect(self.source.put("/photos/a", b"replaced"), 201)
         self.expect_refusal("overwrites_withheld", "--allow-empty", "store:", "copy:")
@@ -287,11 +294,11 @@ class DisasterTest(FollowCase):
         script.chmod(0o755)
         self.put("a", b"first")
         follower = self.follow("store:", "copy:", PATH=f"{self.home}:{os.environ['PATH']}")
-        follower.wait_for_stamp(1)
+        follower.wait_for_stamp()
         self.put("a", b"second")
         follower.wait("rclone starts", held.exists)
         with follower.paused():
-            self.wipe()
+            self.replace_with_empty_store()
             self.expect(self.source.put("/photos/a", b"wrong"), 201)
             held.unlink()
             follower.wait("rclone ends", done.exists)
@@ -316,12 +323,11 @@ class DisasterTest(FollowCase):
             return set()
 
         def read(path):
-            return subprocess.run(["rclone", "-q", "cat", path], env=follower.env, check=True,
-                                  stdout=subprocess.PIPE).stdout
+            return follower.run_rclone("cat", path).stdout_bytes
 
         self.put(name, b"old")
         follower = start(**slow)
-        follower.wait_for_stamp(1)
+        follower.wait_for_stamp()
         self.put(name, bytes(32 << 20))
         follower.wait("a batch downloads", partial)
         follower.kill()
@@ -336,7 +342,7 @@ class DisasterTest(FollowCase):
         self.source.start_master()
         self.put(name, b"newer")
         follower = start()
-        follower.wait_for_stamp(1)
+        follower.wait_for_stamp()
         follower.stop()
         self.assertEqual(read(target), b"newer")
 
@@ -344,7 +350,7 @@ class DisasterTest(FollowCase):
         self.interrupt_overwrite(None)
 
     def test_an_interrupted_overwrite_in_an_encrypted_directory(self):
-        password = subprocess.check_output(["rclone", "obscure", "secret"], text=True).strip()
+        password = run_command("rclone", "obscure", "secret").stdout.strip()
         self.interrupt_overwrite("vault:", RCLONE_CONFIG_VAULT_TYPE="crypt",
                                  RCLONE_CONFIG_VAULT_PASSWORD=password)
 
@@ -357,7 +363,7 @@ class DisasterTest(FollowCase):
         for file, text in (staging / "a", "whole"), (staging / "b", "part"), (copy / "b", "old"):
             file.write_text(text)
         follower = self.follow("store:", str(copy))
-        wait_for("the watch begins", lambda: "event=watching" in follower.log())
+        follower.wait_for_log("event=watching")
         self.assertEqual({file.name: file.read_text() for file in copy.iterdir()}, {"a": "whole", "b": "old"})
 
     def test_a_failed_download_holds_up_no_other_overwrite(self):
@@ -374,7 +380,7 @@ class DisasterTest(FollowCase):
                           'truncate -s 1 "${@: -1}/cut"; exit 1; fi\n')
         script.chmod(0o755)
         follower = self.follow("store:photos", str(copy), PATH=f"{self.home}:{os.environ['PATH']}")
-        follower.wait("the comparison fails", lambda: "comparison_failed" in follower.log())
+        follower.wait_for_log("comparison_failed")
         follower.stop()
         self.assertEqual([file.read_text() for file in sorted(copy.iterdir()) if file.is_file()],
                          ["old", "newer", "newer"], follower.log())
@@ -392,9 +398,9 @@ class DisasterTest(FollowCase):
         self.start_stores()
         self.put("a", b"original")
         follower = self.follow("store:", f"{self.home}/copy")
-        follower.wait_for_stamp(1)
+        follower.wait_for_stamp()
         follower.stop()
-        self.wipe()
+        self.replace_with_empty_store()
         self.expect(self.source.put("/photos/a", b"new"), 201)
         (self.home / "link").symlink_to("copy")
         follower = self.follow("store:", f"./{os.path.relpath(self.home)}//link/")
@@ -409,10 +415,10 @@ class DisasterTest(FollowCase):
         for number in range(2):
             self.put(f"old/{number}")
         follower = self.follow("store:", "copy:")
-        follower.wait_for_stamp(1)
+        follower.wait_for_stamp()
         follower.stop()
         self.delete([0])
-        self.tool("verify", "--repair", "--adopt")
+        self.source.run_larder("verify", "--repair", "--adopt")
         self.expect_one_withheld()
 
     def test_the_history_of_another_store_proves_nothing(self):
@@ -434,19 +440,20 @@ class DisasterTest(FollowCase):
 
     def test_a_restored_index(self):
         follower = self.start_copy(3)
-        self.tool("backup", self.source.path("backup"))
+        self.source.run_larder("backup", self.source.path("backup"))
         self.expect_copying(follower, "newer")
         self.source.lose_index(self.source.master)
-        self.tool("restore", self.source.path("backup"), "--db", self.source.path("index"), master=False)
+        self.source.run_larder("restore", self.source.path("backup"), "--db", self.source.path("index"),
+                               master=False)
         moment = time.time()
         self.source.start_master(ready=False)
         self.expect_no_stamp(follower, "larder verify --repair", moment)
         follower.kill()
         follower = self.follow("--allow-deletions", "9", "store:", "copy:")
         self.expect_no_stamp(follower, "larder verify --repair")
-        self.assertEqual(self.copied(), 4)
-        self.tool("verify", "--repair")
-        follower.wait_for_stamp(1)
+        self.assertEqual(self.count_copies(), 4)
+        self.source.run_larder("verify", "--repair")
+        follower.wait_for_stamp()
         self.expect_equal(follower)
         follower.stop()
 
@@ -472,7 +479,7 @@ class DisasterTest(FollowCase):
         self.put("first")
         follower = self.follow("store:", "copy:", PATH=f"{self.home}:{os.environ['PATH']}",
                                RCLONE_CHECKERS="4")
-        follower.wait_for_stamp(1)
+        follower.wait_for_stamp()
         for side, store in enumerate([self.source, self.target]):
             with follower.paused():
                 for number in range(40):
@@ -497,9 +504,9 @@ class DisasterTest(FollowCase):
         script.chmod(0o755)
         follower = self.follow("store:", "copy:", PATH=f"{self.home}:{os.environ['PATH']}",
                                RCLONE_TIMEOUT="5s")
-        follower.wait_for_stamp(1)
+        follower.wait_for_stamp()
         self.assertIn("no progress", follower.log())
-        self.assertEqual(self.copied(), 1)
+        self.assertEqual(self.count_copies(), 1)
         follower.stop()
 
     def test_a_key_that_cannot_be_copied_ages_the_stamp(self):
@@ -516,7 +523,7 @@ class DisasterTest(FollowCase):
         self.expect_copying(follower, "fourth")
         self.assertIn(quote("/photos/a\u201bb") + ' why="rclone cannot copy', follower.log())
         self.assertFalse(follower.stamped())
-        self.tool("mv", "/photos//leading", "/photos/leading")
-        self.tool("mv", "/photos/a\u201bb", "/photos/ab")
+        self.source.run_larder("mv", "/photos//leading", "/photos/leading")
+        self.source.run_larder("mv", "/photos/a\u201bb", "/photos/ab")
         self.expect_equal(follower)
         follower.stop()

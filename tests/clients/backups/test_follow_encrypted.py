@@ -2,12 +2,11 @@
 import hashlib
 import os
 import shutil
-import subprocess
 
 from access import file_with
 from client_keys import OTHER_KEY, keyed
+from command_runner import run_larder
 from following import FollowCase
-from harness import BIN
 from s3 import b64, endpoint_of, text, with_endpoint
 
 ACCOUNTS = "anonymous - read,write\nbackup pw write,ciphertext\n"
@@ -21,12 +20,12 @@ class EncryptedTest(FollowCase):
         self.options = "--client-keys", "--credentials", file_with(ACCOUNTS)
         self.start_stores(*self.options)
 
-    def once(self, status, target, **variables):
+    def follow_once(self, target, exit_status=0, **variables):
         job = self.follow("--once", "store:", target, **variables)
-        self.assertEqual(job.exit_status(), status, job.log())
+        self.assertEqual(job.exit_status(), exit_status, job.log())
         return job
 
-    def put_joined(self, path, parts):
+    def put_multipart(self, path, parts):
         upload, listed = self.upload(path, fields=keyed()), ""
         for number, part in enumerate(parts, 1):
             etag = self.s3.put(path, part, keyed(), uploadId=upload, partNumber=number).headers["etag"]
@@ -40,11 +39,11 @@ class EncryptedTest(FollowCase):
             md5 = b64(hashlib.md5(plain).digest())
             self.ok(self.s3.put(path, plain, {**keyed(), "x-amz-meta-md5chksum": md5}))
         joined = objects["/photos/joined"] = os.urandom(6000000)
-        self.put_joined("/photos/joined", [joined[:5500000], joined[5500000:]])
+        self.put_multipart("/photos/joined", [joined[:5500000], joined[5500000:]])
 
         # A new store is filled from each kind of copy. Its objects need the encryption key, as before.
         for target, cutoff in ("vault:", "200M"), ("copy:plain", "1M"):
-            job = self.once(0, target, **BACKUP, **VAULT)
+            job = self.follow_once(target, **BACKUP, **VAULT)
             new = endpoint_of(self.new_cluster(**with_endpoint(*self.options, volumes=1)).master)
             job.env["RCLONE_CONFIG_STORE_ENDPOINT"] = "http://" + new.host
             job.run_rclone("copy", "--metadata", "--s3-upload-cutoff", cutoff, target, "store:")
@@ -63,33 +62,32 @@ class EncryptedTest(FollowCase):
             for fields in keyed(), keyed(OTHER_KEY):
                 for name in names:
                     self.put(name, b"text", {**fields, "x-amz-meta-mtime": "1700000000"})
-                job = self.once(0, target, **BACKUP, **VAULT)
+                job = self.follow_once(target, **BACKUP, **VAULT)
             job.run_rclone("check", "--download", target, "store:")
         plain = self.home / "plain"
-        subprocess.run([f"{BIN}/larder", "decrypt", key, local / "photos/a", "-o", plain],
-                       check=True, umask=0o022)
+        run_larder("decrypt", key, local / "photos/a", "-o", plain, umask=0o022)
         self.assertEqual((plain.read_bytes(), plain.stat().st_mode & 0o777), (b"text", 0o600))
 
     def test_the_marker_of_a_folder(self):
         for name, value in ("a/", b""), ("a/b", b"text"), ("empty/", b""):
             self.ok(self.s3.put("/photos/" + name, value, keyed()))
         local = self.home / "local"
-        self.once(0, f"{local}/", **BACKUP).run_rclone("check", "--download", str(local), "store:")
+        self.follow_once(f"{local}/", **BACKUP).run_rclone("check", "--download", str(local), "store:")
         self.assertEqual([path for path in local.rglob("*") if path.is_file()], [local / "photos/a/b"])
 
     def test_the_stamp_ages_without_the_permission(self):
         self.put("plain")
         service = self.follow("store:", "copy:copy")
-        service.wait_for_stamp(1)
+        service.wait_for_stamp()
         self.put("a", fields=keyed())
-        service.wait("it names the cause", lambda: "permission 'ciphertext'" in service.log())
+        service.wait_for_log("permission 'ciphertext'")
         self.assertEqual(service.log().count("event=compared"), 1)
 
     def test_a_target_that_drops_metadata(self):
         self.put("a", fields=keyed())
 
         # A target without metadata makes the run fail, and the message does not blame the permission.
-        log = self.once(1, ":memory:copy", RCLONE_RETRIES="1", **BACKUP).log()
+        log = self.follow_once(":memory:copy", exit_status=1, RCLONE_RETRIES="1", **BACKUP).log()
         self.assertIn("drops user metadata", log)
         self.assertNotIn("permission 'ciphertext'", log)
 
@@ -98,12 +96,12 @@ class EncryptedTest(FollowCase):
         script.write_text('#!/bin/bash\ncase " $* " in *" copy "*) set -- "${@/--metadata/--quiet}"\nesac\n'
                           f'exec {shutil.which("rclone")} "$@"\n')
         script.chmod(0o755)
-        job = self.once(1, "copy:copy", PATH=f"{self.home}:{os.environ['PATH']}", **BACKUP)
+        job = self.follow_once("copy:copy", exit_status=1, PATH=f"{self.home}:{os.environ['PATH']}", **BACKUP)
         self.assertIn("photos/a cannot be restored", job.log())
 
         # The service makes the same check for each batch.
-        self.once(0, "copy:copy", **BACKUP)
+        self.follow_once("copy:copy", **BACKUP)
         service = self.follow("store:", "copy:copy", PATH=job.env["PATH"], **BACKUP)
-        service.wait_for_stamp(1)
+        service.wait_for_stamp()
         self.put("b", fields=keyed())
-        service.wait("a batch is checked", lambda: "photos/b cannot be restored" in service.log())
+        service.wait_for_log("photos/b cannot be restored")

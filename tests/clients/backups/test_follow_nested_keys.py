@@ -11,7 +11,7 @@ class NestedKeyTest(FollowCase):
         self.start_stores()
         self.put("first")
         follower = self.follow("store:", target or f"{self.home}/copy")
-        follower.wait_for_stamp(1)
+        follower.wait_for_stamp()
         return follower
 
     def delete(self, name):

@@ -13,11 +13,12 @@ class OnceTest(FollowCase):
         for name in "a", "b":
             self.put(name, fields=SAME_TIME)
 
-    def once(self, status, *options, **variables):
+    def follow_once(self, *options, exit_status=0, **variables):
+        """Returns the log of one run. Only a run that has copied everything may set the stamp."""
         began = time.time()
         job = self.follow("--once", *options, "store:", "copy:", **variables)
-        self.assertEqual(job.exit_status(), status, job.log())
-        if status:
+        self.assertEqual(job.exit_status(), exit_status, job.log())
+        if exit_status:
             self.assertFalse(job.stamped())
         else:
             self.assertGreaterEqual(job.stamped(), began)
@@ -34,16 +35,16 @@ class OnceTest(FollowCase):
         return f"{script.parent}:{os.environ['PATH']}"
 
     def test_each_run_copies_the_changes(self):
-        self.once(0)
+        self.follow_once()
         self.put("a", fields=SAME_TIME)
         self.put("c")
         self.expect(self.s3.delete("/photos/b"), 204)
-        self.assertEqual(self.once(0).count("event=comparing"), 1)
+        self.assertEqual(self.follow_once().count("event=comparing"), 1)
         self.put("no//path")
-        self.assertRegex(self.once(1), "(?s)key=/photos/no//path.*the copy is incomplete")
+        self.assertRegex(self.follow_once(exit_status=1), "(?s)key=/photos/no//path.*the copy is incomplete")
 
     def test_a_replaced_store_erases_nothing(self):
-        self.once(0)
+        self.follow_once()
         before = self.contents(self.target)
 
         # An empty store takes the place of the source.
@@ -52,20 +53,26 @@ class OnceTest(FollowCase):
         self.source.start_master()
         self.source.client.close()
         self.s3 = endpoint_of(self.source.master)
-        self.assertIn("SOURCE has no objects", self.once(2))
+        self.assertIn("SOURCE has no objects", self.follow_once(exit_status=2))
 
         # Once it has objects, they are copied, but the deletion waits for permission.
         self.ok(self.s3.put("/photos"))
         self.put("a")
         self.put("new", b"new")
-        self.assertIn("event=deletions_withheld objects=1", self.once(1))
+        self.assertIn("event=deletions_withheld objects=1", self.follow_once(exit_status=1))
         self.assertEqual(self.contents(self.target), {**before, "photos/new": b"new"})
-        self.once(0, "--allow-deletions", "1")
+        self.follow_once("--allow-deletions", "1")
 
     def test_failures(self):
-        self.assertEqual(self.once(1, PATH=self.path_with("exit 1")).count("event=comparing"), 3)
-        self.assertIn("was stopped", self.once(1, PATH=self.path_with("kill $PPID; exec sleep 60")))
-        self.assertEqual(self.once(0, PATH=self.path_with("mkdir ~/x && exit 1")).count("event=comparing"), 2)
+        always_fails = self.path_with("exit 1")
+        self.assertEqual(self.follow_once(exit_status=1, PATH=always_fails).count("event=comparing"), 3)
+
+        stops_the_run = self.path_with("kill $PPID; exec sleep 60")
+        self.assertIn("was stopped", self.follow_once(exit_status=1, PATH=stops_the_run))
+
+        fails_once = self.path_with("mkdir ~/x && exit 1")
+        self.assertEqual(self.follow_once(PATH=fails_once).count("event=comparing"), 2)
+
         self.source.master.stop()
-        self.assertIn("the copy is incomplete", self.once(1))
+        self.assertIn("the copy is incomplete", self.follow_once(exit_status=1))
         self.source.start_master()

@@ -1,4 +1,8 @@
-"""After a reboot and a restart of the master, `larder follow` withholds only the keys that differ."""
+"""After a reboot and a restart of the master, `larder follow` withholds only the keys that differ.
+
+The source may have returned to a snapshot, so the follower neither overwrites nor deletes the copies of
+those keys. The tests call this state "the doubt".
+"""
 import json
 import os
 import shutil
@@ -14,7 +18,7 @@ class RebootTest(FollowCase):
         for name in "gone", "newer", "a", "b", "c", "d\t":
             self.put(name, b"first")
         follower = self.follow("store:", "copy:")
-        follower.wait_for_stamp(1)
+        follower.wait_for_stamp()
         follower.stop()
         (self.state,) = (self.home / ".local/state/larder").iterdir()
         self.state.write_text(json.dumps({**json.loads(self.state.read_text()), "boot": "earlier"}))
@@ -29,9 +33,9 @@ class RebootTest(FollowCase):
     def copies(self):
         return self.contents(self.target, "/photos/")
 
-    def start(self, **variables):
+    def start_follower(self, **variables):
         follower = self.follow("store:", "copy:", **variables)
-        follower.wait("a comparison ends", lambda: "event=comparison_failed" in follower.log())
+        follower.wait_for_log("event=comparison_failed")
         return follower
 
     def await_comparison(self, follower):
@@ -66,7 +70,7 @@ class RebootTest(FollowCase):
         self.assertFalse(follower.stamped())
 
     def test_other_keys_are_followed(self):
-        follower = self.start()
+        follower = self.start_follower()
         expected = {**self.copies(), "a": b"second"}
 
         for name in "a", "gone", "newer":
@@ -91,13 +95,13 @@ class RebootTest(FollowCase):
         follower.stop()
 
     def test_rewriting_every_withheld_key_ends_no_doubt(self):
-        follower = self.start()
+        follower = self.start_follower()
         for name in "gone", "newer":
             self.put(name, b"second")
         self.expect_kept(follower, "newer")
 
     def rewrite_and_restart(self):
-        self.start().kill()
+        self.start_follower().kill()
         for name in "gone", "newer":
             self.put(name, b"second")
         follower = self.follow("store:", "copy:")
@@ -124,7 +128,7 @@ class RebootTest(FollowCase):
         follower.stop()
 
     def test_the_last_withheld_key_is_deleted_just_after_a_restart(self):
-        self.start().stop()
+        self.start_follower().stop()
         self.expect(endpoint_of(self.target.master).delete("/photos/gone"), 204)
         (self.home / "hold").touch()
         follower = self.follow("store:", "copy:", PATH=self.holding_path())
@@ -132,21 +136,21 @@ class RebootTest(FollowCase):
         self.expect_kept(follower, "newer")
 
     def test_restoring_the_withheld_keys_ends_the_doubt(self):
-        follower = self.start()
+        follower = self.start_follower()
         self.restore(follower)
         self.expect_equal(follower)
         self.assertEqual((self.copies()["gone"], self.copies()["newer"]), (b"first", b"first"))
         follower.stop()
 
     def test_deleting_every_withheld_key_ends_no_doubt(self):
-        follower = self.start()
+        follower = self.start_follower()
         self.put("gone", b"second")
         for name in "gone", "newer":
             self.delete(name)
         self.expect_kept(follower, "gone")
 
     def test_the_last_withheld_key_is_deleted_during_a_comparison(self):
-        follower = self.start(PATH=self.holding_path())
+        follower = self.start_follower(PATH=self.holding_path())
         self.expect(endpoint_of(self.target.master).delete("/photos/gone"), 204)
         (self.home / "hold").touch()
         self.delete_after_the_listing(follower, "newer")
@@ -160,8 +164,8 @@ class RebootTest(FollowCase):
         self.expect_kept(follower, "d\t")
 
     def test_a_restart_and_changes_that_only_a_comparison_makes(self):
-        self.start().stop()
-        follower = self.start()
+        self.start_follower().stop()
+        follower = self.start_follower()
         self.put("d\t", b"second")
         follower.wait("a comparison overwrites", lambda: self.copies()["d\t"] == b"second")
         self.delete("d\t")
@@ -181,10 +185,10 @@ class RebootTest(FollowCase):
         follower.stop()
 
     def test_a_break_ends_all_deletions(self):
-        follower = self.start()
-        self.source.larder("verify", "--repair", "--adopt").check_returncode()
+        follower = self.start_follower()
+        self.source.run_larder("verify", "--repair", "--adopt")
         self.expect_only_additions(follower)
 
     def test_a_first_run_erases_nothing(self):
         self.state.unlink()
-        self.expect_only_additions(self.start())
+        self.expect_only_additions(self.start_follower())

@@ -4,12 +4,12 @@ import os
 import pathlib
 import re
 import string
-import subprocess
 import time
 
 from client_store import ODD_NAMES
+from command_runner import FAILURE, run_command
 from following import Follower
-from harness import BIN, ROOT, SLOW, patience
+from harness import BIN, ROOT
 from s3 import texts
 from supervised import ServerTest
 from waiting import wait_for
@@ -37,7 +37,7 @@ def headers_of(key):
 
 
 class OffsiteTest(ServerTest):
-    def store(self):
+    def start_store(self):
         machine = self.local_machine()
         machine.start("a", env=["LARDER_ROOT_USER=owner", "LARDER_ROOT_PASSWORD=for-this-test"])
         return machine
@@ -51,10 +51,11 @@ class OffsiteTest(ServerTest):
     def install_units(self):
         """Installs the package's units into the test's directory, with their settings."""
         env = dict(os.environ, BIN=BIN, DESTDIR=str(self.home / "package"), PREFIX="/usr", SYSCONFDIR="/etc")
-        subprocess.run(["tools/package/install.sh", "install"], cwd=ROOT, env=env, check=True)
+        run_command("tools/package/install.sh", "install", cwd=ROOT, env=env)
         for unit in self.home.glob("package/usr/lib/systemd/system/larder-offsite*"):
             (self.home / unit.name).write_text(self.localize(unit.read_text()))
-        self.assertNotIn("offsite", self.follow(["cd; systemd-analyze --man=no verify ./larder-offsite*"]))
+        self.assertNotIn("offsite",
+                         self.run_lines(["cd; systemd-analyze --man=no verify ./larder-offsite*"]).output)
         (self.home / "offsite.env").write_text(self.localize(SETTINGS))
 
     def start_service(self, name):
@@ -67,21 +68,17 @@ class OffsiteTest(ServerTest):
         argv = [string.Template(word).substitute(env) for word in unit["ExecStart"].split()]
         return Follower(self, argv, env, self.home / "stamp")
 
-    def follow(self, lines, machine=None):
+    def run_lines(self, lines, machine=None, **options):
         """Runs lines of shell. `larder` uses the machine's store."""
         script = self.localize("\n".join(lines))
         self.assertNotIn("systemctl", script)
         env = {"HOME": str(self.home), "PATH": BIN + ":/usr/bin:/bin", "LARDER_CONFIG_DIR": "",
                "LARDER_STORE": str(machine.home) if machine else "",
                "SSL_CERT_FILE": str(self.home / "cas.pem")}
-        done = subprocess.run(["bash", "-ec", script], env=env, stdin=subprocess.DEVNULL, text=True,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                              timeout=180 * SLOW * patience())
-        self.assertEqual(done.returncode, 0, script + "\n" + done.stdout)
-        return done.stdout
+        return run_command("bash", "-ec", script, env=env, **options)
 
     def create_key(self, lines, machine, url, secret):
-        self.values[secret] = re.search(r"Secret key: +(\S+)", self.follow(lines, machine))[1]
+        self.values[secret] = re.search(r"Secret key: +(\S+)", self.run_lines(lines, machine).output)[1]
         self.values[url] = machine.settings["s3"]
 
     def contents(self, machine):
@@ -93,11 +90,11 @@ class OffsiteTest(ServerTest):
     def next_second(self):
         """Returns a time that is after everything so far, and before everything that follows."""
         moment = int(time.time()) + 1
-        wait_for("that time has passed", lambda: time.time() > moment + 1, within=10)
+        wait_for("that time has passed", lambda: time.time() > moment + 1)
         return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(moment))
 
     def test_the_copy_survives_damage_to_the_store(self):
-        source, offsite, new = self.store(), self.store(), self.store()
+        source, offsite, new = self.start_store(), self.start_store(), self.start_store()
         self.home, self.values = offsite.root, {"PASSPHRASE": "for-this-test"}
         self.values["MASTER_URLS"] = source.settings["master"]
         (self.home / "cas.pem").write_text("".join((store.home / "security/ca.pem").read_text()
@@ -109,46 +106,51 @@ class OffsiteTest(ServerTest):
         for key, body in OBJECTS.items():
             self.expect(s3.request("PUT", key, body, headers_of(key)), 200)
 
+        # Set up the copy. It is complete and encrypted.
         reader = ["larder key add reader --permissions read,ciphertext"]
         writer = ["larder bucket copy --create --versioning on --expire-old 30d",
                   "larder key add writer --bucket copy"]
         check = [CHECK + " store: vault:"]
         self.create_key(reader, source, "STORE_URL", "READER_SECRET")
         self.create_key(writer, offsite, "OFFSITE_URL", "WRITER_SECRET")
-        self.follow([*REMOTES, "echo reader READER_SECRET read >/etc/larder/reader"])
+        self.run_lines([*REMOTES, "echo reader READER_SECRET read >/etc/larder/reader"])
         service = self.start_service("larder-offsite")
-        service.wait_for_stamp(1)
-        self.assertIn(EQUAL, self.follow(check))
+        service.wait_for_stamp()
+        self.assertIn(EQUAL, self.run_lines(check).output)
         service.wait_for_change(
             lambda: self.expect(s3.request("PUT", GZIPPED, OBJECTS[GZIPPED], headers_of(GZIPPED)), 200))
         copy = self.contents(offsite)
         self.assertEqual(len(copy), len(OBJECTS))
         self.assertNotRegex(repr(copy), "confidential|overwritten")
 
+        # An attacker damages the store, and the damage reaches the copy.
         self.values["TIME"] = self.next_second()
         self.expect(s3.request("DELETE", "/files/deleted"), 204)
         self.expect(s3.request("PUT", "/files/overwritten", b"pay a ransom"), 200)
         self.expect(s3.request("PUT", "/files/README", b"pay a ransom"), 200)
         service.wait_for_change(lambda: self.expect(s3.request("PUT", "/files/last", b"x"), 200))
-        self.assertIn(" 0 differences found", self.follow(check))
+        self.assertIn(EQUAL, self.run_lines(check).output)
         self.assertEqual(service.comparisons(), 1)
 
         self.restore_folder(source, service)
 
+        # The nightly unit runs only while the continuous one does not.
         restore = [COPY + " vault: new:", CHECK + " --one-way vault: new:"]
         self.assertEqual(self.start_service("larder-offsite-nightly").exit_status(), 1)  # It gets no lock.
         service.stop()
         self.copy_at_night(source, check)
         once = "larder follow --once --master=MASTER_URLS --credentials=/etc/larder/reader store: vault:"
-        self.assertIn("event=complete", self.follow([once]))
+        self.assertIn("event=complete", self.run_lines([once]).output)
+
+        # A new store gets the objects as they were before the damage.
         self.allow_writing(new)
-        self.assertIn(EQUAL, self.follow([CHOOSE_TIME, *restore]))
+        self.assertIn(EQUAL, self.run_lines([CHOOSE_TIME, *restore]).output)
         self.assertEqual(self.contents(new), OBJECTS)
         for key in OBJECTS:
             found = new.s3().request("HEAD", key).headers
             self.assertEqual({name: found.get(name.lower()) for name in headers_of(key)}, headers_of(key))
 
-        self.follow(restore)
+        self.run_lines(restore)
         self.assertEqual(self.contents(new), {**OBJECTS, **self.contents(source)})
         self.bring_back(new)
         self.take_over(source)
@@ -157,39 +159,39 @@ class OffsiteTest(ServerTest):
         """The history continues, so a deletion since the last copy is not withheld."""
         self.expect(machine.s3().request("DELETE", "/files/by-day"), 204)
         setup = "LARDER_CONFIG_DIR=/etc/larder larder offsite setup vault: --nightly"
-        self.assertIn("add --take-over", self.follow(["! " + setup], machine))
-        self.assertIn("0 objects copied, 1 deleted", self.follow([setup + " --take-over"], machine))
+        self.assertIn("add --take-over", self.run_lines([setup], machine, exit_status=FAILURE).output)
+        self.assertIn("0 objects copied, 1 deleted", self.run_lines([setup + " --take-over"], machine).output)
 
-        self.follow(["larder key remove reader", "echo x | larder put files/by-day"], machine)
+        self.run_lines(["larder key remove reader", "echo x | larder put files/by-day"], machine)
         job = self.start_service("larder-offsite-nightly")
         self.assertEqual(job.exit_status(), 0, job.log())
-        self.assertEqual(self.follow(["rclone cat vault:files/by-day"]), "x\n")
+        self.assertEqual(self.run_lines(["rclone cat vault:files/by-day"]).output, "x\n")
 
     def allow_writing(self, machine):
         add_key = ["larder key add restorer --permissions read,write,ciphertext"]
         self.create_key(add_key, machine, "NEW_URL", "RESTORER_SECRET")
-        self.follow([REMOTE % ("new", "NEW_URL", "restorer", "RESTORER_SECRET"), "rclone lsd new:"])
+        self.run_lines([REMOTE % ("new", "NEW_URL", "restorer", "RESTORER_SECRET"), "rclone lsd new:"])
 
     def restore_folder(self, machine, service):
         """The deletion has reached the copy. The folder's neighbour must stay deleted."""
         s3 = machine.s3()
         self.expect(s3.request("DELETE", "/photos/2030-drafts"), 204)
         before = self.contents(machine)
-        self.follow(["larder rm -r photos/2030/"], machine)
+        self.run_lines(["larder rm -r photos/2030/"], machine)
         service.wait_for_change(lambda: self.expect(s3.request("PUT", "/files/last", b"x"), 200))
-        self.assertNotIn("2030", self.follow(["rclone lsf -R --files-only vault:"]))
+        self.assertNotIn("2030", self.run_lines(["rclone lsf -R --files-only vault:"]).output)
         self.allow_writing(machine)
         choose_time = [CHOOSE_TIME, "rclone ls vault:photos/2030/"]
         copy = [COPY + " --ignore-existing vault:photos/2030/ new:photos/2030/"]
         check = [CHECK + " --one-way vault:photos/2030/ new:photos/2030/"]
-        said = self.follow(choose_time + copy + check)
+        said = self.run_lines(choose_time + copy + check).output
         self.assertIn(" 5 may/small\n", said)
         self.assertIn(EQUAL, said)
         self.assertIn(" 2 matching files", said)
         self.assertEqual(self.contents(machine), before)
         self.assertEqual(s3.request("HEAD", "/photos/2030/large").headers["x-amz-meta-owner"], "Ann")
         self.expect(s3.request("PUT", "/photos/2030/large", b"newer"), 200)
-        self.follow(choose_time + copy)
+        self.run_lines(choose_time + copy)
         self.assertEqual(self.contents(machine), {**before, "/photos/2030/large": b"newer"})
 
     def copy_at_night(self, machine, check):
@@ -199,7 +201,7 @@ class OffsiteTest(ServerTest):
         job = self.start_service("larder-offsite-nightly")
         self.assertEqual(job.exit_status(), 0, job.log())
         self.assertIn("event=complete", job.log())
-        self.assertIn(" 0 differences found", self.follow(check))
+        self.assertIn(EQUAL, self.run_lines(check).output)
 
     def bring_back(self, machine):
         """The store loses one object, and has an outdated form of another."""
@@ -209,7 +211,7 @@ class OffsiteTest(ServerTest):
         copy_missing, find = [COPY + " --ignore-existing vault: new:"], CHECK + " --differ list vault: new:"
         copy_listed = COPY + " --ignore-times --files-from-raw list vault: new:"
         check = [CHECK + " --one-way vault: new:"]
-        self.follow(["cd", *copy_missing, find + " || test $? = 1"])  # It exits with 1 for a difference.
+        self.run_lines(["cd", *copy_missing, find + " || test $? = 1"])  # It exits with 1 for a difference.
         self.assertEqual((self.home / "list").read_text(), "files/last\n")
-        self.assertIn(EQUAL, self.follow(["cd", copy_listed, *check]))
+        self.assertIn(EQUAL, self.run_lines(["cd", copy_listed, *check]).output)
         self.assertEqual(self.contents(machine), before)

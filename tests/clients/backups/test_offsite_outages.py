@@ -9,6 +9,7 @@ import types
 from access import basic
 from availability import await_status
 from clocks import DAY, Clock
+from command_runner import ANY
 from console import Console
 from failover import FailoverTest, status
 from following import Follower
@@ -16,6 +17,7 @@ from harness import fetch
 from offsite_drill import Host, needs_rclone, new_directory
 from supervised import LARDER, ServerTest, objects
 from timing import real_timeouts
+from waiting import wait_for
 
 MINUTE, HOUR = 60, 3600
 ROOT_KEY = ["LARDER_ROOT_USER=owner", "LARDER_ROOT_PASSWORD=for-this-test"]
@@ -92,12 +94,12 @@ class LostLeader(FailoverTest):
 
     def await_metric(self, machine, overdue):
         line = f'larder_offsite_overdue{{copy="usb"}} {overdue}\n'.encode()
-        machine.until(f"{machine.host} exports {line}",
-                      lambda: line in machine.request("GET", "/admin/metrics").body)
+        wait_for(f"{machine.host} exports {line}",
+                 lambda: line in machine.request("GET", "/admin/metrics").body, ignoring=OSError)
 
     def await_status(self, machine, text):
         """A follower makes the status from its own index, which may lag behind the leader's."""
-        await_status(lambda: machine.larder("status", status=None), text)
+        await_status(lambda: machine.run_larder("status", exit_status=ANY).stdout, text)
 
     def test_the_other_machines_warn_and_serve_the_copies(self):
         machines = self.start_cluster()
@@ -122,7 +124,7 @@ class LostLeader(FailoverTest):
                 console.shows("usb (nightly) is overdue")
 
         with self.subTest("the next copy ends the warning"):
-            others[0].larder("rm", "photos/0")
+            others[0].run_larder("rm", "photos/0")
             del self.stored["/photos/0"]
             self.assertIn("1 object copied, 1 deleted", site.larder("offsite", "run", "--once"))
             self.assertEqual(copied(target), self.stored)

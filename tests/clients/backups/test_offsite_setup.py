@@ -6,13 +6,13 @@ import re
 import shutil
 import signal
 import stat
-import subprocess
 import unittest
 
 import procedures
+from command_runner import run_command
 from failover import FailoverTest
 from following import Follower
-from harness import BIN, COMPLAINTS, SLOW, patience
+from harness import BIN, COMPLAINTS
 from prerequisites import version_of
 from supervised import LARDER, Endpoint, ServerTest, objects, snapshot
 
@@ -24,7 +24,7 @@ ROOT_KEY = ["LARDER_ROOT_USER=owner", "LARDER_ROOT_PASSWORD=for-this-test"]
 class Site:
     """The machine that makes the copy. In its shell, `ssh store1` reaches the store `self.source`."""
 
-    def store(self, stored):
+    def start_store(self, stored):
         machine = self.local_machine()
         machine.start("a", env=ROOT_KEY)
         self.fill(machine, stored)
@@ -38,19 +38,19 @@ class Site:
                     "LARDER_CONFIG_DIR": str(self.home / "etc"), "RCLONE_CONFIG": str(self.home / "remotes"),
                     **{name: os.environ[name] for name in os.environ if name.endswith("SAN_OPTIONS")}}
 
-    def shell(self, script, status=0, store=None):
+    def run_at_site(self, script, store=None, **options):
+        """Runs a script at the site. There, `larder` uses `store`, by default the source."""
         ssh = f'ssh() {{ shift; LARDER_STORE={self.source.home} "$@"; }}\n'
-        done = subprocess.run(["bash", "-ec", ssh + script], cwd=self.home, stdin=subprocess.DEVNULL,
-                              env={**self.env, "LARDER_STORE": str((store or self.source).home)}, text=True,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                              timeout=180 * SLOW * patience())
-        self.assertEqual(done.returncode, status, script + "\n" + done.stdout)
-        self.assertNotRegex(done.stdout, COMPLAINTS)
-        return done.stdout
+        variables = {"LARDER_STORE": str((store or self.source).home)}
+        finished = run_command("bash", "-ec", ssh + script, cwd=self.home, env=self.env, variables=variables,
+                               **options)
+        self.assertNotRegex(finished.output, COMPLAINTS)
+        return finished
 
-    def refused(self, script, message, **how):
+    def assert_refused_at_site(self, script, message, **options):
+        """Checks that the script fails with the message, and leaves the copy unchanged."""
         before = snapshot(self.target)
-        self.assertIn(message, self.shell(script, 1, **how))
+        self.assertIn(message, self.run_at_site(script, exit_status=1, **options).output)
         self.assertEqual(snapshot(self.target), before)
 
     def copied(self):
@@ -66,79 +66,84 @@ class Site:
     def start_service(self):
         stamp = self.home / "stamp"
         service = Follower(self, [LARDER, "offsite", "run", "--stamp", stamp], self.env, stamp)
-        service.wait_for_stamp(1)
+        service.wait_for_stamp()
         return service
 
 
 class Setup(Site, ServerTest):
     def setUp(self):
         super().setUp()
-        self.prepare(self.store(objects(3)))
+        self.prepare(self.start_store(objects(3)))
 
     def test_a_nightly_copy_from_setup_to_removal(self):
         self.fill(self.source, {"/greeting": b"hello"})
-        said = self.shell("AWS_CA_BUNDLE=/dev/null larder offsite setup ./copy --nightly --name usb")
+        setup = "AWS_CA_BUNDLE=/dev/null larder offsite setup ./copy --nightly --name usb"
+        said = self.run_at_site(setup).output
         self.assertIn("lacks 1 object outside any bucket", said)
         for part in "night for 30 days", "larder key export", "3 objects copied, 0 deleted", "offsite run":
             self.assertIn(part, said)
         self.assertEqual((self.home / "etc/offsite.json").stat().st_mode & 0o777, 0o600)
-        self.assertIn("usb (nightly) last succeeded", self.shell("larder offsite status"))
+        self.assertIn("usb (nightly) last succeeded", self.run_at_site("larder offsite status").output)
 
         # A second setup keeps the history, and replaces the access key.
-        self.source.larder("rm", "photos/2")
-        self.assertIn("0 objects copied, 1 deleted", self.shell("larder offsite setup ./copy/ --nightly"))
-        self.assertEqual(self.source.larder("key", "list").count("offsite-"), 1)
+        self.source.run_larder("rm", "photos/2")
+        self.assertIn("0 objects copied, 1 deleted",
+                      self.run_at_site("larder offsite setup ./copy/ --nightly").output)
+        self.assertEqual(self.source.run_larder("key", "list").stdout.count("offsite-"), 1)
 
-        self.shell(re.search("'(larder key remove .*?)'", self.shell("larder offsite remove"))[1])
-        self.assertNotIn("offsite-", self.source.larder("key", "list"))
-        self.assertIn("knows of no copy", self.shell("larder offsite status", 1))
+        advice = self.run_at_site("larder offsite remove").output
+        self.run_at_site(re.search("'(larder key remove .*?)'", advice)[1])
+        self.assertNotIn("offsite-", self.source.run_larder("key", "list").output)
+        self.assertIn("knows of no copy", self.run_at_site("larder offsite status", exit_status=1).output)
         self.assertEqual(self.copied(), objects(2))
 
     def reboot(self):
         self.source.stop()
-        self.shell("larder offsite run --once", 1)  # The unit does not retry after exit status 2.
+        # The unit would not retry after exit status 2.
+        self.run_at_site("larder offsite run --once", exit_status=1)
         boot = json.loads(self.history.read_text())["boot"]
         for file in self.history, self.target / "@larder/seal":
             file.write_text(file.read_text().replace(boot, "earlier"))
         self.source.start("a", env=ROOT_KEY)
 
     def test_a_reboot_withholds_deletions_only_if_a_snapshot_may_have_returned(self):
-        self.shell("larder offsite setup ./copy --nightly")
+        self.run_at_site("larder offsite setup ./copy --nightly")
         (self.history,) = (self.home / ".local/state/larder").iterdir()
-        self.source.larder("rm", "photos/2")
+        self.source.run_larder("rm", "photos/2")
         self.reboot()
-        self.assertIn("1 deleted", self.shell("larder offsite run --once"))
+        self.assertIn("1 deleted", self.run_at_site("larder offsite run --once").output)
 
         # The history returns from a snapshot that precedes a copy, which was killed while it wrote.
         saved = self.history.read_text()
         self.before_rclone("copy", "kill -KILL $PPID; exit")
-        self.shell("PATH=$HOME:$PATH larder offsite run --once", 1)
+        self.run_at_site("PATH=$HOME:$PATH larder offsite run --once", exit_status=1)
         self.history.write_text(saved)
-        self.source.larder("rm", "photos/1")
+        self.source.run_larder("rm", "photos/1")
         self.reboot()
-        self.assertIn("deletions_withheld", self.shell("larder offsite run --once", 1))
+        self.assertIn("deletions_withheld",
+                      self.run_at_site("larder offsite run --once", exit_status=1).output)
         self.assertEqual(self.copied(), objects(2))
 
     def test_an_incomplete_copy_has_the_deny_that_protects_its_objects(self):
-        self.shell("larder offsite setup ./copy --nightly")
+        self.run_at_site("larder offsite setup ./copy --nightly")
         deny = {"Effect": "Deny", "Principal": {"AWS": "app"}, "Action": "s3:GetObject",
                 "Resource": "arn:aws:s3:::photos/*"}
         policy = json.dumps({"Statement": [deny]})
         self.expect(self.source.s3().put("/photos", policy.encode(), policy=""), 200, 204)
 
         self.before_rclone("copy", "kill -KILL $PPID; exit")
-        self.shell("PATH=$HOME:$PATH larder offsite run --once", 1)
+        self.run_at_site("PATH=$HOME:$PATH larder offsite run --once", exit_status=1)
         self.assertEqual(json.loads((self.target / "@larder/settings.json").read_text()),
                          [{"bucket": "photos", "policy": policy}])
 
     def test_a_bucket_is_closed_in_the_copy_before_its_next_object_arrives(self):
-        self.source.larder("bucket", "photos", "--public", "on")
-        self.shell("larder offsite setup ./copy")
+        self.source.run_larder("bucket", "photos", "--public", "on")
+        self.run_at_site("larder offsite setup ./copy")
         settings = self.target / "@larder/settings.json"
         self.assertIn("Allow", settings.read_text())
         service = self.start_service()
 
-        self.source.larder("bucket", "photos", "--public", "off")
+        self.source.run_larder("bucket", "photos", "--public", "off")
         self.fill(self.source, {"/photos/secret": b"private"})
         service.wait("the object is copied", (self.target / "photos/secret").exists)
         self.assertNotIn("Allow", settings.read_text())
@@ -151,24 +156,25 @@ class Setup(Site, ServerTest):
             self.expect(self.source.s3().put("/photos", policy, policy=""), 200, 204)
 
         allow_only("owner")
-        self.refused("larder offsite setup ./copy", "exempt the new access key")
-        self.shell("larder offsite token >token")
-        allow_only("owner", re.search(r"offsite-\w+", self.source.larder("key", "list"))[0])
-        self.shell("larder offsite setup ./copy <token")
+        self.assert_refused_at_site("larder offsite setup ./copy", "exempt the new access key")
+        self.run_at_site("larder offsite token >token")
+        allow_only("owner", re.search(r"offsite-\w+", self.source.run_larder("key", "list").stdout)[0])
+        self.run_at_site("larder offsite setup ./copy <token")
         self.assertEqual(self.copied(), objects(3))
 
     def test_objects_that_a_directory_cannot_hold_are_named_last(self):
         self.fill(self.source, {"/photos/" + name: b"x" for name in ("0/child", "a//b", "y" * 300)})
-        said = self.shell("larder offsite setup ./copy", 1)
+        said = self.run_at_site("larder offsite setup ./copy", exit_status=1).output
         self.assertRegex(said, "(?s)logged as 'skipped'.*TARGET cannot hold.*not copied: /photos/y")
         self.assertRegex(said, "not copied: /photos/0")
         self.assertNotIn("doesn't belong", said)
-        self.assertRegex(self.shell("larder offsite status", 1), "(?s)TARGET cannot hold.*copied: /photos/y")
+        self.assertRegex(self.run_at_site("larder offsite status", exit_status=1).output,
+                         "(?s)TARGET cannot hold.*copied: /photos/y")
 
     def test_no_client_can_plant_a_setuid_file(self):
         for content in b"new", b"replaced":
             self.expect(self.source.s3().put("/photos/sh", content, {"x-amz-meta-mode": "60000755"}), 200)
-            self.shell("larder offsite setup ./copy --nightly")
+            self.run_at_site("larder offsite setup ./copy --nightly")
             self.assertEqual(self.copied()["/photos/sh"], content)
             self.assertFalse((self.target / "photos/sh").stat().st_mode & (stat.S_ISUID | stat.S_ISGID))
 
@@ -178,67 +184,73 @@ class Setup(Site, ServerTest):
         wrapper.write_text(f'#!/bin/sh\n{shutil.which("rclone")} "$@" || exit\n'
                            'case "$*" in *copyto*) kill -KILL $PPID; esac\n')
         wrapper.chmod(0o755)
-        self.shell("PATH=$HOME:$PATH larder offsite setup ./copy || exit", 128 + signal.SIGKILL)
+        self.run_at_site("PATH=$HOME:$PATH larder offsite setup ./copy || exit",
+                         exit_status=128 + signal.SIGKILL)
         self.assertTrue((self.target / "@larder/copy.json").exists())
 
-        self.shell("larder offsite setup ./copy")
+        self.run_at_site("larder offsite setup ./copy")
         self.assertEqual(self.copied(), objects(3))
 
     def test_a_token_can_only_read(self):
-        token = json.loads(base64.b64decode(self.shell("larder offsite token").partition(":")[2]))
+        text = self.run_at_site("larder offsite token").stdout
+        token = json.loads(base64.b64decode(text.partition(":")[2]))
         self.assertEqual(set(token), {"store", "masters", "ca", "access_key", "secret_key", "restores"})
         s3 = Endpoint(self.source.settings["s3"], (token["access_key"], token["secret_key"]))
         self.assertEqual([s3.request(method, "/photos/0").status for method in ("GET", "PUT", "DELETE")],
                          [200, 403, 403])
 
-        self.refused("larder offsite token --restore | larder offsite setup ./copy", "meant for a restore")
-        self.refused("false | larder offsite setup ./copy", "standard input has no token")
+        self.assert_refused_at_site("larder offsite token --restore | larder offsite setup ./copy",
+                                    "meant for a restore")
+        self.assert_refused_at_site("false | larder offsite setup ./copy", "standard input has no token")
 
     def test_an_unsuitable_target_is_refused(self):
-        self.shell("mkdir -p copy/taxes; echo mine >copy/taxes/2030")
-        self.refused("larder offsite setup ./copy --take-over", "other files than the store's buckets")
-        self.refused(f"larder offsite setup {self.source.home}/copy", "inside the store")
-        self.shell(f"mkdir volume; cp -r {self.source.home}/volume/.larder volume")
-        self.refused("larder offsite setup ./volume/copy", "inside the store")
+        self.run_at_site("mkdir -p copy/taxes; echo mine >copy/taxes/2030")
+        self.assert_refused_at_site("larder offsite setup ./copy --take-over",
+                                    "other files than the store's buckets")
+        self.assert_refused_at_site(f"larder offsite setup {self.source.home}/copy", "inside the store")
+        self.run_at_site(f"mkdir volume; cp -r {self.source.home}/volume/.larder volume")
+        self.assert_refused_at_site("larder offsite setup ./volume/copy", "inside the store")
 
         # The link imitates a file system that ignores case.
-        self.shell("mkdir -p exfat/@larder; ln -s @larder exfat/@LARDER")
-        self.refused("larder offsite setup ./exfat", "upper from lower case")
+        self.run_at_site("mkdir -p exfat/@larder; ln -s @larder exfat/@LARDER")
+        self.assert_refused_at_site("larder offsite setup ./exfat", "upper from lower case")
 
-        self.shell(f"rclone config create same s3 provider=Other endpoint={self.source.settings['s3']} "
-                   "access_key_id=owner secret_access_key=for-this-test")
-        self.refused("larder offsite setup same:photos/copy", "inside the store")
-        self.assertEqual(self.source.larder("ls", "photos/").split(), list(objects(3)))
-        self.assertNotIn("offsite-", self.source.larder("key", "list"))
+        self.run_at_site(f"rclone config create same s3 provider=Other endpoint={self.source.settings['s3']} "
+                         "access_key_id=owner secret_access_key=for-this-test")
+        self.assert_refused_at_site("larder offsite setup same:photos/copy", "inside the store")
+        self.assertEqual(self.source.run_larder("ls", "photos/").stdout.split(), list(objects(3)))
+        self.assertNotIn("offsite-", self.source.run_larder("key", "list").output)
 
     def test_mistakes_leave_the_copy_alone(self):
-        self.shell("larder offsite setup ./copy --nightly")
-        self.refused("larder offsite setup ./other", "already copies to another TARGET")
+        self.run_at_site("larder offsite setup ./copy --nightly")
+        self.assert_refused_at_site("larder offsite setup ./other", "already copies to another TARGET")
 
         self.target.rename(self.home / "unmounted")
         for action in "run --once", "setup ./copy", "status":
-            self.refused("larder offsite " + action, "not mounted")
+            self.assert_refused_at_site("larder offsite " + action, "not mounted")
         (self.home / "unmounted").rename(self.target)
 
-        other = self.store({})
-        self.refused("larder offsite setup ./copy --take-over", "run 'larder offsite restore", store=other)
+        other = self.start_store({})
+        self.assert_refused_at_site("larder offsite setup ./copy --take-over", "run 'larder offsite restore",
+                                    store=other)
         stored = self.fill(other, {"/photos/0": b"of the other store"})
-        self.refused("larder offsite setup ./copy", "copy of another store", store=other)
+        self.assert_refused_at_site("larder offsite setup ./copy", "copy of another store", store=other)
 
         # Even a user who insists loses nothing without a further option.
-        said = self.shell("larder offsite setup ./copy --take-over", 1, store=other)
+        said = self.run_at_site("larder offsite setup ./copy --take-over", exit_status=1, store=other).output
         self.assertEqual(self.copied(), objects(3))
-        self.shell(" ".join(re.search(r"run '([^']*)' once with (--allow-deletions \d+)", said).groups()))
+        command, option = re.search(r"run '([^']*)' once with (--allow-deletions \d+)", said).groups()
+        self.run_at_site(f"{command} {option}")
         self.assertEqual(self.copied(), stored)
 
     def test_a_continuous_copy_waits_for_its_disk(self):
-        self.shell("larder offsite setup ./copy")
+        self.run_at_site("larder offsite setup ./copy")
         service = self.start_service()
-        self.refused("larder offsite run --once", "already running")
+        self.assert_refused_at_site("larder offsite run --once", "already running")
 
         self.target.rename(self.home / "unmounted")
         self.fill(self.source, {"/photos/3": objects(4)["/photos/3"]})
-        service.wait("the copy fails", lambda: "not mounted" in service.log())
+        service.wait_for_log("not mounted")
         self.assertFalse(self.target.exists())
 
         (self.home / "unmounted").rename(self.target)
@@ -247,26 +259,28 @@ class Setup(Site, ServerTest):
         self.assertEqual(self.copied(), objects(4))
 
     def test_the_manual_copies_to_a_second_site_and_replaces_the_store(self):
-        second = self.store({})
+        second = self.start_store({})
         bucket, remotes, setup = map("\n".join, procedures.steps(PAGE, "Copy to a second site"))
-        secret = re.search(r"Secret key: +(\S+)", self.shell(bucket, store=second))[1]
-        self.shell(remotes.replace("OFFSITE_URL", second.settings["s3"]).replace("WRITER_SECRET", secret))
-        self.assertIn("TARGET keeps old versions", self.shell(setup, store=second))
+        secret = re.search(r"Secret key: +(\S+)", self.run_at_site(bucket, store=second).output)[1]
+        remotes = remotes.replace("OFFSITE_URL", second.settings["s3"]).replace("WRITER_SECRET", secret)
+        self.run_at_site(remotes)
+        self.assertIn("TARGET keeps old versions", self.run_at_site(setup, store=second).output)
 
         # The service has no LARDER_STORE, and must still find the CA.
-        self.shell("env -u LARDER_STORE larder offsite run --once")
+        self.run_at_site("env -u LARDER_STORE larder offsite run --once")
 
-        before = second.larder("ls", "--versions", "copy/")
+        before = second.run_larder("ls", "--versions", "copy/").stdout
         wrong = "export RCLONE_CONFIG_VAULT_PASSWORD=$(rclone obscure wrong) LARDER_CONFIG_DIR=$HOME/new\n"
-        self.assertIn("passphrase is wrong", self.shell(wrong + setup, 1, store=second))
-        self.assertEqual(second.larder("ls", "--versions", "copy/"), before)
+        self.assertIn("passphrase is wrong",
+                      self.run_at_site(wrong + setup, exit_status=1, store=second).output)
+        self.assertEqual(second.run_larder("ls", "--versions", "copy/").stdout, before)
 
         self.source.stop()
-        self.source = self.store({})
+        self.source = self.start_store({})
         _, restore, _, take_over = map("\n".join, procedures.steps(PAGE, "Replace a lost store"))
-        self.shell(restore, store=second)
+        self.run_at_site(restore, store=second)
         self.assert_readable(self.source, objects(3))
-        self.assertIn("0 objects copied, 0 deleted", self.shell(take_over, store=second))
+        self.assertIn("0 objects copied, 0 deleted", self.run_at_site(take_over, store=second).output)
 
 
 class ThreeMachines(Site, FailoverTest):
@@ -274,12 +288,12 @@ class ThreeMachines(Site, FailoverTest):
         """The store has TLS, and only the token supplies its CA."""
         first, second, _ = self.start_cluster()
         self.prepare(first)
-        self.shell("ssh store1 larder offsite token | larder offsite setup ./copy")
+        self.run_at_site("ssh store1 larder offsite token | larder offsite setup ./copy")
         service = self.start_service()
 
         first.stop()
         self.assert_serves(second)
         service.wait("the copy continues", lambda: service.log().count("The copy is complete") == 2)
         service.stop()
-        self.shell("larder offsite run --once")
+        self.run_at_site("larder offsite run --once")
         self.assertEqual(self.copied(), self.stored)

@@ -5,12 +5,12 @@ import pathlib
 import re
 import shutil
 import signal
-import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import access
-from harness import BIN, SLOW, patience
+from command_runner import run_command
+from harness import BIN
 from importing import DEFAULT_RETENTION, HEADERS, LOCK, ODD_KEYS, WITH_LOCK, ImportTest
 from real_minio import ROOT_PASSWORD, ROOT_USER, Minio, mc_environment
 from receivers import Receiver, targets_file
@@ -19,6 +19,14 @@ from s3_stores import ROOT, credentials
 from waiting import wait_for
 
 PAGE = pathlib.Path(__file__).parents[3] / "tools/manual/larder-migration.7.md"
+
+
+def for_everyone(effect, action, resource):
+    return {"Effect": effect, "Principal": "*", "Action": action, "Resource": "arn:aws:s3:::" + resource}
+
+
+def policy_text(*statements):
+    return json.dumps({"Version": "2012-10-17", "Statement": statements})
 
 
 class FromMinio(ImportTest):
@@ -34,6 +42,7 @@ class FromMinio(ImportTest):
         return super().start_import(*self.drive_options, *args, **how)
 
     def assert_in_doubt(self, drives, message, **counts):
+        """Checks that the import fails with the message, deletes nothing, and claims no success."""
         with mock.patch.object(self, "drive_options", ["--minio-data=" + drive for drive in drives]):
             output = self.run_import("--delete", status=1, deleted=0, **counts)
         self.assertIn(message, output)
@@ -177,29 +186,9 @@ class FromMinio(ImportTest):
         self.give("/vault/free", b"x")
         self.give("/vault/locked", b"x", LOCK)
         self.give("/vault", DEFAULT_RETENTION, object_lock="")
-        self.give(
-            "/vault",
-            json.dumps(
-                {
-                    "Version": "2012-10-17",
-                    "Statement": [
-                        {
-                            "Effect": "Allow",
-                            "Principal": "*",
-                            "Action": "s3:*",
-                            "Resource": "arn:aws:s3:::vault/*",
-                        },
-                        {
-                            "Effect": "Deny",
-                            "Principal": "*",
-                            "Action": "s3:PutObject",
-                            "Resource": "arn:aws:s3:::vault/l*",
-                        },
-                    ],
-                }
-            ).encode(),
-            policy="",
-        )
+        policy = policy_text(for_everyone("Allow", "s3:*", "vault/*"),
+                             for_everyone("Deny", "s3:PutObject", "vault/l*"))
+        self.give("/vault", policy.encode(), policy="")
         keys += ["/photos/parts", "/photos/AES256", "/photos/aws:kms", "/vault/free", "/vault/locked"]
         for command in (
             "anonymous set download store/photos",
@@ -210,6 +199,7 @@ class FromMinio(ImportTest):
         ):
             self.minio.mc(*command.split())
 
+        # Everything arrives, and the summary names what larder does differently.
         output = self.run_import(copied=len(keys), only_in_larder=0)
         self.assert_arrived(*keys)
         for words in ("the encryption of 2 objects", "1 object could not be verified"):
@@ -237,6 +227,7 @@ class FromMinio(ImportTest):
         self.assertEqual(sorted(texts(self.s3.get("/photos", tagging=""), "TagSet/Tag/Key")), list("abc"))
         self.assertEqual(text(self.s3.get("/vault", object_lock=""), "Rule/DefaultRetention/Days"), "9")
 
+        # A second run copies the changes, and deletes neither a hidden key nor one that MinIO cannot have.
         self.give("/photos/dog", b"This hides dog/small from the listing.")
         self.minio.mc("tag", "set", "store/vault/free", "new=tag")
         self.ok(self.s3.put("/photos//cat", b"MinIO cannot have this key"))
@@ -254,27 +245,9 @@ class FromMinio(ImportTest):
         self.give("/vault", b"", WITH_LOCK)
         self.give("/vault/locked", b"x", LOCK)
         self.minio.mc("admin", "user", "add", "store", *ROOT)
-        self.minio.mc(
-            "admin",
-            "policy",
-            "create",
-            "store",
-            "partial",
-            access.file_with(
-                json.dumps(
-                    {
-                        "Version": "2012-10-17",
-                        "Statement": [
-                            {
-                                "Effect": "Allow",
-                                "Resource": "arn:aws:s3:::*",
-                                "Action": ["s3:List*", "s3:GetBucket*", "s3:GetObject"],
-                            }
-                        ],
-                    }
-                )
-            ),
-        )
+        policy = policy_text({"Effect": "Allow", "Resource": "arn:aws:s3:::*",
+                              "Action": ["s3:List*", "s3:GetBucket*", "s3:GetObject"]})
+        self.minio.mc("admin", "policy", "create", "store", "partial", access.file_with(policy))
         self.minio.mc("admin", "policy", "attach", "store", "partial", "--user", ROOT[0])
         alias = "http://localhost:%d" % self.source.port
         self.assertIn("is the source", self.run_import("--endpoint", alias, status=1))
@@ -289,23 +262,10 @@ class FromMinio(ImportTest):
         keys = ["/photos/%03d" % number for number in range(60)]
         with ThreadPoolExecutor(4) as pool:
             list(pool.map(lambda key: self.give(key, PART if key.endswith("05") else key.encode()), keys))
-        self.give(
-            "/photos",
-            json.dumps(
-                {
-                    "Version": "2012-10-17",
-                    "Statement": [
-                        {
-                            "Effect": "Deny",
-                            "Principal": "*",
-                            "Action": "s3:PutObject",
-                            "Resource": "arn:aws:s3:::photos/*",
-                        },
-                    ],
-                }
-            ).encode(),
-            policy="",
-        )
+        policy = policy_text(for_everyone("Deny", "s3:PutObject", "photos/*"))
+        self.give("/photos", policy.encode(), policy="")
+
+        # The first round kills the import itself.
         for victim in (None, self.minio, self.larder.master):
             enough = min(arrived() + 5, len(keys))
             process = self.start_import("--jobs", "1")
@@ -317,6 +277,8 @@ class FromMinio(ImportTest):
                 victim.start()
             self.larder.wait_master_ready()
             self.assertTrue(process.returncode or arrived() == len(keys))
+
+        # One more run completes the import.
         self.run_import(kept=0)
         self.ok(self.s3.get("/photos", policy=""))
         self.assert_arrived(*keys)
@@ -331,6 +293,8 @@ class FromMinio(ImportTest):
         for name in users:
             self.minio.mc("admin", "user", "add", "store", name, "secret-of-" + name)
             self.minio.mc("admin", "policy", "attach", "store", name, "--user", name)
+
+        # Run the commands of the page.
         section = PAGE.read_text().split("## Move from")[1].split("\n## ")[0]
         script = "".join(re.findall(r"(?s)```sh\n(.*?)```", section))
         for name, value in (
@@ -346,16 +310,9 @@ class FromMinio(ImportTest):
             AWS_SECRET_ACCESS_KEY="",
             LARDER_SECRET_FILE=secret,
         )
-        done = subprocess.run(
-            ["sh", "-ec", script],
-            env=env,
-            cwd=self.minio.dir,
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            text=True,
-            timeout=120 * SLOW * patience(),
-        )
-        self.assertEqual((done.returncode, done.stdout.count("every object has arrived")), (0, 2), done)
+        done = run_command("sh", "-ec", script, env=env, cwd=self.minio.dir)
+
+        self.assertEqual(done.stdout.count("every object has arrived"), 2, done)
         self.assertEqual(list(pathlib.Path(self.minio.dir).glob("*iam-info*")), [])
         self.assert_arrived("/photos/cat/hidden")
         for name, statuses in users.items():

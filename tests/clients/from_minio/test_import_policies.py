@@ -1,16 +1,16 @@
 """`larder import --bucket-policies-only` corrects what 1.3.0 copied from a real MinIO, and nothing else."""
 
 import json
-import subprocess
 
-from harness import SLOW, build_release
+from command_runner import run_command
+from harness import build_release
 from imported_users import policy, statement
 from importing import WITH_LOCK, ImportTest, tagging
 from real_minio import Minio, mc_environment
 from s3 import S3, texts
 from s3_stores import ANN, ROOT, credentials
 
-ONLY, REPLACE = "--bucket-policies-only", "--replace-settings"
+POLICIES_ONLY, REPLACE = "--bucket-policies-only", "--replace-settings"
 VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 EXPIRY = (b"<LifecycleConfiguration><Rule><ID>r</ID><Status>Enabled</Status>"
           b"<Filter><Prefix></Prefix></Filter><Expiration><Days>1</Days></Expiration></Rule>"
@@ -49,7 +49,8 @@ class Policies(ImportTest):
         self.expect(self.source.put("/vault", b"", {"x-amz-bucket-object-lock-enabled": "true"}), 200)
         self.give("/vault", document(for_all("Allow", "PutObject", "vault/*")), policy="")
         self.run_import()
-        self.assertIn("vault: anonymous requests that set a lock", self.run_import(ONLY, unchanged=1))
+        self.assertIn("vault: anonymous requests that set a lock",
+                      self.run_import(POLICIES_ONLY, unchanged=1))
 
     def test_mc_closes_a_translated_policy(self):
         self.give_bucket("site", for_all("Allow", "GetObject", "site/*"),
@@ -63,7 +64,7 @@ class Policies(ImportTest):
         close = "anonymous", "set", "none", "store/site"
         self.minio.mc(*close)
         environment = mc_environment(self, self.minio.dir, f"http://127.0.0.1:{self.s3.port}", *ROOT)
-        subprocess.run(["mc", *close], env=environment, check=True, capture_output=True, timeout=120 * SLOW)
+        run_command("mc", *close, env=environment)
         for stranger in strangers:
             self.expect(stranger.get("/site/key"), 403)
 
@@ -83,6 +84,7 @@ class Policies(ImportTest):
         self.ok(self.anonymous.get("/site/private", versionId=version))
         self.expect(self.s3.get("/locked/key"), 403)
 
+        # Both stores change after the earlier import.
         for path in "/plain/key", "/gone/key", "/gone":
             self.expect(self.s3.delete(path), 204)
         self.expect(self.s3.delete("/closed", policy=""), 204)
@@ -95,14 +97,17 @@ class Policies(ImportTest):
         kept, replaced = ("/closed", "/edited", "/own"), ("/site", "/locked", "/named")
         before, versions = {name: self.policy_of(name) for name in kept + replaced}, self.versions("/site")
 
-        output = self.run_import(ONLY, "--dry-run", status=1, to_replace=3, kept=3, unchanged=1)
+        # A dry run changes nothing.
+        output = self.run_import(POLICIES_ONLY, "--dry-run", status=1, to_replace=3, kept=3, unchanged=1)
         self.assertIn("would replace the policy of /site/\n  old: " + before["/site"].decode(), output)
-        self.assertRegex(self.run_import(ONLY, REPLACE, "--dry-run", to_replace=6),
+        self.assertRegex(self.run_import(POLICIES_ONLY, REPLACE, "--dry-run", to_replace=6),
                          "would replace the policy of /closed/\n  old: none\n  new: .*Allow")
         self.assertEqual({name: self.policy_of(name) for name in before}, before)
 
-        self.assertIn("skipped /gone/", self.run_import(ONLY, status=1, replaced=3, kept=3, errors=0))
-        self.run_import(ONLY, "site", "locked", "named", replaced=0, unchanged=3)
+        # A run replaces only the policies that nobody has changed in larder.
+        self.assertIn("skipped /gone/",
+                      self.run_import(POLICIES_ONLY, status=1, replaced=3, kept=3, errors=0))
+        self.run_import(POLICIES_ONLY, "site", "locked", "named", replaced=0, unchanged=3)
         self.expect(self.anonymous.get("/site/private", versionId=version), 403)
         self.ok(self.anonymous.get("/site/key"))
         self.ok(self.s3.get("/locked/key"))
@@ -110,7 +115,8 @@ class Policies(ImportTest):
         for name in kept:
             self.assertEqual(self.policy_of(name), before[name])
 
-        self.run_import(ONLY, REPLACE, replaced=3)
+        # With --replace-settings it replaces the others too, but still touches nothing else.
+        self.run_import(POLICIES_ONLY, REPLACE, replaced=3)
         self.ok(self.anonymous.get("/closed/key"))
         self.assertEqual(self.versions("/site"), versions)
         self.expect(self.s3.head("/gone"), 404)
@@ -122,11 +128,11 @@ class Policies(ImportTest):
         local = {"IpAddress": {"aws:SourceIp": ["127.0.0.0/8"]}}
         self.give_bucket("lan", for_all("Allow", "GetObject", "lan/*", Condition=local))
         self.import_earlier()
-        self.run_import(ONLY, status=1, replaced=1, errors=1)
+        self.run_import(POLICIES_ONLY, status=1, replaced=1, errors=1)
         self.expect(self.anonymous.get("/lan/key"), 403)
-        advice = self.run_import(ONLY, status=1, errors=1).partition("run 'larder import ")[2]
+        advice = self.run_import(POLICIES_ONLY, status=1, errors=1).partition("run 'larder import ")[2]
         *options, url, bucket = advice.partition("'")[0].split()
-        self.assertIn(ONLY, options)
+        self.assertIn(POLICIES_ONLY, options)
         self.assertIn("skip it if you have closed the bucket", advice)
         self.run_import(*options, bucket, url=url, replaced=1)
         self.ok(self.anonymous.get("/lan/key"))
@@ -138,7 +144,7 @@ class Policies(ImportTest):
         self.ok(self.s3.put("/shut", b"<PublicAccessBlockConfiguration><RestrictPublicBuckets>true"
                             b"</RestrictPublicBuckets></PublicAccessBlockConfiguration>",
                             publicAccessBlock=""))
-        self.run_import(ONLY, replaced=1)
+        self.run_import(POLICIES_ONLY, replaced=1)
         self.expect(self.anonymous.get("/shut/key"), 403)
 
     def test_a_policy_whose_bucket_has_left_the_source(self):
@@ -148,18 +154,18 @@ class Policies(ImportTest):
         self.ok(self.s3.put("/ours"))
         before = self.policy_of("/left")
         for options in (), (REPLACE,):
-            output = self.run_import(ONLY, *options, status=1, not_checked=1, replaced=0, errors=0)
+            output = self.run_import(POLICIES_ONLY, *options, status=1, not_checked=1, replaced=0, errors=0)
             self.assertIn("could not check the policy of /left/", output)
         self.assertEqual(self.policy_of("/left"), before)
         self.expect(self.s3.delete("/left", policy=""), 204)
-        self.run_import(ONLY, not_checked=0)
+        self.run_import(POLICIES_ONLY, not_checked=0)
 
     def test_it_names_the_same_differences_as_a_full_import(self):
         self.give("/vault", b"", WITH_LOCK)
         self.give("/vault", document(for_all("Allow", "PutObject", "vault/*")), policy="")
         self.import_earlier()
         full, only = ({line for line in self.run_import(*options).splitlines() if " vault: anonymous" in line}
-                      for options in (("--dry-run", *self.minio.import_options), (ONLY,)))
+                      for options in (("--dry-run", *self.minio.import_options), (POLICIES_ONLY,)))
         self.assertIn("requests that set a lock", "".join(full))
         self.assertEqual(only, full)
 
@@ -173,7 +179,7 @@ class Policies(ImportTest):
         self.expect(self.s3.put("/ours", document(for_all("Deny", "DeleteObject", "ours/*")), policy=""), 204)
         for name in "blocked", "ours":
             before = self.policy_of("/" + name)
-            self.run_import(ONLY, REPLACE, name, status=1, replaced=0, errors=1)
+            self.run_import(POLICIES_ONLY, REPLACE, name, status=1, replaced=0, errors=1)
             self.assertEqual(self.policy_of("/" + name), before)
         for option in "--delete", "--overwrite", "--users=/dev/null", "--minio-data=/dev/null":
-            self.assertIn("cannot be combined", self.run_import(ONLY, option, status=2))
+            self.assertIn("cannot be combined", self.run_import(POLICIES_ONLY, option, status=2))

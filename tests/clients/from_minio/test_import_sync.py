@@ -21,10 +21,11 @@ class Moved(ClientTest):
         self.stores = {"minio": (self.minio.url, ROOT_USER, ROOT_PASSWORD),
                        "larder": (self.cluster.s3_url, KEY, SECRET)}
 
-    def move(self, *arguments):
+    def import_from_minio(self, *arguments):
         with mock.patch.dict(os.environ, AWS_ACCESS_KEY_ID=ROOT_USER, AWS_SECRET_ACCESS_KEY=ROOT_PASSWORD,
                              LARDER_ACCESS_KEY=KEY, LARDER_SECRET_KEY=SECRET):
-            return self.program(BIN + "/larder", "-m", self.cluster.url, "import", self.minio.url, *arguments)
+            return self.run_client(BIN + "/larder", "-m", self.cluster.url, "import", self.minio.url,
+                                   *arguments)
 
     def sync(self, tool, store, is_upload, *options):
         """Runs a program between a store and `files`, a new copy of `start`. Returns the keys it names."""
@@ -42,9 +43,11 @@ class Moved(ClientTest):
         ends = ["files", remote + BUCKET]
         with mock.patch.dict(os.environ, AWS_ACCESS_KEY_ID=user, AWS_SECRET_ACCESS_KEY=secret,
                              MC_HOST_there=url.replace("://", f"://{user}:{secret}@")):
-            output = self.program("sh", "-c", '"$@" 2>&1', "sh", *command, *options,
-                                  *(ends if is_upload else reversed(ends)))
-        return {key for key in OBJECTS if re.search(rf"[/ ]{key}\b", output)}
+            sync = self.run_client(*command, *options, *(ends if is_upload else reversed(ends)))
+
+        # rclone names the keys on its standard error, and the others on their standard output.
+        report = sync.stderr if tool == "rclone" else sync.stdout
+        return {key for key in OBJECTS if re.search(rf"[/ ]{key}\b", report)}
 
     def download_and_change(self, tool):
         """Fills the folder `start` from MinIO, and then changes two files and deletes one."""
@@ -62,9 +65,9 @@ class Moved(ClientTest):
         (start / "large").unlink()
 
     def test_sync_programs_copy_the_same_files(self):
-        self.mc_path = self.mc()[0]
+        self.mc_path = self.mc_command()[0]
         old_objects.fill(self.source)
-        self.move(BUCKET)
+        self.import_from_minio(BUCKET)
         self.assertEqual(old_objects.differences(self.source, self.cluster.boto3()), [])
 
         # The dry run of mc names no files, so mc really copies, and must come last.
@@ -83,7 +86,7 @@ class Moved(ClientTest):
         plain, special = self.source.get_bucket_lifecycle_configuration(Bucket="rules")["Rules"]
 
         for _ in range(2):
-            output = self.move("rules")
+            output = self.import_from_minio("rules").stdout
             self.assertIn(f"rules: the lifecycle rule '{special['ID']}'", output)
             self.assertIn("DVC and Quilt", output)
             self.assertNotIn("setting differs", output)

@@ -1,12 +1,11 @@
 """An init script with the real mc has the same results on larder as on a real MinIO."""
 import json
 import pathlib
-import subprocess
 import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import SLOW, patience
+from command_runner import ANY, run_command
 from mc_admin import AGENT, PATH, call, encrypt, policy
 from real_minio import ROOT_PASSWORD, ROOT_USER, Minio, mc_environment
 from supervised import Endpoint, ServerTest
@@ -94,15 +93,17 @@ class Store:
         for name, document in POLICIES.items():
             (self.home / name).write_text(json.dumps(document))
 
-    def shell(self, line):
-        return subprocess.run(["sh", "-c", line], env=self.environment, cwd=self.home, text=True,
-                              stdin=subprocess.DEVNULL, capture_output=True, timeout=120 * SLOW * patience())
+    def run_line(self, line, **options):
+        """Runs a line of shell, in which mc's alias `store` is this store."""
+        return run_command("sh", "-c", line, env=self.environment, cwd=self.home, **options)
 
-    def run(self, step, script):
+    def record(self, step, script):
+        """Notes the result of each line of the script, and then what each user may do."""
         for number, line in enumerate(script.strip().splitlines()):
-            done = self.shell(line)
-            output = sorted(done.stdout.splitlines()) if "--json" in line and not done.returncode else []
-            self.seen[step, number, line] = done.returncode, list(map(json.loads, output))
+            done = self.run_line(line, exit_status=ANY)
+            output = sorted(done.stdout.splitlines()) if "--json" in line and not done.exit_status else []
+            self.seen[step, number, line] = done.exit_status, list(map(json.loads, output))
+
         for key in ("/uploads/k", "/uploads/kept/k", "/reports/k"):
             for user in ("app", "reader", "thumbs", "backup", "writer", "idle"):
                 self.root.put(key, b"v")
@@ -123,7 +124,7 @@ class Store:
     def observe(self):
         self.act_as_other_releases()
         for step, script in (("first", INIT), ("second", INIT), ("changes", CHANGES), ("removals", REMOVALS)):
-            self.run(step, script)
+            self.record(step, script)
         return self.seen
 
 
@@ -145,6 +146,5 @@ class InitScript(ServerTest):
         self.assertEqual(seen["second", "thumbs", "/uploads/k"], [200, 403, 403, 403])
         self.assertEqual([seen[step, "idle", "/reports/k"][0] for step in ("second", "changes")], [200, 403])
 
-        refused = larder.shell("mc admin group add store 'two words' reader")
-        self.assertEqual(refused.returncode, 1)
+        refused = larder.run_line("mc admin group add store 'two words' reader", exit_status=1)
         self.assertIn("without spaces", refused.stderr)

@@ -1,10 +1,9 @@
 """minio-py's admin client and mc's listings have the same results on larder as on a real MinIO."""
 import json
 import re
-import subprocess
 import tempfile
 
-from harness import SLOW, patience
+from command_runner import run_command
 from mc_admin import policy
 from real_minio import ROOT_PASSWORD, ROOT_USER, Minio, mc_environment
 from supervised import Endpoint, ServerTest
@@ -29,14 +28,9 @@ def essentials(value):
 class AdminClients(ServerTest):
     maxDiff = None
 
-    def mc(self, url, line):
+    def mc_admin(self, url, line, **options):
         with tempfile.TemporaryDirectory() as home:
-            done = subprocess.run(["mc", "admin", *line.split()], env=mc_environment(self, home, url),
-                                  text=True,
-                                  stdin=subprocess.DEVNULL, capture_output=True,
-                                  timeout=120 * SLOW * patience())
-        self.assertEqual(done.returncode, 0, done)
-        return done.stdout
+            return run_command("mc", "admin", *line.split(), env=mc_environment(self, home, url), **options)
 
     def observe(self, url):
         admin = MinioAdmin(endpoint=url.partition("://")[2], secure=False,
@@ -47,7 +41,8 @@ class AdminClients(ServerTest):
         admin.policy_add("read", policy=policy(("Allow", "GetObject", "*")))
         admin.attach_policy(["readwrite", "read"], user="app")
         admin.add_service_account(access_key="backup", secret_key=SECRET)
-        self.mc(url, "accesskey create store app --access-key thumbs --secret-key " + SECRET)
+        self.mc_admin(url, "accesskey create store app --access-key thumbs --secret-key " + SECRET)
+
         admin.group_add("staff", ["app", "idle"])
         admin.policy_set("readonly", group="staff")
         admin.policy_set("writeonly", group="staff")
@@ -56,16 +51,17 @@ class AdminClients(ServerTest):
         admin.group_remove("staff", ["app"])
         admin.group_add("empty", [])
         admin.group_disable("empty")
+
         seen = [admin.user_list(), admin.get_policy_entities(["app"], ["empty"], ["read"]),
                 admin.group_info("staff"), admin.group_info("empty"), admin.user_info("idle")]
         admin.group_remove("empty")
         seen.append(admin.group_list())
         for line in LISTINGS:
-            seen += sorted(self.mc(url, line + " --json").splitlines())
+            seen += sorted(self.mc_admin(url, line + " --json").stdout.splitlines())
         seen = [essentials(json.loads(text)) for text in seen]
         seen[0]["app"]["policyName"] = sorted(seen[0]["app"]["policyName"].split(","))
         self.assertEqual(json.loads(admin.info())["mode"], "online")
-        self.assertIn("Uptime", self.mc(url, "info store"))
+        self.assertIn("Uptime", self.mc_admin(url, "info store").stdout)
 
         # Terraform's provider recognizes a missing service account by this whole message.
         with self.assertRaises(MinioAdminException) as missing:
@@ -83,7 +79,7 @@ class AdminClients(ServerTest):
         self.assertEqual(seen, self.observe(minio.url)[1])
 
         # This MinIO is too old for `accesskey info`, and allows no bucket named minio.
-        self.assertEqual(json.loads(self.mc(url, "accesskey info store thumbs --json"))["parentUser"], "app")
+        self.assertEqual(self.mc_admin(url, "accesskey info store thumbs --json").json()["parentUser"], "app")
         self.assertEqual(Endpoint(url, (ROOT_USER, ROOT_PASSWORD)).put("/minio").status, 200)
         admin.user_remove("idle")
         self.assertEqual(list(json.loads(admin.user_list())), ["app"])

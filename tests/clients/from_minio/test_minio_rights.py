@@ -231,7 +231,7 @@ class Rights(ImportsUsers, ClusterTest):
                 return policy
         self.fail("MinIO accepts none of the policies")
 
-    def furnish(self, seed, draw=draw_policy, has_versions=True):
+    def create_bucket_and_policies(self, seed, draw=draw_policy, has_versions=True):
         """Makes a bucket and a user's policy on MinIO, and returns the policies by sender."""
         rng, name = random.Random(seed), f"seed{seed}"
         versioning = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
@@ -295,7 +295,7 @@ class Rights(ImportsUsers, ClusterTest):
 
     def test_random_policies(self):
         self.start()
-        setups = {f"seed{seed}": self.furnish(seed) for seed in seeds("1-12,332,374,416")}
+        setups = {f"seed{seed}": self.create_bucket_and_policies(seed) for seed in seeds("1-12,332,374,416")}
         export = self.add_users(setups)
 
         # A dry run names the same differences as the import, and the import can be repeated.
@@ -326,7 +326,7 @@ class Rights(ImportsUsers, ClusterTest):
     def draw_groups(self, seed, parts):
         """Adds three groups, a user and two service accounts to `parts`. Returns all the user's policies."""
         rng, bucket = random.Random(f"groups {seed}"), f"seed{seed}"
-        user, inline = "user-" + bucket, json.loads(self.furnish(seed)["user"])
+        user, inline = "user-" + bucket, json.loads(self.create_bucket_and_policies(seed)["user"])
         names = [f"{bucket}-{number}" for number in range(4)]
         for name in names:
             self.put_accepted(lambda: draw_policy(rng, bucket, False), ADMIN + "add-canned-policy", name=name)
@@ -401,7 +401,7 @@ class Rights(ImportsUsers, ClusterTest):
         cases = list(itertools.product(("Allow", "Deny"), ("StringEquals", "StringNotEquals"),
                                        ("Existing", "Request")))
         for seed, case in enumerate(cases):
-            self.furnish(seed, policy_by_tag(*case))
+            self.create_bucket_and_policies(seed, policy_by_tag(*case))
         output = self.run_import(self.add_users([f"seed{seed}" for seed in range(len(cases))]))
 
         # larder grants no more than MinIO, and names what it refuses. Each policy both allows and denies on
@@ -422,7 +422,7 @@ class Rights(ImportsUsers, ClusterTest):
         setups = {"seed0": ("download", "readonly"), "seed1": ("none", "readwrite"),
                   "seed2": ("public", "readwrite"), "seed3": ("upload", "writeonly")}
         for seed, (bucket, (access, _)) in enumerate(setups.items()):
-            self.furnish(seed, has_versions=False)
+            self.create_bucket_and_policies(seed, has_versions=False)
             self.expect(self.source.delete("/" + bucket, policy=""), 204)
             self.minio.mc("anonymous", "set", access, "store/" + bucket)
         output = self.run_import(self.add_users(setups, {name: setups[name][1] for name in setups}))
@@ -448,7 +448,7 @@ class Rights(ImportsUsers, ClusterTest):
 
     def test_several_policies_and_service_accounts(self):
         self.start()
-        self.furnish(1)
+        self.create_bucket_and_policies(1)
         self.expect(self.source.delete("/seed1", policy=""), 204)
         documents = {"locks": ("PutObjectLegalHold PutObjectRetention", "*"),
                      "other": ("PutObject", "other/*"), "job": ("PutObject", "seed1/*")}

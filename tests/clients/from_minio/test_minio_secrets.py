@@ -34,6 +34,8 @@ class Spaces(ImportsUsers, ClusterTest):
         self.source = S3(self.source.port, ("importer", FIRST))
         for _ in range(2):
             self.run_import(self.minio.dir + "/store-iam-info.zip")
+
+        # On both stores, imported and new accounts accept exactly their own secret key.
         for alias, port in ("store", self.source.port), ("larder", ours):
             self.add_accounts(alias, "bob", "of-bob")
             self.assert_secret(port, ("ann", "of-ann", "bob", "of-bob"), FIRST)

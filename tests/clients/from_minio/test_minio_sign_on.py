@@ -9,7 +9,7 @@ from real_minio import ROOT_PASSWORD, ROOT_USER, Minio
 from s3 import S3, text
 from sessions import Session, policy, statement
 
-from minio.credentials import ClientGrantsProvider, WebIdentityProvider  # `store` puts it on the path.
+from minio.credentials import ClientGrantsProvider, WebIdentityProvider  # `real_minio` puts it on the path.
 
 BUCKETS = "red", "green", "blue"  # A policy with the same name allows each bucket.
 USUAL = ["red", "green"]
@@ -99,7 +99,7 @@ class Comparison(NetworkTest):
         for bucket in BUCKETS:
             pathlib.Path(minio.dir, "policy").write_text(only(bucket))
             minio.mc("admin", "policy", "create", "store", bucket, "policy")
-            store.larder("key", "policy", "set", bucket, "-", data=only(bucket).encode())
+            store.run_larder("key", "policy", "set", bucket, "-", data=only(bucket).encode())
             for root in (S3(port, (ROOT_USER, ROOT_PASSWORD)) for port in self.ports):
                 self.expect(root.put("/" + bucket), 200)
                 self.expect(root.put(f"/{bucket}/a", b"value"), 200)

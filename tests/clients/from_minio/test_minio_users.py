@@ -70,12 +70,14 @@ class Users(ImportsUsers, ClusterTest):
         for path in ("/files", "/other", *OBJECTS):
             self.expect(self.source.put(path, b""), 200)
         names = self.create_accounts()
+
         output = self.run_import(self.export())
         self.assertIn("Policies: 4 added, 4 already present", output)
         self.assertEqual(self.run_import(self.export()).count(": 0 added"), 4)
         self.assert_same_rights(names)
         self.assertEqual(set(statuses(self.source.port, "ann").values()), {200, 204, 403})
 
+        # A disabled group and a policy that larder cannot enforce are reported.
         self.admin("group disable", "former")
         self.admin("policy create", "odd", file_with(json.dumps(UNENFORCEABLE)))
         self.admin("policy attach", "odd", "--user", "gus")

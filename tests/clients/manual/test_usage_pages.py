@@ -4,7 +4,7 @@ import pathlib
 import re
 import shutil
 
-from client_store import VENV, value
+from client_store import VENV, random_bytes
 from command_runner import ANY, FAILURE, run_command
 from harness import BIN, ROOT
 from namespaces import NetworkTest
@@ -12,7 +12,7 @@ from transcript import SECRET_KEY, on_terminal
 from waiting import wait_for
 
 MC = os.path.join(os.path.dirname(VENV), "mc/bin")
-FILES = {"cat.jpg": value(48213), "monday.tar": value(10240), "documents/a.txt": b"hello\n",
+FILES = {"cat.jpg": random_bytes(48213), "monday.tar": random_bytes(10240), "documents/a.txt": b"hello\n",
          "site/index.html": b"<h1>Hi</h1>\n", "site/css/main.css": b"h1{}\n"}
 # Times, secret keys and the IDs of versions and snapshots.
 VARYING = re.compile(r"\d{4}-\d\d-\d\d[ T][\d:.]+|\b[0-9a-f]{8,}|(?<= in )\d+:\d\d$")

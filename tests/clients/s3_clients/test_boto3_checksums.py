@@ -3,9 +3,9 @@ import base64
 import io
 import zlib
 
-from client_store import MIB, ClientTest, value
+from client_store import MIB, ClientTest, random_bytes
 
-from botocore.exceptions import ClientError  # `store` puts it on the path.
+from botocore.exceptions import ClientError  # `client_store` puts it on the path.
 
 
 def crc32(data):
@@ -17,7 +17,7 @@ class Plain(ClientTest):
         super().setUp()
         self.s3 = self.cluster.boto3()
         self.s3.create_bucket(Bucket=self.bucket)
-        self.data = value(9 * MIB)
+        self.data = random_bytes(9 * MIB)
 
     def upload(self, **arguments):
         self.s3.upload_fileobj(io.BytesIO(self.data), self.bucket, "key", ExtraArgs=arguments)

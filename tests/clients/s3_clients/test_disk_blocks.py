@@ -2,7 +2,7 @@
 import os
 import pathlib
 
-from client_store import CA, ClientTest, value
+from client_store import CA, ClientTest, random_bytes
 
 KEY = "photos/2024/summer holidays/IMG_20240712_183015.jpg"
 SIZE, INODE_VALUE_MAX = 4096, 60
@@ -19,7 +19,7 @@ class Plain(ClientTest):
     def setUp(self):
         super().setUp()
         probe = self.home / "probe"
-        probe.write_bytes(value(SIZE))
+        probe.write_bytes(random_bytes(SIZE))
         os.setxattr(probe, "user.larder.info", bytes(INODE_VALUE_MAX))
         if probe.stat().st_blocks * 512 != SIZE:
             self.skipTest("this file system has larger blocks, or keeps no attribute in the inode")
@@ -33,7 +33,7 @@ class Plain(ClientTest):
                     if holds(path := pathlib.Path(volume.dir, name), data)]
         self.assertEqual([path.stat().st_blocks * 512 for path in replicas], [SIZE] * self.VOLUMES)
         self.assertEqual([os.listxattr(path) for path in replicas], [["user.larder.info"]] * self.VOLUMES)
-        headers = self.expect(self.plain(KEY), 200).headers
+        headers = self.expect(self.curl_native(KEY), 200).headers
         self.assertEqual((headers["content-type"], headers["larder-checksum"]),
                          (content_type, algorithm + " " + head["Checksum" + algorithm]))
 
@@ -49,9 +49,9 @@ class Plain(ClientTest):
 
     def test_aws(self):
         data = os.urandom(SIZE)
-        self.write("up", {"a.jpg": data})
-        self.program("aws", "--endpoint-url", self.cluster.s3_url, "--ca-bundle", CA.cert,
-                     "s3", "cp", "up/a.jpg", self.uri + "/" + KEY)
+        self.write_files("up", {"a.jpg": data})
+        self.run_client("aws", "--endpoint-url", self.cluster.s3_url, "--ca-bundle", CA.cert,
+                        "s3", "cp", "up/a.jpg", self.uri + "/" + KEY)
         self.expect_one_block(data, "image/jpeg", "CRC32")
 
     def test_crc64nvme(self):

@@ -1,11 +1,9 @@
 """minio-js and AWS's JavaScript SDKs have the same results on larder as on a real MinIO."""
-import json
 import os
 import pathlib
-import subprocess
 
 from client_store import VENV
-from harness import SLOW, patience
+from command_runner import run_command
 from real_minio import ROOT_PASSWORD, ROOT_USER, Minio
 from supervised import ServerTest
 
@@ -14,12 +12,9 @@ SDKS = pathlib.Path(VENV).with_name("javascript")
 
 class Sdks(ServerTest):
     def observe(self, url):
-        done = subprocess.run(
-            ["node", pathlib.Path(__file__).with_name("javascript.js"), url, ROOT_USER, ROOT_PASSWORD],
-            env={"PATH": os.environ["PATH"], "NODE_PATH": str(SDKS / "node_modules")},
-            capture_output=True, text=True, timeout=120 * SLOW * patience())
-        self.assertEqual(done.returncode, 0, done.stderr)
-        return json.loads(done.stdout)
+        script = pathlib.Path(__file__).with_name("javascript.js")
+        environment = {"PATH": os.environ["PATH"], "NODE_PATH": str(SDKS / "node_modules")}
+        return run_command("node", script, url, ROOT_USER, ROOT_PASSWORD, env=environment).json()
 
     def test_same_results_as_on_minio(self):
         if not (SDKS / "installed").exists():
@@ -30,5 +25,5 @@ class Sdks(ServerTest):
                       env=["MINIO_ROOT_USER=" + ROOT_USER, "MINIO_ROOT_PASSWORD=" + ROOT_PASSWORD])
         seen = self.observe(machine.settings["s3"])
         self.assertEqual(seen, self.observe(minio.url))
-        self.assertEqual(seen, {"minio": [], "v3": [], "acl": [200, {}], "metadata": [200,
-                                                                                      {"owner": "Ann B+C"}]})
+        self.assertEqual(seen, {"minio": [], "v3": [], "acl": [200, {}],
+                                "metadata": [200, {"owner": "Ann B+C"}]})

@@ -3,7 +3,7 @@ import os
 import zlib
 from unittest import mock
 
-from client_store import MIB, ClientTest, value
+from client_store import MIB, ClientTest, random_bytes
 
 MEMORY = 48 * MIB  # S3 may add this much memory to a process.
 
@@ -25,16 +25,16 @@ class LargeTest(ClientTest):
 
     def round_trip(self, size, upload):
         before = {server: server.peak_memory() for server in self.cluster.servers()}
-        s3, at = self.cluster.boto3(read_timeout=600), {"Bucket": self.bucket, "Key": "large"}
+        s3, target = self.cluster.boto3(read_timeout=600), {"Bucket": self.bucket, "Key": "large"}
         s3.create_bucket(Bucket=self.bucket)
         with open(self.home / "large", "w+b") as file:  # The file is mostly holes, and each MiB differs.
-            for n in range(size // MIB):
-                os.pwrite(file.fileno(), value(1000 + n), n * MIB)
+            for number in range(size // MIB):
+                os.pwrite(file.fileno(), random_bytes(1000 + number), number * MIB)
             file.truncate(size)
             expected = crc(file)
-        upload(s3, file.name, at)
-        answer = s3.get_object(**at)
-        self.assertEqual((answer["ContentLength"], crc(answer["Body"])), (size, expected))
+        upload(s3, file.name, target)
+        response = s3.get_object(**target)
+        self.assertEqual((response["ContentLength"], crc(response["Body"])), (size, expected))
         for server, idle in before.items():
             added = server.peak_memory() - idle
             print("%s: %.1f MiB more" % (server.name, added / MIB))
@@ -43,16 +43,16 @@ class LargeTest(ClientTest):
 
 class Plain(LargeTest):
     def test_a_gibibyte_in_parts(self):
-        self.round_trip(1024 * MIB, lambda s3, path, at: s3.upload_file(path, **at))
+        self.round_trip(1024 * MIB, lambda s3, path, target: s3.upload_file(path, **target))
 
 
 class Tls(LargeTest):
     TLS = True
 
     def test_one_piece_and_its_copy(self):
-        def upload(s3, path, at):
-            original = {**at, "Key": "original"}
+        def upload(s3, path, target):
+            original = {**target, "Key": "original"}
             with open(path, "rb") as file:
                 s3.put_object(**original, Body=file)
-            s3.copy_object(**at, CopySource=original)
+            s3.copy_object(**target, CopySource=original)
         self.round_trip(128 * MIB, upload)

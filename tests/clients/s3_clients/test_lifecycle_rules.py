@@ -27,14 +27,14 @@ class Rules(ClientTest):
         self.s3 = self.cluster.boto3(parameter_validation=False)
         self.s3.create_bucket(Bucket=self.bucket)
 
-    def put(self, *rules):
+    def put_rules(self, *rules):
         self.s3.put_bucket_lifecycle_configuration(Bucket=self.bucket,
                                                    LifecycleConfiguration={"Rules": rules})
 
-    def get(self):
+    def get_rules(self):
         return self.s3.get_bucket_lifecycle_configuration(Bucket=self.bucket)["Rules"]
 
-    def refused(self, code, operation, *arguments):
+    def assert_refused(self, code, operation, *arguments):
         with self.assertRaises(self.s3.exceptions.ClientError) as caught:
             operation(*arguments)
         self.assertEqual(caught.exception.response["Error"]["Code"], code, str(arguments)[:300])
@@ -47,7 +47,7 @@ class Rules(ClientTest):
         self.assertEqual((stored[name], read[name]), (size, size))
 
     def test_put_get_delete(self):
-        self.refused("NoSuchLifecycleConfiguration", self.get)
+        self.assert_refused("NoSuchLifecycleConfiguration", self.get_rules)
 
         # Rules are returned as they were set.
         rules = [
@@ -58,23 +58,23 @@ class Rules(ClientTest):
                  NoncurrentVersionExpiration={"NoncurrentDays": 3, "NewerNoncurrentVersions": 100}),
             rule(ID="tidy", Expiration={"ExpiredObjectDeleteMarker": True},
                  AbortIncompleteMultipartUpload=ABORT)]
-        self.put(*rules)
-        self.assertEqual(self.get(), rules)
+        self.put_rules(*rules)
+        self.assertEqual(self.get_rules(), rules)
 
         # Each of 1,000 rules without an ID gets a unique ID.
-        self.put(rule(ID=""), *[rule(ID=None)] * 999)
-        self.assertEqual(len({each["ID"] for each in self.get()} - {""}), 1000)
+        self.put_rules(rule(ID=""), *[rule(ID=None)] * 999)
+        self.assertEqual(len({each["ID"] for each in self.get_rules()} - {""}), 1000)
 
         self.s3.delete_bucket_lifecycle(Bucket=self.bucket)
-        self.refused("NoSuchLifecycleConfiguration", self.get)
+        self.assert_refused("NoSuchLifecycleConfiguration", self.get_rules)
 
     def test_refusals(self):
-        self.put(rule())
+        self.put_rules(rule())
 
         # A configuration needs 1 to 1,000 rules with distinct IDs.
-        self.refused("MalformedXML", self.put)
-        self.refused("InvalidArgument", self.put, rule(), rule())
-        self.refused("InvalidRequest", self.put, *[rule(ID=None)] * 1001)
+        self.assert_refused("MalformedXML", self.put_rules)
+        self.assert_refused("InvalidArgument", self.put_rules, rule(), rule())
+        self.assert_refused("InvalidRequest", self.put_rules, *[rule(ID=None)] * 1001)
 
         # Each invalid rule gets its error code, and the stored rule remains.
         for code, rules in {
@@ -99,47 +99,47 @@ class Rules(ClientTest):
             "NotImplemented": [rule(Transitions=[{"Days": 30, "StorageClass": "GLACIER"}])],
         }.items():
             for each in rules:
-                self.refused(code, self.put, each)
-        self.assertEqual(self.get(), [rule()])
+                self.assert_refused(code, self.put_rules, each)
+        self.assertEqual(self.get_rules(), [rule()])
 
     def test_expiration_header(self):
         self.s3.put_bucket_versioning(Bucket=self.bucket, VersioningConfiguration={"Status": "Enabled"})
-        self.put(rule(ID='a "week"', Filter={"Prefix": "logs/"}, Expiration={"Days": 7}),
-                 rule(ID="tagged", Filter={"Tag": TAG}))
-        at = {"Bucket": self.bucket, "Key": "logs/1"}
+        self.put_rules(rule(ID='a "week"', Filter={"Prefix": "logs/"}, Expiration={"Days": 7}),
+                       rule(ID="tagged", Filter={"Tag": TAG}))
+        target = {"Bucket": self.bucket, "Key": "logs/1"}
 
-        def check(response, days, name):
-            head = self.s3.head_object(**at)
+        def assert_expires(response, days, name):
+            head = self.s3.head_object(**target)
             date = email.utils.format_datetime(midnight_after(head["LastModified"], days))[:-5] + "GMT"
-            self.assertEqual({each["Expiration"] for each in (response, head, self.s3.get_object(**at))},
+            self.assertEqual({each["Expiration"] for each in (response, head, self.s3.get_object(**target))},
                              {'expiry-date="%s", rule-id="%s"' % (date, name)})
 
-        first = self.s3.put_object(**at)
-        check(first, 7, "a%20%22week%22")
-        check(self.s3.put_object(**at, Tagging="a=1"), 1, "tagged")
-        self.assertNotIn("Expiration", self.s3.head_object(**at, VersionId=first["VersionId"]))
+        first = self.s3.put_object(**target)
+        assert_expires(first, 7, "a%20%22week%22")
+        assert_expires(self.s3.put_object(**target, Tagging="a=1"), 1, "tagged")
+        self.assertNotIn("Expiration", self.s3.head_object(**target, VersionId=first["VersionId"]))
         self.assertNotIn("Expiration", self.s3.put_object(Bucket=self.bucket, Key="other"))
-        check(self.s3.copy_object(**at, CopySource=self.bucket + "/other"), 7, "a%20%22week%22")
+        assert_expires(self.s3.copy_object(**target, CopySource=self.bucket + "/other"), 7, "a%20%22week%22")
 
     def test_multipart_headers(self):
-        self.put(rule(ID="a rule", AbortIncompleteMultipartUpload=ABORT))
-        at = {"Bucket": self.bucket, "Key": "key"}
-        created = self.s3.create_multipart_upload(**at)
+        self.put_rules(rule(ID="a rule", AbortIncompleteMultipartUpload=ABORT))
+        target = {"Bucket": self.bucket, "Key": "key"}
+        created = self.s3.create_multipart_upload(**target)
         began = self.s3.list_multipart_uploads(Bucket=self.bucket)["Uploads"][0]["Initiated"]
-        at["UploadId"] = created["UploadId"]
-        for response in (created, self.s3.list_parts(**at)):
+        target["UploadId"] = created["UploadId"]
+        for response in (created, self.s3.list_parts(**target)):
             self.assertEqual((response["AbortDate"], response["AbortRuleId"]),
                              (midnight_after(began, 2), "a rule"))
-        parts = [{"PartNumber": 1, "ETag": self.s3.upload_part(**at, PartNumber=1, Body=b"v")["ETag"]}]
-        self.assertIn('rule-id="a%20rule"',
-                      self.s3.complete_multipart_upload(**at, MultipartUpload={"Parts": parts})["Expiration"])
+        parts = [{"PartNumber": 1, "ETag": self.s3.upload_part(**target, PartNumber=1, Body=b"v")["ETag"]}]
+        completed = self.s3.complete_multipart_upload(**target, MultipartUpload={"Parts": parts})
+        self.assertIn('rule-id="a%20rule"', completed["Expiration"])
 
     def test_aws(self):
-        def aws(command, *more):
-            return self.program("aws", "s3api", command, "--bucket", self.bucket, *more)
+        def s3api(command, *more):
+            return self.run_client("aws", "s3api", command, "--bucket", self.bucket, *more)
 
-        aws("put-bucket-lifecycle-configuration", "--lifecycle-configuration",
-            json.dumps({"Rules": [rule()]}))
-        self.assertEqual(json.loads(aws("get-bucket-lifecycle-configuration"))["Rules"], [rule()])
-        aws("delete-bucket-lifecycle")
-        self.refused("NoSuchLifecycleConfiguration", self.get)
+        s3api("put-bucket-lifecycle-configuration", "--lifecycle-configuration",
+              json.dumps({"Rules": [rule()]}))
+        self.assertEqual(s3api("get-bucket-lifecycle-configuration").json()["Rules"], [rule()])
+        s3api("delete-bucket-lifecycle")
+        self.assert_refused("NoSuchLifecycleConfiguration", self.get_rules)

@@ -3,7 +3,8 @@ import json
 import pathlib
 import re
 
-from client_store import KEY, MIB, REGION, SECRET, ClientTest, value
+from client_store import KEY, MIB, REGION, SECRET, ClientTest, random_bytes
+from command_runner import FAILURE
 from harness import ROOT, curl
 
 ACCOUNTS = {"ann": "read,write /elsewhere/", "writer": "read,write", "dropper": "write",
@@ -21,11 +22,12 @@ class AccessTest(ClientTest):
         super().setUpClass()
         cls.cluster.master.stop()
         with pathlib.Path(cls.cluster.path("credentials")).open("a") as file:
-            file.writelines("%s secret-of-%s %s\n" % (n, n, rights) for n, rights in ACCOUNTS.items())
+            file.writelines(f"{name} secret-of-{name} {rights}\n" for name, rights in ACCOUNTS.items())
         cls.cluster.start_master()
         cls.clients = {}
 
     def client(self, name):
+        """Returns a client for an access key, or an anonymous client for the empty name."""
         import boto3
         import botocore.config
         if name not in self.clients:
@@ -44,15 +46,15 @@ class AccessTest(ClientTest):
         for key in ("a", "pub/b"):
             self.s3.put_object(**self.in_bucket, Key=key, Body=b"v")
 
-    def refused(self, code, call, **arguments):
+    def assert_refused(self, code, call, **arguments):
         import botocore.exceptions
         with self.assertRaises(botocore.exceptions.ClientError) as caught:
             call(**{**self.in_bucket, **arguments})
         self.assertEqual(caught.exception.response["Error"]["Code"], code, caught.exception)
         return caught.exception.response["Error"]["Message"]
 
-    def denied(self, call, **arguments):
-        return self.refused("AccessDenied", call, **arguments)
+    def assert_denied(self, call, **arguments):
+        return self.assert_refused("AccessDenied", call, **arguments)
 
     def statement(self, action, resource="/*", effect="Allow", principal="*", **more):
         return {"Effect": effect, "Principal": principal, "Action": action,
@@ -65,7 +67,7 @@ class AccessTest(ClientTest):
     def set_policy(self, *statements):
         self.s3.put_bucket_policy(**self.in_bucket, Policy=self.document(*statements))
 
-    def native(self, path, *args):
+    def native_status(self, path, *args):
         """Returns the status of a request to the native API, which is unsigned by default."""
         return curl("-L", *args, self.cluster.master.url + path).status
 
@@ -73,15 +75,19 @@ class AccessTest(ClientTest):
         if public:
             self.assertEqual(self.anyone.get_object(**self.in_bucket, Key=key)["Body"].read(), b"v")
         else:
-            self.denied(self.anyone.get_object, Key=key)
-        self.assertEqual(self.native("/%s/%s" % (self.bucket, key)), 200 if public else 401)
+            self.assert_denied(self.anyone.get_object, Key=key)
+        self.assertEqual(self.native_status("/%s/%s" % (self.bucket, key)), 200 if public else 401)
+
+    def expect_private(self, key):
+        self.expect_public(key, public=False)
 
     def is_public(self):
         return self.s3.get_bucket_policy_status(**self.in_bucket)["PolicyStatus"]["IsPublic"]
 
     @staticmethod
     def grants(acl):
-        return [(g["Grantee"].get("ID") or g["Grantee"]["URI"], g["Permission"]) for g in acl["Grants"]]
+        return [(grant["Grantee"].get("ID") or grant["Grantee"]["URI"], grant["Permission"])
+                for grant in acl["Grants"]]
 
     def block(self, *switches):
         self.s3.put_public_access_block(
@@ -92,33 +98,34 @@ class AccessTest(ClientTest):
             **{**self.in_bucket, **arguments}, OwnershipControls={"Rules": [{"ObjectOwnership": ownership}]})
 
     def test_a_policy_makes_a_prefix_public_until_it_is_deleted(self):
-        self.refused("NoSuchBucketPolicy", self.client("writer").get_bucket_policy)
+        self.assert_refused("NoSuchBucketPolicy", self.client("writer").get_bucket_policy)
         self.client("writer").delete_bucket_policy(**self.in_bucket)
-        self.expect_public("pub/b", False)
+        self.expect_private("pub/b")
         self.assertFalse(self.is_public())
 
         # The policy lets anyone read and list below pub/, and nothing else.
         text = self.document(
             self.statement("s3:GetObject", "/pub/*"),
             self.statement("s3:ListBucket", "", Condition={"StringLike": {"s3:prefix": "pub/*"}}))
-        self.program("aws", "s3api", "put-bucket-policy", "--bucket", self.bucket, "--policy", text)
+        self.run_client("aws", "s3api", "put-bucket-policy", "--bucket", self.bucket, "--policy", text)
         self.assertEqual(self.s3.get_bucket_policy(**self.in_bucket)["Policy"], text)
         self.assertTrue(self.is_public())
         self.expect_public("pub/b")
-        self.expect_public("a", False)
+        self.expect_private("a")
         self.assertEqual(self.anyone.list_objects_v2(**self.in_bucket, Prefix="pub/")["KeyCount"], 1)
-        self.denied(self.anyone.list_objects_v2)
-        self.denied(self.anyone.put_object, Key="pub/c")
-        self.denied(self.anyone.get_object, Key="pub/b", VersionId="null")
-        self.assertEqual([self.native(p + "?list") for p in ("/%s/pub/" % self.bucket, "/")], [200, 401])
+        self.assert_denied(self.anyone.list_objects_v2)
+        self.assert_denied(self.anyone.put_object, Key="pub/c")
+        self.assert_denied(self.anyone.get_object, Key="pub/b", VersionId="null")
+        self.assertEqual([self.native_status(prefix + "?list") for prefix in ("/%s/pub/" % self.bucket, "/")],
+                         [200, 401])
 
         # A writer can neither read nor change the policy.
-        self.denied(self.client("writer").get_bucket_policy)
-        self.denied(self.client("writer").delete_bucket_policy)
-        self.denied(self.client("writer").put_bucket_policy, Policy=text)
+        self.assert_denied(self.client("writer").get_bucket_policy)
+        self.assert_denied(self.client("writer").delete_bucket_policy)
+        self.assert_denied(self.client("writer").put_bucket_policy, Policy=text)
 
         self.s3.delete_bucket_policy(**self.in_bucket)
-        self.expect_public("pub/b", False)
+        self.expect_private("pub/b")
 
     def test_a_deny_binds_administrators_and_the_native_api(self):
         self.set_policy(self.statement("s3:*", "*", "Deny",
@@ -126,22 +133,22 @@ class AccessTest(ClientTest):
         self.addCleanup(self.s3.delete_bucket_policy, **self.in_bucket)
 
         # The Deny applies to S3 requests, and to each key of DeleteObjects.
-        self.denied(self.s3.get_object, Key="a")
-        self.denied(self.s3.list_objects)
+        self.assert_denied(self.s3.get_object, Key="a")
+        self.assert_denied(self.s3.list_objects)
         errors = self.s3.delete_objects(**self.in_bucket, Delete={"Objects": [{"Key": "a"}]})["Errors"]
-        self.assertEqual([e["Code"] for e in errors], ["AccessDenied"])
+        self.assertEqual([error["Code"] for error in errors], ["AccessDenied"])
         self.assertIn("policy denies", errors[0]["Message"])
 
         # It applies to the native API too.
         for args in ((), ("-X", "DELETE"), ("-X", "UNLINK"), ("-X", "PUT", "-d", "w")):
-            self.expect(self.plain("a", *args), 403)
+            self.expect(self.curl_native("a", *args), 403)
 
         # An administrator cannot copy from the bucket, or list or watch any prefix that includes it.
         admin = ("-u", KEY + ":" + SECRET)
-        self.assertEqual(self.native("/other/k?from=/%s/a" % self.bucket, "-X", "PUT", *admin), 403)
+        self.assertEqual(self.native_status("/other/k?from=/%s/a" % self.bucket, "-X", "PUT", *admin), 403)
         for path in ("/?list", "/?watch", "/buck?list", "/%s?list&sizes" % self.bucket):
-            self.assertEqual(self.native(path, *admin), 403)
-        self.assertEqual(self.native("/other?list", *admin), 200)
+            self.assertEqual(self.native_status(path, *admin), 403)
+        self.assertEqual(self.native_status("/other?list", *admin), 200)
 
     def test_a_policy_for_one_account_with_conditions(self):
         ann = {"AWS": "arn:aws:iam:::user/ann"}
@@ -156,20 +163,20 @@ class AccessTest(ClientTest):
         self.assertFalse(self.is_public())
 
         # Ann can read the objects only once they have the tag.
-        self.denied(self.ann.get_object, Key="a")
-        self.denied(self.ann.copy_object, Key="in/c", CopySource=self.bucket + "/pub/b")
+        self.assert_denied(self.ann.get_object, Key="a")
+        self.assert_denied(self.ann.copy_object, Key="in/c", CopySource=self.bucket + "/pub/b")
         for key in ("a", "pub/b"):
             self.s3.put_object_tagging(**self.in_bucket, Key=key,
                                        Tagging={"TagSet": [{"Key": "kind", "Value": "shared file"}]})
         self.ann.get_object(**self.in_bucket, Key="a")
-        self.expect_public("a", False)
+        self.expect_private("a")
 
         # She may write only below in/, copy only from pub/, and never use the denied tag.
         self.ann.copy_object(**self.in_bucket, Key="in/c", CopySource=self.bucket + "/pub/b")
-        self.denied(self.ann.copy_object, Key="in/c", CopySource=self.bucket + "/a")
+        self.assert_denied(self.ann.copy_object, Key="in/c", CopySource=self.bucket + "/a")
         self.ann.put_object(**self.in_bucket, Key="in/d", Tagging="kind=plain")
-        self.denied(self.ann.put_object, Key="in/d", Tagging="kind=secret")
-        self.denied(self.ann.put_object, Key="out")
+        self.assert_denied(self.ann.put_object, Key="in/d", Tagging="kind=secret")
+        self.assert_denied(self.ann.put_object, Key="out")
 
     def test_a_similar_request_does_not_evade_a_deny(self):
         self.set_policy(
@@ -179,10 +186,10 @@ class AccessTest(ClientTest):
         self.addCleanup(self.s3.delete_bucket_policy, **self.in_bucket)
         for query, status in (("a?record", 403), ("?unlinked", 403), ("?list&unlinked", 403), ("?list", 200)):
             path = "/%s/%s&versions" % (self.bucket, query)
-            self.assertEqual(self.native(path, "-u", KEY + ":" + SECRET), status, path)
-        self.denied(self.s3.get_object_attributes, Key="a", ObjectAttributes=["ETag"])
+            self.assertEqual(self.native_status(path, "-u", KEY + ":" + SECRET), status, path)
+        self.assert_denied(self.s3.get_object_attributes, Key="a", ObjectAttributes=["ETag"])
         copy = {"Key": "c", "CopySource": self.bucket + "/pub/b", "Tagging": "kind=plain"}
-        self.denied(self.s3.copy_object, **copy)
+        self.assert_denied(self.s3.copy_object, **copy)
         self.s3.copy_object(**self.in_bucket, **copy, TaggingDirective="REPLACE")
 
     def test_download_does_not_read_versions(self):
@@ -194,28 +201,28 @@ class AccessTest(ClientTest):
         self.s3.delete_object(**self.in_bucket, Key="a")
         for version in ("null", second):
             for call in (fetcher.get_object, fetcher.get_object_tagging, fetcher.get_object_retention):
-                self.denied(call, Key="a", VersionId=version)
+                self.assert_denied(call, Key="a", VersionId=version)
             path = "/%s/a?versionId=%s" % (self.bucket, version)
             for name, status in (("fetcher", 403), ("writer", 200)):
-                self.assertEqual(self.native(path, "-u", "%s:secret-of-%s" % (name, name)), status)
+                self.assertEqual(self.native_status(path, "-u", "%s:secret-of-%s" % (name, name)), status)
 
     def test_a_policy_reveals_missing_keys_only_if_it_allows_listing(self):
         reading = self.statement("s3:GetObject")
         self.set_policy(reading)
         self.expect_public("a")
-        self.expect_public("none", False)
-        self.refused("NoSuchKey", self.client("fetcher").get_object, Key="none")
+        self.expect_private("none")
+        self.assert_refused("NoSuchKey", self.client("fetcher").get_object, Key="none")
         self.set_policy(reading, self.statement("s3:ListBucket", ""))
-        self.refused("NoSuchKey", self.anyone.get_object, Key="none")
-        self.assertEqual(self.native("/%s/none" % self.bucket), 404)
+        self.assert_refused("NoSuchKey", self.anyone.get_object, Key="none")
+        self.assertEqual(self.native_status("/%s/none" % self.bucket), 404)
 
     def test_only_an_administrator_deletes_a_protected_bucket(self):
         writer = self.client("writer")
         for key in ("a", "pub/b"):
             writer.delete_object(**self.in_bucket, Key=key)
         self.block("BlockPublicAcls")
-        self.denied(self.ann.delete_objects, Delete={"Objects": [{"Key": "a"}]})
-        self.assertIn("admin permission", self.denied(writer.delete_bucket))
+        self.assert_denied(self.ann.delete_objects, Delete={"Objects": [{"Key": "a"}]})
+        self.assertIn("admin permission", self.assert_denied(writer.delete_bucket))
         self.s3.delete_bucket(**self.in_bucket)
         body = ("<CreateBucketConfiguration><Tags><Tag><Key>k</Key><Value>v</Value></Tag></Tags>"
                 "</CreateBucketConfiguration>")
@@ -231,25 +238,27 @@ class AccessTest(ClientTest):
                      self.document({**good, "Resource": "arn:aws:s3:::other/*"}),
                      self.document({**good, "Condition": {"DateLessThan": {"aws:CurrentTime": "2030"}}}),
                      self.document(*[good] * 300)):
-            self.refused("MalformedPolicy", self.s3.put_bucket_policy, Policy=text)
-        self.refused("NoSuchBucket", self.s3.put_bucket_policy, Bucket="none", Policy=self.document(good))
-        self.refused("InvalidArgument", self.s3.put_bucket_acl, ACL="public-ready")
-        self.refused("InvalidArgument", self.s3.put_bucket_acl, GrantRead="id=unknown")
-        self.refused("UnresolvableGrantByEmailAddress", self.s3.put_bucket_acl, GrantRead="emailAddress=a@b")
-        self.refused("InvalidRequest", self.s3.put_bucket_acl, ACL="private", GrantRead="id=ann")
-        self.refused("NoSuchKey", self.s3.put_object_acl, Key="none", ACL="private")
+            self.assert_refused("MalformedPolicy", self.s3.put_bucket_policy, Policy=text)
+        self.assert_refused("NoSuchBucket", self.s3.put_bucket_policy, Bucket="none",
+                            Policy=self.document(good))
+        self.assert_refused("InvalidArgument", self.s3.put_bucket_acl, ACL="public-ready")
+        self.assert_refused("InvalidArgument", self.s3.put_bucket_acl, GrantRead="id=unknown")
+        self.assert_refused("UnresolvableGrantByEmailAddress", self.s3.put_bucket_acl,
+                            GrantRead="emailAddress=a@b")
+        self.assert_refused("InvalidRequest", self.s3.put_bucket_acl, ACL="private", GrantRead="id=ann")
+        self.assert_refused("NoSuchKey", self.s3.put_object_acl, Key="none", ACL="private")
 
     def test_bucket_acls(self):
         # A writer cannot make the bucket public, and neither does creating it again.
         self.client("writer").put_bucket_acl(**self.in_bucket, ACL="private")
-        self.denied(self.client("writer").put_bucket_acl, ACL="public-read")
+        self.assert_denied(self.client("writer").put_bucket_acl, ACL="public-read")
         self.s3.create_bucket(**self.in_bucket, ACL="public-read")
-        self.denied(self.anyone.list_objects)
+        self.assert_denied(self.anyone.list_objects)
 
         # "authenticated-read" admits other access keys, but no anonymous client.
         self.s3.put_bucket_acl(**self.in_bucket, ACL="authenticated-read")
         self.ann.head_bucket(**self.in_bucket)
-        self.denied(self.anyone.list_objects)
+        self.assert_denied(self.anyone.list_objects)
 
         # "public-read-write" lets anyone list and write, but not read the objects.
         self.s3.put_bucket_acl(**self.in_bucket, ACL="public-read-write")
@@ -257,15 +266,15 @@ class AccessTest(ClientTest):
         self.assertEqual(self.grants(acl), [(EVERYONE, "READ"), (EVERYONE, "WRITE"), (KEY, "FULL_CONTROL")])
         self.anyone.put_object(**self.in_bucket, Key="c", Body=b"v")
         self.assertEqual(len(self.anyone.list_objects(**self.in_bucket)["Contents"]), 3)
-        self.expect_public("a", False)
-        self.refused("NoSuchKey", self.anyone.get_object, Key="none")
+        self.expect_private("a")
+        self.assert_refused("NoSuchKey", self.anyone.get_object, Key="none")
 
         # A grant gives one access key exactly one permission.
         grant = {"Grantee": {"Type": "CanonicalUser", "ID": "ann"}, "Permission": "READ_ACP"}
         self.s3.put_bucket_acl(**self.in_bucket,
                                AccessControlPolicy={"Owner": acl["Owner"], "Grants": [grant]})
         self.assertEqual(self.grants(self.ann.get_bucket_acl(**self.in_bucket)), [("ann", "READ_ACP")])
-        self.denied(self.ann.list_objects)
+        self.assert_denied(self.ann.list_objects)
 
         # A new bucket gets the ACL of its creation.
         self.s3.create_bucket(Bucket=self.bucket + "-new", ACL="public-read")
@@ -275,28 +284,29 @@ class AccessTest(ClientTest):
         writer, other = self.client("writer"), {"Bucket": self.bucket + "-other"}
         for acl in ("public-read", "Private", "aws-exec-read", "publicRead"):
             writer.put_object(**self.in_bucket, Key="a", Body=b"v", ACL=acl)
-            self.expect_public("a", False)
+            self.expect_private("a")
         for client, acl in ((writer, "public-read"), (self.s3, "log-delivery-write"),
                             (self.s3, "publicRead")):
             client.create_bucket(**other, ACL=acl)
-            self.denied(self.anyone.list_objects, **other)
+            self.assert_denied(self.anyone.list_objects, **other)
             client.delete_bucket(**other)
 
     def test_a_writer_can_create_a_bucket_with_acls_off_but_not_on(self):
         writer, other = self.client("writer"), {"Bucket": self.bucket + "-other"}
-        self.assertIn("admin", self.denied(writer.create_bucket, **other, ObjectOwnership="ObjectWriter"))
+        self.assertIn("admin",
+                      self.assert_denied(writer.create_bucket, **other, ObjectOwnership="ObjectWriter"))
         for bucket in (other, self.in_bucket):
             writer.create_bucket(**bucket, ObjectOwnership="BucketOwnerEnforced")
         self.assertEqual(writer.get_bucket_ownership_controls(**other)["OwnershipControls"],
                          {"Rules": [{"ObjectOwnership": "BucketOwnerEnforced"}]})
-        self.refused("OwnershipControlsNotFoundError", writer.get_bucket_ownership_controls)
+        self.assert_refused("OwnershipControlsNotFoundError", writer.get_bucket_ownership_controls)
 
     def test_the_acl_of_an_upload_counts_only_if_acls_are_on(self):
         public = {**self.in_bucket, "ACL": "public-read"}
         self.s3.put_bucket_acl(**self.in_bucket, ACL="private")
         self.s3.put_object(**public, Key="early", Body=b"v")
         self.set_ownership("ObjectWriter")
-        self.expect_public("early", False)
+        self.expect_private("early")
         self.s3.put_object(**public, Key="put", Body=b"v")
         self.s3.copy_object(**public, Key="copy", CopySource=self.bucket + "/a")
         self.s3.copy_object(**self.in_bucket, Key="private", CopySource=self.bucket + "/put")
@@ -307,36 +317,37 @@ class AccessTest(ClientTest):
         for key in ("put", "copy", "parts", "private"):
             self.expect_public(key, key != "private")
         self.s3.put_object(**self.in_bucket, Key="put", Body=b"v")
-        self.expect_public("put", False)
+        self.expect_private("put")
 
         self.set_ownership("BucketOwnerEnforced")
         self.assertEqual(self.s3.get_bucket_ownership_controls(**self.in_bucket)["OwnershipControls"],
                          {"Rules": [{"ObjectOwnership": "BucketOwnerEnforced"}]})
-        self.expect_public("copy", False)
+        self.expect_private("copy")
         self.s3.put_object(**self.in_bucket, Key="c", ACL="bucket-owner-full-control")
         for call in (self.s3.put_object, self.s3.put_object_acl):
-            self.refused("AccessControlListNotSupported", call, Key="a", ACL="public-read")
-        self.refused("InvalidBucketAclWithObjectOwnership", self.s3.create_bucket, Bucket="contradiction",
-                     ACL="public-read", ObjectOwnership="BucketOwnerEnforced")
+            self.assert_refused("AccessControlListNotSupported", call, Key="a", ACL="public-read")
+        self.assert_refused("InvalidBucketAclWithObjectOwnership", self.s3.create_bucket,
+                            Bucket="contradiction", ACL="public-read",
+                            ObjectOwnership="BucketOwnerEnforced")
         self.s3.delete_bucket_ownership_controls(**self.in_bucket)
-        self.refused("OwnershipControlsNotFoundError", self.s3.get_bucket_ownership_controls)
+        self.assert_refused("OwnershipControlsNotFoundError", self.s3.get_bucket_ownership_controls)
 
     def test_object_acls(self):
-        self.denied(self.client("dropper").put_object_acl, Key="a", ACL="public-read")
-        self.program("aws", "s3api", "put-object-acl", "--bucket", self.bucket, "--key", "a",
-                     "--acl", "public-read")
+        self.assert_denied(self.client("dropper").put_object_acl, Key="a", ACL="public-read")
+        self.run_client("aws", "s3api", "put-object-acl", "--bucket", self.bucket, "--key", "a",
+                        "--acl", "public-read")
         self.assertEqual(self.grants(self.s3.get_object_acl(**self.in_bucket, Key="a")),
                          [(EVERYONE, "READ"), (KEY, "FULL_CONTROL")])
         self.expect_public("a")
-        self.denied(self.anyone.get_object_acl, Key="a")
+        self.assert_denied(self.anyone.get_object_acl, Key="a")
         self.s3.put_object_acl(**self.in_bucket, Key="a", GrantRead='id="ann", id=writer')
-        self.expect_public("a", False)
+        self.expect_private("a")
         self.ann.get_object(**self.in_bucket, Key="a")
         self.s3.put_object_acl(**self.in_bucket, Key="a", ACL="private")
-        self.denied(self.ann.get_object, Key="a")
+        self.assert_denied(self.ann.get_object, Key="a")
 
     def test_public_access_block(self):
-        self.refused("NoSuchPublicAccessBlockConfiguration", self.s3.get_public_access_block)
+        self.assert_refused("NoSuchPublicAccessBlockConfiguration", self.s3.get_public_access_block)
         self.set_policy(self.statement("s3:GetObject", "/pub/*"))
         self.s3.put_object_acl(**self.in_bucket, Key="a", ACL="public-read")
 
@@ -345,11 +356,12 @@ class AccessTest(ClientTest):
         self.assertEqual(self.s3.get_public_access_block(**self.in_bucket)["PublicAccessBlockConfiguration"],
                          {"BlockPublicAcls": True, "IgnorePublicAcls": False, "BlockPublicPolicy": True,
                           "RestrictPublicBuckets": False})
-        self.denied(self.s3.put_bucket_acl, ACL="authenticated-read")
-        self.denied(self.s3.put_object_acl, Key="a", ACL="public-read")
-        self.denied(self.s3.put_object, Key="c", ACL="public-read")
-        self.denied(self.s3.put_bucket_policy, Policy=self.s3.get_bucket_policy(**self.in_bucket)["Policy"])
-        self.denied(self.s3.put_bucket_policy, Policy=self.document(self.statement("s3:PutObject")))
+        self.assert_denied(self.s3.put_bucket_acl, ACL="authenticated-read")
+        self.assert_denied(self.s3.put_object_acl, Key="a", ACL="public-read")
+        self.assert_denied(self.s3.put_object, Key="c", ACL="public-read")
+        self.assert_denied(self.s3.put_bucket_policy,
+                           Policy=self.s3.get_bucket_policy(**self.in_bucket)["Policy"])
+        self.assert_denied(self.s3.put_bucket_policy, Policy=self.document(self.statement("s3:PutObject")))
 
         # Only IgnorePublicAcls and RestrictPublicBuckets suspend existing public access, each its own kind.
         for switch, hidden in (("BlockPublicAcls", None), ("IgnorePublicAcls", "a"),
@@ -359,7 +371,7 @@ class AccessTest(ClientTest):
                 self.expect_public(key, key != hidden)
             grants = self.grants(self.s3.get_object_acl(**self.in_bucket, Key="a"))
             self.assertEqual((EVERYONE, "READ") in grants, hidden != "a")
-        self.assertIn("public access block", self.denied(self.anyone.get_object, Key="pub/b"))
+        self.assertIn("public access block", self.assert_denied(self.anyone.get_object, Key="pub/b"))
 
         # Removing the block restores the access.
         self.s3.delete_public_access_block(**self.in_bucket)
@@ -377,11 +389,12 @@ class Encryption(ClientTest):
         self.bucket, s3 = "photos", self.cluster.boto3(signature_version="s3v4")
         s3.create_bucket(Bucket=self.bucket)
         page = pathlib.Path(ROOT, "tools/manual/larder-policies.7.md").read_text()
-        files = {"cat.jpg": value(9 * MIB)}  # The CLI uploads this in two parts.
-        self.write(".", files)
-        self.program("sh", "-ec", re.search(r"### Demand encryption\n```sh\n(.*?)```", page, re.S)[1])
+        files = {"cat.jpg": random_bytes(9 * MIB)}  # The CLI uploads this in two parts.
+        self.write_files(".", files)
+        self.run_client("sh", "-ec", re.search(r"### Demand encryption\n```sh\n(.*?)```", page, re.S)[1])
         self.expect_stored(files)
-        self.assertIn("--sse", self.program("aws", "s3", "cp", "cat.jpg", "s3://photos/", fails=True))
+        self.assertIn("--sse", self.run_client("aws", "s3", "cp", "cat.jpg", "s3://photos/",
+                                               exit_status=FAILURE).stderr)
 
         target = {"Bucket": self.bucket, "Key": "k"}
         for asked, statuses in (({}, [403, 403]), ({"x-amz-server-side-encryption": "AES256"}, [200, 204])):
@@ -391,6 +404,6 @@ class Encryption(ClientTest):
                                               Conditions=[asked] if asked else [])
             headers = [word for header in asked.items() for word in ("-H", ": ".join(header))]
             fields = [word for field in form["fields"].items() for word in ("--form-string", "=".join(field))]
-            responses = [self.visit(url, *headers, "-T", "-", data=b"v"),
-                         self.visit(form["url"], *fields, "-F", "file=@-", data=b"form")]
+            responses = [self.curl_url(url, *headers, "-T", "-", data=b"v"),
+                         self.curl_url(form["url"], *fields, "-F", "file=@-", data=b"form")]
             self.assertEqual([response.status for response in responses], statuses, responses)

@@ -1,8 +1,8 @@
 """Tests pyarrow. It sends parts in chunks with a trailing CRC-64, stores folders as empty objects, and reads
 ranges."""
-from client_store import CA, KEY, MIB, REGION, SECRET, ClientTest, sample
+from client_store import CA, KEY, MIB, REGION, SECRET, ClientTest, sample_files
 
-import pyarrow  # `store` puts it on the path.
+import pyarrow  # `client_store` puts it on the path.
 from pyarrow import fs, parquet
 
 
@@ -28,7 +28,7 @@ class Plain(ClientTest):
         self.assertCountEqual(some["n"].to_pylist(), [0, 3, 6])
 
     def test_files_and_folders(self):
-        files, top = sample(21 * MIB), self.bucket + "/"
+        files, top = sample_files(21 * MIB), self.bucket + "/"
         for name, data in files.items():
             with self.s3.open_output_stream(top + name) as out:
                 out.write(data)

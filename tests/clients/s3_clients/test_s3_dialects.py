@@ -4,12 +4,13 @@ import os
 import time
 from xml.etree import ElementTree
 
+from client_store import KEY, MIB, SECRET, VENV, ClientTest, random_bytes
+from command_runner import FAILURE
 from prerequisites import seconds_of
 from s3 import S3, text
 from sessions import Session, ask, policy, statement
-from client_store import KEY, MIB, SECRET, VENV, ClientTest, value
 
-import minio  # `store` puts it on the path.
+import minio  # `client_store` puts it on the path.
 from minio.commonconfig import SnowballObject
 
 
@@ -21,51 +22,52 @@ class Dialects(ClientTest):
         self.s3 = self.cluster.boto3()
         self.raw = S3(int(self.cluster.s3_address.split(":")[1]), (KEY, SECRET))
         self.s3.create_bucket(Bucket=self.bucket)
-        self.at, self.path = {"Bucket": self.bucket, "Key": "key"}, f"/{self.bucket}/key"
+        self.target, self.path = {"Bucket": self.bucket, "Key": "key"}, f"/{self.bucket}/key"
 
-    def details(self, call, **arguments):
+    def error_details(self, call, **arguments):
         with self.assertRaises(self.s3.exceptions.ClientError) as caught:
-            call(**self.at, **arguments)
+            call(**self.target, **arguments)
         return {name: content for name, content in caught.exception.response["Error"].items()
                 if name not in ("Message", "Resource")}
 
     def test_crt(self):
         crt = [os.path.dirname(VENV) + "/crt/bin/python", os.path.dirname(__file__) + "/crt_copy.py"]
-        files = {str(size): value(size) for size in (0, 5 * MIB + 1)}
-        self.write("up", files)
+        files = {str(size): random_bytes(size) for size in (0, 5 * MIB + 1)}
+        self.write_files("up", files)
         (self.home / "down").mkdir()
         for name in files:
             for method, folder in (("PUT", "up/"), ("GET", "down/")):
-                self.program(*crt, method, self.cluster.s3_address, self.path + name, folder + name)
+                self.run_client(*crt, method, self.cluster.s3_address, self.path + name, folder + name)
         self.expect_files("down", files)
 
     def test_errors_about_ranges_and_parts(self):
         s3 = self.s3
-        s3.put_object(**self.at, Body=b"value")
-        upload = {"UploadId": s3.create_multipart_upload(**self.at)["UploadId"]}
+        s3.put_object(**self.target, Body=b"value")
+        upload = {"UploadId": s3.create_multipart_upload(**self.target)["UploadId"]}
 
         # An invalid range is reported with the object's size, for a read and for a copied part.
         outside = {"Code": "InvalidRange", "RangeRequested": "bytes=7-9", "ActualObjectSize": "5"}
-        self.assertEqual(self.details(s3.get_object, Range="bytes=7-9"), outside)
-        self.assertEqual(self.details(s3.upload_part_copy, **upload, PartNumber=1, CopySource=self.at,
-                                      CopySourceRange="bytes=7-9"), outside)
+        self.assertEqual(self.error_details(s3.get_object, Range="bytes=7-9"), outside)
+        self.assertEqual(self.error_details(s3.upload_part_copy, **upload, PartNumber=1,
+                                            CopySource=self.target,
+                                            CopySourceRange="bytes=7-9"), outside)
 
         # A failed completion names the upload or the part that caused it.
         for number in (1, 2):
-            etag = s3.upload_part(**self.at, **upload, PartNumber=number, Body=b"abc")["ETag"].strip('"')
+            etag = s3.upload_part(**self.target, **upload, PartNumber=number, Body=b"abc")["ETag"].strip('"')
         for numbers, expected in (
                 ((2, 1), {"Code": "InvalidPartOrder", **upload}),
                 ((1, 3), {"Code": "InvalidPart", **upload, "PartNumber": "3", "ETag": etag}),
                 ((1, 2), {"Code": "EntityTooSmall", "PartNumber": "1", "ETag": etag, "ProposedSize": "3",
                           "MinSizeAllowed": str(5 * MIB)})):
             parts = {"Parts": [{"PartNumber": number, "ETag": etag} for number in numbers]}
-            found = self.details(s3.complete_multipart_upload, **upload, MultipartUpload=parts)
+            found = self.error_details(s3.complete_multipart_upload, **upload, MultipartUpload=parts)
             self.assertEqual(found, expected)
 
     def test_a_client_with_a_wrong_clock_learns_the_time(self):
         self.raw.skew = 7200
-        for how in ({}, {"expires": 60}):
-            response = self.expect(self.raw.get("/", **how), 403)
+        for query in ({}, {"expires": 60}):
+            response = self.expect(self.raw.get("/", **query), 403)
             for name, ahead in (("ServerTime", 0), ("RequestTime", 7200)):
                 found = seconds_of(text(response, name))
                 self.assertAlmostEqual(found, time.time() + ahead, delta=900)
@@ -73,7 +75,7 @@ class Dialects(ClientTest):
     def test_writes_ignore_response_parameters(self):
         query = {"expires": 600, "response_content_type": "a/b", "response_content_disposition": "inline"}
         self.expect(self.raw.put(self.path, b"value", {"Content-Type": "c/d"}, **query), 200)
-        self.assertEqual(self.s3.head_object(**self.at)["ContentType"], "c/d")
+        self.assertEqual(self.s3.head_object(**self.target)["ContentType"], "c/d")
         self.expect(self.raw.request("DELETE", self.path, **query), 204)
 
     def test_uploads_that_minio_would_turn_into_several_objects(self):
@@ -81,41 +83,44 @@ class Dialects(ClientTest):
         files = [SnowballObject("a", data=io.BytesIO(b"a"), length=1)]
         with self.assertRaisesRegex(minio.S3Error, "NotImplemented.*does not unpack"):
             client.upload_snowball_objects(self.bucket, files)
-        found = self.details(self.s3.create_multipart_upload, Metadata={"snowball-auto-extract": "true"})
+        found = self.error_details(self.s3.create_multipart_upload,
+                                   Metadata={"snowball-auto-extract": "true"})
         self.assertEqual(found, {"Code": "NotImplemented"})
         for extra in ({"x-minio-fanout-list": '{"key":"a"}'}, {"x-amz-meta-snowball-auto-extract": "true"}):
-            form = self.s3.generate_presigned_post(**self.at, Fields=dict(extra), Conditions=[extra])
+            form = self.s3.generate_presigned_post(**self.target, Fields=dict(extra), Conditions=[extra])
             fields = [word for field in form["fields"].items() for word in ("--form-string", "=".join(field))]
-            self.expect(self.visit(form["url"], *fields, "-F", "file=@-", data=b"form"), 501)
+            self.expect(self.curl_url(form["url"], *fields, "-F", "file=@-", data=b"form"), 501)
         self.assertNotIn("Contents", self.s3.list_objects_v2(Bucket=self.bucket))
-        self.s3.put_object(**self.at, Metadata={"snowball-auto-extract": "false"})
+        self.s3.put_object(**self.target, Metadata={"snowball-auto-extract": "false"})
 
     def test_extensions_of_mc(self):
-        mc, bucket = self.mc(), "store/" + self.bucket
+        mc, bucket = self.mc_command(), "store/" + self.bucket
         for name in ("key", "dir/a.zip", "other"):
             self.s3.put_object(Bucket=self.bucket, Key=name, Body=b"value")
 
         # Listing a ZIP archive is refused, but the header is harmless on an ordinary object.
-        self.assertIn("ZIP archive", self.program(*mc, "ls", "--zip", bucket + "/dir/a.zip/", fails=True))
+        self.assertIn("ZIP archive",
+                      self.run_client(*mc, "ls", "--zip", bucket + "/dir/a.zip/", exit_status=FAILURE).stderr)
         self.expect(self.raw.get(self.path, {"x-minio-extract": "true"}), 200)
 
         # Purging a folder, excluding prefixes from versioning and expiring all versions are refused.
         self.assertIn("Nothing was deleted",
-                      self.program(*mc, "rm", "--force", "--purge", bucket + "/dir", fails=True))
-        self.program(*mc, "version", "enable", "--excluded-prefixes", "dir/", bucket, fails=True)
-        self.program(*mc, "ilm", "rule", "add", "--expire-days", "1", "--expire-all-object-versions", bucket,
-                     fails=True)
+                      self.run_client(*mc, "rm", "--force", "--purge", bucket + "/dir",
+                                      exit_status=FAILURE).stderr)
+        self.run_client(*mc, "version", "enable", "--excluded-prefixes", "dir/", bucket, exit_status=FAILURE)
+        self.run_client(*mc, "ilm", "rule", "add", "--expire-days", "1", "--expire-all-object-versions",
+                        bucket, exit_status=FAILURE)
 
         # --purge deletes a single object, but only without versioning.
-        self.program(*mc, "rm", "--force", "--purge", bucket + "/key")
+        self.run_client(*mc, "rm", "--force", "--purge", bucket + "/key")
         self.expect(self.raw.get(self.path), 404)
-        self.program(*mc, "version", "enable", bucket)
-        self.program(*mc, "rm", "--force", "--purge", bucket + "/other", fails=True)
+        self.run_client(*mc, "version", "enable", bucket)
+        self.run_client(*mc, "rm", "--force", "--purge", bucket + "/other", exit_status=FAILURE)
 
         # The ordinary ways to delete still work.
-        self.program(*mc, "rm", "--force", bucket + "/other")
-        self.program(*mc, "rm", "--force", "--recursive", "--versions", bucket + "/dir")
-        self.program(*mc, "rb", "--force", bucket)
+        self.run_client(*mc, "rm", "--force", bucket + "/other")
+        self.run_client(*mc, "rm", "--force", "--recursive", "--versions", bucket + "/dir")
+        self.run_client(*mc, "rb", "--force", bucket)
 
     def test_sts_documents(self):
         response = self.cluster.boto3(service="sts").assume_role(

@@ -60,10 +60,10 @@ class Model(ClientTest):
             if name in IMPLEMENTED:
                 continue
             with self.subTest(name):
-                answer = self.send(model.operation_model(name))
-                self.expect(answer, statuses.get(name, 501))
+                response = self.send(model.operation_model(name))
+                self.expect(response, statuses.get(name, 501))
                 if name not in statuses:
-                    self.assertEqual(text(answer, "Code"), "NotImplemented")
+                    self.assertEqual(text(response, "Code"), "NotImplemented")
                 self.assertEqual(self.s3.get("/%s/key" % self.bucket).body, b"value")
                 self.expect(self.s3.head("/" + self.empty), 200)
 
@@ -72,6 +72,6 @@ class Model(ClientTest):
             url = self.cluster.boto3(signature_version=version).generate_presigned_url(
                 "put_object", {"Bucket": self.bucket, "Key": version, "Metadata": {"owner": "ann"}})
             header = [] if "x-amz-meta-owner=ann" in url else ["-H", "x-amz-meta-owner: ann"]
-            self.expect(self.visit(url, "-T", "-", *header, data=b"v"), 200)
+            self.expect(self.curl_url(url, "-T", "-", *header, data=b"v"), 200)
             self.assertEqual(self.boto3.head_object(Bucket=self.bucket, Key=version)["Metadata"],
                              {"owner": "ann"})

@@ -14,13 +14,12 @@ another host. cluster/s3_api/test_sdk_requests.py replays their requests in the 
 import os
 import pathlib
 import shutil
-import subprocess
 import tempfile
 from urllib.parse import quote
 
 from client_keys import keyed
-from client_store import MIB, REGION, VENV, value
-from harness import SLOW, patience
+from client_store import MIB, REGION, VENV, random_bytes
+from command_runner import run_command
 from namespaces import NetworkTest, ip
 from s3 import texts
 from s3_stores import ROOT, credentials
@@ -28,8 +27,8 @@ from waiting import wait_for
 
 PROGRAMS = pathlib.Path(__file__).resolve().with_name("sdks")
 INSTALLED = pathlib.Path(VENV).with_name("sdks")  # by tools/internal/sdks.sh
-SMALL = value(300_001)
-LARGE = value(50 * MIB + 1)  # Iceberg uses a multipart upload from 48 MiB on, and the SDKs earlier.
+SMALL = random_bytes(300_001)
+LARGE = random_bytes(50 * MIB + 1)  # Iceberg uses a multipart upload from 48 MiB on, and the SDKs earlier.
 STORED = {"small": SMALL, "empty": b"", "odd/a b+c%20&ü": SMALL, "copy": SMALL, "presigned": SMALL,
           "large": LARGE}
 
@@ -52,16 +51,17 @@ class SdkCases:
         super().setUp()
         ip(["link delete switch"])
 
-    def program(self, *argv, env=None):
-        done = subprocess.run(argv, cwd=self.home, env=env or self.env, text=True,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                              timeout=300 * SLOW * patience())
-        self.assertEqual(done.returncode, 0, done.stdout[-8000:] + (self.sdk / "versions").read_text())
+    def run_with_sdk(self, *argv, env=None, **options):
+        """Runs a command in the program's directory. A failure names the versions of the SDK."""
+        try:
+            return run_command(*argv, cwd=self.home, env=env or self.env, **options)
+        except AssertionError as failure:
+            raise AssertionError(f"{failure}\n{(self.sdk / 'versions').read_text()}") from None
 
     def run_against(self, machine):
         (self.home / "small").write_bytes(SMALL)
         (self.home / "large").write_bytes(LARGE)
-        self.program(*self.command, machine.settings["s3"], REGION, *ROOT)
+        self.run_with_sdk(*self.command, machine.settings["s3"], REGION, *ROOT)
         stored, s3 = STORED | self.MORE, machine.s3()
         self.assertEqual(texts(s3.get("/bucket"), "Contents/Key"), sorted(stored))
         for key, data in stored.items():
@@ -98,7 +98,7 @@ class SdkCases:
         (self.home / "large").write_bytes(data)
 
         _, key, key_md5 = keyed().values()
-        self.program(*self.command, machine.settings["s3"], REGION, *ROOT, key, key_md5)
+        self.run_with_sdk(*self.command, machine.settings["s3"], REGION, *ROOT, key, key_md5)
 
         for name in self.ENCRYPTED:
             response = self.expect(s3.get("/bucket/" + name, keyed()), 200)
@@ -114,12 +114,12 @@ class Java(SdkCases, NetworkTest):
 
     def build(self):
         classes = ["-cp", f"{self.home}:{self.sdk}/lib/*"]
-        self.program("javac", *classes, "-d", self.home, PROGRAMS / "Sdk.java")
+        self.run_with_sdk("javac", *classes, "-d", self.home, PROGRAMS / "Sdk.java")
         return ["java", *classes, "Sdk"]
 
     def trust(self, ca):
-        self.program("keytool", "-importcert", "-noprompt", "-file", ca, "-keystore", "trusted.p12",
-                     "-storepass", "changeit")
+        self.run_with_sdk("keytool", "-importcert", "-noprompt", "-file", ca, "-keystore", "trusted.p12",
+                          "-storepass", "changeit")
         self.command[1:1] = ["-Djavax.net.ssl.trustStore=trusted.p12",
                              "-Djavax.net.ssl.trustStorePassword=changeit"]
 
@@ -136,7 +136,7 @@ class Go(SdkCases, NetworkTest):
     def build(self):
         for source in self.sdk / "go.mod", self.sdk / "go.sum", PROGRAMS / "sdk.go":
             shutil.copy(source, self.home)
-        self.program("go", "build", "-buildvcs=false", "-o", "sdk", env=os.environ | {"GOPROXY": "off"})
+        self.run_with_sdk("go", "build", "-buildvcs=false", "-o", "sdk", env=os.environ | {"GOPROXY": "off"})
         return ["./sdk"]
 
     def trust(self, ca):

@@ -4,12 +4,13 @@ import json
 import pathlib
 import re
 
+from client_store import CA, KEY, REGION, SECRET, ClientTest
+from command_runner import FAILURE
 from harness import ROOT
 from s3 import S3, texts
 from sessions import Session, policy, statement
-from client_store import CA, KEY, REGION, SECRET, ClientTest
 
-import botocore.exceptions  # `store` puts it on the path.
+import botocore.exceptions  # `client_store` puts it on the path.
 import botocore.session
 import minio
 import pyarrow
@@ -19,7 +20,7 @@ from pyarrow import fs, parquet
 ROLE = {"RoleArn": "arn:aws:iam::000000000000:role/any", "RoleSessionName": "job"}
 
 
-def parts(response):
+def credentials_in(response):
     return [response["Credentials"][name] for name in ("AccessKeyId", "SecretAccessKey", "SessionToken")]
 
 
@@ -34,7 +35,7 @@ class Sts(ClientTest):
                              statement("s3:GetBucketLocation", "arn:aws:s3:::" + self.bucket))
 
     def assume(self, text):
-        return parts(self.sts.assume_role(**ROLE, Policy=text, Tags=[{"Key": "a", "Value": "b"}]))
+        return credentials_in(self.sts.assume_role(**ROLE, Policy=text, Tags=[{"Key": "a", "Value": "b"}]))
 
     def error_of(self, call, **arguments):
         with self.assertRaises(botocore.exceptions.ClientError) as caught:
@@ -47,15 +48,16 @@ class Sts(ClientTest):
         self.root.create_bucket(Bucket="lake")
         for name in ("orders/a", "staff/a"):
             self.root.put_object(Bucket="lake", Key=name, Body=b"value")
-        output = self.program("sh", "-c", example.replace("https://store1:9000", self.cluster.s3_url))
-        key, secret, token = parts(json.loads(output))
+        output = self.run_client("sh", "-c",
+                                 example.replace("https://store1:9000", self.cluster.s3_url)).stdout
+        key, secret, token = credentials_in(json.loads(output))
         copy = ["env", "AWS_ACCESS_KEY_ID=" + key, "AWS_SECRET_ACCESS_KEY=" + secret,
                 "AWS_SESSION_TOKEN=" + token, "aws", "s3", "cp"]
-        self.assertEqual(self.program(*copy, "s3://lake/orders/a", "-"), "value")
-        self.assertIn("403", self.program(*copy, "s3://lake/staff/a", "-", fails=True))
+        self.assertEqual(self.run_client(*copy, "s3://lake/orders/a", "-").stdout, "value")
+        self.assertIn("403", self.run_client(*copy, "s3://lake/staff/a", "-", exit_status=FAILURE).stderr)
 
     def test_boto3(self):
-        key, secret, token = parts(self.sts.get_session_token())
+        key, secret, token = credentials_in(self.sts.get_session_token())
         self.cluster.boto3(secret, key, token).put_object(Bucket=self.bucket, Key="out", Body=b"value")
 
         # An invalid policy and managed policies are refused.
@@ -72,11 +74,12 @@ class Sts(ClientTest):
                 form = s3.generate_presigned_post(**target)
                 fields = [word for field in form["fields"].items()
                           for word in ("--form-string", "=".join(field))]
-                answers = [self.visit(s3.generate_presigned_url("put_object", target), "-T", "-", data=b"v"),
-                           self.visit(s3.generate_presigned_url("get_object", target)),
-                           self.visit(form["url"], *fields, "-F", "file=@-", data=b"form")]
-                self.assertEqual([answer.status for answer in answers],
-                                 [200, 200, 204] if allowed else [403] * 3, answers)
+                responses = [self.curl_url(s3.generate_presigned_url("put_object", target), "-T", "-",
+                                           data=b"v"),
+                             self.curl_url(s3.generate_presigned_url("get_object", target)),
+                             self.curl_url(form["url"], *fields, "-F", "file=@-", data=b"form")]
+                self.assertEqual([response.status for response in responses],
+                                 [200, 200, 204] if allowed else [403] * 3, responses)
             self.assertEqual(s3.get_object(Bucket=self.bucket, Key="in/" + version)["Body"].read(), b"form")
 
         self.expect_stored({"out": b"value"})
@@ -111,10 +114,10 @@ class Sts(ClientTest):
                   "x-amz-object-attributes": "ETag"}
         headers = {}
         for name in operation.input_shape.required_members:
-            how = operation.input_shape.members[name].serialization
-            if how.get("location") in ("querystring", "header"):
-                place = headers if how["location"] == "header" else query
-                place[how["name"]] = values.get(how["name"], "1")
+            serialization = operation.input_shape.members[name].serialization
+            if serialization.get("location") in ("querystring", "header"):
+                place = headers if serialization["location"] == "header" else query
+                place[serialization["name"]] = values.get(serialization["name"], "1")
         method, body = operation.http["method"], None
         if "delete" in query:
             body = b"<Delete><Object><Key>key</Key></Object></Delete>"
@@ -123,7 +126,7 @@ class Sts(ClientTest):
         return s3.request(method, path, body, headers, **query)
 
     def test_a_session_that_is_allowed_nothing(self):
-        port, empty, b = int(self.cluster.s3_address.split(":")[1]), self.bucket + "-empty", "/" + self.bucket
+        port, empty = int(self.cluster.s3_address.split(":")[1]), self.bucket + "-empty"
         root = S3(port, (KEY, SECRET))
         self.root.create_bucket(Bucket=empty)
         self.root.put_object(Bucket=self.bucket, Key="key", Body=b"value", Tagging="a=b", ACL="public-read")
@@ -135,25 +138,27 @@ class Sts(ClientTest):
         operations = [model.operation_model(name) for name in model.operation_names]
 
         def state():
-            answers = [self.send(root, operation, bucket, upload) for operation in operations
-                       if operation.http["method"] == "GET" for bucket in (self.bucket, empty)]
-            return [(answer.status, answer.body if answer.status == 200 else None) for answer in answers]
+            responses = [self.send(root, operation, bucket, upload) for operation in operations
+                         if operation.http["method"] == "GET" for bucket in (self.bucket, empty)]
+            return [(response.status, response.body if response.status == 200 else None)
+                    for response in responses]
 
         before = state()
-        self.expect(root.get(b + "/key"), 200)
+        self.expect(root.get(f"/{self.bucket}/key"), 200)
         for nothing in (policy(statement("kms:Decrypt", "*")),
                         policy(statement("s3:*", "*"), statement("s3:*", "*", "Deny"))):
             session = Session(port, *self.assume(nothing))
             for operation in operations:
                 for bucket in (self.bucket, empty, "missing"):
                     with self.subTest(operation=operation.name, bucket=bucket):
-                        answer = self.send(session, operation, bucket, upload)
-                        if operation.name in ("ListBuckets", "ListDirectoryBuckets") and answer.status == 200:
-                            self.assertEqual(texts(answer, "Buckets/Bucket"), [])
+                        response = self.send(session, operation, bucket, upload)
+                        lists_buckets = operation.name in ("ListBuckets", "ListDirectoryBuckets")
+                        if lists_buckets and response.status == 200:
+                            self.assertEqual(texts(response, "Buckets/Bucket"), [])
                         elif operation.name == "DeleteObjects" and bucket == "missing":
-                            self.expect(answer, 404)  # Only its keys are checked, and after its bucket.
+                            self.expect(response, 404)  # Only its keys are checked, and after its bucket.
                         elif operation.name == "DeleteObjects":
-                            self.assertEqual(texts(answer, "Error/Code"), ["AccessDenied"])
+                            self.assertEqual(texts(response, "Error/Code"), ["AccessDenied"])
                         else:
-                            self.expect(answer, 403, 501)
+                            self.expect(response, 403, 501)
         self.assertEqual(state(), before)

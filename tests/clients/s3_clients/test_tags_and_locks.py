@@ -1,10 +1,9 @@
 """Object tags and object lock, with boto3 and aws."""
 import datetime
-import json
 
 from client_store import ClientTest
 
-from botocore.exceptions import ClientError  # `store` puts it on the path.
+from botocore.exceptions import ClientError  # `client_store` puts it on the path.
 
 
 def year(number):
@@ -23,6 +22,8 @@ class TagsAndLocks(ClientTest):
         self.s3.put_object(**self.key, Body=b"2")
         self.assertEqual(self.s3.get_object_tagging(**self.key, VersionId=first)["TagSet"],
                          [{"Key": "a", "Value": ""}, {"Key": "b", "Value": "x y"}])
+
+        # The tags of an old version can be replaced and deleted, without affecting the current one.
         tags = [{"Key": "größe", "Value": "1+1=2"}]
         changed = self.s3.put_object_tagging(**self.key, VersionId=first, Tagging={"TagSet": tags})
         self.assertEqual(changed["VersionId"], first)
@@ -64,10 +65,11 @@ class TagsAndLocks(ClientTest):
         self.assertNotIn("Versions", self.s3.list_object_versions(Bucket=self.bucket))
 
     def test_aws(self):
-        def aws(command, *options):
-            return self.program("aws", "s3api", command, "--bucket", self.bucket, "--key", "key", *options)
+        def s3api(command, *options):
+            return self.run_client("aws", "s3api", command, "--bucket", self.bucket, "--key", "key", *options)
+
         self.s3.put_object(**self.key, Body=b"1")
-        aws("put-object-tagging", "--tagging", "TagSet=[{Key=kind,Value=daily}]")
-        aws("put-object-retention", "--retention", "Mode=COMPLIANCE,RetainUntilDate=2140-01-01")
-        got = json.loads(aws("get-object", "file"))
+        s3api("put-object-tagging", "--tagging", "TagSet=[{Key=kind,Value=daily}]")
+        s3api("put-object-retention", "--retention", "Mode=COMPLIANCE,RetainUntilDate=2140-01-01")
+        got = s3api("get-object", "file").json()
         self.assertEqual((got["TagCount"], got["ObjectLockMode"]), (1, "COMPLIANCE"))

@@ -1,7 +1,6 @@
 """Buckets with versioning, as boto3, aws and rclone use them."""
-import json
 
-from client_store import CA, KEY, MIB, SECRET, ClientTest, value
+from client_store import CA, KEY, MIB, SECRET, ClientTest, random_bytes
 
 
 class Versions(ClientTest):
@@ -10,25 +9,25 @@ class Versions(ClientTest):
     def setUp(self):
         super().setUp()
         self.s3 = self.cluster.boto3()
-        self.at = {"Bucket": self.bucket, "Key": "key"}
+        self.target = {"Bucket": self.bucket, "Key": "key"}
         self.s3.create_bucket(Bucket=self.bucket)
 
-    def versioning(self, status="Enabled"):
+    def set_versioning(self, status="Enabled"):
         self.s3.put_bucket_versioning(Bucket=self.bucket, VersioningConfiguration={"Status": status})
         self.assertEqual(self.s3.get_bucket_versioning(Bucket=self.bucket)["Status"], status)
 
     def put(self, body, **more):
-        return self.s3.put_object(**self.at, Body=body, **more).get("VersionId")
+        return self.s3.put_object(**self.target, Body=body, **more).get("VersionId")
 
     def read(self, **more):
-        response = self.s3.get_object(**self.at, **more)
+        response = self.s3.get_object(**self.target, **more)
         return response.get("VersionId"), response["Body"].read()
 
     def listed(self, kind="Versions"):
         page = self.s3.list_object_versions(Bucket=self.bucket)
         return [(entry["VersionId"], entry["IsLatest"]) for entry in page.get(kind, [])]
 
-    def refused(self, code, operation, **arguments):
+    def assert_refused(self, code, operation, **arguments):
         """Returns the headers of the error response."""
         with self.assertRaises(self.s3.exceptions.ClientError) as caught:
             operation(**arguments)
@@ -41,7 +40,7 @@ class Versions(ClientTest):
         self.assertEqual(self.read(), (None, b"before"))
 
         # An object from before versioning becomes the null version.
-        self.versioning()
+        self.set_versioning()
         self.assertEqual(self.read(), ("null", b"before"))
         one, two = self.put(b"one", Metadata={"n": "1"}), self.put(b"second")
         self.assertEqual(self.listed(), [(two, True), (one, False), ("null", False)])
@@ -50,66 +49,74 @@ class Versions(ClientTest):
         self.assertEqual(self.read(), (two, b"second"))
         self.assertEqual(self.read(VersionId="null"), ("null", b"before"))
         self.assertEqual(self.read(VersionId=one, Range="bytes=1-"), (one, b"ne"))
-        self.assertEqual(self.s3.head_object(**self.at, VersionId=one)["Metadata"], {"n": "1"})
-        attributes = self.s3.get_object_attributes(**self.at, VersionId=one, ObjectAttributes=["ObjectSize"])
+        self.assertEqual(self.s3.head_object(**self.target, VersionId=one)["Metadata"], {"n": "1"})
+        attributes = self.s3.get_object_attributes(**self.target, VersionId=one,
+                                                   ObjectAttributes=["ObjectSize"])
         self.assertEqual((attributes["VersionId"], attributes["ObjectSize"]), (one, 3))
 
-        self.refused("NoSuchVersion", self.s3.get_object, **self.at, VersionId="7v")
-        self.refused("InvalidArgument", self.s3.get_object, **self.at, VersionId="seven")
-        self.refused("NoSuchBucket", self.s3.get_object, Bucket="missing", Key="key", VersionId=one)
+        self.assert_refused("NoSuchVersion", self.s3.get_object, **self.target, VersionId="7v")
+        self.assert_refused("InvalidArgument", self.s3.get_object, **self.target, VersionId="seven")
+        self.assert_refused("NoSuchBucket", self.s3.get_object, Bucket="missing", Key="key", VersionId=one)
 
     def test_delete_markers(self):
-        self.versioning()
+        self.set_versioning()
         one = self.put(b"one")
-        deleted = self.s3.delete_object(**self.at)
+        deleted = self.s3.delete_object(**self.target)
         marker = deleted["VersionId"]
         self.assertTrue(deleted["DeleteMarker"])
         self.assertEqual((self.listed(), self.listed("DeleteMarkers")), ([(one, False)], [(marker, True)]))
         self.assertNotIn("Contents", self.s3.list_objects_v2(Bucket=self.bucket))
+
+        # A marker can be neither read nor copied.
         for code, version in (("NoSuchKey", {}), ("MethodNotAllowed", {"VersionId": marker})):
-            headers = self.refused(code, self.s3.get_object, **self.at, **version)
+            headers = self.assert_refused(code, self.s3.get_object, **self.target, **version)
             self.assertEqual((headers["x-amz-delete-marker"], headers["x-amz-version-id"]), ("true", marker))
         self.assertIn("last-modified", headers)
-        self.refused("NoSuchKey", self.s3.copy_object, **self.at, CopySource=self.bucket + "/missing")
-        self.refused("InvalidRequest", self.s3.copy_object, **self.at,
-                     CopySource={**self.at, "VersionId": marker})
-        self.assertTrue(self.s3.delete_object(**self.at, VersionId=marker)["DeleteMarker"])
+        self.assert_refused("NoSuchKey", self.s3.copy_object, **self.target,
+                            CopySource=self.bucket + "/missing")
+        self.assert_refused("InvalidRequest", self.s3.copy_object, **self.target,
+                            CopySource={**self.target, "VersionId": marker})
+
+        # Deleting the marker brings the object back.
+        self.assertTrue(self.s3.delete_object(**self.target, VersionId=marker)["DeleteMarker"])
         self.assertEqual(self.read(), (one, b"one"))
 
-        marker = self.s3.delete_object(**self.at)["VersionId"]
+        # A marker alone keeps the bucket from being deleted. A new bucket has no versioning.
+        marker = self.s3.delete_object(**self.target)["VersionId"]
         for _ in range(2):
-            deleted = self.s3.delete_object(**self.at, VersionId=one)
+            deleted = self.s3.delete_object(**self.target, VersionId=one)
             self.assertEqual((deleted["VersionId"], deleted.get("DeleteMarker")), (one, None))
-        self.refused("BucketNotEmpty", self.s3.delete_bucket, Bucket=self.bucket)
-        self.s3.delete_object(**self.at, VersionId=marker)
+        self.assert_refused("BucketNotEmpty", self.s3.delete_bucket, Bucket=self.bucket)
+        self.s3.delete_object(**self.target, VersionId=marker)
         self.s3.delete_bucket(Bucket=self.bucket)
         self.s3.create_bucket(Bucket=self.bucket)
         self.assertIsNone(self.put(b"new"))
 
     def test_suspended(self):
-        self.versioning()
+        self.set_versioning()
         one = self.put(b"one")
-        self.versioning("Suspended")
+        self.set_versioning("Suspended")
         self.assertEqual([self.put(b"two"), self.put(b"three")], [None, None])
         self.assertEqual(self.listed(), [("null", True), (one, False)])
-        deleted = self.s3.delete_object(**self.at)
+        deleted = self.s3.delete_object(**self.target)
         self.assertEqual((deleted["VersionId"], deleted["DeleteMarker"]), ("null", True))
         self.assertEqual((self.listed(), self.listed("DeleteMarkers")), ([(one, False)], [("null", True)]))
-        self.assertEqual(self.refused("NoSuchKey", self.s3.get_object, **self.at)["x-amz-version-id"], "null")
-        self.refused("MalformedXML", self.s3.put_bucket_versioning, Bucket=self.bucket,
-                     VersioningConfiguration={"Status": "Disabled"})
+        self.assertEqual(self.assert_refused("NoSuchKey", self.s3.get_object,
+                                             **self.target)["x-amz-version-id"], "null")
+        self.assert_refused("MalformedXML", self.s3.put_bucket_versioning, Bucket=self.bucket,
+                            VersioningConfiguration={"Status": "Disabled"})
 
     def test_copies_and_multipart_uploads(self):
-        self.versioning()
-        data = value(2 * MIB)
+        self.set_versioning()
+        data = random_bytes(2 * MIB)
         one, _ = self.put(data, Metadata={"n": "1"}), self.put(b"two")
-        source = {**self.at, "VersionId": one}
-        copy = self.s3.copy_object(**self.at, CopySource=source)
+        source = {**self.target, "VersionId": one}
+        copy = self.s3.copy_object(**self.target, CopySource=source)
         self.assertEqual(copy["CopySourceVersionId"], one)
         self.assertTrue(self.read() == (copy["VersionId"], data))
-        self.assertEqual(self.s3.head_object(**self.at)["Metadata"], {"n": "1"})
+        self.assertEqual(self.s3.head_object(**self.target)["Metadata"], {"n": "1"})
 
-        upload = {**self.at, "UploadId": self.s3.create_multipart_upload(**self.at)["UploadId"]}
+        upload = {**self.target, "UploadId": self.s3.create_multipart_upload(**self.target)["UploadId"]}
         part = self.s3.upload_part_copy(**upload, PartNumber=1, CopySource=source,
                                         CopySourceRange="bytes=0-9")
         self.assertEqual(part["CopySourceVersionId"], one)
@@ -120,18 +127,22 @@ class Versions(ClientTest):
         self.assertEqual(len(self.listed()), 4)
 
     def test_delete_objects(self):
-        self.versioning()
+        self.set_versioning()
         ids = [self.put(b"%d" % n) for n in range(20)]
 
         def delete(*objects):
             return self.s3.delete_objects(Bucket=self.bucket, Delete={"Objects": list(objects)})
+
+        # Without a version ID, a deletion adds a marker.
         [deleted] = delete({"Key": "key"})["Deleted"]
         marker = deleted["DeleteMarkerVersionId"]
         self.assertEqual(deleted, {"Key": "key", "DeleteMarker": True, "DeleteMarkerVersionId": marker})
+
+        # Named versions are destroyed. An unknown ID counts as deleted, and a malformed one fails.
         named = [{"Key": "key", "VersionId": version} for version in (marker, *ids[1:], "7v")]
         response = delete(*named, {"Key": "key", "VersionId": "seven"})
         self.assertCountEqual(response["Deleted"], [{**named[0], **deleted}, *named[1:]])
-        self.assertEqual([(e["Code"], e["VersionId"]) for e in response["Errors"]],
+        self.assertEqual([(error["Code"], error["VersionId"]) for error in response["Errors"]],
                          [("NoSuchVersion", "seven")])
         self.assertEqual(self.listed(), [(ids[0], True)])
 
@@ -142,8 +153,8 @@ class Versions(ClientTest):
             return {name: value for name, value in caught.exception.response["Error"].items()
                     if name not in ("Message", "Resource")}
 
-        self.versioning()
-        marker = self.s3.delete_object(**self.at)["VersionId"]
+        self.set_versioning()
+        marker = self.s3.delete_object(**self.target)["VersionId"]
         get, copy = self.s3.get_object, self.s3.copy_object
         no_version = {"Code": "NoSuchVersion", "Key": "key", "VersionId": "7v"}
         for found, expected in (
@@ -153,8 +164,8 @@ class Versions(ClientTest):
                 (details(get, Key="key", VersionId="7v"), no_version),
                 (details(get, Key="key", VersionId=marker),
                  {"Code": "MethodNotAllowed", "Method": "GET", "ResourceType": "DeleteMarker"}),
-                (details(copy, Key="new", CopySource=self.at), {"Code": "NoSuchKey", "Key": "key"}),
-                (details(copy, Key="new", CopySource={**self.at, "VersionId": "7v"}), no_version),
+                (details(copy, Key="new", CopySource=self.target), {"Code": "NoSuchKey", "Key": "key"}),
+                (details(copy, Key="new", CopySource={**self.target, "VersionId": "7v"}), no_version),
                 (details(copy, Key="new", CopySource="gone/k"),
                  {"Code": "NoSuchBucket", "BucketName": "gone"}),
                 (details(self.s3.delete_bucket), {"Code": "BucketNotEmpty", "BucketName": self.bucket}),
@@ -163,29 +174,34 @@ class Versions(ClientTest):
             self.assertEqual(found, expected)
 
     def test_aws(self):
-        def aws(operation, *args):
-            return json.loads(self.program("aws", "--endpoint-url", self.cluster.s3_url, "s3api", operation,
-                                           "--bucket", self.bucket, *args) or "{}")
-        aws("put-bucket-versioning", "--versioning-configuration", "Status=Enabled")
+        def s3api(operation, *args):
+            return self.run_client("aws", "--endpoint-url", self.cluster.s3_url, "s3api", operation,
+                                   "--bucket", self.bucket, *args)
+
+        s3api("put-bucket-versioning", "--versioning-configuration", "Status=Enabled")
         ids = [self.put(b"one"), self.put(b"two")]
-        listing = aws("list-object-versions", "--page-size", "1")
+        listing = s3api("list-object-versions", "--page-size", "1").json()
         self.assertEqual([entry["VersionId"] for entry in listing["Versions"]], ids[::-1])
-        aws("delete-object", "--key", "key", "--version-id", ids[1])
+        s3api("delete-object", "--key", "key", "--version-id", ids[1])
         self.assertEqual(self.read(), (ids[0], b"one"))
 
     def test_rclone(self):
-        self.write(".config/rclone", {"rclone.conf": (
+        self.write_files(".config/rclone", {"rclone.conf": (
             "[larder]\ntype = s3\nprovider = Other\nendpoint = %s\naccess_key_id = %s\n"
             "secret_access_key = %s\n" % (self.cluster.s3_url, KEY, SECRET)).encode()})
         remote = "larder:" + self.bucket
 
         def rclone(*args):
-            return self.program("rclone", "--ca-cert", CA.cert, "--retries=1", "--low-level-retries=1", *args)
-        self.assertIn("Enabled", rclone("backend", "versioning", remote, "Enabled"))
+            return self.run_client("rclone", "--ca-cert", CA.cert, "--retries=1", "--low-level-retries=1",
+                                   *args)
+
+        self.assertIn("Enabled", rclone("backend", "versioning", remote, "Enabled").stdout)
         self.put(b"one")
         self.put(b"two")
         rclone("copy", "--s3-versions", remote, "down")
         files = sorted((self.home / "down").iterdir())
-        self.assertEqual([(f.name[:5], f.read_bytes()) for f in files], [("key", b"two"), ("key-v", b"one")])
+        self.assertEqual([(file.name[:5], file.read_bytes()) for file in files],
+                         [("key", b"two"), ("key-v", b"one")])
+
         rclone("purge", remote)
-        self.refused("404", self.s3.head_bucket, Bucket=self.bucket)
+        self.assert_refused("404", self.s3.head_bucket, Bucket=self.bucket)

@@ -4,10 +4,10 @@ import html
 import json
 import re
 import shutil
-import subprocess
 from urllib.parse import urlencode
 
 from client_store import VENV
+from command_runner import run_command
 from issuer import CLIENT_SECRET, DISCOVERY, assume, exchange
 from keycloak import PASSWORD, Keycloak, client, mapper, person
 from sessions import FORM, policy, statement
@@ -39,7 +39,7 @@ def claims_of(token):
 class RealKeycloak(SsoPageTest):
     def new_issuer(self):
         keycloak = Keycloak(self, REALM)
-        listening = subprocess.check_output(["ss", "-Hlntu"], text=True).splitlines()
+        listening = run_command("ss", "-Hlntu").stdout.splitlines()
         self.assertEqual({line.split()[4].rpartition(":")[0] for line in listening}, {"127.0.0.1"})
         return keycloak
 
@@ -49,7 +49,7 @@ class RealKeycloak(SsoPageTest):
     def subject_of(self, client_id):
         return claims_of(self.issuer.token(client_id))["sub"]
 
-    def ask(self, client_id, status):
+    def exchange_token(self, client_id, status):
         """Sends the client's token to the manual's store, and returns the body of the response."""
         form = {"Action": "AssumeRoleWithWebIdentity", "WebIdentityToken": self.issuer.token(client_id)}
         endpoint = Endpoint(self.store.settings["s3"], None)
@@ -65,10 +65,10 @@ class RealKeycloak(SsoPageTest):
         (self.store / "client-secret").write_text(CLIENT_SECRET + "\n")
         *setup, job, shown = workload("Clients of Keycloak")
         self.follow(setup)
-        self.ask("uploader", 200)
+        self.exchange_token("uploader", 200)
         self.follow([job, shown])
-        self.assertEqual(self.store.larder("get", "photos/cat.jpg"), "meow")
-        self.assertIn(b"--oidc-party", self.ask("stranger", 400))
+        self.assertEqual(self.store.run_larder("get", "photos/cat.jpg").stdout, "meow")
+        self.assertIn(b"--oidc-party", self.exchange_token("stranger", 400))
 
     def check_an_audience_mapper(self):
         claims = claims_of(self.issuer.token("mapped"))
@@ -76,10 +76,10 @@ class RealKeycloak(SsoPageTest):
         options = ["--config", self.config, "--oidc-issuer", self.issuer.url, "--oidc-ca", self.issuer.ca,
                    "--oidc-client-id", "files", "--oidc-claim", "policy", "--oidc-policies", "readonly"]
         self.store.restart(*options)
-        self.assertIn(b"--oidc-audience", self.ask("mapped", 400))
+        self.assertIn(b"--oidc-audience", self.exchange_token("mapped", 400))
         self.store.restart(*options, "--oidc-audience", "files")
-        self.ask("mapped", 200)
-        self.ask("stranger", 400)
+        self.exchange_token("mapped", 200)
+        self.exchange_token("stranger", 400)
 
     def start_with_minios_variables(self):
         self.store.stop()
@@ -89,7 +89,7 @@ class RealKeycloak(SsoPageTest):
         store.env = ["MINIO_ROOT_USER=root", "MINIO_ROOT_PASSWORD=" + PASSWORD, "LARDER_BUCKETS=homes",
                      *(f"MINIO_IDENTITY_OPENID_{name}={value}" for name, value in openid.items())]
         store.start("data", "--oidc-ca", self.issuer.ca, "--name", "files.test")
-        store.larder("key", "policy", "set", "homes", "-", data=HOMES.encode())
+        store.run_larder("key", "policy", "set", "homes", "-", data=HOMES.encode())
 
     def check_access_tokens(self, port):
         for name, other in ("ann", "bob"), ("bob", "ann"):

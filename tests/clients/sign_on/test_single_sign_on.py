@@ -7,7 +7,6 @@ import os
 import pathlib
 import re
 import shutil
-import subprocess
 import sys
 import tempfile
 import unittest
@@ -16,15 +15,17 @@ from unittest import mock
 
 from access import Secret, basic, file_with
 from browser import ENTER, BrowserCase
+from client_store import CA, VENV
+from command_runner import ANY, FAILURE, run_command
 from console import Console
-from harness import SLOW, ClusterTest, Server, fetch, free_port, patience, poll
+from harness import ClusterTest, Server, fetch, free_port
 from issuer import Issuer, exchange
 from s3 import endpoint_of, with_endpoint
 from sessions import FORM, policy, statement
-from client_store import CA, VENV
 from supervised import Machine
+from waiting import wait_for
 
-import boto3  # `store` puts it on the path.
+import boto3  # `client_store` puts it on the path.
 import botocore.exceptions
 
 PACKAGES = pathlib.Path(VENV).with_name("oidc-provider")
@@ -90,7 +91,7 @@ class Site(contextlib.ExitStack):
             "--oidc-policies", "photographers", "--oidc-admin", "storage admins",
             "--oidc-subject", "reader=readonly"]
         self.store.start("data")
-        self.store.larder("key", "policy", "set", "photographers", "-", data=PHOTOGRAPHERS.encode())
+        self.store.run_larder("key", "policy", "set", "photographers", "-", data=PHOTOGRAPHERS.encode())
         for key in "/photos/cat.txt", "/payroll/salaries.txt":
             response = self.request("PUT", key, b"content")
             assert response.status == 201, response
@@ -136,7 +137,7 @@ class PeopleTest(SiteTest, BrowserCase):
     def open(self, url):
         self.browser.do("url", url=url)
 
-    def text(self):
+    def page_text(self):
         return self.browser.value("document.body.innerText")
 
     def press_the_button(self, url=None):
@@ -184,14 +185,14 @@ class PeopleTest(SiteTest, BrowserCase):
     def test_a_group_from_userinfo_gives_its_policy(self):
         self.sign_on("ann", "Sign out")
         self.assertIn("ann", self.browser.value("document.querySelector('header').innerText"))
-        self.assertIn("photos", self.text())
-        self.assertNotIn("Overview", self.text())
+        self.assertIn("photos", self.page_text())
+        self.assertNotIn("Overview", self.page_text())
         self.upload(self.console.url, "dog.txt")
         self.open(self.console.url + "/keys?prefix=/payroll/")
         self.browser.shows("Sign out")
-        self.assertNotIn("salaries", self.text())
+        self.assertNotIn("salaries", self.page_text())
 
-        self.site.store.larder("key", "end-sessions")
+        self.site.store.run_larder("key", "end-sessions")
         self.expect_signed_out()
         self.click("#sign-on")  # The provider still knows the person, so it shows no page.
         self.browser.shows("Sign out")
@@ -213,10 +214,8 @@ class PeopleTest(SiteTest, BrowserCase):
             self.click(f".copy:has(#{tool}) button")
             script = self.browser.value(f"{tool}.value.slice({tool}.selectionStart, {tool}.selectionEnd)")
             self.assertIn(self.site.store.settings["s3"], script)
-            done = subprocess.run(["sh", "-ec", f"{script}\n{upload}photos/{tool}"], env=environment,
-                                  cwd=self.home, capture_output=True, text=True,
-                                  timeout=180 * SLOW * patience())
-            self.assertEqual(done.returncode, 0, done)
+            done = run_command("sh", "-ec", f"{script}\n{upload}photos/{tool}", env=environment,
+                               cwd=self.home)
             self.assertEqual([line.split()[-1] for line in done.stdout.splitlines()], ["photos"])
             self.assertEqual(self.site.request("GET", "/photos/" + tool).body, b"mine")
 
@@ -230,15 +229,15 @@ class PeopleTest(SiteTest, BrowserCase):
         self.sign_on("bob", "Repair now")
         self.open(self.console.url + "/keys?prefix=/payroll/")
         self.browser.shows("salaries.txt")
-        self.assertNotIn("Access keys", self.text())
+        self.assertNotIn("Access keys", self.page_text())
 
     def test_another_person_signs_in_after_a_sign_out(self):
         self.sign_on("bob", "Repair now")
         self.click("header button")
         self.element("#sign-in")
         self.sign_on("ann", "Sign out")
-        self.assertNotIn("Overview", self.text())
-        self.site.store.larder("key", "end-sessions")
+        self.assertNotIn("Overview", self.page_text())
+        self.site.store.run_larder("key", "end-sessions")
         self.press_the_button()  # Nobody has signed out since, so the provider shows no page.
         self.browser.shows("Sign out")
 
@@ -246,7 +245,7 @@ class PeopleTest(SiteTest, BrowserCase):
         """The group `readwrite` has the name of a policy, but --oidc-policies does not list it."""
         self.sign_on("eve", "Single sign-on failed: the claim 'groups' (--oidc-claim) gives no valid policy")
         for word in "from userinfo", "groups=['staff','readwrite']", "aud='console'":
-            self.assertIn(word, self.text())
+            self.assertIn(word, self.page_text())
         self.expect_signed_out()
 
     def test_a_person_cancels_at_the_provider(self):
@@ -315,10 +314,10 @@ class PeopleTest(SiteTest, BrowserCase):
         self.site.store.restart("data")
         self.press_the_button()
         self.browser.shows("Single sign-on failed")
-        self.assertIn(self.site.provider.url, self.text())
+        self.assertIn(self.site.provider.url, self.page_text())
         self.sign_in(ROOT_USER, ROOT_PASSWORD, "Sign out")
         self.upload(self.console.url, "with-a-key.txt")
-        self.assertIn(self.site.provider.url, self.site.store.larder("status", status=None))
+        self.assertIn(self.site.provider.url, self.site.store.run_larder("status", exit_status=ANY).stdout)
 
 
 class PlainHttpTest(BrowserCase):
@@ -334,8 +333,9 @@ class PlainHttpTest(BrowserCase):
             "--credentials", file_with(f"{ROOT_USER} {ROOT_PASSWORD} keys\n"), *secret,
             *issuer.options("--oidc-policies", "readwrite", "--oidc-redirect-uri", issuer.redirect_uri),
             volume_options=secret, volumes=1, subvolumes=1))
-        poll("the master accepts tokens", 30 * SLOW, every=0.1, condition=lambda: exchange(
-            endpoint_of(store.master).port, issuer.token(groups=["readwrite"])).status == 200)
+        s3_port = endpoint_of(store.master).port
+        wait_for("the master accepts tokens",
+                 lambda: exchange(s3_port, issuer.token(groups=["readwrite"])).status == 200, every=0.1)
 
         console = self.enterContext(Console(store, "--login", "--name", PROXY_NAME, *secret, port=port))
         console.shows("single sign-on")
@@ -364,22 +364,16 @@ class WorkloadTest(SiteTest):
             AWS_WEB_IDENTITY_TOKEN_FILE=str(self.token_file), AWS_ENDPOINT_URL=self.site.store.settings["s3"],
             AWS_ROLE_ARN="arn:aws:iam::000000000000:role/larder"))
 
-    def become(self, workload, **how):
+    def use_token_of(self, workload, **how):
         self.token_file.write_text(self.site.token(workload, **how) + "\n")
 
-    def aws(self, *args, data="", fails=False):
-        done = subprocess.run(["aws", *args], input=data, capture_output=True, text=True,
-                              timeout=180 * SLOW * patience())
-        self.assertEqual(done.returncode != 0, fails, done)
-        return done.stderr if fails else done.stdout
-
     def test_boto3_renews_its_key_with_the_new_token(self):
-        self.become("reader")
+        self.use_token_of("reader")
         session = boto3.Session()
         s3, target = session.client("s3"), {"Bucket": "photos", "Key": "boto3"}
         self.assertEqual(s3.get_object(Bucket="payroll", Key="salaries.txt")["Body"].read(), b"content")
         first = session.get_credentials().access_key
-        self.become("uploader")
+        self.use_token_of("uploader")
         with self.assertRaisesRegex(botocore.exceptions.ClientError, "AccessDenied"):
             s3.put_object(**target, Body=b"value")
 
@@ -403,18 +397,18 @@ class WorkloadTest(SiteTest):
 
     def test_aws_renews_its_key_and_reads_a_new_token(self):
         upload = "s3", "cp", "-", "s3://photos/aws"
-        self.become("reader")
-        self.assertIn("AccessDenied", self.aws(*upload, data="value", fails=True))
+        self.use_token_of("reader")
+        self.assertIn("AccessDenied", run_command("aws", *upload, data="value", exit_status=FAILURE).stderr)
         first = self.expire_the_cached_key()
-        self.assertEqual(self.aws("s3", "cp", "s3://payroll/salaries.txt", "-"), "content")
+        self.assertEqual(run_command("aws", "s3", "cp", "s3://payroll/salaries.txt", "-").stdout, "content")
         self.assertNotEqual(self.expire_the_cached_key(), first)
-        self.become("uploader")
-        self.aws(*upload, data="value")
+        self.use_token_of("uploader")
+        run_command("aws", *upload, data="value")
         self.assertEqual(self.expect(self.site.request("GET", "/photos/aws"), 200).body, b"value")
 
     def test_clients_show_why_a_token_is_refused(self):
         for workload, audience, reason in (("stranger", "urn:larder", "AccessDenied.*stranger"),
                                            ("reader", "urn:another", "InvalidIdentityToken.*urn:another")):
-            self.become(workload, audience=audience)
+            self.use_token_of(workload, audience=audience)
             with self.assertRaisesRegex(botocore.exceptions.ClientError, reason):
                 boto3.Session().client("s3").list_buckets()

@@ -33,6 +33,7 @@ class Job(SsoPageTest):
         *setup, job, shown = workload("Jobs on GitHub")
         self.follow(setup)
 
+        # Only the branch main gets access.
         self.run_on("draft")
         refused = self.shell(job[1])
         self.assertNotEqual(refused.returncode, 0)
@@ -40,13 +41,15 @@ class Job(SsoPageTest):
 
         self.run_on("main")
         self.follow([job, shown])
-        self.assertEqual(self.store.larder("get", "photos/cat.jpg"), "meow")
+        self.assertEqual(self.store.run_larder("get", "photos/cat.jpg").stdout, "meow")
 
+        # After all sessions have ended, the job works again once it drops its cached access key.
         self.follow(end_sessions())
         self.assertNotEqual(self.shell(job[1]).returncode, 0)
         shutil.rmtree(self.store / ".aws/cli/cache")
         self.follow([job, shown])
 
+        # The job also works if its issuer is the second of two.
         people = Issuer(tls=False)
         self.addCleanup(people.close)
         self.config.write_text(self.config.read_text().replace(self.issuer.url, people.url))

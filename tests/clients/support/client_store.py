@@ -14,7 +14,8 @@ import tempfile
 from unittest import mock
 
 from certificates import Authority
-from harness import SLOW, Cluster, ClusterTest, curl, free_port, patience, scheme, start_together
+from command_runner import run_command
+from harness import Cluster, ClusterTest, curl, free_port, scheme, start_together
 
 # Made by tools/internal/clients.sh.
 VENV = (os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")) + "/larder-tests/clients"
@@ -31,15 +32,16 @@ ODD_NAMES = ["a blank", "a+plus", "100%", "%2F%20", "what?x=1&y", "#hash", "<a>&
              "-dash", "CASE", "case", "/".join(["long" * 50] * 4)]
 
 
-def value(size):
+def random_bytes(size):
+    """Returns the same bytes for the same size."""
     return random.Random(size).randbytes(size)
 
 
-def sample(largest):
+def sample_files(largest):
     """Returns the contents of files by name. Some have odd names, one is empty, and one has the given
     size."""
     return {**{name: name.encode() for name in ODD_NAMES},
-            **{"sizes/%d" % size: value(size) for size in (0, 1, 65536, MIB + 1, largest)}}
+            **{"sizes/%d" % size: random_bytes(size) for size in (0, 1, 65536, MIB + 1, largest)}}
 
 
 class Store(Cluster):
@@ -58,8 +60,8 @@ class Store(Cluster):
         start_together(self.volumes)
         self.start_master()
 
-    def curl(self, key, *args, **how):
-        return super().curl(key, "-L", "--cacert", CA.cert, "-u", KEY + ":" + SECRET, *args, **how)
+    def curl(self, key, *args, **options):
+        return super().curl(key, "-L", "--cacert", CA.cert, "-u", KEY + ":" + SECRET, *args, **options)
 
     def boto3(self, secret=SECRET, key=KEY, token=None, service="s3", **config):
         """Returns a client that does not retry, because retries would hide errors."""
@@ -99,24 +101,20 @@ class ClientTest(ClusterTest):
             AWS_ENDPOINT_URL=self.cluster.s3_url, AWS_DEFAULT_REGION=REGION, AWS_MAX_ATTEMPTS="1",
             AWS_ACCESS_KEY_ID=KEY, AWS_SECRET_ACCESS_KEY=SECRET, LARDER_CONFIG_DIR=""))
 
-    def program(self, *argv, data=b"", fails=False):
-        """Runs a program. Returns its output, or its errors if it is expected to fail."""
-        done = subprocess.run(argv, cwd=self.home, input=data, capture_output=True,
-                              timeout=180 * SLOW * patience())
-        out, errors = (text.decode(errors="replace") for text in (done.stdout, done.stderr))
-        self.assertEqual(done.returncode != 0, fails, "%s\n%s%s" % (argv, out[-2000:], errors[-4000:]))
-        return errors if fails else out
+    def run_client(self, *argv, **options):
+        """Runs a program in the test's home directory, with the store's endpoint in its environment."""
+        return run_command(*argv, cwd=self.home, **options)
 
-    def mc(self):
+    def mc_command(self):
         """Returns the command line of MinIO's mc, in which the alias `store` stands for the store."""
         argv = [os.path.join(os.path.dirname(VENV), "mc/bin/mc"), "--no-color"]
         if not os.path.exists(argv[0]):
             self.skipTest("needs mc, which tools/deps.sh installs if it finds micromamba")
         os.environ["MC_UPDATE"] = "off"
-        self.program(*argv, "alias", "set", "store", self.cluster.s3_url, KEY, SECRET)
+        self.run_client(*argv, "alias", "set", "store", self.cluster.s3_url, KEY, SECRET)
         return argv
 
-    def begin(self, *argv, data):
+    def start_with_input(self, *argv, data):
         """Starts a program, and writes `data` to its standard input, which stays open."""
         process = self.enterContext(subprocess.Popen(argv, cwd=self.home, stdin=subprocess.PIPE))
         self.addCleanup(process.kill)
@@ -124,7 +122,7 @@ class ClientTest(ClusterTest):
         process.stdin.flush()
         return process
 
-    def write(self, folder, files):
+    def write_files(self, folder, files):
         for name, data in files.items():
             path = self.home / folder / name
             path.parent.mkdir(parents=True, exist_ok=True)
@@ -136,16 +134,16 @@ class ClientTest(ClusterTest):
         for name, data in files.items():
             self.assertTrue((top / name).read_bytes() == data, name + " differs")
 
-    def plain(self, name, *args, **how):
+    def curl_native(self, name, *args, **options):
         """Requests an object of the bucket with curl, through the native API."""
-        return self.cluster.curl("/%s/%s" % (self.bucket, name), *args, **how)
+        return self.cluster.curl("/%s/%s" % (self.bucket, name), *args, **options)
 
     def expect_stored(self, files):
         """Reads the objects through the native API, to check that no client's framing was stored."""
         for name, data in files.items():
-            self.assertTrue(self.expect(self.plain(name), 200).body == data, name + " differs")
+            self.assertTrue(self.expect(self.curl_native(name), 200).body == data, name + " differs")
 
-    def visit(self, url, *args, **how):
+    def curl_url(self, url, *args, **options):
         """Requests a URL with curl, without credentials."""
         self.assertTrue(url.startswith(self.cluster.s3_url + "/"), url)
-        return curl("--cacert", CA.cert, *args, url.strip(), **how)
+        return curl("--cacert", CA.cert, *args, url.strip(), **options)

@@ -35,6 +35,7 @@ def video(pictures, bytes_per_second):
 
 
 def silence(seconds):
+    """Returns a WAV file."""
     file = io.BytesIO()
     with wave.open(file, "wb") as sound:
         sound.setparams((1, 2, 8000, 0, "NONE", ""))

@@ -52,74 +52,82 @@ class BrowserEditTest(BrowserCase):
             return {entry: archive.read(entry).decode() for entry in archive.namelist()}
 
     def test_a_folder_is_picked_and_downloaded(self):
-        b = self.browser
+        browser = self.browser
         files = {name: name for name in [*("trip/" + name for name in NAMES), "trip/day 1/map"]}
         for name in files:
             self.write(name, name)
         self.sign_in("root", "root-secret", "Maintenance")
-        b.do("url", url=self.console.url + "/keys?prefix=/albums/")
+        browser.do("url", url=self.console.url + "/keys?prefix=/albums/")
         self.element("body.uploads #upload")
-        b.value("void (document.getElementById('folder-picker').onclick = () => !(window.opened = true))")
-        b.choose("Upload a folder")
-        self.assertTrue(b.value("window.opened"))
+        browser.value("void (document.getElementById('folder-picker').onclick = "
+                      "() => !(window.opened = true))")
+        browser.choose("Upload a folder")
+        self.assertTrue(browser.value("window.opened"))
         self.type("#folder-picker", str(self.files / "trip"))
-        b.shows("6 uploaded")
+        browser.shows("6 uploaded")
+
+        # The folder and the whole bucket can be downloaded as ZIP files.
         self.click("#uploads button")
         self.click("[aria-label='Download /albums/trip/']")
         self.assertEqual(self.downloaded("trip.zip"), files)
         self.click("#bucket-links [href^='/zip']")
         self.assertEqual(self.downloaded("albums.zip"), {"albums/" + name: name for name in files})
 
-        (b.downloads / "trip.zip").unlink()
+        # So can a selection.
+        (browser.downloads / "trip.zip").unlink()
         self.click("a.folder")
         self.click("[aria-label='Select day 1/']")
         self.click(f"[aria-label='Select {NAMES[3]}']")
-        b.choose("Download selected")
+        browser.choose("Download selected")
         self.assertEqual(set(self.downloaded("trip.zip")), {"trip/day 1/map", "trip/" + NAMES[3]})
 
     def test_the_life_of_a_bucket(self):
-        b = self.browser
+        browser = self.browser
         self.sign_in("root", "root-secret", "Maintenance")
         self.click("nav [href='/buckets']")
         self.type("#create [name=name]", "photos" + ENTER)
-        b.shows("The bucket was created")
+        browser.shows("The bucket was created")
         self.assertIn("photos", self.buckets())
+
+        # Upload files with odd names.
         self.click("#bucket-links a")
         self.element("body.uploads #upload")
-        b.value("void (document.getElementById('picker').onclick = () => !(window.opened = true))")
+        browser.value("void (document.getElementById('picker').onclick = () => !(window.opened = true))")
         self.click("#upload button")
-        self.assertTrue(b.value("window.opened"))
+        self.assertTrue(browser.value("window.opened"))
         self.pick(*(self.write(name, name) for name in NAMES), self.write("empty", ""))
-        b.shows("6 uploaded")
+        browser.shows("6 uploaded")
         for name in NAMES:
             response = self.stored("/photos/" + name)
             self.assertEqual((response.body.decode(), response.headers["content-type"]), (name, "text/plain"))
         self.assertEqual(self.expect(self.stored("/photos/empty"), 200).body, b"")
-        self.assertIsNone(b.value("document.querySelector('main b, #uploads b')"))
+        self.assertIsNone(browser.value("document.querySelector('main b, #uploads b')"))
 
+        # Upload two of them again: skip the first, and replace the second.
         self.pick(*(self.write(name, "new") for name in NAMES[:2]))
         for name, button in zip(NAMES, ("dialog [autofocus]", "dialog [value=replace]"), strict=False):
-            b.shows(name + " already exists. Replacing it cannot be undone")
+            browser.shows(name + " already exists. Replacing it cannot be undone")
             self.click(button)
-        b.shows("1 uploaded, 1 skipped")
+        browser.shows("1 uploaded, 1 skipped")
         self.assertEqual([self.stored("/photos/" + name).body for name in NAMES[:2]], [b"a b.txt", b"new"])
 
+        # Delete one object, and then the bucket.
         self.click("#uploads button")
         self.click(".delete[aria-label*='100%41']")
-        b.shows("Delete this object?")
+        browser.shows("Delete this object?")
         self.expect(self.stored("/photos/" + NAMES[3]), 200)
         self.click("#confirm button")
-        b.shows("Deleted.")
+        browser.shows("Deleted.")
         self.expect(self.stored("/photos/" + NAMES[3]), 404)
         self.click("nav [href='/keys']")
         self.click("[aria-label='Delete /photos/']")
-        b.shows("It now holds 5 objects")
+        browser.shows("It now holds 5 objects")
         self.click("#confirm button")
-        b.shows("Deleted.")
+        browser.shows("Deleted.")
         self.assertNotIn("photos", self.buckets())
 
     def test_one_choice_replaces_all_files_of_a_versioned_bucket(self):
-        b, s3 = self.browser, endpoint_of(self.cluster.master, account=("root", "root-secret"))
+        browser, s3 = self.browser, endpoint_of(self.cluster.master, account=("root", "root-secret"))
         self.expect(s3.put("/drafts"), 200)
         self.expect(s3.put("/drafts", b"<VersioningConfiguration><Status>Enabled</Status>"
                                       b"</VersioningConfiguration>", versioning=""), 200)
@@ -127,79 +135,79 @@ class BrowserEditTest(BrowserCase):
             self.expect(s3.put("/drafts/" + name, b"old"), 200)
 
         self.sign_in("root", "root-secret", "Maintenance")
-        b.do("url", url=self.console.url + "/keys?prefix=/drafts/")
+        browser.do("url", url=self.console.url + "/keys?prefix=/drafts/")
         self.element("body.uploads #upload")
 
         # One response to the dialog replaces all five files, and their old versions remain.
         self.pick(*(self.write(name, "new") for name in NAMES))
-        b.shows("already exists. Its content is kept as an old version")
+        browser.shows("already exists. Its content is kept as an old version")
         self.click("dialog [type=checkbox]")
         self.click("dialog [value=replace]")
-        b.shows("5 uploaded")
+        browser.shows("5 uploaded")
         self.assertEqual({self.stored("/drafts/" + name).body for name in NAMES}, {b"new"})
         self.assertEqual(len(texts(s3.get("/drafts", versions=""), "Version/Key")), 10)
 
     def test_a_limited_key_drops_files_and_signs_out(self):
-        b = self.browser
+        browser = self.browser
 
         # Scripts cannot read the session's cookie, and the navigation offers only what the user may do.
         self.sign_in("team", "wrong", "the secret key is wrong")
         self.sign_in("team", "s&cr+t%é", "team/")
-        self.assertEqual(b.value("[document.cookie, document.querySelector('nav').innerText]"),
+        self.assertEqual(browser.value("[document.cookie, document.querySelector('nav').innerText]"),
                          ["", "Buckets\nObjects"])
 
         # A dropped file and a dropped folder are uploaded.
         self.click("#prefixes a")
-        b.shows("No objects here")
+        browser.shows("No objects here")
         self.write("<i> 50%/inner.txt", "inner")
         self.drop(self.write("outer.txt", "outer"), str(self.files / "<i> 50%"))
-        b.shows("2 uploaded")
+        browser.shows("2 uploaded")
         self.assertEqual(self.stored("/team/<i> 50%/inner.txt").body, b"inner")
 
         # A drop goes into the folder that is open.
         self.click("#keys .folder")
         self.element("#keys [aria-label*='inner.txt']")  # The list of uploads has this name too.
         self.drop(self.write("second.txt", "second"))
-        b.shows("1 uploaded")
+        browser.shows("1 uploaded")
         self.assertEqual(self.stored("/team/<i> 50%/second.txt").body, b"second")
 
         self.click("#user button")
-        b.shows("Secret key")
+        browser.shows("Secret key")
 
     def test_a_write_only_key_is_asked_before_replacing_and_sees_failures(self):
-        b = self.browser
+        browser = self.browser
         self.expect(self.cluster.put("/inbox/large", "old", **ROOT), 201)
         self.sign_in("dropper", "d", "inbox/")
         self.click("#prefixes a")
-        b.shows("may not list")
+        browser.shows("may not list")
         # This stops the page's periodic refresh, which would show the sign-in form after the restart below.
-        b.value("void (performance.now = () => 0)")
+        browser.value("void (performance.now = () => 0)")
 
         # The user is asked before the object is replaced, although the access key cannot list it.
         content = "".join(map(str, range(1_300_000)))
         self.pick(self.write("large", content))
         self.click("dialog [value=replace]")
-        b.shows("1 uploaded")
+        browser.shows("1 uploaded")
         self.assertTrue(self.stored("/inbox/large").body == content.encode())
 
         # A restart of the console ends the session, and the next upload says so.
         self.console.stop()
         self.console.start()
         self.pick(self.write("late", "x"))
-        b.shows("1 failed")
-        b.shows("no longer signed in")
+        browser.shows("1 failed")
+        browser.shows("no longer signed in")
 
     def test_a_canceled_upload_stores_nothing(self):
-        b = self.browser
+        browser = self.browser
         self.sign_in("dropper", "d", "inbox/")
         self.click("#prefixes a")
         self.element("#upload")
         # Cancel is pressed when the script takes the third piece of the file.
-        b.value("""void (File.prototype.slice = function (start, end) {
+        browser.value("""void (File.prototype.slice = function (start, end) {
             if (start === 2 << 20) document.querySelector('#uploads button').click();
             return Blob.prototype.slice.call(this, start, end); })""")
         self.pick(self.write("canceled", "x" * 8_000_000))
-        b.shows("1 canceled")
+        browser.shows("1 canceled")
         self.expect(self.stored("/inbox/canceled"), 404)
         wait_for("the key is free again",
                  lambda: self.cluster.put("/inbox/canceled", "x", **ROOT).status == 201)

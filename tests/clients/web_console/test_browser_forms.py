@@ -7,7 +7,7 @@ import threading
 import urllib.parse
 
 from browser import Browser
-from client_store import MIB, ClientTest, value
+from client_store import MIB, ClientTest, random_bytes
 from harness import md5
 
 PAGE = """<meta charset=utf-8>
@@ -50,9 +50,9 @@ class BrowserForms(ClientTest):
         return self.s3.generate_presigned_url(operation, {"Bucket": self.bucket, "Key": key})
 
     def test_chromium(self):
-        content, name = value(3 * MIB), "grüße 1+1.bin"
-        self.write("files", {name: content})
-        self.write("site", {"thanks.html": b"Thank you"})
+        content, name = random_bytes(3 * MIB), "grüße 1+1.bin"
+        self.write_files("files", {name: content})
+        self.write_files("site", {"thanks.html": b"Thank you"})
         origin = self.serve(self.home / "site")
         thanks = {"success_action_redirect": origin + "/thanks.html"}
         for page, fields in (("plain", thanks), ("scripted", {})):
@@ -61,7 +61,7 @@ class BrowserForms(ClientTest):
                 [["content-length-range", 1, 4 * MIB], *([fields] if fields else [])])
             inputs = "".join('<input type=hidden name="%s" value="%s">' % tuple(map(html.escape, field))
                              for field in post["fields"].items())
-            self.write("site", {page + ".html": (PAGE % (post["url"], inputs)).encode()})
+            self.write_files("site", {page + ".html": (PAGE % (post["url"], inputs)).encode()})
         browser = self.enterContext(Browser(str(self.home)))
 
         def find(selector):
@@ -71,6 +71,7 @@ class BrowserForms(ClientTest):
             browser.do("url", url="%s/%s.html" % (origin, page))
             browser.do(find("[type=file]") + "value", text=str(self.home / "files" / name))
 
+        # A plain form needs no CORS rule, and leads back to the site.
         choose_file("plain")
         browser.do(find("[type=submit]") + "click")
         browser.shows("Thank you")
@@ -78,6 +79,7 @@ class BrowserForms(ClientTest):
                          {"bucket": self.bucket, "key": "plain/" + name, "etag": '"%s"' % md5(content)})
         self.assertEqual(self.s3.get_object(Bucket=self.bucket, Key="plain/" + name)["Body"].read(), content)
 
+        # A script can read the responses only once the bucket has a CORS rule.
         choose_file("scripted")
         upload = "upload(%s)" % json.dumps(self.link("put_object", "put"))
         self.assertEqual(browser.value(upload), ["blocked", "blocked"])
@@ -89,14 +91,14 @@ class BrowserForms(ClientTest):
         self.assertRaises(self.s3.exceptions.ClientError, self.s3.get_bucket_cors, Bucket=self.bucket)
 
     def test_curl_with_tags_and_both_signature_versions(self):
-        self.write(".", {"a.txt": b"text"})
+        self.write_files(".", {"a.txt": b"text"})
         fields = {"acl": "private", "tagging": "<Tagging><TagSet><Tag><Key>a b</Key><Value>c/+=</Value></Tag>"
                                                "<Tag><Key>d</Key><Value/></Tag></TagSet></Tagging>"}
         for version in ("s3", "s3v4"):
             post = self.cluster.boto3(signature_version=version).generate_presigned_post(
                 self.bucket, version, dict(fields), [{name: text} for name, text in fields.items()])
             options = [word for item in post["fields"].items() for word in ("--form-string", "=".join(item))]
-            self.expect(self.visit(post["url"], *options, "-F", "file=@%s/a.txt" % self.home), 204)
+            self.expect(self.curl_url(post["url"], *options, "-F", "file=@%s/a.txt" % self.home), 204)
             self.expect_stored({version: b"text"})
             self.assertEqual(self.s3.get_object_tagging(Bucket=self.bucket, Key=version)["TagSet"],
                              [{"Key": "a b", "Value": "c/+="}, {"Key": "d", "Value": ""}])
@@ -104,7 +106,7 @@ class BrowserForms(ClientTest):
     def test_aws(self):
         rules = {"CORSRules": [{"AllowedMethods": ["GET"], "AllowedOrigins": ["*"], "MaxAgeSeconds": 60}]}
         bucket = ("--bucket", self.bucket)
-        self.program("aws", "s3api", "put-bucket-cors", *bucket, "--cors-configuration", json.dumps(rules))
-        self.assertEqual(json.loads(self.program("aws", "s3api", "get-bucket-cors", *bucket)), rules)
-        self.program("aws", "s3api", "delete-bucket-cors", *bucket)
+        self.run_client("aws", "s3api", "put-bucket-cors", *bucket, "--cors-configuration", json.dumps(rules))
+        self.assertEqual(self.run_client("aws", "s3api", "get-bucket-cors", *bucket).json(), rules)
+        self.run_client("aws", "s3api", "delete-bucket-cors", *bucket)
         self.assertRaises(self.s3.exceptions.ClientError, self.s3.get_bucket_cors, Bucket=self.bucket)

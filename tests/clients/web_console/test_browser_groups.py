@@ -30,48 +30,51 @@ class GroupTest(BrowserCase):
             self.expect(s3.get("/docs/a"), 200 if "read" in access else 403)
             self.expect(s3.put("/docs/b", b"x"), 200 if "write" in access else 403)
 
-    def choose(self, *values):
+    def toggle(self, *values):
         for value in values:
             self.click(f"#edit :is(option, [type=checkbox])[value='{value}']")
 
     def save(self, *values):
-        self.choose(*values)
+        self.toggle(*values)
         self.click("#edit button")
         self.browser.shows("The group was saved")
 
     def test_a_group_from_creation_to_removal(self):
-        b = self.browser
+        browser = self.browser
         self.click("nav [href='/access-keys']")
         self.click("#groups .button")
-        self.choose("ann", "<b>bob", "readwrite")
-        self.assertCountEqual(b.value("[...edit.members].map(box => box.labels[0].innerText)"),
+        self.toggle("ann", "<b>bob", "readwrite")
+        self.assertCountEqual(browser.value("[...edit.members].map(box => box.labels[0].innerText)"),
                               ["ann", "<b>bob"])
         self.type("[name=name]", "two words" + ENTER)
-        b.shows("without spaces")
-        b.do(self.element("[name=name]") + "/clear")
+        browser.shows("without spaces")
+        browser.do(self.element("[name=name]") + "/clear")
         self.type("[name=name]", NAME)
         self.save()
-        self.assertIn(NAME, b.value("groups.innerText"))
+        self.assertIn(NAME, browser.value("groups.innerText"))
         self.expect_access(ann="read, write", bob="read, write")
 
         self.click("[aria-label='Edit ann']")
         self.click("#edit button")  # Saving an access key keeps its groups.
-        b.shows("The settings were saved")
+        browser.shows("The settings were saved")
         self.expect_access(ann="read, write", bob="read, write")
 
-        b.choose("Edit the group " + NAME)
+        # A disabled group locks its members out.
+        browser.choose("Edit the group " + NAME)
         self.save("disabled")
         self.expect_access(ann="", bob="")
         self.click("[aria-label='Edit ann']")
-        b.shows(NAME + " disabled, so this access key can do nothing")
+        browser.shows(NAME + " disabled, so this access key can do nothing")
+
+        # Enable the group, take bob out, and exchange readwrite for writeonly.
         self.click("#memberships a")
         self.element("[name=members]")
         self.save("enabled", "<b>bob", "readwrite", "writeonly")
         self.expect_access(ann="write", bob="read")
 
         self.click("#groups .delete")
-        b.shows("Members: ann")
+        browser.shows("Members: ann")
         self.click("#confirm button")
-        b.shows("The group was removed")
-        self.assertNotIn(NAME, b.value("document.body.innerText"))
+        browser.shows("The group was removed")
+        self.assertNotIn(NAME, browser.value("document.body.innerText"))
         self.expect_access(ann="", bob="read")

@@ -42,16 +42,17 @@ class PolicyTest(BrowserCase):
         self.browser.shows(then)
 
     def test_a_user_gets_a_policy_from_a_template_and_a_chosen_secret_key(self):
-        b, ann = self.browser, endpoint_of(self.cluster.master, account=("ann", "her+own/secret"))
+        browser, ann = self.browser, endpoint_of(self.cluster.master, account=("ann", "her+own/secret"))
         self.open("/access-keys")
         self.click("#policies .button")
-        b.shows("can list and download the objects")
-        b.choose("Upload only")
-        b.shows("cannot list, download or delete")
+        browser.shows("can list and download the objects")
+        browser.choose("Upload only")
+        browser.shows("cannot list, download or delete")
         self.type("[name=name]", "<i>inbox" + ENTER)
-        b.shows("still has the placeholder REPLACE_WITH_BUCKET")
+        browser.shows("still has the placeholder REPLACE_WITH_BUCKET")
         self.save(self.document().replace("REPLACE_WITH_BUCKET", "docs"), "The settings were saved")
 
+        # Add a user with that policy and readonly. A mistake in the form loses no input.
         self.click("nav [href='/access-keys']")
         self.type("#add [name=name]", "ann")
         self.type("[name=secret]", "her+own/secret")
@@ -59,28 +60,32 @@ class PolicyTest(BrowserCase):
         self.click("[name=policies][value=readonly]")
         self.type("[name=expires]", "soon" + ENTER)
         self.element("#problem")
-        b.do(self.element("[name=expires]") + "/clear")
+        browser.do(self.element("[name=expires]") + "/clear")
         self.click("#add button")
-        b.shows("Save the secret key now")
+        browser.shows("Save the secret key now")
         self.assertEqual([ann.put("/docs/new", b"x").status, ann.get("/docs/open/a").status], [200, 200])
 
+        # Take readonly away again.
         self.open("/access-keys?edit=ann")
-        ticked = b.value("[...edit.querySelectorAll('input:checked')].map(box => box.labels[0].innerText)")
+        ticked = browser.value("[...edit.querySelectorAll('input:checked')]"
+                               ".map(box => box.labels[0].innerText)")
         self.assertEqual(ticked, ["<i>inbox", "readonly"])
         self.click("[name=policies][value=readonly]")
         self.click("#edit button")
-        b.shows("The settings were saved")
+        browser.shows("The settings were saved")
         self.assertEqual([ann.put("/docs/newer", b"x").status, ann.get("/docs/open/a").status], [200, 403])
 
     def test_the_life_of_a_buckets_policy(self):
-        b, url = self.browser, f"http://{self.s3.host}/site/open/a"
+        browser, url = self.browser, f"http://{self.s3.host}/site/open/a"
+
+        # The editor refuses a placeholder and invalid text, and keeps what was typed.
         self.open("/bucket?prefix=/site/")
         self.click("#bucket-policy .button")
         self.click("[href$='template=public']")
-        b.shows("Anyone, even without an access key")
+        browser.shows("Anyone, even without an access key")
         template = self.document()
         self.click("#policy .primary")
-        b.shows("still has the placeholder REPLACE_WITH_FOLDER")
+        browser.shows("still has the placeholder REPLACE_WITH_FOLDER")
         self.save("\n" + MARKUP, "Could not save the policy")
         self.assertEqual(self.document(), "\n" + MARKUP)
         self.expect(fetch("GET", url), 403)
@@ -90,27 +95,28 @@ class PolicyTest(BrowserCase):
         self.assertEqual(self.s3.get("/site", policy="").body.decode(), document)
         self.expect(fetch("GET", url), 200)
 
-        b.choose("Edit policy")
+        # Markup in a policy is shown as text.
+        browser.choose("Edit policy")
         self.assertEqual(self.document(), document)
         self.save(document.replace("open", MARKUP), "The policy was saved")
-        b.shows(MARKUP)
-        self.assertNotEqual(b.value("document.title"), "ran")
+        browser.shows(MARKUP)
+        self.assertNotEqual(browser.value("document.title"), "ran")
         self.expect(fetch("GET", url), 403)
 
         self.click("#bucket-policy .button")
         self.click("#policy .delete")
-        b.shows("Remove the policy of the bucket site?")
+        browser.shows("Remove the policy of the bucket site?")
         self.click("#confirm button")
-        b.shows("The policy was removed")
+        browser.shows("The policy was removed")
         self.expect(self.s3.get("/site", policy=""), 404)
 
     def test_the_editors_fit_a_phone_and_label_their_controls(self):
-        b = self.browser
-        self.addCleanup(b.emulate, "clearDeviceMetricsOverride")
-        b.emulate("setDeviceMetricsOverride", width=340, height=700, deviceScaleFactor=1, mobile=True)
+        browser = self.browser
+        self.addCleanup(browser.emulate, "clearDeviceMetricsOverride")
+        browser.emulate("setDeviceMetricsOverride", width=340, height=700, deviceScaleFactor=1, mobile=True)
         unlabeled = ("[...document.querySelectorAll('main input:not([type=hidden]), textarea')]"
                      ".filter(field => !field.labels.length).length")
         for path in ("/policy", "/bucket-policy?prefix=/docs/"):
             self.open(path)
-            self.assertEqual(b.value(f"[document.documentElement.scrollWidth, {unlabeled}, !!window.policy]"),
-                             [340, 0, True], path)
+            found = browser.value(f"[document.documentElement.scrollWidth, {unlabeled}, !!window.policy]")
+            self.assertEqual(found, [340, 0, True], path)

@@ -42,7 +42,7 @@ class SearchTest(BrowserCase):
         self.browser.until(f"the rows are {names}", lambda: self.browser.value(shown) == names)
 
     def test_a_selection_affects_only_the_results(self):
-        b = self.browser
+        browser = self.browser
         found = {"2030/march/" + "long" * 15 + ".PDF": b"22", "a.pdf": b"1", "a.pdf/b [1].pdf": b"4444"}
         others = {"2030/march/notes.txt": b"x", "a.pdf/": b"", "a.pdf/c.txt": b"x"}
         self.expect(self.s3.put("/docs"), 200)
@@ -50,11 +50,12 @@ class SearchTest(BrowserCase):
             self.expect(self.s3.put("/docs/" + name, body), 200)
             time.sleep(0.002)  # Each object gets a later time.
 
+        # Search the subfolders, and sort the results by size and by time.
         self.open("/keys?prefix=/docs/")
         self.click("[name=subfolders]")
         self.type("[name=filter]", "*.pdf" + ENTER)
         self.expect_rows(list(found))
-        b.choose("Size")
+        browser.choose("Size")
         self.expect_rows(sorted(found, key=found.get, reverse=True))
         self.expect_to_fit()
         self.click("th .narrow a")
@@ -62,25 +63,27 @@ class SearchTest(BrowserCase):
         self.click("#select-all")
         self.expect_to_fit()
 
+        # The download has only the results.
         self.click("#selection [formaction^='/zip']")
-        b.until("the download ends", lambda: zipfile.is_zipfile(b.downloads / "docs.zip"))
-        with zipfile.ZipFile(b.downloads / "docs.zip") as archive:
+        browser.until("the download ends", lambda: zipfile.is_zipfile(browser.downloads / "docs.zip"))
+        with zipfile.ZipFile(browser.downloads / "docs.zip") as archive:
             self.assertCountEqual(map(archive.read, archive.namelist()), found.values())
-            archive.extractall(b.downloads)  # This fails if a file has the name of a folder.
-        self.assertEqual((b.downloads / "docs/a.pdf/b [1].pdf").read_bytes(), b"4444")
+            archive.extractall(browser.downloads)  # This fails if a file has the name of a folder.
+        self.assertEqual((browser.downloads / "docs/a.pdf/b [1].pdf").read_bytes(), b"4444")
 
+        # Cancel a deletion, and then confirm it.
         self.click("#selection [formaction^='/delete']")
-        b.shows("Delete 3 objects?")
+        browser.shows("Delete 3 objects?")
         self.click("#confirm a")
         self.expect_rows(list(reversed(found)))
         self.click("#select-all")
         self.expect_width(375)
         for selector in "header nav a", "#selection button":
-            tops = b.value(f"[...document.querySelectorAll('{selector}')].map(each => each.offsetTop)")
+            tops = browser.value(f"[...document.querySelectorAll('{selector}')].map(each => each.offsetTop)")
             self.assertEqual(len(set(tops)), 1, selector)
         self.click("#selection [formaction^='/delete']")
         self.click("#confirm button")
-        b.shows("No name in this folder or its subfolders matches *.pdf")
+        browser.shows("No name in this folder or its subfolders matches *.pdf")
         for name in found | others:
             self.expect(self.s3.get("/docs/" + name), 404 if name in found else 200)
 
@@ -122,13 +125,13 @@ class SearchTest(BrowserCase):
         self.expect_to_fit()
 
     def test_old_and_new_access_keys_join_a_group(self):
-        b, root = self.browser, User(self.console, "root", "root-secret")
+        browser, root = self.browser, User(self.console, "root", "root-secret")
         self.expect(self.s3.put("/team"), 200)
         self.expect(self.s3.put("/team/a", b"x"), 200)
         self.expect(root.post("/add-access-key", name="old", secret="their-secret", permissions="write"), 200)
 
         self.open("/group")
-        b.shows("No access key can join yet")
+        browser.shows("No access key can join yet")
         self.expect_to_fit()
         self.click("#ineligible a")
         self.click("[name=policies][value=none]")
@@ -142,11 +145,11 @@ class SearchTest(BrowserCase):
         self.type("[name=name]", "new")
         self.type("[name=secret]", "their-secret")
         self.type("[name=buckets]", "team" + ENTER)
-        b.shows("Groups replace the permissions and buckets")
+        browser.shows("Groups replace the permissions and buckets")
         self.expect_to_fit()
-        b.do(self.element("[name=buckets]") + "/clear")
+        browser.do(self.element("[name=buckets]") + "/clear")
         self.click("#add button")
-        b.shows("Save the secret key")
+        browser.shows("Save the secret key")
         for name in "old", "new":
             self.expect(self.client(name).get("/team/a"), 200)
             self.expect(self.client(name).put("/team/b", b"x"), 403)

@@ -2,10 +2,10 @@
 import base64
 import hashlib
 import os
-import subprocess
 import types
 
 from browser import Browser, BrowserCase
+from command_runner import run_command
 from supervised import ServerTest
 
 OWNER = "owner", "for-this-test"
@@ -13,7 +13,7 @@ OWNER = "owner", "for-this-test"
 
 def key_pin(certificate):
     """Returns the hash by which Chromium can be told to accept only this certificate's public key."""
-    pem = subprocess.check_output(["openssl", "x509", "-noout", "-pubkey", "-in", certificate], text=True)
+    pem = run_command("openssl", "x509", "-noout", "-pubkey", "-in", certificate).stdout
     key = base64.b64decode("".join(pem.splitlines()[1:-1]))
     return base64.b64encode(hashlib.sha256(key).digest()).decode()
 

@@ -14,7 +14,7 @@ class BrowserVersionTest(S3Test):
     def test_a_deleted_and_overwritten_object_comes_back(self):
         key = f"{self.bucket}/{NAME}"
         self.ok(self.s3.put(self.bucket, b"<VersioningConfiguration><Status>Enabled</Status>"
-                                    b"</VersioningConfiguration>", versioning=""))
+                                         b"</VersioningConfiguration>", versioning=""))
         first = self.ok(self.s3.put(key, b"first")).headers["x-amz-version-id"]
         self.ok(self.s3.put(key, b"second"))
         self.expect(self.s3.delete(key), 204)

@@ -3,7 +3,7 @@ import tempfile
 
 from access import basic, file_with
 from browser import Browser
-from harness import SLOW, ClusterTest, fetch
+from harness import ClusterTest, fetch
 from waiting import wait_for
 
 ADMIN = "boss:a-long-password"
@@ -29,38 +29,38 @@ class SandboxTest(ClusterTest):
                     201)
 
     def test_pages_run_but_cannot_use_the_password(self):
-        c = self.cluster
-        page = PAGE.replace(b"VOLUME", c.volumes[0].url.encode())
+        store = self.cluster
+        page = PAGE.replace(b"VOLUME", store.volumes[0].url.encode())
         self.put("/private/secret", b"classified", "text/plain")
         self.put("/public/data", b"for everyone", "text/plain")
         self.put("/private/page", page, "text/html")
         self.put("/public/page", page, "text/html")
 
         # The browser now remembers the administrator's password.
-        browser = self.enterContext(Browser(tempfile.mkdtemp(dir=c.dir)))
-        browser.do("url", url=c.url.replace("//", "//%s@" % ADMIN) + "/private/secret?relay")
+        browser = self.enterContext(Browser(tempfile.mkdtemp(dir=store.dir)))
+        browser.do("url", url=store.url.replace("//", "//%s@" % ADMIN) + "/private/secret?relay")
         browser.shows("classified")
 
         # The page's script runs, but can read only public data.
         for key in ("/private/page", "/public/page"):
-            browser.do("url", url=c.url + key + "?relay")
+            browser.do("url", url=store.url + key + "?relay")
             browser.shows("done")
             self.assertEqual(browser.value("document.body.innerText"),
                              "done; secret: refused; data: for everyone")
 
         # It has neither written an object nor drained a volume.
-        self.expect(c.request("GET", "/private/planted", None, basic(ADMIN)), 404)
-        self.assertNotRegex(fetch("GET", c.url + "/admin/volumes", None, basic(ADMIN)).body,
+        self.expect(store.request("GET", "/private/planted", None, basic(ADMIN)), 404)
+        self.assertNotRegex(fetch("GET", store.url + "/admin/volumes", None, basic(ADMIN)).body,
                             rb'"draining": ?true|: ?"draining"')
 
     def test_forged_posts_are_refused(self):
         url, volume = self.cluster.url + "/admin/drain", self.cluster.volumes[0].url.encode()
         for origin in ("null", "https://elsewhere.test"):
             self.expect(fetch("POST", url, volume, {**basic(ADMIN), "Origin": origin}), 403)
+
+        own_origin = {**basic(ADMIN), "Origin": self.cluster.url}
         wait_for("the master's own origin is accepted",
-                 lambda: fetch("POST", url, volume, {**basic(ADMIN),
-                         "Origin": self.cluster.url}).status < 300,
-                 within=10 * SLOW)
+                 lambda: fetch("POST", url, volume, own_origin).status < 300)
 
     def test_only_media_is_relayed_without_a_sandbox(self):
         types = {"video/mp4": False, "application/pdf": False, "image/svg+xml": True, "text/plain": True,
