@@ -123,8 +123,9 @@ class TakeOver(JobsTest):
     def test_a_store_without_failover_is_not_called_well(self):
         self.run_isolated(
             self.filled_store(disks=1),
+            # This restarts store2. store1 is sure to keep the sole master only if it stays up.
+            on("store2", "larder config set --yes failover off"),
             on("store1", f"""
-                larder config set --yes failover off
                 says 'already has' larder take-over
 
                 ssh store2 {STOP}
@@ -138,10 +139,15 @@ class TakeOver(JobsTest):
         self.run_isolated(
             self.filled_store(disks=1),
             on("store1", use_code + "; cut_off 2 3"),
+            # Otherwise an open connection could still deliver the next write to store1's volume.
+            on("store2", "cut_off 1"),
+            on("store3", "cut_off 1"),
             on("store2", "await 'echo apart | larder put apart'"),
             on("store1", f"""
                 says 'cut.off.*too few fragments' larder take-over --yes
                 {WRITE}
+                ssh store2 heal 1
+                ssh store3 heal 1
                 heal 2 3
                 status_says 'store2 has set old files aside'
                 {AWAIT_FAILOVER}"""),
