@@ -44,12 +44,14 @@ class Refused(JobsTest):
                 + on("store2", START))
 
     def test_a_machine_that_was_given_up_returns(self):
+        # Both disks log their advice, in any order. The job reports first on the disk that it is given.
+        journal_of_disk1 = f"{JOURNAL} | grep 'replace {DISK1}'"
         self.run_isolated(
             self.given_up_machine(),
             on("store2", f"""
                 {DEFINE_FILES}
                 files volume >before
-                {read_advice(JOURNAL)}
+                {read_advice(journal_of_disk1)}
                 grep "does not use.*'$advice'" <(larder status 2>&1)
                 refuses 'refuses the volumes.*{DISK1}.*{DISK2}.*Nothing will be deleted.*--yes' $advice
                 harmless 0 'will be renamed.*--dry-run' $advice --dry-run
