@@ -4,13 +4,14 @@ The messages are the string literals of the source, and the options come from ea
 """
 import functools
 import re
-import subprocess
 import unittest
 from pathlib import Path
 
-from harness import BIN, ROOT
+from command_runner import FAILURE, run_command, run_larder
+from harness import BIN, ROOT, free_port
 
 STRING = r'"(?:[^"\\\n]|\\.)*"'
+# A comment, a character, or (in the only group) a series of adjacent string literals.
 TOKEN = re.compile(rf"/\*.*?\*/|'(?:[^'\\]|\\.)+'|((?:{STRING}[\s\\]*)+)", re.S)
 OPTION = re.compile(r"(?<![\w-])--(?:no-)?([a-z][a-z0-9-]*[a-z0-9])(?![\w%*-])")
 # A command line, with a quote, a colon, an indentation or sudo before it.
@@ -50,16 +51,12 @@ EXCUSED = [
 ]
 
 
-def run(program, *args):
-    return subprocess.run([f"{BIN}/{program}", *args], stdin=subprocess.DEVNULL, capture_output=True,
-                          text=True, timeout=300)
-
-
 @functools.cache
 def helps():
-    names = re.findall(r"(?m)^  ([a-z][a-z-]*) +\S", run("larder", "help").stdout)
-    return ({name: run("larder", "help", name).stdout for name in names}
-            | {name: run(name, "--help").stdout for name in SERVERS})
+    """Returns the help of each command and server, by name."""
+    names = re.findall(r"(?m)^  ([a-z][a-z-]*) +\S", run_larder("help").stdout)
+    return ({name: run_larder("help", name).stdout for name in names}
+            | {name: run_command(f"{BIN}/{name}", "--help").stdout for name in SERVERS})
 
 
 @functools.cache
@@ -84,6 +81,11 @@ def messages(code):
     return [text.replace("\\n", "\n") for text in joined if " " in text]
 
 
+def all_messages():
+    """Returns the file and the text of every message."""
+    return [(file, text) for file, code in sources().items() for text in messages(code)]
+
+
 @functools.cache
 def definitions():
     """Returns the file and the code of each name in the command's source. A private name has its file."""
@@ -97,6 +99,7 @@ def definitions():
 
 @functools.cache
 def used_by(name):
+    """Returns the definitions that a definition refers to."""
     file, code = definitions()[name]
     words = set(re.findall(r"(?<![.>\w])(?<!struct )\w+", TOKEN.sub(" ", code)))
     return {(file if (file, word) in definitions() else "", word) for word in words} & definitions().keys()
@@ -124,35 +127,43 @@ class Advice(unittest.TestCase):
         self.assertFalse(bool(faults), "\n" + "\n".join(sorted(faults)))
 
     def test_every_quoted_command_line_exists(self):
-        calls = [(file, *call) for file, code in sources().items() for text in messages(code)
-                 for call in CALL.findall(text)]
+        calls = [(file, *call) for file, text in all_messages() for call in CALL.findall(text)]
         self.assertGreater(len(calls), 300)
-        self.assert_none({f"{file}: larder {command}{rest}" for file, command, rest in calls
-                          if command not in helps()
-                          or {*OPTION.findall(rest), *re.findall(r" -(\w)\b", rest)} - options_of(command)})
+
+        faults = set()
+        for file, command, rest in calls:
+            options = {*OPTION.findall(rest), *re.findall(r" -(\w)\b", rest)}
+            if command not in helps() or options - options_of(command):
+                faults.add(f"{file}: larder {command}{rest}")
+        self.assert_none(faults)
 
     def test_every_quoted_verb_exists(self):
-        self.assert_none({f"{file}: larder {command} {verb}" for file, code in sources().items()
-                          for text in messages(code)
-                          for command, verb in re.findall(r"'larder (disk|key|offsite) ([a-z][a-z-]*)", text)
-                          if not re.search(rf"\b{verb}\b", helps()[command])})
+        faults = set()
+        for file, text in all_messages():
+            for command, verb in re.findall(r"'larder (disk|key|offsite) ([a-z][a-z-]*)", text):
+                if not re.search(rf"\b{verb}\b", helps()[command]):
+                    faults.add(f"{file}: larder {command} {verb}")
+        self.assert_none(faults)
 
     def test_some_program_has_every_option(self):
         known = FOREIGN.union(*map(options_of, helps()))
-        self.assert_none({f"{file}: --{option}" for file, code in sources().items() for text in messages(code)
+        self.assert_none({f"{file}: --{option}" for file, text in all_messages()
                           for option in set(OPTION.findall(text)) - known})
 
     def test_a_command_has_the_options_that_its_messages_advise(self):
         faults = set()
         # `config` runs the code of `server`, whose settings it shows.
         for command in helps().keys() - {"help", "config", *SERVERS}:
+            excused = [options.split() for commands, options in EXCUSED if command in commands.split()]
             # `larder help` lists the options that may precede any command.
-            known = options_of(command).union(options_of("help"), *(
-                options.split() for commands, options in EXCUSED if command in commands.split()))
+            known = options_of(command).union(options_of("help"), *excused)
             faults |= {f"larder {command} has no --{option}; {file}: {text[:150]!r}"
                        for file, text in messages_of(command) for option in own_options(text) - known}
         self.assert_none(faults)
 
     def test_raw_is_advised_only_where_it_exists(self):
-        self.assertIn("or use --raw", run("larder", "get", "100%").stderr)
-        self.assertRegex(run("larder", "decrypt", "--name", "100%", "key", "file").stderr, "a literal %$")
+        refusal = run_larder("get", "100%", "-m", f"127.0.0.1:{free_port()}", exit_status=FAILURE)
+        self.assertIn("or use --raw", refusal.stderr)
+
+        refusal = run_larder("decrypt", "--name", "100%", "key", "file", exit_status=FAILURE)
+        self.assertRegex(refusal.stderr, "a literal %$")

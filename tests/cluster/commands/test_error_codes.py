@@ -20,25 +20,26 @@ SECRET = ("--secret", file_with("the secret of this test's cluster\n"))
 
 
 class Decisions:
-    """The cases. A subclass defines reach(), which returns the URL of a started master."""
+    """The cases. A subclass defines start_master(), which returns the URL that clients use."""
 
     def begin(self, *options, **more):
         self.cluster = self.new_cluster(volumes=1, subvolumes=1, master_options=options, start=False, **more)
-        self.url = self.reach()
+        self.url = self.start_master()
         console = Console(self.cluster, "-m", self.url, *more.get("volume_options", ()))
         self.user = User(self.enterContext(console))
 
-    def larder(self, *args, status=0):
-        done = self.cluster.larder(*args, "-m", self.url)
-        self.assertEqual(done.returncode, status, done.stderr)
-        return done.stderr.decode()
+    def run_at_url(self, *args, **options):
+        """Runs a command with the URL that start_master() has returned."""
+        return self.cluster.run_larder(*args, "-m", self.url, **options)
 
     def test_only_a_bucket_without_versions_is_emptied(self):
         self.begin()
         for bucket, options in (("versions", ()), ("history", ("--versioning", "on"))):
-            self.larder("bucket", bucket, "--create", *options)
+            self.run_at_url("bucket", bucket, "--create", *options)
             self.expect(self.cluster.put(f"/{bucket}/a", "x"), 201)
-            self.assertIn("larder rm -r --versions", self.larder("bucket", bucket, "--remove", status=1))
+            refusal = self.run_at_url("bucket", bucket, "--remove", exit_status=1)
+            self.assertIn("larder rm -r --versions", refusal.stderr)
+
         self.assertIn("It keeps versions", text_of(self.expect(self.user.delete_folder("/history/"), 409)))
         self.expect(self.cluster.get("/history/a"), 200)
         self.expect(self.user.delete_folder("/versions/"), 303)
@@ -46,13 +47,16 @@ class Decisions:
 
     def test_existing_keys_protection_and_quotas(self):
         self.begin("--protect")
-        self.larder("bucket", "small", "--create", "--quota", "1K")
+        self.run_at_url("bucket", "small", "--create", "--quota", "1K")
         wait_for("the quota is in force",
                  lambda: "small" in self.cluster.admin("/admin/totals?quotas")["quotas"])
         self.patiently(lambda: self.cluster.put("/small/a", "x"), 201)
+
+        # An object that is already stored with the same content is no error.
         folder = self.enterContext(TemporaryDirectory())
         Path(folder, "a").write_text("x")
-        self.larder("put", "-r", folder, "/small/")
+        self.run_at_url("put", "-r", folder, "/small/")
+
         refusal = self.expect(self.user.post("/delete", key="/small/a"), 502)
         self.assertNotIn("--credentials", text_of(refusal))
         self.assertIn("The bucket is full", text_of(self.user.upload("/small/b", bytes(2048))))
@@ -60,12 +64,13 @@ class Decisions:
     def test_a_missing_permission_stops_the_removal_of_versions(self):
         self.begin("--overwrite", "--credentials", file_with("reader reader-secret read\n"), *SECRET,
                    volume_options=SECRET)
-        self.larder("bucket", "history", "--create", "--versioning", "on", *SECRET)
+        self.run_at_url("bucket", "history", "--create", "--versioning", "on", *SECRET)
         for _ in range(3):
-            self.larder("put", "/history/a", file_with("x"), *SECRET)
-        said = self.larder("rm", "--versions", "--yes", "/history/a", "--credentials",
-                           file_with("reader reader-secret\n"), status=1)
-        self.assertEqual(said.count("could not destroy"), 1, said)
+            self.run_at_url("put", "/history/a", file_with("x"), *SECRET)
+
+        errors = self.run_at_url("rm", "--versions", "--yes", "/history/a", "--credentials",
+                                 file_with("reader reader-secret\n"), exit_status=1).stderr
+        self.assertEqual(errors.count("could not destroy"), 1, errors)
 
     def test_the_last_admin_stays(self):
         self.begin("--credentials", file_with("reader reader-secret read\n"), *SECRET, volume_options=SECRET)
@@ -85,6 +90,8 @@ def reword(body):
 
 
 class Rewording(BaseHTTPRequestHandler):
+    """A proxy that replaces the message of each error, but keeps its code."""
+
     def relay(self):
         with closing(HTTPConnection("127.0.0.1", self.server.master_port)) as master:
             sent = self.rfile.read(int(self.headers.get("Content-Length", 0)))
@@ -106,8 +113,7 @@ class Rewording(BaseHTTPRequestHandler):
 
 
 class RewordedTest(Decisions, ClusterTest):
-
-    def reach(self):
+    def start_master(self):
         self.cluster.volumes[0].start()
         self.cluster.start_master()
         proxy = self.enterContext(ThreadingHTTPServer(("127.0.0.1", 0), Rewording))
@@ -118,8 +124,7 @@ class RewordedTest(Decisions, ClusterTest):
 
 
 class EarlierMasterTest(Decisions, ClusterTest):
-
-    def reach(self):
+    def start_master(self):
         self.cluster.master.argv = from_release(build_release("86706ca"), self.cluster.master.argv)
         self.cluster.volumes[0].start()
         self.cluster.start_master()
@@ -136,7 +141,6 @@ def check_codes(test, store, masters):
 
 
 class ShardedTest(ShardsTest):
-
     def test_every_shard_returns_the_code(self):
         store = self.new_store(shards=2, volumes=1, master_options=[])
         check_codes(self, store, store.shards)
@@ -144,7 +148,6 @@ class ShardedTest(ShardsTest):
 
 @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
 class FollowerTest(MastersTest):
-
     def test_a_follower_returns_the_code(self):
         store = self.new_masters(masters=2, volumes=1, master_options=[])
         store.writer()

@@ -8,8 +8,7 @@ class FewDescriptors(ServerTest):
         store.start("a")
         self.fill(store, objects(1))
 
-        for limit, *command in (8, "ls"), (14, "get", "photos/0"), (14, "verify"):
+        for descriptors, command in (8, ["ls"]), (14, ["get", "photos/0"]), (14, ["verify"]):
             with self.subTest(command):
-                store.prefix = ["prlimit", f"--nofile={limit}"]
-                said = store.larder(*command, status=2)
-                self.assertIn("too many open files", said)
+                store.prefix = ["prlimit", f"--nofile={descriptors}"]
+                self.assertIn("too many open files", store.run_larder(*command, exit_status=2).stderr)

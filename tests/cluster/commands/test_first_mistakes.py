@@ -2,42 +2,40 @@
 import os
 import re
 import shlex
-import subprocess
 import unittest
 
 from access import basic
-from harness import BIN, SLOW, ClusterTest, fetch, file_path, patience
+from command_runner import run_command, run_larder
+from harness import ClusterTest, fetch, file_path
 from namespaces import NetworkTest
 from supervised import ServerTest
 from terminals import on_terminal
 
 
-def larder(*args, status=0, prefix=(), **how):
-    """Returns standard output and standard error."""
-    done = subprocess.run([*prefix, BIN + "/larder", *map(str, args)], stdin=subprocess.DEVNULL, text=True,
-                          capture_output=True, timeout=120 * SLOW * patience(), **how)
-    assert done.returncode == status, done
-    return done.stdout, done.stderr
+def advised(refusal):
+    """Returns the arguments of the first command that a refusal tells the user to run."""
+    return shlex.split(re.search(r"[Rr]un 'larder ([^']*)'", refusal.stderr)[1])
 
 
-def advised(message):
-    """Returns the arguments of the first command that a message tells the user to run."""
-    return shlex.split(re.search(r"[Rr]un 'larder ([^']*)'", message)[1])
+def streams(finished):
+    return finished.stdout, finished.stderr
 
 
 class UnknownCommands(unittest.TestCase):
     def refusal(self, line):
-        out, error = larder(*line.split(), status=2)
-        self.assertEqual((out, error.count("\n")), ("", 1))
-        return error
+        """Returns the message for a wrong command line, which must be one line on standard error."""
+        finished = run_larder(*line.split(), exit_status=2)
+        self.assertEqual((finished.stdout, finished.stderr.count("\n")), ("", 1))
+        return finished.stderr
 
     def test_the_help_has_groups(self):
-        groups = {heading: re.findall(r"(?m)^  (\S+)", rows) for heading, rows
-                  in re.findall(r"(?m)^(\S.*):\n((?:  [a-z].*\n)+)", larder("help")[0])}
+        sections = re.findall(r"(?m)^(\S.*):\n((?:  [a-z].*\n)+)", run_larder("help").stdout)
+        groups = {heading: re.findall(r"(?m)^  (\S+)", rows) for heading, rows in sections}
+
         self.assertEqual(groups["Run a store"], ["init", "server", "config", "status", "console", "top"])
         self.assertIn("put", groups["Store and fetch objects"])
         self.assertGreater(len(groups), 5)
-        self.assertEqual(larder("help", "help"), larder("help"))
+        self.assertEqual(streams(run_larder("help", "help")), streams(run_larder("help")))
 
     def test_the_words_of_other_programs(self):
         for line, advice in {
@@ -76,8 +74,9 @@ class UnknownCommands(unittest.TestCase):
 
     def test_ls_is_always_recursive(self):
         for option in ("--recursive", "-R"):
-            self.assertIn(f"subfolders, so leave out {option}\n", larder("ls", "docs/", option, status=2)[1])
-        self.assertNotIn("subfolders", larder("ls", "--xyzzy", status=2)[1])
+            refusal = run_larder("ls", "docs/", option, exit_status=2)
+            self.assertIn(f"subfolders, so leave out {option}\n", refusal.stderr)
+        self.assertNotIn("subfolders", run_larder("ls", "--xyzzy", exit_status=2).stderr)
 
     def test_typing_errors(self):
         for word, names in {"stauts": ["status"], "STATUS": ["status"], "bukcet": ["bucket"], "gte": ["get"],
@@ -94,8 +93,8 @@ class SeparateMaster(ClusterTest):
         store.master.stop()
         command = ["rebuild", "-v", *store.names(), "--db", store.path("index"), "-r", 2, "-s", 1]
 
-        self.assertIn("with commas", larder(*command, "--without", *store.names(), status=2)[1])
-        self.assertRegex(larder(*command)[0], r"files +2\b")
+        self.assertIn("with commas", run_larder(*command, "--without", *store.names(), exit_status=2).stderr)
+        self.assertRegex(run_larder(*command).stdout, r"files +2\b")
 
 
 class OpenStore(ServerTest):
@@ -104,8 +103,14 @@ class OpenStore(ServerTest):
         self.store.start("data")
         (self.store / "note.txt").write_text("x" * 1536)
 
-    def larder(self, *args, **how):
-        return larder("--store", "data", *args, cwd=self.store.top, **how)
+    def run_in_top(self, *args, **options):
+        """Runs `larder --store data` in the directory that holds the store and note.txt."""
+        return run_larder("--store", "data", *args, cwd=self.store.top, **options)
+
+    def follow_advice(self, *args, exit_status):
+        """Runs a command that must fail, and then the command that its message advises."""
+        refusal = self.run_in_top(*args, exit_status=exit_status)
+        self.run_in_top(*advised(refusal))
 
     def screen(self, *args):
         """Returns the lines on a terminal, after the echo of the empty line that was typed."""
@@ -114,38 +119,46 @@ class OpenStore(ServerTest):
         return shown.splitlines()[1:]
 
     def test_bucket_subcommands(self):
-        self.larder(*advised(self.larder("bucket", "create", "docs", status=2)[1]))
-        self.assertRegex(self.larder("bucket", "list")[0], r"^BUCKET .*\ndocs ")
-        self.assertIn("'larder bucket' lists", self.larder("bucket", "dosc", status=1)[1])
-        self.larder("bucket", "list", "--remove", status=1)
-        self.larder("bucket", "list", "--create")
-        self.assertIn("Public: ", self.larder("bucket", "list")[0])
-        self.larder(*advised(self.larder("bucket", "delete", "docs", status=2)[1]))
-        self.assertNotIn("docs", self.larder("bucket")[0])
+        self.follow_advice("bucket", "create", "docs", exit_status=2)
+        self.assertRegex(self.run_in_top("bucket", "list").stdout, r"^BUCKET .*\ndocs ")
+        self.assertIn("'larder bucket' lists", self.run_in_top("bucket", "dosc", exit_status=1).stderr)
+
+        # "list" is a subcommand only as long as no bucket has that name.
+        self.run_in_top("bucket", "list", "--remove", exit_status=1)
+        self.run_in_top("bucket", "list", "--create")
+        self.assertIn("Public: ", self.run_in_top("bucket", "list").stdout)
+
+        self.follow_advice("bucket", "delete", "docs", exit_status=2)
+        self.assertNotIn("docs", self.run_in_top("bucket").stdout)
 
     def test_put_in_the_order_of_cp(self):
         (self.store / "tree").mkdir()
         (self.store / "tree/leaf").write_text("leaf")
-        errors = [self.larder("put", source, "docs/key", status=1)[1] for source in ("note.txt", "tree")]
-        self.assertEqual(self.larder("ls")[0], "")
-        for error in errors:
-            self.larder(*advised(error))
-        self.assertEqual(self.larder("ls")[0], "/docs/key\n/docs/key/leaf\n")
-        self.assertNotIn("run 'larder", self.larder("put", "docs/key", "absent", status=1)[1])
-        self.assertIn("'larder put KEY FILE'", self.larder("put", "note.txt", status=1)[1])
-        self.assertIn("needs -r", self.larder("get", "docs", status=1)[1])
-        self.assertNotIn("needs -r", self.larder("get", "absent", status=1)[1])
+
+        refusals = [self.run_in_top("put", source, "docs/key", exit_status=1)
+                    for source in ("note.txt", "tree")]
+        self.assertEqual(self.run_in_top("ls").stdout, "")
+        for refusal in refusals:
+            self.run_in_top(*advised(refusal))
+        self.assertEqual(self.run_in_top("ls").stdout, "/docs/key\n/docs/key/leaf\n")
+
+        # Other mistakes get other advice.
+        self.assertNotIn("run 'larder", self.run_in_top("put", "docs/key", "absent", exit_status=1).stderr)
+        self.assertIn("'larder put KEY FILE'", self.run_in_top("put", "note.txt", exit_status=1).stderr)
+        self.assertIn("needs -r", self.run_in_top("get", "docs", exit_status=1).stderr)
+        self.assertNotIn("needs -r", self.run_in_top("get", "absent", exit_status=1).stderr)
 
     def test_put_into_a_bucket_without_a_slash(self):
-        self.larder(*advised(self.larder("put", "note.txt", "photos", status=1)[1]))
-        self.assertEqual(self.larder("ls")[0], "/photos/note.txt\n")
+        self.follow_advice("put", "note.txt", "photos", exit_status=1)
+        self.assertEqual(self.run_in_top("ls").stdout, "/photos/note.txt\n")
 
     def test_get_with_the_file_first(self):
-        self.larder("put", "note.txt", "docs/")
-        self.assertRegex(self.larder("get", "copy.txt", "docs/note.txt", status=1)[1],
+        self.run_in_top("put", "note.txt", "docs/")
+        refusal = self.run_in_top("get", "copy.txt", "docs/note.txt", exit_status=1)
+        self.assertRegex(refusal.stderr,
                          r"temporary file.*\n.*no local directory docs/\. .*'larder get KEY FILE'")
         for file in ("copy.txt", "data/copy.txt", "-"):
-            self.assertNotIn("KEY FILE", self.larder("get", "docs/absent", file, status=1)[1])
+            self.assertNotIn("KEY FILE", self.run_in_top("get", "docs/absent", file, exit_status=1).stderr)
 
     def test_replace_with_a_mount_point(self):
         self.store.stop()
@@ -155,7 +168,7 @@ class OpenStore(ServerTest):
         self.assert_refused(self.store, ["data", "mount/larder", "mount"], "Give separate directories")
 
     def test_only_a_terminal_gets_headings(self):
-        self.larder("put", "note.txt", "docs/")
+        self.run_in_top("put", "note.txt", "docs/")
         for options, names in (("-l", "STATE GENERATION MD5 COPIES SIZE DATE TIME KEY"),
                                ("-s", "SIZE DATE TIME KEY"),
                                ("--versions -l", "ID STATE MD5 SIZE DATE TIME KEY")):
@@ -164,27 +177,30 @@ class OpenStore(ServerTest):
             self.assertEqual(len(row.split()), len(names.split()))
             self.assertEqual(headings.index("KEY"), row.index("/docs/note.txt"))
         self.assertEqual(self.screen("ls"), ["/docs/note.txt"])
-        self.assertRegex(self.larder("ls", "-l")[0], r"^live {5}[ \d]{13} \w{32}  1  /docs/note.txt\n\Z")
+        finished = self.run_in_top("ls", "-l")
+        self.assertRegex(finished.stdout, r"^live {5}[ \d]{13} \w{32}  1  /docs/note.txt\n\Z")
 
     def test_sizes_with_units(self):
-        self.larder("put", "note.txt", "docs/")
+        self.run_in_top("put", "note.txt", "docs/")
         for options in (["-lh"], ["-h", "docs/"], ["--versions", "-h"]):
-            self.assertRegex(self.larder("ls", *options)[0], r"^.* 1\.5K .* /docs/note.txt\n\Z")
-        self.assertRegex(self.larder("ls", "-h", "--json")[0], r'"size": ?1536')
+            self.assertRegex(self.run_in_top("ls", *options).stdout, r"^.* 1\.5K .* /docs/note.txt\n\Z")
+        self.assertRegex(self.run_in_top("ls", "-h", "--json").stdout, r'"size": ?1536')
+
+        # By itself, -h asks for help.
         for option in ("-h", "--h"):
-            self.assertEqual(self.larder("ls", option), self.larder("ls", "--help"))
-        self.assertEqual(self.larder("du", "-h"), self.larder("du", "--help"))
+            self.assertEqual(streams(self.run_in_top("ls", option)), streams(self.run_in_top("ls", "--help")))
+        self.assertEqual(streams(self.run_in_top("du", "-h")), streams(self.run_in_top("du", "--help")))
 
     def test_an_empty_listing_is_explained_on_a_terminal(self):
-        self.larder("bucket", "docs", "--create")
+        self.run_in_top("bucket", "docs", "--create")
         self.assertEqual(self.screen("ls", "docs/"), ["No key begins with /docs/."])
         for prefix in ("dosc", "dosc/2030/", "s3://dosc"):
             self.assertIn("there is no bucket 'dosc'", self.screen("ls", "-l", prefix)[0])
         for prefix in ("dosc", "docs/"):
-            self.assertEqual(self.larder("ls", prefix), ("", ""))
+            self.assertEqual(self.run_in_top("ls", prefix).output, "")
 
     def test_rebuild_refuses_a_running_store(self):
-        self.assertIn("Stop it, and run this command again", self.larder("rebuild", status=1)[1])
+        self.assertIn("Stop it, and run this command again", self.run_in_top("rebuild", exit_status=1).stderr)
 
     def test_a_url_without_a_key(self):
         self.assertIn(b"GET /?list", self.expect(self.store.request("GET", "/"), 400).body)
@@ -192,15 +208,17 @@ class OpenStore(ServerTest):
 
     def test_only_the_local_store_is_called_open(self):
         other = self.local_machine()
-        env = dict(os.environ, LARDER_STORE=str(self.store.home), LARDER_MASTER=f"{other.host}:{other.port}")
-        self.assertIn("Set LARDER_ACCESS_KEY", larder("key", "list", status=2, env=env)[1])
+        variables = {"LARDER_STORE": str(self.store.home), "LARDER_MASTER": f"{other.host}:{other.port}"}
+        refusal = run_larder("key", "list", variables=variables, exit_status=2)
+        self.assertIn("Set LARDER_ACCESS_KEY", refusal.stderr)
 
     def test_policies_need_a_first_access_key(self):
-        self.larder(*advised(self.larder("key", "policy", "list", status=2)[1]))
+        self.follow_advice("key", "policy", "list", exit_status=2)
         self.store.await_banner(2)
         self.store.catch_up()
-        self.assertEqual(self.larder("key", "policy", "set", "mine", "note.txt", status=1)[1].split(": ")[:3],
-                         ["larder", "key", "the policy is not valid JSON"])
+
+        refusal = self.run_in_top("key", "policy", "set", "mine", "note.txt", exit_status=1)
+        self.assertEqual(refusal.stderr.split(": ")[:3], ["larder", "key", "the policy is not valid JSON"])
 
 
 class DefaultPorts(NetworkTest):
@@ -208,110 +226,124 @@ class DefaultPorts(NetworkTest):
         super().setUp()
         self.store = self.host()
 
-    def larder(self, *args, prefix=None, env=(), **how):
-        """Runs a command on the store's machine, which has no configuration files."""
-        env = {**os.environ, "LARDER_CONFIG_DIR": str(self.store / "etc"), **dict(env)}
-        return larder(*args, prefix=prefix or self.store.prefix, env=env, **how)
+    def run_on_machine(self, *args, prefix=None, variables=None, **options):
+        """Runs a command without --store on the store's machine, which has no configuration files."""
+        variables = {"LARDER_CONFIG_DIR": str(self.store / "etc"), **(variables or {})}
+        return run_larder(*args, prefix=prefix or self.store.prefix, variables=variables, **options)
 
     def test_key_finds_the_store_that_put_uses(self):
         self.store.launch("data")
         self.store.await_banner()
-        for how in ({"prefix": self.host("other").prefix}, {"env": {"LARDER_CONFIG_DIR": ""}},
-                    {"env": {"LARDER_MASTER": "127.0.0.1:4000"}},
-                    {"env": {"LARDER_PROXY": "127.0.0.1:4000"}}):
-            self.larder("key", "add", "me", status=2, **how)
+
+        # The command finds no store on another machine, or if it is directed elsewhere.
+        self.run_on_machine("key", "add", "me", prefix=self.host("other").prefix, exit_status=2)
+        for variables in ({"LARDER_CONFIG_DIR": ""}, {"LARDER_MASTER": "127.0.0.1:4000"},
+                          {"LARDER_PROXY": "127.0.0.1:4000"}):
+            self.run_on_machine("key", "add", "me", variables=variables, exit_status=2)
         self.assertIsNone(self.store.account())
 
-        out, notes = self.larder("key", "add", "me")
-        self.assertIn(f"Secret key:   {self.store.account()[1]}\n", out)
-        self.assertIn(f"the option --store {self.store.home}.", notes)
+        added = self.run_on_machine("key", "add", "me")
+        self.assertIn(f"Secret key:   {self.store.account()[1]}\n", added.stdout)
+        self.assertIn(f"the option --store {self.store.home}.", added.stderr)
+
+        # Other commands now need credentials, and are told about --store if that would help.
         self.store.await_banner(2)
-        self.assertIn("\nme ", self.larder("key", "list")[0])
-        self.assertRegex(self.larder("ls", status=1)[1], f"401.*add --store {self.store.home},")
-        self.assertNotIn("--store", self.larder("ls", "-m", "127.0.0.1:3000", status=1)[1])
+        self.assertIn("\nme ", self.run_on_machine("key", "list").stdout)
+        refusal = self.run_on_machine("ls", exit_status=1)
+        self.assertRegex(refusal.stderr, f"401.*add --store {self.store.home},")
+        self.assertNotIn("--store", self.run_on_machine("ls", "-m", "127.0.0.1:3000", exit_status=1).stderr)
         # An access key would take precedence over the secret that --store provides.
-        self.assertNotIn("--store", self.larder("ls", status=1, env={
-            "LARDER_ACCESS_KEY": "me", "LARDER_SECRET_KEY": "mistyped"})[1])
+        mistyped = {"LARDER_ACCESS_KEY": "me", "LARDER_SECRET_KEY": "mistyped"}
+        self.assertNotIn("--store", self.run_on_machine("ls", variables=mistyped, exit_status=1).stderr)
 
     def test_key_ignores_the_files_of_another_user(self):
         self.store.launch("data")
         self.store.await_banner()
         for path in (self.store.home, self.store.home / "client.conf"):
             os.chown(path, 1, -1)
-            self.assertIn("--store DIR", self.larder("key", "add", "me", status=2)[1])
+            self.assertIn("--store DIR", self.run_on_machine("key", "add", "me", exit_status=2).stderr)
             os.chown(path, os.getuid(), -1)
-        self.larder("key", "add", "me")
+        self.run_on_machine("key", "add", "me")
 
     def test_key_ignores_a_store_on_another_port(self):
         self.store.launch("data", "--port", 4000)
         self.store.await_banner()
-        self.assertIn("--store DIR", self.larder("key", "add", "me", status=2)[1])
+        self.assertIn("--store DIR", self.run_on_machine("key", "add", "me", exit_status=2).stderr)
 
     def test_the_banner_says_how_to_sign_in(self):
         banner = self.store.start("data", "--listen", "0.0.0.0")
         command = re.search(r"To sign in .*\n.*first two words.*\n  (grep .*)\n", banner)[1]
-        name, secret = subprocess.check_output(command, shell=True, text=True).split()[:2]
+        name, secret = run_command("sh", "-c", command).stdout.split()[:2]
         self.assertNotIn(secret, banner)
-        self.larder("ls", "-m", self.store.url, "--tls-ca", self.store.settings["tls-ca"],
-                    env={"LARDER_ACCESS_KEY": name, "LARDER_SECRET_KEY": secret})
+        self.run_on_machine("ls", "-m", self.store.url, "--tls-ca", self.store.settings["tls-ca"],
+                            variables={"LARDER_ACCESS_KEY": name, "LARDER_SECRET_KEY": secret})
 
     def test_the_store_option_with_a_master(self):
         self.store.start("data", "--listen", "0.0.0.0")
         store, url = ("--store", self.store.home), self.store.url
-        self.larder(*store, "put", "-m", url, "key", __file__)
-        self.larder(*store, "-m", url, "confirm-clock")
-        self.assertIn("\nadmin ", self.larder(*store, "key", "list", "-m", url)[0])
+        self.run_on_machine(*store, "put", "-m", url, "key", __file__)
+        self.run_on_machine(*store, "-m", url, "confirm-clock")
+        self.assertIn("\nadmin ", self.run_on_machine(*store, "key", "list", "-m", url).stdout)
 
         # An access key takes precedence over the store's secret.
-        secret = re.search(r"Secret key: +(\S+)", self.store.larder("key", "add", "reader", "--permissions",
-                                                                    "read"))[1]
+        reader = self.store.run_larder("key", "add", "reader", "--permissions", "read")
+        secret = re.search(r"Secret key: +(\S+)", reader.stdout)[1]
+        variables = {"LARDER_ACCESS_KEY": "reader", "LARDER_SECRET_KEY": secret}
         for command in (["rm", "key"], ["key", "list"]):
-            self.assertIn("403", self.larder(*store, *command, "-m", url, status=1, env={
-                "LARDER_ACCESS_KEY": "reader", "LARDER_SECRET_KEY": secret})[1])
+            refusal = self.run_on_machine(*store, *command, "-m", url, variables=variables, exit_status=1)
+            self.assertIn("403", refusal.stderr)
 
         # Any address that the store does not list may belong to another store.
         other = ("ls", "-m", "https://localhost:3000")
-        self.assertIn(f"apply only to {url}", self.larder(*store, *other, status=1)[1])
-        self.assertIn("401", self.larder(*store, *other, "--tls-ca", self.store.settings["tls-ca"],
-                                         status=1)[1])
+        self.assertIn(f"apply only to {url}", self.run_on_machine(*store, *other, exit_status=1).stderr)
+        refusal = self.run_on_machine(*store, *other, "--tls-ca", self.store.settings["tls-ca"],
+                                      exit_status=1)
+        self.assertIn("401", refusal.stderr)
 
     def test_the_secret_is_only_for_the_stores_own_address(self):
         self.store.start("data", "--listen", "0.0.0.0")
-        env = {"LARDER_STORE": str(self.store.home), "LARDER_TLS_CA": self.store.settings["tls-ca"]}
+        variables = {"LARDER_STORE": str(self.store.home), "LARDER_TLS_CA": self.store.settings["tls-ca"]}
         # Without credentials, `key` refuses to send any request.
-        self.assertIn("Set LARDER_ACCESS_KEY", self.larder(
-            "key", "list", "-m", self.store.url, status=2, env=env | {"LARDER_PROXY": "127.0.0.1:4000"})[1])
+        with_proxy = variables | {"LARDER_PROXY": "127.0.0.1:4000"}
+        refusal = self.run_on_machine("key", "list", "-m", self.store.url, variables=with_proxy,
+                                      exit_status=2)
+        self.assertIn("Set LARDER_ACCESS_KEY", refusal.stderr)
 
         # The advice for another address must not lead to the local store.
-        env.update(LARDER_MASTER="https://localhost:3000", LARDER_SECRET_FILE=self.store.settings["secret"])
-        notes = self.larder("key", "add", "me", "--bucket", "absent", env=env)[1]
+        variables.update(LARDER_MASTER="https://localhost:3000",
+                         LARDER_SECRET_FILE=self.store.settings["secret"])
+        notes = self.run_on_machine("key", "add", "me", "--bucket", "absent", variables=variables).stderr
         self.assertIn("'larder bucket NAME --create'", notes)
 
     def test_the_consoles_port(self):
         self.store.start("data", "--listen", "0.0.0.0")
         ca = ("--tls-ca", self.store.settings["tls-ca"])
         for command in (["ls"], ["status"], ["get", "key"], ["put", "key", __file__]):
-            error = self.larder(*command, *ca, "-m", self.store.url.replace(":3000", ":3080"), status=1)[1]
+            error = self.run_on_machine(*command, *ca, "-m", self.store.url.replace(":3000", ":3080"),
+                                        exit_status=1).stderr
             self.assertIn("that is the console's port", error, command)
-        self.assertNotIn("console", self.larder("ls", *ca, "-m", self.store.url, status=1)[1])
+        refusal = self.run_on_machine("ls", *ca, "-m", self.store.url, exit_status=1)
+        self.assertNotIn("console", refusal.stderr)
 
     def test_the_ca_of_an_earlier_store(self):
         self.store.start("earlier", "--listen", "0.0.0.0")
-        env = {"LARDER_TLS_CA": self.store.settings["tls-ca"]}
+        variables = {"LARDER_TLS_CA": self.store.settings["tls-ca"]}
         self.store.stop()
         self.store.start("data", "--listen", "0.0.0.0")
-        self.assertRegex(self.larder("ls", "-m", self.store.url, env=env, status=1)[1],
+        refusal = self.run_on_machine("ls", "-m", self.store.url, variables=variables, exit_status=1)
+        self.assertRegex(refusal.stderr,
                          r"another store responds.*--token and --replace.*set LARDER_TLS_CA or --tls-ca")
 
     def test_an_error_of_get_has_no_signature(self):
         self.store.start("data", "--listen", "0.0.0.0")
-        self.store.larder("put", "key", data=b"content")
+        self.store.run_larder("put", "key", data=b"content")
         redirect = fetch("GET", self.store.url + "/key", None, basic(":".join(self.store.account())), False)
         self.assertIn("?", self.expect(redirect, 302).headers["location"])
         os.remove(f"{self.store.home}/volume{file_path('/key')}")
-        error = self.store.larder("get", "key", status=1)
-        self.assertIn(file_path("/key"), error)
-        self.assertNotIn("?", error)
+
+        refusal = self.store.run_larder("get", "key", exit_status=1)
+        self.assertIn(file_path("/key"), refusal.stderr)
+        self.assertNotIn("?", refusal.output)
 
 
 if __name__ == "__main__":

@@ -3,27 +3,28 @@ import itertools
 import os
 import re
 import shlex
-import subprocess
 import unittest
 
-from harness import BIN, ClusterTest, SLOW, patience
+from command_runner import run_command, run_larder
+from harness import BIN, ClusterTest
 
 PROGRAMS = "larder", "larder-master", "larder-volume"
 WIDTH = 72  # A manual page has this much space for a command.
 
 
-def run(program, *args):
-    return subprocess.run([f"{BIN}/{program}", *args], capture_output=True, text=True,
-                          stdin=subprocess.DEVNULL, timeout=300)
-
-
 def commands():
-    names = re.findall(r"(?m)^  ([a-z][a-z-]*) +\S", run("larder", "help").stdout)
+    """Returns the first words of each server's and each command's line."""
+    names = re.findall(r"(?m)^  ([a-z][a-z-]*) +\S", run_larder("help").stdout)
     return [["larder-master"], ["larder-volume"], *(["larder", name] for name in names if name != "help")]
 
 
+def ask_for_help(program, *args):
+    return run_command(f"{BIN}/{program}", *args, "--help")
+
+
 def example_lines(command):
-    text = run(*command, "--help").stdout.partition("\n\nOptions:\n")[0]
+    """Returns the examples in a command's help, with their comments."""
+    text = ask_for_help(*command).stdout.partition("\n\nOptions:\n")[0]
     return text.partition("\n\nExamples:\n")[2].splitlines()
 
 
@@ -45,6 +46,7 @@ class Form(unittest.TestCase):
         self.assertGreater(len(commands()), 30)
         for command in commands():
             with self.subTest(command=command):
+                # There are one to three examples, each with a comment above it.
                 self.assertRegex("".join(line + "\n" for line in example_lines(command)),
                                  r"\A((  # .+\n)+(  [^# ].{,%d}\n)+){1,3}\Z" % (WIDTH - 1))
                 self.assertIn(command, [call[:len(command)] for line in examples(command)
@@ -56,10 +58,10 @@ class Form(unittest.TestCase):
                 # The parser checks the names of all options before --help, but reads a config file.
                 words = ["/dev/null" if before == "--config" else word
                          for before, word in zip(["", *call], call)]
-                done = run(*words, "--help")
-                self.assertEqual((done.returncode, done.stderr), (0, ""))
+                finished = ask_for_help(*words)
+                self.assertEqual(finished.stderr, "")
                 for option in re.findall(r" --(?:no-)?([\w-]+)", " ".join(call)):
-                    self.assertRegex(done.stdout, r"(?m)^ +(-\w, )?--(no-)?%s( |$)" % option)
+                    self.assertRegex(finished.stdout, r"(?m)^ +(-\w, )?--(no-)?%s( |$)" % option)
 
 
 class AgainstAStore(ClusterTest):
@@ -73,14 +75,12 @@ class AgainstAStore(ClusterTest):
     def test_examples_succeed(self):
         folder = self.cluster.path("examples")
         os.mkdir(folder)
-        env = {**os.environ, "LARDER_MASTER": self.cluster.url, "PATH": BIN + ":" + os.environ["PATH"]}
+        variables = {"LARDER_MASTER": self.cluster.url, "PATH": BIN + ":" + os.environ["PATH"]}
         self.expect(self.cluster.put("/photos/cat.jpg", b"cat"), 201)
         self.cluster.wait_idle()
+
         for name, count in self.RUNNABLE.items():
             lines = examples(["larder", name])[:count]
             self.assertEqual(len(lines), count, name)
             for line in lines:
-                done = subprocess.run(["bash", "-o", "pipefail", "-c", line], cwd=folder, env=env, text=True,
-                                      capture_output=True, stdin=subprocess.DEVNULL,
-                                      timeout=120 * SLOW * patience())
-                self.assertEqual(done.returncode, 0, f"{line}\n{done.stdout}{done.stderr}")
+                run_command("bash", "-o", "pipefail", "-c", line, cwd=folder, variables=variables)

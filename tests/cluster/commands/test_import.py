@@ -19,18 +19,17 @@ class Import(ImportTest, ShardedS3Test):
         self.source, self.source_bucket = self.s3, self.bucket
 
     def destination(self, *options, account=None):
+        """Starts the store to import into, whose client is `self.s3`. give() writes to the source."""
         self.receiver = Receiver(self)
-        store = self.new_cluster(
-            **with_endpoint("--webhooks", targets_file(app=self.receiver), *options, volumes=1)
-        )
+        webhooks = "--webhooks", targets_file(app=self.receiver)
+        store = self.new_cluster(**with_endpoint(*webhooks, *options, volumes=1))
         self.s3, self.master_url = endpoint_of(store.master, account=account), store.url
         return store
 
     def give_variety(self):
-        keys = [
-            self.source_bucket + "/" + name
-            for name in (*ODD_KEYS, "/leading", "a//b", "../up", ".", "k" * 1024)
-        ]
+        """Stores objects with odd keys and of every size in the source, and returns their keys."""
+        names = *ODD_KEYS, "/leading", "a//b", "../up", ".", "k" * 1024
+        keys = [f"{self.source_bucket}/{name}" for name in names]
         for key in keys:
             self.give(key, key.encode(), HEADERS)
         self.give(self.source_bucket + "/nothing")
@@ -44,6 +43,8 @@ class Import(ImportTest, ShardedS3Test):
         self.assertNotRegex(output, "the ETags|the modification times")
         self.assertNotIn("could not be verified", output)
         self.assert_arrived(*keys)
+
+        # The second run copies only what has changed.
         for key in keys[:8]:
             self.give(key, b"new")
         self.run_import(copied=8, unchanged=len(keys) - 8)
@@ -59,9 +60,13 @@ class Import(ImportTest, ShardedS3Test):
         self.give_parts(self.bucket + "/parts", [PART, b"end"])
         authority = Authority()
         url = self.relay(lambda _, body: body, authority.issue())
+
+        # The import fails with the system's CAs, with another CA, and without the file.
         for bundle, status in ("", 1), (Authority().cert, 1), (authority.dir + "/absent", 2):
             with mock.patch.dict(os.environ, AWS_CA_BUNDLE=bundle):
                 self.assertIn("AWS_CA_BUNDLE", self.run_import(url=url, status=status))
+
+        # With the right CA, the certificate must still have the source's name.
         with mock.patch.dict(os.environ, AWS_CA_BUNDLE=authority.cert):
             misnamed = self.relay(lambda _, body: body, authority.issue("DNS:other.example"))
             self.assertIn("certificate", self.run_import(url=misnamed, status=1))
@@ -74,10 +79,13 @@ class Import(ImportTest, ShardedS3Test):
         for key in keys:
             self.give(key, b"first")
         self.run_import(copied=2)
-        first, self.source = self.source, endpoint_of(self.new_cluster(**with_endpoint(volumes=1)).master)
+
+        first = self.source
+        self.source = endpoint_of(self.new_cluster(**with_endpoint(volumes=1)).master)
         self.give(self.source_bucket)
         self.give(keys[0], b"second")
         self.assertIn("another URL", self.run_import("--delete", status=1, copied=0, deleted=0))
+
         self.source = first
         self.assert_arrived(*keys)
 
@@ -87,10 +95,12 @@ class Import(ImportTest, ShardedS3Test):
                   "Resource": f"arn:aws:s3:::{self.source_bucket[1:]}/*"}
         self.give(self.source_bucket, json.dumps({"Statement": [public]}).encode(), policy="")
         self.run_import()
+
         self.expect(self.source.request("DELETE", self.source_bucket, policy=""), 204)
         self.assertIn("still in force", self.run_import())
         self.assertIn("would remove", self.run_import("--replace-settings", "--dry-run"))
         self.ok(self.s3.get(self.source_bucket, policy=""))
+
         self.run_import("--replace-settings")
         self.expect(self.s3.get(self.source_bucket, policy=""), 404)
 
@@ -110,6 +120,7 @@ class Import(ImportTest, ShardedS3Test):
         for name in ("/same", "/changed", "/ours"):
             self.give(self.bucket + name, b"old")
         self.run_import(programs=build_release("bcd1197c"), copied=3)
+
         self.ok(self.s3.put(self.bucket + "/ours", b"our"))
         self.give(self.bucket + "/changed", b"new")
         self.run_import(status=1, copied=1, unchanged=1, kept=1)
@@ -117,33 +128,42 @@ class Import(ImportTest, ShardedS3Test):
         self.has(self.bucket + "/ours", b"our")
 
     def test_a_second_run_keeps_what_was_written_to_larder(self):
-        store, b = self.destination(), self.bucket
+        store = self.destination()
+        bucket = self.bucket
         for name in "bytes tags type same gone ours both retagged rewritten gone-but-ours".split():
-            self.give(b + "/" + name, b"old")
+            self.give(f"{bucket}/{name}", b"old")
         self.run_import("--dry-run", to_copy=10)
-        self.expect(self.s3.head(b), 404)
+        self.expect(self.s3.head(bucket), 404)
         self.run_import(copied=10)
+
+        # Clients change some objects in larder.
         for name in ("/ours", "/both", "/gone-but-ours", "/new"):
-            self.ok(self.s3.put(b + name, b"our"))
-        self.ok(self.s3.put(b + "/retagged", tagging(b"our"), tagging=""))
-        self.ok(self.s3.copy(b + "/same", b + "/rewritten"))
+            self.ok(self.s3.put(bucket + name, b"our"))
+        self.ok(self.s3.put(bucket + "/retagged", tagging(b"our"), tagging=""))
+        self.ok(self.s3.copy(bucket + "/same", bucket + "/rewritten"))
+
+        # Other clients change some in the source.
         for name in ("/bytes", "/both", "/retagged", "/rewritten"):
-            self.give(b + name, b"new")
-        self.give(b + "/tags", tagging(b"new"), tagging="")
-        self.give(b + "/type", b"old", {"content-type": "text/new"})
+            self.give(bucket + name, b"new")
+        self.give(bucket + "/tags", tagging(b"new"), tagging="")
+        self.give(bucket + "/type", b"old", {"content-type": "text/new"})
         for name in ("/gone", "/gone-but-ours"):
-            self.expect(self.source.delete(b + name), 204)
+            self.expect(self.source.delete(bucket + name), 204)
+
+        # An ordinary run updates only the objects that are unchanged in larder.
         self.run_import("--dry-run", "--delete", "--overwrite", to_copy=6, to_update=1, to_delete=1)
         self.run_import(status=1, copied=2, updated=1, unchanged=1, kept=4, only_in_larder=3)
-        self.assert_arrived(b + "/bytes", b + "/tags", b + "/type")
-        self.has(b + "/both", b"our")
+        self.assert_arrived(bucket + "/bytes", bucket + "/tags", bucket + "/type")
+        self.has(bucket + "/both", b"our")
+
+        # --overwrite replaces the others too, but --delete removes nothing that a client has written.
         self.run_import("--overwrite", "--delete", copied=4, deleted=1, only_in_larder=2)
-        self.assert_arrived(b + "/both", b + "/retagged")
-        self.has(b + "/gone-but-ours", b"our")
-        self.assertEqual(
-            [event.key[len(b) :] for event in self.all_events(store.master)],
-            ["/ours", "/both", "/gone-but-ours", "/new", "/rewritten"],
-        )
+        self.assert_arrived(bucket + "/both", bucket + "/retagged")
+        self.has(bucket + "/gone-but-ours", b"our")
+
+        # Only the clients' uploads have caused notifications.
+        self.assertEqual([event.key.removeprefix(bucket) for event in self.all_events(store.master)],
+                         ["/ours", "/both", "/gone-but-ours", "/new", "/rewritten"])
 
     def test_no_run_applies_the_default_retention(self):
         self.destination()
@@ -153,32 +173,30 @@ class Import(ImportTest, ShardedS3Test):
         self.give("/vault/locked", b"x", LOCK)
         self.give("/vault", DEFAULT_RETENTION, object_lock="")
         self.assertIn("version IDs", self.run_import("vault", copied=3))
+
         self.give("/vault/free", tagging(b"new"), tagging="")
         self.give("/vault/locked", b"<LegalHold><Status>OFF</Status></LegalHold>", legal_hold="")
         self.expect(self.s3.delete("/vault/deleted"), 204)
         self.run_import("vault", status=1, copied=0, updated=2, kept=1)
         self.assert_arrived("/vault/free")
         self.assertEqual(text(self.s3.get("/vault/locked", legal_hold=""), "Status"), "OFF")
+
+        # An ordinary upload does get the default retention.
         self.ok(self.s3.put("/vault/ordinary", b"x"))
         self.ok(self.s3.get("/vault/ordinary", retention=""))
 
     def test_settings_that_were_changed_in_larder_stay(self):
         self.destination()
-        policy = {
-            "Statement": [
-                {
-                    "Effect": "Allow",
-                    "Principal": "*",
-                    "Action": "s3:GetObject",
-                    "Resource": "arn:aws:s3:::%s/*" % self.bucket[1:],
-                }
-            ]
-        }
+        public = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject",
+                  "Resource": f"arn:aws:s3:::{self.bucket[1:]}/*"}
+        policy = {"Statement": [public]}
         self.give(self.bucket + "/key", b"x")
         self.give(self.bucket, json.dumps(policy).encode(), policy="")
         self.give(self.bucket, tagging(b"old"), tagging="")
         self.run_import()
         self.assertNotIn("Not carried", self.run_import())
+
+        # A policy and tags that were changed in larder stay, until --replace-settings is given.
         self.expect(self.s3.delete(self.bucket, policy=""), 204)
         self.expect(self.s3.put(self.bucket, tagging(b"our"), tagging=""), 200, 204)
         self.assertEqual(self.run_import().count("use --replace-settings"), 2)
@@ -193,9 +211,11 @@ class Import(ImportTest, ShardedS3Test):
         self.give(self.bucket + "/large", PART + b"intact")
         self.give_parts(self.bucket + "/parts", [b"intact" + PART, b"end"])
         url = self.relay(lambda _, body: body.replace(b"intact", b"broken"))
+
         output = self.run_import(url=url, status=1, copied=0, errors=3, different=3)
         self.assertEqual(output.count("do not match its ETag"), 3)
         self.assertIsNone(text(self.s3.get(self.bucket), "Contents/Key"))
+
         self.assertIn("3 objects could not be verified", self.run_import("--ignore-etags", copied=3))
 
     def test_writes_during_the_import(self):
@@ -217,26 +237,31 @@ class Import(ImportTest, ShardedS3Test):
         self.ok(self.s3.put(self.bucket))
         self.ok(self.s3.put(self.bucket + "/parts", b"else"))
         self.run_import(status=1, kept=1)
+
         self.ok(self.s3.put(self.bucket + "/parts", b"same"))
         self.run_import(unchanged=1)
+
+        # A terminal is also shown the progress.
         with mock.patch.dict(os.environ, self.environment()):
-            self.assertIn(
-                "comparing the listings", str(on_terminal(store, "import", "http://" + self.source.host))
-            )
+            _, screen = on_terminal(store, "import", "http://" + self.source.host)
+        self.assertIn("comparing the listings", screen)
 
     def test_refusals(self):
         store = self.destination(*credentials(self), account=ROOT)
-        self.assertIn(
-            "further arguments", self.run_import(url="http://%s/bucket" % self.source.host, status=2)
-        )
+
+        # The source and its buckets must be named correctly.
+        self.assertIn("further arguments", self.run_import(url=f"http://{self.source.host}/bucket", status=2))
         self.assertIn("whole buckets", self.run_import("bucket/folder", status=2))
         self.assertIn("could not list /absent/", self.run_import("absent", status=1))
         self.expect(self.s3.head("/absent"), 404)
         for url in (self.old.url, "http://127.0.0.1:%d" % free_port()):
             self.assertIn("source's S3 endpoint", self.run_import(url=url, status=1))
         self.assertIn("is the source", self.run_import(url="http://" + self.s3.host, status=1))
+
+        # Only an administrator may import, or mark a request as an import.
         self.ok(self.s3.put("/home"))
-        ann, marked = endpoint_of(store.master, account=ANN), {"x-amz-larder-import": "true"}
+        ann = endpoint_of(store.master, account=ANN)
+        marked = {"x-amz-larder-import": "true"}
         self.ok(ann.put("/home/ann/key", b"x"))
         self.refused(ann.put("/home/ann/key", b"y", marked), 403, "AccessDenied")
         self.refused(ann.delete("/home/ann/key", marked), 403, "AccessDenied")

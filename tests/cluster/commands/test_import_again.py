@@ -10,8 +10,8 @@ from s3 import PART, endpoint_of, text, with_endpoint
 from s3_stores import ANN, ROOT, S3Masters, ShardedS3Test, basic, credentials
 from waiting import wait_for
 
-RELEASE = "bcd1197c"
-LEAVE = "--leave-locked-versions"
+EARLIER_RELEASE = "bcd1197c"
+LEAVE_LOCKED = "--leave-locked-versions"
 BYPASS = {"x-amz-bypass-governance-retention": "true"}
 
 
@@ -21,6 +21,7 @@ class Again(ImportTest, ShardedS3Test):
         self.give("/vault", b"", WITH_LOCK)
 
     def destination(self, *options, account=None):
+        """Starts the store to import into, whose client is `self.s3`. give() writes to the source."""
         store = self.new_cluster(**with_endpoint(*options, volumes=1))
         self.s3, self.master_url = endpoint_of(store.master, account=account), store.url
         return store
@@ -38,6 +39,8 @@ class Again(ImportTest, ShardedS3Test):
         self.give_parts(keys[1], [b"x"], LOCK)
         self.run_import(copied=2, **first_run)
         before = self.versions("/vault")
+
+        # New tags, holds and retention dates arrive without adding a version.
         for changes in (
             {"tagging": tagging(b"a b+c"), "legal_hold": hold("OFF"),
              "retention": retention("GOVERNANCE", 2098)},
@@ -52,14 +55,16 @@ class Again(ImportTest, ShardedS3Test):
             self.assert_arrived(*keys)
         self.run_import(updated=0, unchanged=2)
         self.assertEqual(self.versions("/vault"), before)
+
+        # An object can still be deleted in the source, and come back.
         self.expect(self.source.delete(keys[0]), 204)
-        self.run_import("--delete", LEAVE, deleted=1)
+        self.run_import("--delete", LEAVE_LOCKED, deleted=1)
         self.give(keys[0], b"back")
-        self.run_import(LEAVE, copied=1)
+        self.run_import(LEAVE_LOCKED, copied=1)
 
     def test_after_an_import_by_an_earlier_release(self):
         self.destination()
-        self.check_changes_in_place(programs=build_release(RELEASE))
+        self.check_changes_in_place(programs=build_release(EARLIER_RELEASE))
 
     def test_with_shards(self):
         self.master_url = self.sharded(2).url
@@ -75,14 +80,17 @@ class Again(ImportTest, ShardedS3Test):
     def test_an_earlier_master_gets_no_second_locked_version(self):
         store = self.destination()
         store.master.stop()
-        store.master.argv[0] = build_release(RELEASE) + "/larder-master"
+        store.master.argv[0] = build_release(EARLIER_RELEASE) + "/larder-master"
         store.master.start()
         store.wait_master_ready()
+
         self.give("/vault/locked", b"x", LOCK)
         self.give("/vault/free", b"x")
         self.run_import(copied=2)
+
         self.give("/vault/free", tagging(b"new"), tagging="")
         self.run_import(copied=1)
+
         before = self.versions("/vault")
         self.give("/vault/locked", hold("OFF"), legal_hold="")
         self.assertIn("Upgrade every master", self.run_import(status=1, copied=0))
@@ -92,9 +100,11 @@ class Again(ImportTest, ShardedS3Test):
         self.destination()
         self.give("/vault/key", b"x", LOCK)
         self.run_import(copied=1)
+
         self.give("/vault/key", hold("OFF"), legal_hold="")
         self.run_import("--dry-run", to_update=1)
         self.run_import(updated=1)
+
         self.ok(self.s3.put("/vault/key", hold("ON"), legal_hold=""))
         self.give("/vault/key", tagging(b"new"), tagging="")
         self.run_import("--delete", status=1, updated=0, kept=1)
@@ -105,9 +115,11 @@ class Again(ImportTest, ShardedS3Test):
         for key in "/vault/hold", "/vault/retention":
             self.give(key, b"x", LOCK)
         self.run_import(copied=2)
+
         self.ok(self.s3.put("/vault/hold", hold("ON"), legal_hold=""))
         self.ok(self.s3.put("/vault/retention", retention("GOVERNANCE", 2099), retention=""))
         self.run_import(unchanged=2)
+
         self.give("/vault/hold", hold("OFF"), legal_hold="")
         self.give("/vault/retention", b"<Retention/>", BYPASS, retention="")
         self.run_import(status=1, updated=0, kept=2)
@@ -128,6 +140,7 @@ class Again(ImportTest, ShardedS3Test):
             self.give(key, b"x", headers)
         self.run_import(copied=3)
         before = [self.view(self.s3, key) for key in keys]
+
         deny()
         self.assertIn("may not read", self.run_import(status=1, updated=0, copied=0))
         self.expect(self.s3.delete("/vault", policy=""), 204)
@@ -143,6 +156,7 @@ class Again(ImportTest, ShardedS3Test):
         self.run_import()
         self.give("/vault/key", b"x")
         self.ok(set_tags(self.source, "/vault/key", {"secret": "yes"} | {n: "€" * 256 for n in range(9)}))
+
         deny("PutObjectTagging", "RequestObjectTag")
         self.run_import(status=1, copied=1)
 
@@ -158,12 +172,14 @@ class Again(ImportTest, ShardedS3Test):
         self.give("/vault/first", b"x")
         self.give("/vault/secret", b"old", LOCK)
         self.give("/vault/secret", b"new")
+
         deny()
-        self.assertIn(LEAVE, self.run_import(status=1))
+        self.assertIn(LEAVE_LOCKED, self.run_import(status=1))
 
     def test_what_keeps_objects_private_is_not_removed(self):
         self.destination()
         self.run_import()
+
         settings = {
             "publicAccessBlock": b"<PublicAccessBlockConfiguration><IgnorePublicAcls>true</IgnorePublicAcls>"
                                  b"</PublicAccessBlockConfiguration>",
@@ -172,6 +188,7 @@ class Again(ImportTest, ShardedS3Test):
         }
         for name, body in settings.items():
             self.ok(self.s3.put("/vault", body, **{name: ""}))
+
         self.assertEqual(self.run_import("--replace-settings").count("could expose objects"), 2)
         for name in settings:
             self.ok(self.s3.get("/vault", **{name: ""}))
@@ -182,10 +199,12 @@ class Again(ImportTest, ShardedS3Test):
             return b"<ListBucketResult/>".ljust(len(body)) if is_unknown else body
 
         self.destination(*credentials(self), account=ROOT)
-        self.restrict_source("GetObject", "vault/private")()
+        deny = self.restrict_source("GetObject", "vault/private")
+        deny()
         self.give("/vault", b"<BucketQuota><Bytes>10</Bytes></BucketQuota>", quota="")
         self.run_import()
         self.await_quota()
+
         self.give("/vault", b"<BucketQuota><Bytes>1000</Bytes></BucketQuota>", quota="")
         self.give("/vault/key", b"x" * 100)
         self.run_import("--replace-settings", url=self.relay(list_instead), status=1, copied=0)
@@ -193,22 +212,24 @@ class Again(ImportTest, ShardedS3Test):
         self.assertEqual(text(self.s3.get("/vault", quota=""), "Bytes"), "10")
 
     def test_a_change_during_the_import_wins(self):
+        is_interfering = False
+
         def interfere(request, body):
-            if request == "HEAD /vault/locked":
+            if is_interfering and request == "HEAD /vault/locked":
                 self.s3.put("/vault/locked", retention("GOVERNANCE", 2200), retention="")
-            if request == "HEAD /vault/replaced":
+            if is_interfering and request == "HEAD /vault/replaced":
                 self.s3.put("/vault/replaced", b"our")
             return body
 
         self.destination()
-        alter = [lambda _, body: body]
-        url = self.relay(lambda *exchange: alter[0](*exchange))
+        url = self.relay(interfere)
         self.give("/vault/locked", b"x", LOCK)
         self.give("/vault/replaced", b"x")
         self.run_import(url=url, copied=2)
+
         self.give("/vault/locked", retention("GOVERNANCE", 2100), retention="")
         self.give("/vault/replaced", hold("ON"), legal_hold="")
-        alter[0] = interfere
+        is_interfering = True
         self.run_import(url=url, status=1, updated=0, kept=2)
         self.assertIn("2200", text(self.s3.get("/vault/locked", retention=""), "RetainUntilDate"))
         self.expect(self.s3.get("/vault/replaced", legal_hold=""), 404)
@@ -218,7 +239,9 @@ class Again(ImportTest, ShardedS3Test):
         self.give("/home")
         self.give("/home/ann/key", b"x")
         self.run_import(copied=1)
-        ann, marked = endpoint_of(store.master, account=ANN), {"x-amz-larder-import": "0" * 48}
+
+        ann = endpoint_of(store.master, account=ANN)
+        marked = {"x-amz-larder-import": "0" * 48}
         self.refused(ann.put("/home/ann/key", tagging(b"x"), marked, tagging=""), 403, "AccessDenied")
         for stamp in "short", "0" * 48:
             self.expect(self.s3.put("/home/ann/key", tagging(b"x"), {"x-amz-larder-import": stamp},
@@ -241,14 +264,16 @@ class Again(ImportTest, ShardedS3Test):
             self.give(key, b"current")
         self.expect(self.source.delete("/vault/gone"), 204)
         self.ok(self.s3.put("/ours"))
-        line = r"vault: 3 older versions \(10\D*\), 2 of them still locked, and 1 delete marker\n"
+
+        summary = r"vault: 3 older versions \(10\D*\), 2 of them still locked, and 1 delete marker\n"
         for options in ["--dry-run"], []:
             output = self.run_import(*options, status=1)
-            self.assertRegex(output, line)
-            self.assertIn(LEAVE, output)
+            self.assertRegex(output, summary)
+            self.assertIn(LEAVE_LOCKED, output)
             self.assertNotIn("has arrived", output)
-        output = self.run_import(LEAVE)
-        self.assertRegex(output, line)
+
+        output = self.run_import(LEAVE_LOCKED)
+        self.assertRegex(output, summary)
         self.assertIn("/ours/ is only in larder", output)
 
     def test_a_quota_does_not_keep_the_import_behind(self):
@@ -256,11 +281,15 @@ class Again(ImportTest, ShardedS3Test):
         self.give("/vault", b"<BucketQuota><Bytes>10</Bytes></BucketQuota>", quota="")
         self.run_import()
         self.await_quota()
+
+        # The source has raised its quota, and now holds more than larder's quota allows.
         self.give("/vault", b"<BucketQuota><Bytes>1000</Bytes></BucketQuota>", quota="")
         self.give("/vault/key", b"x" * 100)
         self.run_import(status=1, copied=0)
         self.run_import("--replace-settings", copied=1)
         self.assertEqual(text(self.s3.get("/vault", quota=""), "Bytes"), "1000")
+
+        # A quota that the source has removed is removed only with --replace-settings.
         self.expect(self.source.delete("/vault", quota=""), 204)
         self.assertIn("the quota: the source has none", self.run_import())
         self.assertIn("would remove the quota", self.run_import("--replace-settings", "--dry-run"))

@@ -2,11 +2,11 @@
 import hmac
 import itertools
 import json
-import subprocess
 import time
 
 from access import Secret, file_with
-from harness import BIN, SLOW, build_release, curl, fetch, from_release, start_together
+from command_runner import run_larder
+from harness import BIN, build_release, curl, fetch, from_release, start_together
 from importing import LOCK, WITH_LOCK, ImportTest
 from kinds import OLD_DATE, OLD_ISO, OLD_MS, import_claim
 from lifecycles import days, noncurrent
@@ -37,6 +37,7 @@ class TimesTest(ImportTest):
         self.give_old(KEY)
 
     def give_old(self, key, headers=None):
+        """Stores an object in the source as if it had been uploaded in PARTS, long ago."""
         self.give(key, CONTENT, import_claim(OLD_MS, PARTS) | (headers or {}))
 
     def start_larder(self):
@@ -150,15 +151,15 @@ class Times(TimesTest):
 
     def test_a_policy_that_allows_everything_cannot_choose_a_time(self):
         app = ("app", "the-secret-of-app")
-        command = [BIN + "/larder", "key", "add", app[0], "--policy", "readwrite", "--import-secret", "-"]
-        subprocess.run(command, input=app[1], env=self.environment(), text=True, capture_output=True,
-                       check=True, timeout=60 * SLOW)
+        run_larder("key", "add", app[0], "--policy", "readwrite", "--import-secret", "-", data=app[1],
+                   env=self.environment())
         self.ok(self.s3.put("/home"))
 
         self.ok(endpoint_of(self.cluster.master, account=app).put(KEY, CONTENT, import_claim(OLD_MS, PARTS)))
         self.assert_new(KEY)
 
     def post_form(self, name, more):
+        """Uploads CONTENT as ann with a signed browser form that has the further fields `more`."""
         conditions = [{"bucket": "home"}, {"key": name}, *({field: value} for field, value in more.items())]
         policy = b64(json.dumps({"expiration": "2100-01-01T00:00:00Z", "conditions": conditions}).encode())
         signature = b64(hmac.digest(ANN[1].encode(), policy.encode(), "sha1"))

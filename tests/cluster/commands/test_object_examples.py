@@ -4,7 +4,8 @@ import re
 import subprocess
 import unittest
 
-from harness import BIN, SLOW, patience
+from command_runner import run_command
+from harness import BIN
 from supervised import ServerTest
 from waiting import wait_for
 
@@ -13,52 +14,53 @@ class Examples(ServerTest):
     def setUp(self):
         self.store = self.local_machine()
         self.store.start("data")
-        self.shell = {"cwd": self.store.top, "text": True, "stdin": subprocess.DEVNULL,
-                      "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT,
-                      "env": {**os.environ, "LARDER_STORE": "data", "PATH": f"{BIN}:{os.environ['PATH']}"}}
+        self.env = {**os.environ, "LARDER_STORE": "data", "PATH": f"{BIN}:{os.environ['PATH']}"}
 
     def examples(self, command):
-        lines = re.findall(r"(?m)^  # .*\n  (.*)$", self.store.larder("help", command))
+        lines = re.findall(r"(?m)^  # .*\n  (.*)$", self.store.run_larder("help", command).output)
         self.assertIn(len(lines), (1, 2, 3), command)
         return lines
 
     def run_examples(self, *commands):
-        for line in (line for command in commands for line in self.examples(command)):
-            done = subprocess.run(["bash", "-o", "pipefail", "-c", line], **self.shell,
-                                  timeout=120 * SLOW * patience())
-            self.assertEqual(done.returncode, 0, done)
+        for command in commands:
+            for line in self.examples(command):
+                run_command("bash", "-o", "pipefail", "-c", line, cwd=self.store.top, env=self.env)
 
     def test_objects(self):
         (self.store / "photos").mkdir()
         (self.store / "photos/cat.jpg").write_text("cat")
         (self.store / "report.pdf").write_text("report")
+
         self.run_examples("bucket", "put", "sync", "get", "ls", "du", "stat", "share", "cp", "mv", "unlink")
         self.run_examples("find")
         self.assertEqual((self.store / "restored/cat.jpg").read_text(), "cat")
-        self.store.larder("rm", "docs/report.pdf", "docs/photos/cat.jpg")
+
+        self.store.run_larder("rm", "docs/report.pdf", "docs/photos/cat.jpg")
         self.run_examples("undo", "rm")
-        self.assertEqual(self.store.larder("ls").split(),
+        self.assertEqual(self.store.run_larder("ls").output.split(),
                          ["/docs/final.pdf", "/docs/photos.tar.gz", "/docs/photos/cat.jpg"])
 
     def test_watch(self):
         for line in self.examples("watch"):
             with open(self.store / "events", "w") as events:
-                watcher = subprocess.Popen(line.split(), **{**self.shell, "stdout": events})
+                watcher = subprocess.Popen(line.split(), cwd=self.store.top, env=self.env,
+                                           stdin=subprocess.DEVNULL, stdout=events, stderr=events)
             self.addCleanup(watcher.wait)
             self.addCleanup(watcher.kill)
 
             def reports_a_change():
-                self.store.larder("put", "docs/new", data=b"new")
+                self.store.run_larder("put", "docs/new", data=b"new")
                 return "/docs/new" in (self.store / "events").read_text()
             wait_for(line, reports_a_change)
             watcher.kill()
 
     def test_access_keys(self):
-        self.store.larder("key", "add", "admin", "--permissions", "keys")
+        self.store.run_larder("key", "add", "admin", "--permissions", "keys")
         self.store.await_banner(2)
         self.store.catch_up()
+
         self.run_examples("key")
-        listed = self.store.larder("key", "list")
+        listed = self.store.run_larder("key", "list").output
         self.assertRegex(listed, r"\ngallery +read,write +never +/docs/\n")
         self.assertRegex(listed, r"\nauditor +read +\d{4}-")
 

@@ -11,6 +11,7 @@ import unittest
 from pathlib import Path
 
 from access import Secret, file_with
+from command_runner import ANY, run_command
 from harness import BIN, SLOW, UNSHARE, ClusterTest, fetch, free_port
 from masters import MastersTest, have_etcd
 
@@ -18,64 +19,63 @@ FILES = {"a.JPG": b"picture", "empty": b"", "d/e/f.html": b"<p>", "d/large": os.
          "d/ 100% +&?#\\": b"signs", "line\nend": b"1", "-r": b"2", ".hidden": b"3",
          os.fsdecode(b"\xff\xc3\xa4"): b"4", "n" * 255: b"5"}
 STORE = {"volumes": 1, "subvolumes": 1}
+PR_CAPBSET_DROP = 24
+CAP_DAC_OVERRIDE, CAP_DAC_READ_SEARCH = 1, 2
 
 
 def content(top):
-    return {str(p.relative_to(top)): p.read_bytes() for p in top.rglob("*") if p.is_file()}
+    """Returns the content of every file below a directory, by its relative name."""
+    return {str(path.relative_to(top)): path.read_bytes() for path in top.rglob("*") if path.is_file()}
 
 
 def obey_modes():
-    """Drops CAP_DAC_OVERRIDE and CAP_DAC_READ_SEARCH, so that file modes apply to root too."""
-    for capability in (1, 2):
-        ctypes.CDLL(None).prctl(24, capability)
+    """Drops the capabilities that let root ignore file modes."""
+    for capability in CAP_DAC_OVERRIDE, CAP_DAC_READ_SEARCH:
+        ctypes.CDLL(None).prctl(PR_CAPBSET_DROP, capability)
 
 
-class Tool:
+class FolderHelpers:
+    """Helpers for the tests below. `options` are added to every command."""
+
     options = ()
 
     def folder(self, files=None):
+        """Returns a new local directory with these files."""
         top = Path(tempfile.mkdtemp(dir=self.cluster.dir))
         for name, value in (files or {}).items():
             (top / name).parent.mkdir(parents=True, exist_ok=True)
             (top / name).write_bytes(value)
         return top
 
-    def command(self, *args):
-        return [BIN + "/larder", "-m", self.cluster.url, *self.options, *args]
+    def run_with_options(self, *args, **options):
+        return self.cluster.run_larder(*self.options, *args, **options)
 
-    def tool(self, *args, status=0, **how):
-        """Runs the larder command, and returns all its output."""
-        done = subprocess.run(self.command(*args), stdin=subprocess.DEVNULL, capture_output=True,
-                              timeout=120 * SLOW, check=False, **how)
-        said = (done.stdout + done.stderr).decode(errors="replace")
-        self.assertEqual(done.returncode, status, said)
-        self.assertNotRegex(said, "Sanitizer|runtime error")
-        return said
-
-    def stored(self, files):
+    def upload_files(self, files):
+        """Uploads the files below a new prefix, and returns the prefix."""
         prefix = self.key("/")
-        self.assertEqual(self.tool("put", "-r", self.folder(files), prefix), "")
+        self.assertEqual(self.run_with_options("put", "-r", self.folder(files), prefix).output, "")
         return prefix
 
-    def values(self, prefix):
+    def download_files(self, prefix):
+        """Downloads everything below a prefix, and returns the content by name."""
         top = self.folder() / "new" / "place"
-        self.assertEqual(self.tool("get", "-r", prefix, top), "")
+        self.assertEqual(self.run_with_options("get", "-r", prefix, top).output, "")
         return content(top)
 
     def round_trip(self):
         top = self.folder(FILES)
-        self.tool("put", "-r", top, "app/1")
-        self.assertEqual(self.tool("sync", top, "app/1/"), "")
-        self.tool("mv", "-r", "app/1", "app/2")
-        self.tool("cp", "-r", "app/2/", "app/3/")
-        self.assertEqual(self.values("app/3"), FILES)
-        self.assertIn(f" {2 * len(FILES)} keys /app/\n", self.tool("du", "app"))
-        self.tool("rm", "-r", "app/2", "app/3/")
+        self.run_with_options("put", "-r", top, "app/1")
+        self.assertEqual(self.run_with_options("sync", top, "app/1/").output, "")
+        self.run_with_options("mv", "-r", "app/1", "app/2")
+        self.run_with_options("cp", "-r", "app/2/", "app/3/")
+        self.assertEqual(self.download_files("app/3"), FILES)
+        self.assertIn(f" {2 * len(FILES)} keys /app/\n", self.run_with_options("du", "app").output)
+        self.run_with_options("rm", "-r", "app/2", "app/3/")
 
         # Nobody has created the bucket, so it ends with its last object.
-        total, note = self.tool("du", "app").splitlines()
-        self.assertEqual(total.split(), ["0B", "0", "keys", "/app/"])
-        self.assertIn("no such bucket", note)
+        usage = self.run_with_options("du", "app")
+        self.assertEqual(usage.stdout.split(), ["0B", "0", "keys", "/app/"])
+        self.assertRegex(usage.stderr, r"\A.*no such bucket.*\n\Z")
 
     def proxy(self, meddle):
         """Returns the URL of a proxy for the master. If meddle(method, path) returns a status, the proxy
@@ -87,9 +87,9 @@ class Tool:
                 body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
                 status, fields, text = meddle(self.command, self.path), {}, b""
                 if not status:
-                    sent = {n: v for n, v in self.headers.items() if n == "If-Match"}
-                    answer = fetch(self.command, url + self.path, body or None, sent, False)
-                    status, fields, text = answer.status, answer.headers, answer.body
+                    sent = {name: value for name, value in self.headers.items() if name == "If-Match"}
+                    response = fetch(self.command, url + self.path, body or None, sent, follow=False)
+                    status, fields, text = response.status, response.headers, response.body
                 self.send_response_only(status)
                 for name in {"etag", "location", "content-md5"} & set(fields):
                     self.send_header(name, fields[name])
@@ -104,224 +104,274 @@ class Tool:
         return f"http://127.0.0.1:{server.server_port}"
 
 
-class FoldersTest(Tool, ClusterTest):
+class FoldersTest(FolderHelpers, ClusterTest):
     OPTIONS = STORE
 
     def test_round_trip(self):
         self.round_trip()
 
     def test_files_into_a_folder(self):
-        top, p = self.folder({**FILES, "d/empty": b""}), self.key("/")
+        top = self.folder({**FILES, "d/empty": b""})
+        prefix = self.key("/")
 
         # Files get their base names in the folder. Ambiguous or impossible uploads store nothing.
-        self.tool("put", top / "a.JPG", top / "empty", p)
-        self.tool("put", top / "d/e/f.html", p)
-        self.assertIn("same key", self.tool("put", top / "empty", top / "d/empty", p, status=2))
-        self.assertIn("PREFIX/", self.tool("put", top / "empty", top / "-r", "x", status=2))
-        self.assertIn("put -r", self.tool("put", top / "d", p, status=1))
-        self.assertIn("reserved", self.tool("put", top / "-r", "admin/", status=1))
-        self.assertEqual(self.values(p), {"a.JPG": b"picture", "empty": b"", "f.html": b"<p>"})
+        self.run_with_options("put", top / "a.JPG", top / "empty", prefix)
+        self.run_with_options("put", top / "d/e/f.html", prefix)
+        refusal = self.run_with_options("put", top / "empty", top / "d/empty", prefix, exit_status=2)
+        self.assertIn("same key", refusal.output)
+        refusal = self.run_with_options("put", top / "empty", top / "-r", "x", exit_status=2)
+        self.assertIn("PREFIX/", refusal.output)
+        self.assertIn("put -r", self.run_with_options("put", top / "d", prefix, exit_status=1).output)
+        self.assertIn("reserved", self.run_with_options("put", top / "-r", "admin/", exit_status=1).output)
+        self.assertEqual(self.download_files(prefix), {"a.JPG": b"picture", "empty": b"", "f.html": b"<p>"})
 
         # With --raw, the folder's own name is a key.
-        self.tool("put", "--raw", p, top / "a.JPG")
-        self.tool("put", "--raw", p, top / "a.JPG", status=1)
+        self.run_with_options("put", "--raw", prefix, top / "a.JPG")
+        self.run_with_options("put", "--raw", prefix, top / "a.JPG", exit_status=1)
 
         # An empty file is refused.
-        self.tool("put", p + "none", top / "empty", status=1)
+        self.run_with_options("put", prefix + "none", top / "empty", exit_status=1)
 
         # The type comes from -t or from the file's name, and a copy keeps it.
-        self.tool("put", "-t", "a/b", p + "b.png", top / "a.JPG")
-        self.tool("cp", p + "f.html", p + "g")
+        self.run_with_options("put", "-t", "a/b", prefix + "b.png", top / "a.JPG")
+        self.run_with_options("cp", prefix + "f.html", prefix + "g")
         for name, kind in {"": "image/jpeg", "g": "text/html", "b.png": "a/b"}.items():
-            self.assertEqual(self.cluster.get(p + name).headers["content-type"], kind)
+            self.assertEqual(self.cluster.get(prefix + name).headers["content-type"], kind)
 
     def test_an_empty_value_must_be_meant(self):
-        c = self.cluster
+        cluster = self.cluster
         for how in ([], ["-H", "Transfer-Encoding: chunked"]):
-            key, put = self.key(), ["-X", "PUT", "-d", "", *how]
-            self.expect(c.curl(key, *put), 411)
-            self.soon(lambda k=key, p=put: c.curl(k, *p, "-H", "Larder-Empty: 1"), 201)
-            self.assertEqual(self.tool("get", key), "")
-        self.expect(c.put(self.key(), b"", Larder_Empty="1", Content_MD5="0" * 32), 422)
+            key = self.key()
+            put = ["-X", "PUT", "-d", "", *how]
+            self.expect(cluster.curl(key, *put), 411)
+            self.soon(lambda key=key, put=put: cluster.curl(key, *put, "-H", "Larder-Empty: 1"), 201)
+            self.assertEqual(self.run_with_options("get", key).output, "")
+        self.expect(cluster.put(self.key(), b"", Larder_Empty="1", Content_MD5="0" * 32), 422)
 
     def test_what_is_no_file(self):
-        top, p = self.folder({"file": b"1"}), self.key("/")
+        top = self.folder({"file": b"1"})
+        prefix = self.key("/")
         (top / "loop").symlink_to(".")
         (top / "link").symlink_to("file")
         os.mkfifo(top / "pipe")
-        with socket.socket(socket.AF_UNIX) as s:
-            s.bind(str(top / "s"))
-        self.assertEqual(self.tool("put", "-r", top, p).count("skipped"), 4)
-        self.tool("put", top / "link", p)
-        self.assertEqual(self.values(p), {"file": b"1", "link": b"1"})
-        self.assertIn("No such file", self.tool("sync", top / "missing", p, status=1))
+        with socket.socket(socket.AF_UNIX) as unix_socket:
+            unix_socket.bind(str(top / "s"))
+
+        self.assertEqual(self.run_with_options("put", "-r", top, prefix).output.count("skipped"), 4)
+        self.run_with_options("put", top / "link", prefix)
+        self.assertEqual(self.download_files(prefix), {"file": b"1", "link": b"1"})
+        refusal = self.run_with_options("sync", top / "missing", prefix, exit_status=1)
+        self.assertIn("No such file", refusal.output)
 
     def test_what_cannot_be_stored(self):
         top = self.folder({"good": b"1", "closed": b"2", "/".join(["n" * 250] * 5): b"3"})
         (top / "closed").chmod(0)
         (top / "shut").mkdir(0)
         self.addCleanup((top / "shut").rmdir)
-        if not subprocess.call(["test", "-r", top / "closed"], preexec_fn=obey_modes):
+        probe = run_command("test", "-r", top / "closed", preexec_fn=obey_modes, exit_status=(0, 1))
+        if probe.exit_status == 0:
             self.skipTest("all files can be read")
-        said = self.tool("put", "-r", top, self.key("/"), status=1, preexec_fn=obey_modes)
-        self.assertEqual(said.count("Permission denied"), 2)
-        self.assertIn("1 stored (1B), 3 failed", said)
+
+        messages = self.run_with_options("put", "-r", top, self.key("/"), preexec_fn=obey_modes,
+                                         exit_status=1).output
+        self.assertEqual(messages.count("Permission denied"), 2)
+        self.assertIn("1 stored (1B), 3 failed", messages)
 
     def test_get_stays_in_its_directory(self):
-        p, top = self.key("/"), self.folder({"out/kept": b"kept", "in/good": b"older"})
+        prefix = self.key("/")
+        top = self.folder({"out/kept": b"kept", "in/good": b"older"})
         (top / "in/dir").symlink_to("../out")
         (top / "in/link").symlink_to("../out/kept")
         bad = ["../x", "a/../../x", f"{top}/x", "a//b", "./c", "..", "d/", "dir/x", "link", "n" * 256]
         for name in ["good", *bad]:
-            self.expect(self.cluster.put(p + name, b"value"), 201)
-        self.expect(self.cluster.put(p + "folder/", b"", Larder_Empty="1"), 201)
-        self.assertIn(f"{len(bad)} failed", self.tool("get", "-r", p, top / "in", status=1))
+            self.expect(self.cluster.put(prefix + name, b"value"), 201)
+        self.expect(self.cluster.put(prefix + "folder/", b"", Larder_Empty="1"), 201)
+
+        refusal = self.run_with_options("get", "-r", prefix, top / "in", exit_status=1)
+        self.assertIn(f"{len(bad)} failed", refusal.output)
         self.assertEqual(content(top), {"out/kept": b"kept", "in/link": b"kept", "in/good": b"value"})
         self.assertTrue((top / "in/folder").is_dir())
-        self.assertIn("1 already present", self.tool("get", "-r", p, top / "in", status=1))
-        self.tool("rm", "-r", p)
-        self.assertIn("no key begins", self.tool("get", "-r", p, top / "in", status=1))
+        refusal = self.run_with_options("get", "-r", prefix, top / "in", exit_status=1)
+        self.assertIn("1 already present", refusal.output)
+
+        self.run_with_options("rm", "-r", prefix)
+        refusal = self.run_with_options("get", "-r", prefix, top / "in", exit_status=1)
+        self.assertIn("no key begins", refusal.output)
 
     def test_a_replaced_file_keeps_its_permissions(self):
         modes = {"private": 0o600, "script": 0o775}
-        p, top = self.stored(dict.fromkeys(modes, b"new")), self.folder(dict.fromkeys(modes, b"old"))
+        prefix = self.upload_files(dict.fromkeys(modes, b"new"))
+        top = self.folder(dict.fromkeys(modes, b"old"))
         for name, mode in modes.items():
             (top / name).chmod(mode)
-        self.tool("get", "-r", p, top)
-        self.tool("get", p + "private", top / "private")
-        self.assertEqual({f.name: f.stat().st_mode & 0o777 for f in top.iterdir()}, modes)
+
+        self.run_with_options("get", "-r", prefix, top)
+        self.run_with_options("get", prefix + "private", top / "private")
+        self.assertEqual({file.name: file.stat().st_mode & 0o777 for file in top.iterdir()}, modes)
 
     def test_get_gives_up_on_a_full_disk(self):
-        p, top = self.stored({str(i): bytes(100000) for i in range(15)}), self.folder()
-        small = [*UNSHARE, "-m", "sh", "-c", 'mount -t tmpfs -o size=4k none "$0" && "$@"', top]
-        if subprocess.call([*small, "true"], stderr=subprocess.DEVNULL):
+        prefix = self.upload_files({str(number): bytes(100000) for number in range(15)})
+        top = self.folder()
+        with_small_disk = [*UNSHARE, "-m", "sh", "-c", 'mount -t tmpfs -o size=4k none "$0" && "$@"', top]
+        if run_command(*with_small_disk, "true", exit_status=ANY).exit_status:
             self.skipTest("cannot mount a small disk")
-        done = subprocess.run(small + self.command("get", "-r", "--jobs", "1", p, top),
-                              capture_output=True, timeout=60 * SLOW, check=False)
-        self.assertEqual((done.returncode, done.stderr.count(b"No space")), (1, 10))
+
+        failure = self.run_with_options("get", "-r", "--jobs", "1", prefix, top, prefix=with_small_disk,
+                                        exit_status=1)
+        self.assertEqual(failure.stderr.count("No space"), 10)
 
     def test_mv_keeps_the_only_readable_value(self):
-        p = self.stored({"a": b"same", "b": b"same"})
-        url = self.proxy(lambda *request: 500 if request == ("GET", p + "b?relay") else None)
-        self.assertIn("existing destination", self.tool("mv", "-m", url, p + "a", p + "b", status=1))
-        self.expect(self.cluster.get(p + "a"), 200)
+        prefix = self.upload_files({"a": b"same", "b": b"same"})
+        url = self.proxy(lambda *request: 500 if request == ("GET", prefix + "b?relay") else None)
+        refusal = self.run_with_options("mv", "-m", url, prefix + "a", prefix + "b", exit_status=1)
+        self.assertIn("existing destination", refusal.output)
+        self.expect(self.cluster.get(prefix + "a"), 200)
 
     def test_slips(self):
-        p, top = self.stored({"a": b"1"}), self.folder({"a": b"1"})
-        for args in (["mv", p + "a", "."], ["cp", "-r", p, "../here"], ["sync", top, "http://b/"],
+        prefix = self.upload_files({"a": b"1"})
+        top = self.folder({"a": b"1"})
+        for args in (["mv", prefix + "a", "."], ["cp", "-r", prefix, "../here"], ["sync", top, "http://b/"],
                      ["put", top / "a", "./x/"]):
-            self.assertIn("--raw", self.tool(*args, status=2))
-        self.tool("cp", "--raw", p + "a", p + "./a")
-        self.tool("get", "-r", p, "-", status=2, cwd=top)
+            self.assertIn("--raw", self.run_with_options(*args, exit_status=2).output)
+        self.run_with_options("cp", "--raw", prefix + "a", prefix + "./a")
+        self.run_with_options("get", "-r", prefix, "-", cwd=top, exit_status=2)
         for command in ("get", "rm"):
-            self.assertIn("needs -r", self.tool(command, p, status=1))
-        self.assertIn("needs -r", self.tool("rm", p.rstrip("/"), status=1))
-        self.assertNotIn("needs -r", self.tool("rm", p + "missing", status=1))
+            self.assertIn("needs -r", self.run_with_options(command, prefix, exit_status=1).output)
+        self.assertIn("needs -r", self.run_with_options("rm", prefix.rstrip("/"), exit_status=1).output)
+        self.assertNotIn("needs -r", self.run_with_options("rm", prefix + "missing", exit_status=1).output)
 
     def test_rm_and_du(self):
-        p = self.stored({"photos/a": b"1", "photos/b/c": b"22", "photos2/a": b"333", "z": b"4444"})
-        self.assertEqual(self.tool("rm", "-r", "-n", p + "photos"), f"{p}photos/a\n{p}photos/b/c\n")
-        self.tool("rm", "-n", p + "z", status=2)
+        prefix = self.upload_files({"photos/a": b"1", "photos/b/c": b"22", "photos2/a": b"333", "z": b"4444"})
+
+        finished = self.run_with_options("rm", "-r", "-n", prefix + "photos")
+        self.assertEqual((finished.stdout, finished.stderr), (f"{prefix}photos/a\n{prefix}photos/b/c\n", ""))
+        self.run_with_options("rm", "-n", prefix + "z", exit_status=2)
         for everything in ("", "/", "%2f"):
-            self.assertIn("--all", self.tool("rm", "-r", p, everything, status=2))
-        self.assertEqual(self.tool("du", "-b", p).split(),
-                         f"3 2 keys {p}photos/ 3 1 key {p}photos2/ 10 4 keys {p}".split())
-        self.tool("rm", "-r", p + "photos")
-        self.assertEqual(set(self.values(p)), {"photos2/a", "z"})
-        self.tool("unlink", "-r", p + "photos2")
-        self.assertEqual(self.cluster.list(p, "unlinked")["keys"], [p + "photos2/a"])
+            refusal = self.run_with_options("rm", "-r", prefix, everything, exit_status=2)
+            self.assertIn("--all", refusal.output)
+
+        self.assertEqual(self.run_with_options("du", "-b", prefix).output.split(),
+                         f"3 2 keys {prefix}photos/ 3 1 key {prefix}photos2/ 10 4 keys {prefix}".split())
+
+        self.run_with_options("rm", "-r", prefix + "photos")
+        self.assertEqual(set(self.download_files(prefix)), {"photos2/a", "z"})
+        self.run_with_options("unlink", "-r", prefix + "photos2")
+        self.assertEqual(self.cluster.list(prefix, "unlinked")["keys"], [prefix + "photos2/a"])
 
     def test_no_value_is_replaced(self):
-        old = {str(i): b"old" for i in range(15)} | {"large": FILES["d/large"]}
-        p, top = self.stored(old), self.folder({n: v[::-1] for n, v in old.items()} | {"new": b"1"})
-        self.assertEqual(len(self.tool("sync", "-n", top, p).split()), 17)
-        self.tool("put", "-r", self.folder(old), p)
-        self.assertEqual(self.values(p), old)
-        said = self.tool("sync", top, p, status=1)
-        self.assertEqual((said.count("different content"), said.count("--overwrite")), (16, 1))
-        self.tool("mv", p + "new", p + "1", status=1)
-        self.assertEqual(self.values(p), old | {"new": b"1"})
-        self.tool("mv", p + "0", p + "1")  # The target is equal, as after an interrupted mv.
-        self.expect(self.cluster.get(p + "0"), 404)
+        old = {str(number): b"old" for number in range(15)} | {"large": FILES["d/large"]}
+        prefix = self.upload_files(old)
+        top = self.folder({name: value[::-1] for name, value in old.items()} | {"new": b"1"})
+
+        self.assertEqual(len(self.run_with_options("sync", "-n", top, prefix).output.split()), 17)
+        self.run_with_options("put", "-r", self.folder(old), prefix)
+        self.assertEqual(self.download_files(prefix), old)
+
+        messages = self.run_with_options("sync", top, prefix, exit_status=1).output
+        self.assertEqual((messages.count("different content"), messages.count("--overwrite")), (16, 1))
+        self.run_with_options("mv", prefix + "new", prefix + "1", exit_status=1)
+        self.assertEqual(self.download_files(prefix), old | {"new": b"1"})
+
+        # The target is equal, as after an interrupted mv.
+        self.run_with_options("mv", prefix + "0", prefix + "1")
+        self.expect(self.cluster.get(prefix + "0"), 404)
 
     def test_an_interrupted_sync_goes_on(self):
-        files, p, puts = {str(i): b"%d" % i for i in range(100)}, self.key("/"), []
-
-        def meddle(method, path):
-            puts.extend([path] * (method == "PUT"))
-            if method == "PUT" and len(puts) == 11:
-                sync.send_signal(signal.SIGINT)
-            return 503 if len(puts) > 10 else None
+        files = {str(number): b"%d" % number for number in range(100)}
         top = self.folder(files)
-        with subprocess.Popen(self.command("sync", "--jobs", "1", "-m", self.proxy(meddle), top, p),
-                              stdout=subprocess.PIPE, stderr=subprocess.PIPE) as sync:
-            out, said = sync.communicate(timeout=60 * SLOW)
-        self.assertEqual((sync.returncode, len(out.split())), (1, 10))
-        self.assertIn(b"again to resume", said)
-        self.assertEqual(len(self.tool("sync", top, p).split()), 90)
-        self.assertEqual(self.values(p), files)
+        prefix = self.key("/")
+        puts = []
+
+        def interrupt_after_ten(method, path):
+            if method == "PUT":
+                puts.append(path)
+                if len(puts) == 11:
+                    sync.send_signal(signal.SIGINT)
+            return 503 if len(puts) > 10 else None
+
+        argv = [BIN + "/larder", "sync", "--jobs", "1", "-m", self.proxy(interrupt_after_ten), top, prefix]
+        with subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as sync:
+            stored_keys, errors = sync.communicate(timeout=60 * SLOW)
+        self.assertEqual((sync.returncode, len(stored_keys.split())), (1, 10))
+        self.assertIn(b"again to resume", errors)
+
+        self.assertEqual(len(self.run_with_options("sync", top, prefix).output.split()), 90)
+        self.assertEqual(self.download_files(prefix), files)
 
     def test_a_busy_master_is_asked_again(self):
-        answers = {}
-        self.options = ["-m", self.proxy(
-            lambda *request: next(answers.setdefault(request, iter([503, 409])), None))]
-        p, q = self.stored({"a": b"1"}), self.key("/")
-        self.tool("mv", "-r", p, q)
-        self.assertEqual(self.values(q), {"a": b"1"})
-        self.tool("rm", "-r", q)
+        refusals = {}
+
+        def refuse_twice(*request):
+            return next(refusals.setdefault(request, iter([503, 409])), None)
+        self.options = ["-m", self.proxy(refuse_twice)]
+
+        source = self.upload_files({"a": b"1"})
+        target = self.key("/")
+        self.run_with_options("mv", "-r", source, target)
+        self.assertEqual(self.download_files(target), {"a": b"1"})
+        self.run_with_options("rm", "-r", target)
 
     def test_no_master(self):
-        said = self.tool("sync", self.folder(FILES), "x/", "-m", f"127.0.0.1:{free_port()}", status=1)
-        self.assertEqual(said.count("no master responds"), 1)
+        messages = self.run_with_options("sync", self.folder(FILES), "x/", "-m", f"127.0.0.1:{free_port()}",
+                                         exit_status=1).output
+        self.assertEqual(messages.count("no master responds"), 1)
 
 
-class OverwriteTest(Tool, ClusterTest):
+class OverwriteTest(FolderHelpers, ClusterTest):
     OPTIONS = {**STORE, "master_options": ["--overwrite", "--relay"]}
 
     def test_sync_stores_what_differs(self):
-        p = self.stored({"same": b"1", "changed": b"2", "longer": b"3", "newer": b"4"})
+        prefix = self.upload_files({"same": b"1", "changed": b"2", "longer": b"3", "newer": b"4"})
         files = {"same": b"1", "changed": b"x", "longer": b"33", "new": b"4"}
-        self.assertEqual(sorted(self.tool("sync", self.folder(files), p).split()),
-                         [p + "changed", p + "longer", p + "new"])
-        self.assertEqual(self.values(p), files | {"newer": b"4"})
+        self.assertEqual(sorted(self.run_with_options("sync", self.folder(files), prefix).output.split()),
+                         [prefix + "changed", prefix + "longer", prefix + "new"])
+        self.assertEqual(self.download_files(prefix), files | {"newer": b"4"})
 
     def test_mv_loses_nothing(self):
         files = {"b/x": b"1", "b/b/x": b"2"}
-        p = self.stored(files)
+        prefix = self.upload_files(files)
+
         for status, *args in [(1, "b/x", "b/%78"), (1, "b/x", "b/"), (1, "b", "c"),
                               (2, "b/x", "b/b/%78", "c/"), (2, "b/x", "b/b/x", "c")]:
-            self.tool("mv", *[p + arg for arg in args], status=status)
+            self.run_with_options("mv", *[prefix + arg for arg in args], exit_status=status)
         for into in ("b/", "b/c"):
-            self.assertIn("itself", self.tool("mv", "-r", p + "b", p + into, status=2))
-        self.assertEqual(self.values(p), files)
-        self.tool("mv", "-r", p + "b", p, status=1)
-        self.assertEqual(self.values(p), {"x": b"1", "b/b/x": b"2"})
+            refusal = self.run_with_options("mv", "-r", prefix + "b", prefix + into, exit_status=2)
+            self.assertIn("itself", refusal.output)
+        self.assertEqual(self.download_files(prefix), files)
+
+        self.run_with_options("mv", "-r", prefix + "b", prefix, exit_status=1)
+        self.assertEqual(self.download_files(prefix), {"x": b"1", "b/b/x": b"2"})
 
     def test_mv_keeps_what_was_replaced(self):
         def meddle(method, path):
             if method == "DELETE":
                 self.soon(lambda: self.cluster.put(path, b"new"), 201)
-        p = self.stored({"a": b"old"})
-        self.assertIn("replaced", self.tool("mv", "-m", self.proxy(meddle), p + "a", p + "b", status=1))
-        self.assertEqual(self.values(p), {"a": b"new", "b": b"old"})
+        prefix = self.upload_files({"a": b"old"})
+        refusal = self.run_with_options("mv", "-m", self.proxy(meddle), prefix + "a", prefix + "b",
+                                        exit_status=1)
+        self.assertIn("replaced", refusal.output)
+        self.assertEqual(self.download_files(prefix), {"a": b"new", "b": b"old"})
 
     def test_mv_keeps_what_was_away_while_it_copied(self):
         def meddle(method, _):
             if value := {"PUT": b"other", "DELETE": b"old"}.get(method):
-                self.soon(lambda: self.cluster.put(p + "a", value), 201)
-        p = self.stored({"a": b"old"})
-        self.assertIn("replaced", self.tool("mv", "-m", self.proxy(meddle), p + "a", p + "b", status=1))
-        self.expect(self.cluster.get(p + "a"), 200)
+                self.soon(lambda: self.cluster.put(prefix + "a", value), 201)
+        prefix = self.upload_files({"a": b"old"})
+        refusal = self.run_with_options("mv", "-m", self.proxy(meddle), prefix + "a", prefix + "b",
+                                        exit_status=1)
+        self.assertIn("replaced", refusal.output)
+        self.expect(self.cluster.get(prefix + "a"), 200)
 
     def test_more_than_a_page(self):
-        self.stored({str(i): b"x" for i in range(1010)})
-        self.tool("rm", "-r", "--all", "/")
-        self.assertEqual(self.tool("ls"), "")
+        self.upload_files({str(number): b"x" for number in range(1010)})
+        self.run_with_options("rm", "-r", "--all", "/")
+        self.assertEqual(self.run_with_options("ls").output, "")
 
 
-class OtherStoresTest(Tool, MastersTest):
+class OtherStoresTest(FolderHelpers, MastersTest):
 
     def guarded(self):
+        """Returns the options of a store with access keys, and gives the commands one for /app/."""
         secret = Secret().options
         accounts = file_with("app pw read,write /app/\nanonymous - admin\n")
         self.options = ["--credentials", file_with("app pw\n")]
@@ -331,9 +381,11 @@ class OtherStoresTest(Tool, MastersTest):
     def test_with_a_key_for_one_prefix(self):
         self.cluster = self.new_cluster(**self.guarded())
         self.round_trip()
-        said = self.tool("put", "-r", self.folder({str(i): b"x" for i in range(200)}), "x", status=1)
-        self.assertIn("gave up", said)
-        self.assertIn(said.count("may not write"), range(10, 50))
+
+        top = self.folder({str(number): b"x" for number in range(200)})
+        messages = self.run_with_options("put", "-r", top, "x", exit_status=1).output
+        self.assertIn("gave up", messages)
+        self.assertIn(messages.count("may not write"), range(10, 50))
 
     def test_without_md5s(self):
         self.cluster = self.new_cluster(**STORE, master_options=["--no-md5sum"])

@@ -3,14 +3,15 @@ import http.server
 import threading
 import unittest
 
-from harness import SLOW, ClusterTest, free_port
+from command_runner import run_larder
+from harness import SLOW, ClusterTest, free_port, patience
 
 
-class Sender(http.server.BaseHTTPRequestHandler):
+class RedirectingMaster(http.server.BaseHTTPRequestHandler):
     """A running master that redirects every DELETE to another master."""
     protocol_version = "HTTP/1.1"
 
-    def answer(self, status, body=b"", **fields):
+    def respond(self, status, body=b"", **fields):
         self.send_response(status)
         for name, value in fields.items():
             self.send_header(name, value)
@@ -19,11 +20,11 @@ class Sender(http.server.BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def do_GET(self):
-        self.answer(200, b"{}")
+        self.respond(200, b"{}")
 
     def do_DELETE(self):
         self.server.asked += 1
-        self.answer(307, Location=self.server.other + self.path)
+        self.respond(307, Location=self.server.other + self.path)
 
     def log_message(self, *_):
         pass
@@ -32,10 +33,9 @@ class Sender(http.server.BaseHTTPRequestHandler):
 class RedirectsTest(ClusterTest):
     def test_two_that_name_each_other(self):
         """A duplicate --advertise can cause this. The command must pause between attempts, and give up."""
-        c = self.new_cluster(volumes=0, start=False)
         servers = []
         for port in (free_port(), free_port()):
-            server = http.server.ThreadingHTTPServer(("127.0.0.1", port), Sender)
+            server = http.server.ThreadingHTTPServer(("127.0.0.1", port), RedirectingMaster)
             server.daemon_threads = True
             server.asked, server.url = 0, "http://127.0.0.1:%d" % port
             threading.Thread(target=server.serve_forever, daemon=True).start()
@@ -44,9 +44,10 @@ class RedirectsTest(ClusterTest):
             servers.append(server)
         servers[0].other, servers[1].other = servers[1].url, servers[0].url
 
-        done = c.larder("rm", "-m", servers[0].url, "/a/key", timeout=60 * SLOW)
-        self.assertEqual(done.returncode, 1, done)
-        self.assertIn(b"/a/key", done.stderr)
+        # The deadline shows that the command gives up.
+        refusal = run_larder("rm", "-m", servers[0].url, "/a/key", exit_status=1,
+                             timeout=60 * SLOW * patience())
+        self.assertIn("/a/key", refusal.stderr)
         self.assertIn(servers[0].asked + servers[1].asked, range(3, 300))
 
 

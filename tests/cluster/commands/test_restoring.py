@@ -2,7 +2,6 @@
 import base64
 import datetime
 import hashlib
-import json
 import os
 import pty
 import subprocess
@@ -20,34 +19,31 @@ NAMES = ["a", "a\x01", "a\x01g", "sub/<b> '\"%41+ü\\udc80"]
 
 
 class FolderTest(S3Test):
-    def document(self, path, text, **query):
+    def put_document(self, path, text, **query):
         digest = base64.b64encode(hashlib.md5(text.encode()).digest()).decode()
         self.ok(self.s3.put(path, text.encode(), {"Content-MD5": digest}, **query))
 
-    def versioning(self, status="Enabled"):
-        self.document(self.bucket,
-                      f"<VersioningConfiguration><Status>{status}</Status></VersioningConfiguration>",
-                      versioning="")
+    def set_versioning(self, status="Enabled"):
+        document = f"<VersioningConfiguration><Status>{status}</Status></VersioningConfiguration>"
+        self.put_document(self.bucket, document, versioning="")
 
     def write(self, name, body, headers=None):
         return self.ok(self.s3.put(f"{self.bucket}/{name}", body, headers)).headers.get("x-amz-version-id")
 
-    def larder(self, *args, status=0):
-        done = self.cluster.larder(*args)
-        self.assertEqual(done.returncode, status, done)
-        return (done.stdout + done.stderr).decode()
-
     def versions(self, prefix=""):
-        return json.loads(self.larder("ls", "--versions", "--json", f"{self.bucket}/{prefix}"))["versions"]
+        listing = self.cluster.run_larder("ls", "--versions", "--json", f"{self.bucket}/{prefix}")
+        return listing.json()["versions"]
 
     def moment(self):
         """Returns a time after all versions so far, and before all later ones."""
         ms = max(version["time"] for version in self.versions()) + 1
-        wait_for("the clock passes the moment", lambda: time.time() * 1000 > ms + 1, within=10, every=0.002)
+        wait_for("the clock passes the moment", lambda: time.time() * 1000 > ms + 1, every=0.002)
         zone = datetime.timezone(datetime.timedelta(hours=-3))
         return datetime.datetime.fromtimestamp(ms / 1000, zone).isoformat(" ", "milliseconds")
 
     def on_terminal(self, *args, answer=b"", at_prompt=None, status=0):
+        """Runs a command on a terminal, and returns the screen. At the command's question, it calls
+        at_prompt(), and then types `answer`."""
         ours, theirs = pty.openpty()
         self.addCleanup(os.close, ours)
         self.addCleanup(os.close, theirs)
@@ -76,25 +72,27 @@ class SharedStoreTest(FolderTest):
 
     def test_deleted_objects_come_back(self):
         self.write("d/hidden", b"hidden")
-        self.larder("unlink", self.bucket + "/d/hidden")
-        self.versioning()
+        self.cluster.run_larder("unlink", self.bucket + "/d/hidden")
+        self.set_versioning()
         for name in ["d/" + name for name in NAMES] + ["d2/a"]:
             self.write(name, b"old")
             self.write(name, name.encode())
-        self.larder("rm", "-r", self.bucket + "/d", self.bucket + "/d2")
+        self.cluster.run_larder("rm", "-r", self.bucket + "/d", self.bucket + "/d2")
         self.write("d/live", b"old")
         self.write("d/live", b"new")
 
         # A dry run names the deleted and unlinked keys, and changes nothing.
         before = self.versions()
-        self.assertEqual(sorted(self.larder("undo", "-rn", "--raw", self.bucket + "/d").splitlines()),
-                         sorted(f"{self.bucket}/d/{name}" for name in NAMES + ["hidden"]))
+        dry_run = self.cluster.run_larder("undo", "-rn", "--raw", self.bucket + "/d")
+        self.assertCountEqual(dry_run.output.splitlines(),
+                              [f"{self.bucket}/d/{name}" for name in NAMES + ["hidden"]])
         self.assertEqual(self.versions(), before)
 
         # A second run finds nothing left to restore.
         self.assertIn("5 restored", self.on_terminal("undo", "-r", "s3:/" + self.bucket + "/d"))
         after = self.versions()
-        self.assertIn("Nothing had to be restored", self.larder("undo", "-r", self.bucket + "/d/"))
+        finished = self.cluster.run_larder("undo", "-r", self.bucket + "/d/")
+        self.assertIn("Nothing had to be restored", finished.output)
         self.assertEqual(self.versions(), after)
 
         # Live objects and the neighbouring folder are unaffected.
@@ -104,77 +102,83 @@ class SharedStoreTest(FolderTest):
         self.has(self.bucket + "/d/hidden", b"hidden")
         self.expect(self.s3.get(self.bucket + "/d2/a"), 404)
 
-        self.assertIn("no key begins", self.larder("undo", "-r", self.bucket + "/typo", status=1))
+        refusal = self.cluster.run_larder("undo", "-r", self.bucket + "/typo", exit_status=1)
+        self.assertIn("no key begins", refusal.output)
 
     def test_a_point_in_time(self):
-        self.versioning()
+        self.set_versioning()
         names = ["deleted", "overwritten", "both", "retyped", "unchanged"]
         for name in names + ["gone"]:
             self.write(name, b"then", {"Content-Type": "text/then"})
-        self.larder("rm", self.bucket + "/gone")
+        self.cluster.run_larder("rm", self.bucket + "/gone")
         then = self.moment()
 
         for name in ("overwritten", "both", "new"):
             self.write(name, b"late", {"Content-Type": "text/then"})
         self.write("retyped", b"then", {"Content-Type": "text/late"})
-        self.larder("rm", self.bucket + "/deleted", self.bucket + "/both")
-        objects = {v["version"] + v["key"] for v in self.versions() if not v["marker"]}
+        self.cluster.run_larder("rm", self.bucket + "/deleted", self.bucket + "/both")
+        objects = {row["version"] + row["key"] for row in self.versions() if not row["marker"]}
 
         # A single key returns to its state at that time, unless it did not exist yet.
-        self.assertIn("was copied", self.larder("undo", self.bucket + "/both", "--at", then))
-        self.assertIn("already as it was", self.larder("undo", self.bucket + "/both", "--at", then))
-        self.assertIn("no version from that time",
-                      self.larder("undo", self.bucket + "/new", "--at", then, status=1))
+        finished = self.cluster.run_larder("undo", self.bucket + "/both", "--at", then)
+        self.assertIn("was copied", finished.output)
+        finished = self.cluster.run_larder("undo", self.bucket + "/both", "--at", then)
+        self.assertIn("already as it was", finished.output)
+        refusal = self.cluster.run_larder("undo", self.bucket + "/new", "--at", then, exit_status=1)
+        self.assertIn("no version from that time", refusal.output)
 
         # A folder does too. The newer object is kept, no version is destroyed, and repeating it adds no copy.
         for _ in range(3):
-            self.assertIn("Kept 1 object without", self.larder("undo", "-r", self.bucket, "--at", then))
+            finished = self.cluster.run_larder("undo", "-r", self.bucket, "--at", then)
+            self.assertIn("Kept 1 object without", finished.output)
             for name in names:
                 self.has(f"{self.bucket}/{name}", b"then", {"content-type": "text/then"})
             self.has(self.bucket + "/new", b"late")
             self.expect(self.s3.get(self.bucket + "/gone"), 404)
-            now = {v["version"] + v["key"] for v in self.versions() if not v["marker"]}
+            now = {row["version"] + row["key"] for row in self.versions() if not row["marker"]}
             self.assertEqual((len(now), objects - now), (len(objects) + 3, set()))
-            self.larder("rm", self.bucket + "/overwritten")
+            self.cluster.run_larder("rm", self.bucket + "/overwritten")
 
     def test_a_refused_key_does_not_stop_the_others(self):
-        self.versioning()
+        self.set_versioning()
         for name in "ab":
             self.write(name, b"then")
         then = self.moment()
-        self.larder("rm", self.bucket + "/b")
-        self.versioning("Suspended")
+        self.cluster.run_larder("rm", self.bucket + "/b")
+        self.set_versioning("Suspended")
         self.write("a", b"only copy")
-        self.assertRegex(self.larder("undo", "-r", self.bucket, "--at", then, status=1),
-                         "/a: versioning is suspended.*\n1 restored .*1 failed")
+        refusal = self.cluster.run_larder("undo", "-r", self.bucket, "--at", then, exit_status=1)
+        self.assertRegex(refusal.output, "/a: versioning is suspended.*\n1 restored .*1 failed")
         self.has(self.bucket + "/a", b"only copy")
         self.has(self.bucket + "/b", b"then")
 
     def test_without_versioning(self):
         for name in "ab":
             self.write(name, b"data")
-        self.larder("rm", self.bucket + "/a")
+        self.cluster.run_larder("rm", self.bucket + "/a")
         for args in (["-r", self.bucket], ["-r", self.bucket, "--at", "1h"], [self.bucket + "/a"]):
-            self.assertIn(f"'larder bucket {self.bucket[1:]} --versioning on'",
-                          self.larder("undo", *args, status=1))
+            refusal = self.cluster.run_larder("undo", *args, exit_status=1)
+            self.assertIn(f"'larder bucket {self.bucket[1:]} --versioning on'", refusal.output)
 
     def test_unlinked_keys_with_any_name(self):
         keys = [b"/no bucket/" + name
                 for name in (b"\xff\xfe", b'%41 "+&\\udc80', "\u00fc\U0001f600".encode())]
         for key in keys:
             self.expect(self.cluster.put(key, key), 201)
-        self.larder("unlink", "-r", "no bucket")
-        self.assertIn("would be brought back", self.larder("undo", "-n", quote(keys[0])))
-        self.assertIn("the unlinked object is back", self.larder("undo", quote(keys[0])))
-        self.assertIn("no earlier version", self.larder("undo", quote(keys[0]), status=1))
-        self.larder("undo", "-r", "no bucket")
+
+        self.cluster.run_larder("unlink", "-r", "no bucket")
+        self.assertIn("would be brought back", self.cluster.run_larder("undo", "-n", quote(keys[0])).output)
+        self.assertIn("the unlinked object is back", self.cluster.run_larder("undo", quote(keys[0])).output)
+        refusal = self.cluster.run_larder("undo", quote(keys[0]), exit_status=1)
+        self.assertIn("no earlier version", refusal.output)
+        self.cluster.run_larder("undo", "-r", "no bucket")
         self.assertEqual([self.cluster.get(key).body for key in keys], keys)
 
     def test_the_request_for_an_unlinked_key(self):
         key, other = self.bucket + "/a", self.bucket + "/b"
         self.write("a", b"data")
         self.expect(fetch("PUT", f"{self.cluster.url}{key}?from={key}&unlinked", b""), 404)
-        self.larder("unlink", key)
+        self.cluster.run_larder("unlink", key)
         self.expect(fetch("PUT", f"{self.cluster.url}{other}?from={key}&unlinked", b""), 400)
         self.expect(fetch("PUT", f"{self.cluster.url}{key}?unlinked", b"new"), 400)
         self.expect(fetch("PUT", f"{self.cluster.url}{key}?from={key}", b""), 404)
@@ -187,103 +191,122 @@ class SharedStoreTest(FolderTest):
                             (["rm", "-ry", "--versions", ""], "--all"),
                             (["rm", "a", "--versions", "--old-versions"], "only one"),
                             (["unlink", "a", "--versions"], "--versions")):
-            self.assertIn(cause, self.larder(*args, status=2))
+            self.assertIn(cause, self.cluster.run_larder(*args, exit_status=2).output)
         for command in ("rm", "undo"):
-            self.assertRegex(self.larder(command, "--version"), r"^larder\b.* \d")
+            self.assertRegex(self.cluster.run_larder(command, "--version").output, r"^larder\b.* \d")
 
     def test_destroying_needs_a_confirmation(self):
         self.write("a", b"null")
-        self.versioning()
+        self.set_versioning()
         for name in ("a", "a", "a\x01", "ab"):
             self.write(name, b"four")
-        self.larder("rm", self.bucket + "/a")
+        self.cluster.run_larder("rm", self.bucket + "/a")
 
         # Nothing is destroyed without a terminal, in a dry run, or without a yes.
-        before, args = self.versions(), ["rm", "--versions", self.bucket + "/a"]
-        self.assertRegex(self.larder(*args, status=2), r"3 versions \(12B\) and 1 delete marker .*\n.*--yes")
-        self.assertIn(f"null {self.bucket}/a\n", self.larder(*args, "--dry-run"))
+        before = self.versions()
+        args = ["rm", "--versions", self.bucket + "/a"]
+        refusal = self.cluster.run_larder(*args, exit_status=2)
+        self.assertRegex(refusal.output, r"3 versions \(12B\) and 1 delete marker .*\n.*--yes")
+        self.assertIn(f"null {self.bucket}/a\n", self.cluster.run_larder(*args, "--dry-run").output)
         self.assertIn("nothing was destroyed", self.on_terminal(*args, answer=b"\n", status=1))
         self.assertEqual(self.versions(), before)
 
         # A yes destroys only what the question counted, and not a version that was written meanwhile.
-        self.assertIn("4 destroyed (12B)", self.on_terminal(
-            *args, answer=b"Yes\n", at_prompt=lambda: (self.moment(), self.write("a", b"not counted"))))
-        self.assertEqual(sorted(v["size"] for v in self.versions()), [4, 4, 11])
+        def write_later():
+            self.moment()
+            self.write("a", b"not counted")
+        self.assertIn("4 destroyed (12B)", self.on_terminal(*args, answer=b"Yes\n", at_prompt=write_later))
+        self.assertEqual(sorted(row["size"] for row in self.versions()), [4, 4, 11])
 
-        self.assertIn("needs -r", self.larder("rm", "-y", "--versions", self.bucket, status=1))
+        refusal = self.cluster.run_larder("rm", "-y", "--versions", self.bucket, exit_status=1)
+        self.assertIn("needs -r", refusal.output)
 
     def test_destroying_a_folder(self):
-        self.versioning()
+        self.set_versioning()
         for name in 2 * (["d/" + name for name in NAMES] + ["d/gone", "d2"]):
             self.write(name, b"old")
         self.write("d/a", b"current")
-        self.larder("rm", self.bucket + "/d/gone")
-        self.larder("rm", "-r", "--old-versions", "--yes", self.bucket + "/d")
-        self.assertEqual([(v["latest"], v["marker"]) for v in self.versions("d/")],
+        self.cluster.run_larder("rm", self.bucket + "/d/gone")
+
+        self.cluster.run_larder("rm", "-r", "--old-versions", "--yes", self.bucket + "/d")
+        self.assertEqual([(row["latest"], row["marker"]) for row in self.versions("d/")],
                          [(True, False)] * len(NAMES))
         self.has(self.bucket + "/d/a", b"current")
-        self.assertIn("no old versions", self.larder("rm", "-r", "--old-versions", self.bucket + "/d"))
-        self.larder("rm", "-r", "--versions", "--yes", self.bucket + "/d")
-        self.assertEqual([v["key"] for v in self.versions()], [self.bucket + "/d2"] * 2)
+        finished = self.cluster.run_larder("rm", "-r", "--old-versions", self.bucket + "/d")
+        self.assertIn("no old versions", finished.output)
+
+        self.cluster.run_larder("rm", "-r", "--versions", "--yes", self.bucket + "/d")
+        self.assertEqual([row["key"] for row in self.versions()], [self.bucket + "/d2"] * 2)
 
     def test_an_object_that_was_current_at_the_prompt_is_kept(self):
-        self.versioning()
+        self.set_versioning()
         for name in "aabbcc":
             self.write(name, name.encode())
-        self.assertIn("3 destroyed", self.on_terminal(
-            "rm", "-r", "--old-versions", self.bucket, answer=b"y\n",
-            at_prompt=lambda: (self.moment(), self.larder("rm", self.bucket + "/a"),
-                               self.write("b", b"late"))))
-        self.assertEqual([v["size"] for v in self.versions()], [0, 1, 4, 1, 1])
+
+        def delete_a_and_replace_b():
+            self.moment()
+            self.cluster.run_larder("rm", self.bucket + "/a")
+            self.write("b", b"late")
+        screen = self.on_terminal("rm", "-r", "--old-versions", self.bucket, answer=b"y\n",
+                                  at_prompt=delete_a_and_replace_b)
+
+        self.assertIn("3 destroyed", screen)
+        # What remains is a's marker and last version, b's last two versions, and c's current version.
+        self.assertEqual([row["size"] for row in self.versions()], [0, 1, 4, 1, 1])
 
     def test_locked_versions_are_reported_and_stay_hidden(self):
         self.bucket += "-locked"
         self.ok(self.s3.put(self.bucket, None, {"x-amz-bucket-object-lock-enabled": "true"}))
         for name in "abcdefghijkl":
             version = self.write(name, b"held")
-            self.document(f"{self.bucket}/{name}", "<LegalHold><Status>ON</Status></LegalHold>",
-                          legal_hold="")
+            self.put_document(f"{self.bucket}/{name}", "<LegalHold><Status>ON</Status></LegalHold>",
+                              legal_hold="")
             self.write(name, b"free")
-        self.larder("rm", "-r", self.bucket)
-        errors = self.larder("rm", "-ry", "--jobs", "1", "--versions", self.bucket, status=1)
+
+        self.cluster.run_larder("rm", "-r", self.bucket)
+        errors = self.cluster.run_larder("rm", "-ry", "--jobs", "1", "--versions", self.bucket,
+                                         exit_status=1).output
         self.assertRegex(errors, f"version {version} of {self.bucket}/l: .*legal hold")
         self.assertIn("12 destroyed (48B), 12 failed", errors)
-        self.assertEqual([v["marker"] for v in self.versions()], [True, False] * 12)
+        self.assertEqual([row["marker"] for row in self.versions()], [True, False] * 12)
 
     def test_a_history_of_several_pages(self):
-        self.versioning()
+        self.set_versioning()
         self.write("a", b"first")
         then = self.moment()
         for _ in range(1001):
             self.expect(self.s3.delete(self.bucket + "/a"), 204)
         self.write("b", b"")
-        self.larder("rm", self.bucket + "/b")
-        self.assertEqual(self.larder("undo", "-rn", self.bucket), f"{self.bucket}/a\n{self.bucket}/b\n")
-        self.assertEqual(self.larder("undo", "-rn", self.bucket, "--at", then), f"{self.bucket}/a\n")
+        self.cluster.run_larder("rm", self.bucket + "/b")
+
+        finished = self.cluster.run_larder("undo", "-rn", self.bucket)
+        self.assertEqual((finished.stdout, finished.stderr), (f"{self.bucket}/a\n{self.bucket}/b\n", ""))
+        finished = self.cluster.run_larder("undo", "-rn", self.bucket, "--at", then)
+        self.assertEqual((finished.stdout, finished.stderr), (f"{self.bucket}/a\n", ""))
 
 
 class UnlinkedTest(FolderTest, RebuildTest):
     def test_the_object_survives_a_failure_and_a_rebuild(self):
-        c = self.cluster = self.store("--min-replicas", "2", volumes=2, replicas=2)
+        cluster = self.cluster = self.store("--min-replicas", "2", volumes=2, replicas=2)
         self.bucket = self.plain_bucket("/plain")
         bodies = {"small": b"data", "large": os.urandom(2 << 20), "empty": b""}
         for name, body in bodies.items():
             self.write(name, body, {"x-amz-meta-a": "b", "Content-Type": "text/css"})
         self.ok(self.s3.put(self.bucket + "/small", tagging("v"), tagging=""))
-        self.larder("unlink", "-r", self.bucket)
+        self.cluster.run_larder("unlink", "-r", self.bucket)
 
         # A restore that fails leaves the object unlinked.
-        c.volumes[0].stop()
+        cluster.volumes[0].stop()
         key = self.bucket + "/small"
-        self.assertGreaterEqual(fetch("PUT", f"{c.url}{key}?from={key}&unlinked", b"").status, 502)
+        self.assertGreaterEqual(fetch("PUT", f"{cluster.url}{key}?from={key}&unlinked", b"").status, 502)
         self.expect(self.s3.get(key), 404)
 
         # A later restore keeps the content, headers and tags, even through a rebuild.
-        self.start_volumes(c, c.volumes[:1])
-        c.settle()
-        self.larder("undo", "-r", self.bucket)
-        self.rebuild(c)
-        c.settle()
+        self.start_volumes(cluster, cluster.volumes[:1])
+        cluster.settle()
+        self.cluster.run_larder("undo", "-r", self.bucket)
+        self.rebuild(cluster)
+        cluster.settle()
         for name, body in bodies.items():
             self.has(f"{self.bucket}/{name}", body, {"x-amz-meta-a": "b", "content-type": "text/css"})
         self.assertEqual(self.tags(key), ["v"])
@@ -292,34 +315,35 @@ class UnlinkedTest(FolderTest, RebuildTest):
 class AccessTest(FolderTest):
     def test_permissions_and_unknown_md5s(self):
         accounts = file_with("root secret admin\nreader secret read\nwriter secret write\n")
-        c = self.cluster = self.store("--credentials", accounts, "--no-md5sum", account=("root", "secret"),
-                                      volumes=1)
+        cluster = self.cluster = self.store("--credentials", accounts, "--no-md5sum",
+                                            account=("root", "secret"), volumes=1)
         os.environ["LARDER_CREDENTIALS"] = accounts
         self.addCleanup(os.environ.pop, "LARDER_CREDENTIALS")
 
         # Restoring an unlinked key needs both the read and the write permission.
         key = self.bucket + "/a"
-        self.assertEqual(c.larder("put", key, "--no-md5", data=b"then").returncode, 0)
-        self.larder("unlink", key)
+        cluster.run_larder("put", key, "--no-md5", data=b"then")
+        self.cluster.run_larder("unlink", key)
         for name in ("reader", "writer"):
-            self.expect(c.curl(key, "-X", "PUT", "-d", "", "-u", name + ":secret",
-                               query=f"from={key}&unlinked"), 403)
-        self.larder("undo", key)
+            self.expect(cluster.curl(key, "-X", "PUT", "-d", "", "-u", name + ":secret",
+                                     query=f"from={key}&unlinked"), 403)
+        self.cluster.run_larder("undo", key)
 
         # A version without an MD5 is restored only once.
-        self.versioning()
-        self.assertEqual(c.larder("put", key + "2", "--no-md5", data=b"then").returncode, 0)
+        self.set_versioning()
+        cluster.run_larder("put", key + "2", "--no-md5", data=b"then")
         then = self.moment()
         self.write("a2", b"late")
         for _ in range(2):
-            self.larder("undo", "-r", self.bucket, "--at", then)
-            self.assertEqual([v["md5"] for v in self.versions("a2")], [md5(b"then"), md5(b"late"), ""])
+            self.cluster.run_larder("undo", "-r", self.bucket, "--at", then)
+            self.assertEqual([row["md5"] for row in self.versions("a2")], [md5(b"then"), md5(b"late"), ""])
 
         # A command that is refused again and again gives up after ten failures.
         for number in range(12):
             self.write(str(number), b"data")
-        self.assertRegex(self.larder("rm", "-ry", "--versions", "--jobs", "1", self.bucket, "--credentials",
-                                     file_with("reader secret\n"), status=1), "10 failed.*\n.*gave up")
+        refusal = self.cluster.run_larder("rm", "-ry", "--versions", "--jobs", "1", self.bucket,
+                                          "--credentials", file_with("reader secret\n"), exit_status=1)
+        self.assertRegex(refusal.output, "10 failed.*\n.*gave up")
 
 
 class ShardTest(FolderTest, ShardsTest):
@@ -331,16 +355,17 @@ class ShardTest(FolderTest, ShardsTest):
                            for name in ("/hidden", "/deleted"))
         for key in hidden + deleted:
             self.ok(self.s3.put(key, b"data"))
-        self.larder("unlink", *hidden)
-        self.versioning()
-        self.larder("rm", *deleted)
+        self.cluster.run_larder("unlink", *hidden)
+        self.set_versioning()
+        self.cluster.run_larder("rm", *deleted)
 
         # One command restores the unlinked and the deleted keys of both shards.
-        self.larder("undo", "-r", self.bucket)
+        self.cluster.run_larder("undo", "-r", self.bucket)
         for key in hidden + deleted:
             self.has(key, b"data")
-            self.assertEqual(fetch("GET", self.larder("share", key).split()[0]).body, b"data")
+            url = self.cluster.run_larder("share", key).stdout.strip()
+            self.assertEqual(fetch("GET", url).body, b"data")
 
         # One command also destroys all of their versions.
-        self.larder("rm", "-ry", "--versions", self.bucket)
+        self.cluster.run_larder("rm", "-ry", "--versions", self.bucket)
         self.assertEqual(self.versions(), [])

@@ -2,12 +2,11 @@
 import http.server
 import os
 import pathlib
-import subprocess
 import tempfile
 import threading
 
 from access import basic, file_with
-from harness import BIN, ClusterTest, quote
+from harness import ClusterTest, quote
 
 ACCOUNTS = """root pw admin
 limited pw read,write /limited/
@@ -26,13 +25,13 @@ class S3Urls(ClusterTest):
         (self.home / "dir/f").write_text("inner")
         (self.home / "file").write_text("local")
 
-    def tool(self, *args, status=0, user="root", data=""):
-        """Returns standard output if the command is expected to succeed, otherwise its errors."""
-        env = dict(os.environ, LARDER_MASTER=self.cluster.url, LARDER_ACCESS_KEY=user, LARDER_SECRET_KEY="pw")
-        done = subprocess.run([BIN + "/larder", *args], env=env, cwd=self.home, input=data, text=True,
-                              capture_output=True, timeout=120)
-        self.assertEqual(done.returncode, status, (args, done.stderr))
-        return done.stderr if status else done.stdout
+    def run_as(self, user, *args, **options):
+        """Runs a command with the user's access key, in the directory that has the local files."""
+        variables = {"LARDER_ACCESS_KEY": user, "LARDER_SECRET_KEY": "pw"}
+        return self.cluster.run_larder(*args, variables=variables, cwd=self.home, **options)
+
+    def run_as_root(self, *args, **options):
+        return self.run_as("root", *args, **options)
 
     def store(self, *keys):
         """Stores objects whose content is their key."""
@@ -40,41 +39,43 @@ class S3Urls(ClusterTest):
             self.expect(self.cluster.request("PUT", key, key.encode(), basic("root:pw")), 201)
 
     def keys(self, prefix):
-        return self.tool("ls", "--raw", prefix).splitlines()
+        return self.run_as_root("ls", "--raw", prefix).stdout.splitlines()
 
     def read(self, key):
-        return self.tool("get", "--raw", key)
+        return self.run_as_root("get", "--raw", key).stdout
 
     def test_get_into_a_directory(self):
         self.store("/into/deep/name", "/into/folder/")
         for directory in (".", "dir/"):
-            self.tool("get", "s3://into/deep/name", directory)
+            self.run_as_root("get", "s3://into/deep/name", directory)
             self.assertEqual((self.home / directory / "name").read_text(), "/into/deep/name")
-        self.assertIn("directory", self.tool("get", "/into/folder/", "dir", status=1))
+        self.assertIn("directory", self.run_as_root("get", "/into/folder/", "dir", exit_status=1).stderr)
 
     def test_a_new_bucket_is_mentioned_once(self):
-        def notes(*args, user="root", status=0):
-            env = dict(os.environ, LARDER_MASTER=self.cluster.url, LARDER_ACCESS_KEY=user,
-                       LARDER_SECRET_KEY="pw")
-            done = subprocess.run([BIN + "/larder", *args], env=env, cwd=self.home, text=True,
-                                  capture_output=True, timeout=120)
-            self.assertEqual(done.returncode, status, (args, done.stderr))
-            self.assertNotIn("Created", done.stdout)
-            return [line for line in done.stderr.splitlines() if "Created" in line]
+        def notes(*args, user="root", **options):
+            """Runs a command, and returns its notes about new buckets."""
+            finished = self.run_as(user, *args, **options)
+            self.assertNotIn("Created", finished.stdout)
+            return [line for line in finished.stderr.splitlines() if "Created" in line]
 
         (self.home / "dir/g").write_text("second")
         (self.home / "nothing").mkdir()
         self.assertEqual(notes("put", "-r", "nothing", "s3://typo1"), [])
-        self.assertEqual(notes("put", "absent", "s3://typo1/key", status=1), [])
+        self.assertEqual(notes("put", "absent", "s3://typo1/key", exit_status=1), [])
         self.assertEqual(notes("put", "/native/key", "file"), [])
-        for number, (user, *args) in enumerate((
-                ("root", "put", "file", "s3://typo1/key"), ("root", "put", "s3://typo2/key", "file"),
-                ("writer", "put", "-r", "dir", "s3://typo3"), ("root", "sync", "dir", "s3://typo4/p"),
-                ("root", "cp", "s3://typo1/key", "s3://typo5/key"),
-                ("root", "cp", "-r", "s3://typo3", "s3://typo6")), 1):
+
+        # Each command creates the next bucket, and says so only the first time.
+        commands = (("root", "put", "file", "s3://typo1/key"),
+                    ("root", "put", "s3://typo2/key", "file"),
+                    ("writer", "put", "-r", "dir", "s3://typo3"),
+                    ("root", "sync", "dir", "s3://typo4/p"),
+                    ("root", "cp", "s3://typo1/key", "s3://typo5/key"),
+                    ("root", "cp", "-r", "s3://typo3", "s3://typo6"))
+        for number, (user, *args) in enumerate(commands, 1):
             self.assertEqual(notes(*args, user=user),
                              [f"Created the bucket 'typo{number}', which did not exist."])
             self.assertEqual(notes(*args, user=user), [])
+
         self.expect(self.cluster.request("PUT", "/admin/buckets/made", b"", basic("root:pw")), 200)
         self.assertEqual(notes("put", "file", "s3://made/key"), [])
 
@@ -82,71 +83,73 @@ class S3Urls(ClusterTest):
         self.store("/all2/other")
 
         # The commands that write accept URLs.
-        self.tool("put", "s3://all/a", "file")
-        self.tool("put", "file", "S3://all/b")
-        self.tool("put", "-", "s3://all/c", data="piped")
-        self.tool("put", "file", "s3://all")
-        self.tool("sync", "dir", "s3://all/p")
-        self.tool("cp", "s3://all/a", "s3://all/d")
-        self.tool("mv", "s3://all/d", "all/e")
-        self.tool("cp", "-r", "s3://all/p", "s3://all/q")
-        self.tool("cp", "all/p/f", "s3://all")
-        self.tool("cp", "s3://all/a", "all2/a")
+        self.run_as_root("put", "s3://all/a", "file")
+        self.run_as_root("put", "file", "S3://all/b")
+        self.run_as_root("put", "-", "s3://all/c", data="piped")
+        self.run_as_root("put", "file", "s3://all")
+        self.run_as_root("sync", "dir", "s3://all/p")
+        self.run_as_root("cp", "s3://all/a", "s3://all/d")
+        self.run_as_root("mv", "s3://all/d", "all/e")
+        self.run_as_root("cp", "-r", "s3://all/p", "s3://all/q")
+        self.run_as_root("cp", "all/p/f", "s3://all")
+        self.run_as_root("cp", "s3://all/a", "all2/a")
         names = ["a", "b", "c", "e", "f", "file", "p/f", "q/f"]
-        self.assertEqual(self.tool("ls", "s3://all").split(), ["/all/" + name for name in names])
+        self.assertEqual(self.run_as_root("ls", "s3://all").stdout.split(),
+                         ["/all/" + name for name in names])
 
         # So do the commands that read.
-        self.assertEqual(self.tool("get", "s3://all/c"), "piped")
-        self.assertIn("/all/a\n", self.tool("stat", "s3://all/a"))
-        self.assertEqual(self.tool("du", "s3://all"), self.tool("du", "all"))
-        self.assertIn("put /all/a ", self.tool("watch", "--since", "0", "-n", "1", "s3://all"))
-        self.tool("get", "-r", "s3://all/q", "out")
+        self.assertEqual(self.run_as_root("get", "s3://all/c").stdout, "piped")
+        self.assertIn("/all/a\n", self.run_as_root("stat", "s3://all/a").stdout)
+        self.assertEqual(self.run_as_root("du", "s3://all").stdout, self.run_as_root("du", "all").stdout)
+        self.assertIn("put /all/a ", self.run_as_root("watch", "--since", "0", "-n", "1", "s3://all").stdout)
+        self.run_as_root("get", "-r", "s3://all/q", "out")
         self.assertEqual((self.home / "out/f").read_text(), "inner")
 
         # The commands that delete leave the bucket with a similar name alone.
-        self.tool("unlink", "s3://all/a")
-        self.assertEqual(self.tool("ls", "-u", "s3://all/"), "/all/a\n")
-        self.tool("rm", "s3://all/a", "s3://all/b")
-        self.tool("rm", "-r", "s3://all")
+        self.run_as_root("unlink", "s3://all/a")
+        self.assertEqual(self.run_as_root("ls", "-u", "s3://all/").stdout, "/all/a\n")
+        self.run_as_root("rm", "s3://all/a", "s3://all/b")
+        self.run_as_root("rm", "-r", "s3://all")
         self.assertEqual(self.keys("/all"), ["/all2/a", "/all2/other"])
 
-        self.tool("bench", "--op", "put", "--keys", "1", "--prefix", "s3://bench")
+        self.run_as_root("bench", "--op", "put", "--keys", "1", "--prefix", "s3://bench")
         self.assertEqual(self.keys("/bench"), ["/bench/0000000000"])
 
     def test_a_url_without_a_bucket_is_the_whole_store(self):
         self.cluster = self.new_cluster(**self.OPTIONS)
         self.store("/b/k")
-        self.assertEqual(self.tool("ls", "s3://"), "/b/k\n")
-        self.assertIn("--all", self.tool("rm", "-r", "s3://", status=2))
-        self.assertIn("bucket is missing", self.tool("rm", "s3:///b/k", status=1))
+        self.assertEqual(self.run_as_root("ls", "s3://").stdout, "/b/k\n")
+        self.assertIn("--all", self.run_as_root("rm", "-r", "s3://", exit_status=2).stderr)
+        self.assertIn("bucket is missing", self.run_as_root("rm", "s3:///b/k", exit_status=1).stderr)
 
     def test_names_are_not_decoded(self):
         for name in "100%", "a%20b", "c d+?é":
-            self.tool("put", "file", "s3://names/" + name)
+            self.run_as_root("put", "file", "s3://names/" + name)
             self.assertEqual(self.read("/names/" + name), "local")
-            self.assertEqual(self.tool("ls", "-0", "s3://names/" + name), "/names/%s\0" % name)
+            self.assertEqual(self.run_as_root("ls", "-0", "s3://names/" + name).stdout, "/names/%s\0" % name)
 
     def test_the_literal_key_wins(self):
         self.store("/s3://lit/k", "/lit/k", "/lit/only", "/s3://lit/5%", "/lit/5%")
 
         # A key that really begins with "s3://" takes precedence for reads.
-        self.assertEqual(self.tool("get", "s3://lit/k"), "/s3://lit/k")
-        self.assertEqual(self.tool("get", "s3://lit/5%"), "/s3://lit/5%")
-        self.assertEqual(self.tool("get", "s3://lit/only"), "/lit/only")
-        self.tool("get", "--raw", "s3://lit/only", status=1)
+        self.assertEqual(self.run_as_root("get", "s3://lit/k").stdout, "/s3://lit/k")
+        self.assertEqual(self.run_as_root("get", "s3://lit/5%").stdout, "/s3://lit/5%")
+        self.assertEqual(self.run_as_root("get", "s3://lit/only").stdout, "/lit/only")
+        self.run_as_root("get", "--raw", "s3://lit/only", exit_status=1)
 
         # Writes go to the literal keys too.
-        self.tool("put", "s3://lit/k", "file")
+        self.run_as_root("put", "s3://lit/k", "file")
         self.assertEqual(self.read("/s3://lit/k"), "local")
-        self.tool("sync", "dir", "s3://lit")
-        self.assertEqual(self.tool("ls", "s3://lit/"), self.tool("ls", "/s3://lit/"))
+        self.run_as_root("sync", "dir", "s3://lit")
+        self.assertEqual(self.run_as_root("ls", "s3://lit/").stdout,
+                         self.run_as_root("ls", "/s3://lit/").stdout)
         self.assertEqual(self.read("/s3://lit/f"), "inner")
 
         # So do deletes, and the bucket is untouched.
-        self.tool("unlink", "s3://lit/k")
-        self.tool("rm", "s3://lit/k")
-        self.assertEqual(self.tool("ls", "-u", "/s3://lit/"), "")
-        self.tool("rm", "-r", "s3://lit")
+        self.run_as_root("unlink", "s3://lit/k")
+        self.run_as_root("rm", "s3://lit/k")
+        self.assertEqual(self.run_as_root("ls", "-u", "/s3://lit/").stdout, "")
+        self.run_as_root("rm", "-r", "s3://lit")
         self.assertEqual(self.keys("/s3://lit/"), [])
         self.assertEqual(self.keys("/lit/"), ["/lit/5%", "/lit/k", "/lit/only"])
         self.assertEqual(self.read("/lit/k"), "/lit/k")
@@ -167,23 +170,27 @@ class S3Urls(ClusterTest):
                              ("put s3://slip file", "larder put FILE"),
                              ("get -r dir s3://slip/", "larder put")):
             with self.subTest(line):
-                self.assertIn(advice, self.tool(*line.split(), status=2))
+                self.assertIn(advice, self.run_as_root(*line.split(), exit_status=2).stderr)
 
         # Neither the store nor the local directory has changed.
         self.assertEqual(self.keys("/"), before)
         self.assertEqual(sorted(os.listdir(self.home)), ["dir", "file"])
 
     def test_limited_access_keys(self):
-        self.tool("sync", "dir", "s3://limited", user="limited")
-        self.tool("mv", "s3://limited/f", "s3://limited/g", user="limited")
-        self.assertEqual(self.tool("ls", "s3://limited", user="limited"), "/limited/g\n")
-        self.tool("put", "file", "s3://blind/k", user="writer")
+        self.run_as("limited", "sync", "dir", "s3://limited")
+        self.run_as("limited", "mv", "s3://limited/f", "s3://limited/g")
+        self.assertEqual(self.run_as("limited", "ls", "s3://limited").stdout, "/limited/g\n")
+
+        # An access key that may not read still deletes the literal key first.
+        self.run_as("writer", "put", "file", "s3://blind/k")
         self.store("/s3://blind/k")
-        self.tool("rm", "s3://blind/k", user="writer")
+        self.run_as("writer", "rm", "s3://blind/k")
         self.assertEqual((self.keys("/s3://blind/"), self.keys("/blind/")), ([], ["/blind/k"]))
-        self.tool("rm", "s3://blind/k", user="writer")
+        self.run_as("writer", "rm", "s3://blind/k")
         self.assertEqual(self.keys("/blind/"), [])
-        self.tool("put", "s3://old/k", "file", user="old")
+
+        # One that may write only below /s3 gets the literal key.
+        self.run_as("old", "put", "s3://old/k", "file")
         self.assertEqual(self.read("/s3://old/k"), "local")
 
     def test_a_failed_lookup_changes_nothing(self):
@@ -203,7 +210,8 @@ class S3Urls(ClusterTest):
         threading.Thread(target=server.serve_forever, args=(0.01,)).start()
         self.addCleanup(server.shutdown)
         master = "127.0.0.1:%d" % server.server_port
+
         for line in "rm s3://b/k", "rm -r s3://b", "put file s3://b/k", "mv s3://b/k s3://b/l":
-            self.assertIn("503", self.tool(*line.split(), "-m", master, status=1))
+            self.assertIn("503", self.run_as_root(*line.split(), "-m", master, exit_status=1).stderr)
         self.assertEqual({method for method, _ in requests}, {"GET"})
         self.assertFalse([path for _, path in requests if path.startswith(quote("/b/"))])

@@ -1,7 +1,6 @@
 """The examples of every command work on three machines with TLS and access keys: for root on a follower,
 and for an ordinary user elsewhere, also while the first machine is down."""
 import contextlib
-import json
 import os
 import re
 import signal
@@ -94,22 +93,20 @@ class Shell:
     def read(self, log):
         return (self.machine / log).read_text(errors="replace")
 
-    def run(self, script):
+    def exit_status_of(self, script):
         with self.start(script, "log") as process:
             return process.wait(120 * SLOW * patience())
 
     def check(self, script):
-        assert self.run(script) == 0, f"{script}\n{self.read('log')}"
+        assert self.exit_status_of(script) == 0, f"{script}\n{self.read('log')}"
 
     def check_endless(self, script, probe):
+        """Starts an example that keeps running, and waits until the script `probe` succeeds."""
         with self.start(script, "output") as process:
             def has_worked():
                 assert not process.poll(), "the example has failed"
-                return self.run(probe) == 0
-            try:
-                wait_for(script, has_worked, within=15 * SLOW, every=0.3)
-            except AssertionError as error:
-                raise AssertionError(f"{error}\n{self.read('output')}") from error
+                return self.exit_status_of(probe) == 0
+            wait_for(script, has_worked, every=0.3, explain=lambda: self.read("output"))
 
 
 @needs_rclone
@@ -118,7 +115,8 @@ class Examples(FailoverTest):
     def setUp(self):
         super().setUp()
         self.machines = self.start_cluster()
-        self.follower = next(m for m in self.machines[:0:-1] if status(m)["cluster"]["role"] == "follower")
+        self.follower = next(machine for machine in reversed(self.machines[1:])
+                             if status(machine)["cluster"]["role"] == "follower")
 
     def run_example(self, shell, example):
         if preparation := look_up(PREPARATIONS, example):
@@ -143,8 +141,8 @@ class Examples(FailoverTest):
 
     def user_shell(self):
         """Returns a shell on a new machine, with the variables of larder(1)."""
-        user = json.loads(self.follower.larder("key", "add", "user", "--json", "--bucket=docs,archive,bench"))
-        reader = json.loads(self.follower.larder("key", "add", "reader", "--json", "--permissions=read"))
+        user = self.follower.run_larder("key", "add", "user", "--json", "--bucket=docs,archive,bench").json()
+        reader = self.follower.run_larder("key", "add", "reader", "--json", "--permissions=read").json()
 
         # The user's access key is limited to some buckets, but these examples read all buckets.
         as_reader = {r"(?=larder (du$|find -))": "LARDER_ACCESS_KEY=reader LARDER_SECRET_KEY=$READER "}
@@ -167,7 +165,7 @@ class Examples(FailoverTest):
             self.follower.catch_up()
 
         # The examples of `larder console` are for other machines.
-        self.assertEqual(root.run("larder console"), 1)
+        self.assertEqual(root.exit_status_of("larder console"), 1)
         self.assertIn("serves the console on that port already", root.read("log"))
 
     def test_everyday_commands_of_a_user_and_with_a_machine_down(self):
@@ -184,7 +182,7 @@ class Examples(FailoverTest):
 
         stopped = self.root_shell(self.machines[0])
         self.run_examples(stopped, [*EVERYDAY, "key", "backup", "uploads"], "as root on that machine")
-        self.assertEqual(stopped.run("larder confirm-clock"), 1)
+        self.assertEqual(stopped.exit_status_of("larder confirm-clock"), 1)
 
     def test_departures(self):
         """The fourth machine has three disks, and stands in for each machine that loses a disk."""

@@ -1,11 +1,11 @@
 """put, get, cp, mv and sync move the bytes that the user means, to where the user means, or say why not."""
 import os
-import subprocess
 import tempfile
 from pathlib import Path
 from typing import NamedTuple
 
-from harness import BIN, SLOW, ClusterTest, patience
+from command_runner import run_command
+from harness import BIN, ClusterTest
 
 FILES = {"file": b"local", "empty": b"", "dir/inner": b"inner"}
 OBJECTS = {"/docs/a": b"stored", "/docs/sub/b": b"deeper"}
@@ -22,6 +22,7 @@ class Row(NamedTuple):
 
 
 def refused(line, says, status=2):
+    """Returns a row for a line that fails, and changes nothing."""
     return Row(line, {}, says, status)
 
 
@@ -46,27 +47,26 @@ class Spellings(ClusterTest):
             (home / name).write_bytes(content)
         return home
 
-    def play(self, row):
+    def check_row(self, row):
         home = self.prepare()
-        env = dict(os.environ, HOME=str(home), LARDER_MASTER=self.cluster.url,
-                   PATH=f"{BIN}:{os.environ['PATH']}")
-        done = subprocess.run(["bash", "-ec", row.line], cwd=home, env=env, stdin=subprocess.DEVNULL,
-                              capture_output=True, text=True, timeout=120 * SLOW * patience())
+        variables = {"HOME": str(home), "LARDER_MASTER": self.cluster.url,
+                     "PATH": f"{BIN}:{os.environ['PATH']}"}
+        finished = run_command("bash", "-ec", row.line, cwd=home, variables=variables, exit_status=row.status)
 
         after = {key.replace(str(home), "/HOME"): content for key, content in self.objects().items()}
         after |= {str(path.relative_to(home)): path.read_bytes() for path in home.rglob("*")
                   if path.is_file() and not path.is_symlink()}
         expected = {name: content for name, content in (FILES | OBJECTS | row.changes).items()
                     if content is not None}
-        self.assertEqual((done.returncode, after), (row.status, expected), done.stderr)
-        self.assertIn(row.says, done.stderr)
-        self.assertNotIn("send the header", done.stderr)
-        self.assertEqual(bool(row.says), bool(done.stderr), done.stderr)
+        self.assertEqual(after, expected, finished.stderr)
+        self.assertIn(row.says, finished.stderr)
+        self.assertNotIn("send the header", finished.stderr)
+        self.assertEqual(bool(row.says), bool(finished.stderr), finished.stderr)
 
     def check(self, *rows):
         for row in rows:
             with self.subTest(row.line):
-                self.play(row)
+                self.check_row(row)
 
     def test_ordinary_destinations(self):
         self.check(
@@ -93,20 +93,20 @@ class Spellings(ClusterTest):
             refused("larder put backups/ file empty", "must come last"),
             refused("larder cp docs/a backups%2F", "it is a folder"),
             refused("larder mv docs/a backups%2f", "it is a folder"),
-            refused("larder put -r docs/sub/ dir/", "directory comes first", 1),
-            refused("larder sync docs/sub/ dir", "directory comes first", 1),
+            refused("larder put -r docs/sub/ dir/", "directory comes first", status=1),
+            refused("larder sync docs/sub/ dir", "directory comes first", status=1),
             refused("larder put . file", "--raw"),
             refused("larder put - file", "standard input"),
             refused("larder put $LARDER_MASTER/docs/x file", "--master"),
-            refused("larder put file $LARDER_MASTER/docs/x", "--master", 1),
+            refused("larder put file $LARDER_MASTER/docs/x", "--master", status=1),
             refused("larder put file $LARDER_MASTER/docs/", "--master"),
-            refused("larder get $LARDER_MASTER/docs/a", "--master", 1),
-            refused("larder put - docs/x <file", "'larder put docs/x'", 1),
-            refused("larder put - docs/ <file", "it has no name", 1),
+            refused("larder get $LARDER_MASTER/docs/a", "--master", status=1),
+            refused("larder put - docs/x <file", "'larder put docs/x'", status=1),
+            refused("larder put - docs/ <file", "it has no name", status=1),
             refused("larder cp docs/a -", "'larder get KEY'"),
             refused("larder mv docs/a -", "'larder get KEY'"),
             refused("larder mv docs/a ./x", "'larder get'"),
-            refused("larder cp file docs/", "'larder put'", 1),
+            refused("larder cp file docs/", "'larder put'", status=1),
             refused("larder sync dir -", "--raw"))
 
     def test_destinations_that_get_a_warning(self):
@@ -130,9 +130,9 @@ class Spellings(ClusterTest):
         moves = "larder put docs/x file; for key in a x; do larder mv docs/$key %s; done"
         self.check(
             Row(moves % "docs/sub", {"/docs/a": None, "/docs/sub": b"stored", "/docs/x": b"local"},
-                "would be overwritten", 1),
+                "would be overwritten", status=1),
             Row(moves % "docs", {"/docs/a": None, "/docs": b"stored", "/docs/x": b"local"},
-                "would be overwritten", 1),
+                "would be overwritten", status=1),
             Row(moves % "docs/sub --raw", {"/docs/a": None, "/docs/sub": b"local"}),
             Row(moves % "docs/plain", {"/docs/a": None, "/docs/plain": b"local"}))
 
@@ -165,9 +165,9 @@ class Spellings(ClusterTest):
         self.check(Row("larder put new/; larder put new/", {"/new/": b""}),
                    Row("larder put old/; larder mv old/ new%2F", {"/new/": b""}),
                    Row("larder put --raw new/ <file; larder put --raw new/", {"/new/": b"local"},
-                       "did not replace", 1),
+                       "did not replace", status=1),
                    Row("larder put --raw new/ file; false | larder put new/", {"/new/": b"local"},
-                       "did not replace", 1))
+                       "did not replace", status=1))
 
     def test_sources(self):
         self.check(
@@ -179,12 +179,12 @@ class Spellings(ClusterTest):
             Row("ln -s dir link; larder sync link docs", {"/docs/inner": b"inner"}),
             Row("ln -s inner dir/link; larder sync dir docs", {"/docs/inner": b"inner"}, "skipped dir/link"),
             Row("truncate -s 9 holes; larder put holes docs/", {"holes": bytes(9), "/docs/holes": bytes(9)}),
-            refused("larder put <(cat file) docs/", "a pipe or a device", 1),
-            refused("larder put docs/a empty", "it is empty", 1),
-            refused("larder put docs/a /dev/null", "empty", 1),
-            refused("larder put docs/a", "it was empty", 1),
-            refused("larder put docs/x dir", "put -r", 1),
-            refused("larder sync file docs/", "Not a directory", 1))
+            refused("larder put <(cat file) docs/", "a pipe or a device", status=1),
+            refused("larder put docs/a empty", "it is empty", status=1),
+            refused("larder put docs/a /dev/null", "empty", status=1),
+            refused("larder put docs/a", "it was empty", status=1),
+            refused("larder put docs/x dir", "put -r", status=1),
+            refused("larder sync file docs/", "Not a directory", status=1))
 
     def test_files_that_report_a_wrong_size(self):
         for path in filter(Path.exists, (PROC, SYS)):
@@ -199,8 +199,8 @@ class Spellings(ClusterTest):
             Row("larder get docs/a /dev/null", {}),
             Row("larder get docs/a /dev/stdout | cat >out", {"out": b"stored"}),
             Row("larder get -r docs/sub new/dir/", {"new/dir/b": b"deeper"}),
-            refused("larder get docs/a new/", "no local directory", 1),
-            refused("larder get docs/sub dir", "needs -r", 1))
+            refused("larder get docs/a new/", "no local directory", status=1),
+            refused("larder get docs/sub dir", "needs -r", status=1))
 
     def test_a_file_that_the_shell_has_opened_is_not_replaced(self):
         self.check(*(Row(f"{{ larder get docs/a {name}; echo; }} >>file 3>&1", {"file": b"localstored\n"})

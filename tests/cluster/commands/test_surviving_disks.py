@@ -1,12 +1,12 @@
 """The larder command reaches a store of `larder server` through any disk that still works."""
-import os
 import re
 import shutil
-import subprocess
 
 from access import file_with
-from harness import SLOW, free_port, patience
-from supervised import LARDER, ServerTest
+from command_runner import ANY, FAILURE, run_larder
+from harness import free_port
+from supervised import ServerTest
+from waiting import wait_for
 
 
 def fail_reads(path):
@@ -22,9 +22,9 @@ class SurvivingDisks(ServerTest):
         self.store.start("a", "b", "--tls", "--credentials", file_with("admin password admin\n"))
         self.top = self.store.root / "copies"
         self.first, self.second = self.top / "a", self.top / "b"
-        self.store.until("the second disk has its copies", lambda: all(
-            (self.store / "b" / name).exists()
-            for name in ("client.conf", "security-copy/secret", "security-copy/ca.pem")))
+        copies = [self.store / "b" / name
+                  for name in ("client.conf", "security-copy/secret", "security-copy/ca.pem")]
+        wait_for("the second disk has its copies", lambda: all(path.exists() for path in copies))
         self.copy_disks()
 
     def copy_disks(self, masters=""):
@@ -39,32 +39,46 @@ class SurvivingDisks(ServerTest):
                 f'secret = "{self.first}/security/secret"\n')
         (self.top / "server.conf").write_text(f"dir = {self.first}/,{self.second}\n")
 
-    def larder(self, *args, package=True):
-        env = dict(os.environ, LARDER_CONFIG_DIR=str(self.top) if package else "")
-        return subprocess.run([LARDER, *args], env=env, input="v", text=True, stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, timeout=60 * SLOW * patience())
+    def run_packaged(self, *args, **options):
+        """Runs a command that finds the disks through server.conf, as with the package."""
+        return run_larder(*args, variables={"LARDER_CONFIG_DIR": str(self.top)}, **options)
+
+    def unmount_first_disk(self):
+        shutil.rmtree(self.first)
+
+    def empty_first_disk(self):
+        shutil.rmtree(self.first)
+        self.first.mkdir()
+
+    def break_security_files(self):
+        fail_reads(self.first / "security/ca.pem")
+        fail_reads(self.first / "security/secret")
+
+    def break_all_files(self):
+        self.break_security_files()
+        fail_reads(self.first / "client.conf")
 
     def test_status_works_without_the_first_disk(self):
-        def fail(*names):
-            return lambda: [fail_reads(self.first / name) for name in names]
-        faults = {"unmounted": lambda: shutil.rmtree(self.first),
-                  "empty": lambda: (shutil.rmtree(self.first), self.first.mkdir()),
-                  "failing": fail("client.conf", "security/ca.pem", "security/secret"),
-                  "partly failing": fail("security/ca.pem", "security/secret")}
-        for name, fault in faults.items():
-            with self.subTest(name):
+        for fault in (self.unmount_first_disk, self.empty_first_disk, self.break_all_files,
+                      self.break_security_files):
+            with self.subTest(fault.__name__):
                 self.copy_disks()
                 fault()
-                self.assertIn("VOLUME", self.larder("status").stdout)
-                self.assertIn("VOLUME", self.larder("--store", self.first, "status").stdout)
-                self.assertIn("VOLUME", self.larder("--store", self.second, "status", package=False).stdout)
-        said = self.larder("--store", self.first, "status", package=False).stdout
-        self.assertRegex(said, re.escape("ca.pem could not be read (Input/output error)") + ".*another disk")
+                # The table shows that the store has responded, whether or not it is healthy yet.
+                for finished in (self.run_packaged("status", exit_status=ANY),
+                                 self.run_packaged("--store", self.first, "status", exit_status=ANY),
+                                 run_larder("--store", self.second, "status", exit_status=ANY)):
+                    self.assertIn("VOLUME", finished.stdout, finished)
+
+        # Without server.conf, the command knows of no other disk.
+        refusal = run_larder("--store", self.first, "status", exit_status=FAILURE)
+        self.assertRegex(refusal.output,
+                         re.escape("ca.pem could not be read (Input/output error)") + ".*another disk")
 
         # A store of many machines lists more masters than --master accepts.
         refusing = f"https://127.0.0.1:{free_port()}"
         self.copy_disks(",".join([refusing, self.store.url] + [refusing] * 20))
-        self.store.until("the store is ready", lambda: self.larder("put", "k").returncode == 0)
+        wait_for("the store is ready",
+                 lambda: self.run_packaged("put", "k", data="v", exit_status=ANY).exit_status == 0, every=0.1)
         for command in (["get", "k"], ["ls"], ["stat", "k"], ["du"], ["status", "--json"], ["rm", "k"]):
-            done = self.larder(*command)
-            self.assertEqual(done.returncode, 0, done)
+            self.run_packaged(*command)

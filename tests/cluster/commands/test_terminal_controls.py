@@ -12,30 +12,36 @@ class TerminalControlsTest(ClusterTest):
     OPTIONS = {"volumes": 1, "subvolumes": 1}
 
     def screen(self, *args):
+        """Runs a command on a terminal, and returns the bytes that the terminal gets."""
         ours, its = pty.openpty()
         self.addCleanup(os.close, ours)
         tty.setraw(its)
-        tool = subprocess.Popen([BIN + "/larder", "-m", self.cluster.url, *args],
-                                stdin=its, stdout=its, stderr=its)
+        process = subprocess.Popen([BIN + "/larder", "-m", self.cluster.url, *args],
+                                   stdin=its, stdout=its, stderr=its)
         os.close(its)
         shown = b""
         with contextlib.suppress(OSError):  # Reading fails when the command has ended.
             while more := os.read(ours, 65536):
                 shown += more
-        self.assertEqual(tool.wait(60 * SLOW), 0, shown)
+        self.assertEqual(process.wait(60 * SLOW), 0, shown)
         return shown
 
     def test_only_colours_pass(self):
-        pairs = [(b"\033[1;31mred\033[0m\t\r\n", None), ("grüß €".encode(), None),
-                 (b"\033]0;title\a", b"^[]0;title^G"), (b"\033[2J\033[>4;2m", b"^[[2J^[[>4;2m"),
-                 (b"\xc2\x9b6n \x9d0;t\x9c", b"<9B>6n <9D>0;t<9C>"), (b"a\rb\b", b"a^Mb^H")]
+        # Each pair has the stored bytes, and what a terminal gets instead, or None if they pass.
+        pairs = [(b"\033[1;31mred\033[0m\t\r\n", None),
+                 ("grüß €".encode(), None),
+                 (b"\033]0;title\a", b"^[]0;title^G"),
+                 (b"\033[2J\033[>4;2m", b"^[[2J^[[>4;2m"),
+                 (b"\xc2\x9b6n \x9d0;t\x9c", b"<9B>6n <9D>0;t<9C>"),
+                 (b"a\rb\b", b"a^Mb^H")]
         # The text is long enough that sequences are split between reads.
         text = b"".join(stored for stored, _ in pairs) * 20000 + b"\033[31m\033["
         shown = b"".join(shown or stored for stored, shown in pairs) * 20000 + b"\033[31m^[[\033[0m"
         key = self.key()
         self.expect(self.cluster.put(key, text), 201)
+
         self.assertTrue(self.screen("get", key) == shown)
-        self.assertTrue(self.cluster.larder("get", key).stdout == text)
+        self.assertTrue(self.cluster.run_larder("get", key).stdout_bytes == text)
 
     def test_raw_keys(self):
         self.expect(self.cluster.put("/raw/\033]0;title\a", "x"), 201)
@@ -47,6 +53,7 @@ class TerminalControlsTest(ClusterTest):
         name = "".join(map(chr, controls)) + harmless
         shown = "".join("<U+%04X>" % code for code in controls) + harmless
         self.expect(self.cluster.put("/bidi/" + name, name.encode()), 201)
+
         for args, form in ((("ls", "--raw", "bidi/"), "/bidi/%s\n"), (("get", "bidi/" + name), "%s")):
             self.assertEqual(self.screen(*args).decode(), form % shown)
-            self.assertEqual(self.cluster.larder(*args).stdout.decode(), form % name)
+            self.assertEqual(self.cluster.run_larder(*args).stdout, form % name)

@@ -21,10 +21,10 @@ class TerminalTest(ClusterTest):
         self.terminal, its = pty.openpty()
         self.addCleanup(os.close, self.terminal)
         self.screen = b""
-        self.tool = subprocess.Popen([BIN + "/larder", "-m", self.cluster.url, *args],
-                                     stdin=its, stdout=its, stderr=its)
-        self.addCleanup(self.tool.wait)
-        self.addCleanup(self.tool.kill)
+        self.process = subprocess.Popen([BIN + "/larder", "-m", self.cluster.url, *args],
+                                        stdin=its, stdout=its, stderr=its)
+        self.addCleanup(self.process.wait)
+        self.addCleanup(self.process.kill)
         os.close(its)
 
     def read(self, until=None):
@@ -34,8 +34,9 @@ class TerminalTest(ClusterTest):
                 self.screen += os.read(self.terminal, 4096)
 
     def end(self, status=0):
+        """Waits until the command has ended, and returns the screen."""
         self.read()
-        self.assertEqual(self.tool.wait(60 * SLOW), status, self.screen)
+        self.assertEqual(self.process.wait(60 * SLOW), status, self.screen)
         return self.screen
 
     def test_the_keyboard(self):
@@ -44,6 +45,7 @@ class TerminalTest(ClusterTest):
         self.read(b"Ctrl-D")
         os.write(self.terminal, "grüß\n\x04".encode())
         self.end()
+
         self.start("get", key)
         self.assertEqual(self.end().decode(), "grüß\r\n")
 
@@ -58,14 +60,15 @@ class TerminalTest(ClusterTest):
         key = self.key()
         self.expect(self.cluster.put(key, b"\x89PNG\x1a\0"), 201)
         self.start("get", key)
-        self.assertIn(b"Add a FILE", self.end(1))
+        self.assertIn(b"Add a FILE", self.end(status=1))
         self.assertNotIn(b"PNG", self.screen)
+
         self.start("get", key, "-")
         self.assertEqual(self.end(), b"\x89PNG\x1a\0")
 
-    def shows_progress(self, label, *args):
+    def assert_shows_progress(self, label, *args):
         """Pauses the volume until the command shows progress. A slow start of the command needs a longer
-        pause, so each attempt doubles it."""
+        pause, so each attempt doubles it. "TURN" in an argument stands for the attempt's number."""
         volume = self.cluster.volumes[0]
         for turn in range(5):
             volume.pause()
@@ -82,9 +85,11 @@ class TerminalTest(ClusterTest):
         top = Path(self.cluster.path("files"))
         top.mkdir()
         (top / "large").write_bytes(bytes(32 << 20))
-        self.shows_progress(b"storing", "put", "oneTURN", top / "large")
+
+        self.assert_shows_progress(b"storing", "put", "oneTURN", top / "large")
         self.assertTrue(self.screen.endswith(b"\r\033[K"))
-        self.shows_progress(b"storing", "put", "-r", top, "manyTURN/")
+        self.assert_shows_progress(b"storing", "put", "-r", top, "manyTURN/")
         self.assertIn(b"1 stored (32M), in ", self.screen)
-        self.shows_progress(b"reading", "get", "one0", top / "copy")
-        self.shows_progress(b"reading", "get", "-r", "many0/", top / "TURN")
+
+        self.assert_shows_progress(b"reading", "get", "one0", top / "copy")
+        self.assert_shows_progress(b"reading", "get", "-r", "many0/", top / "TURN")

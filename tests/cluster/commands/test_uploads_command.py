@@ -1,15 +1,17 @@
 """`larder uploads` lists and aborts multipart uploads, and a full store advises it."""
 import re
-import subprocess
 
+from command_runner import ANY, run_larder
 from harness import quote
 from namespaces import NetworkTest
 from s3 import text, texts
 from store_secrets import VARIABLES
-from supervised import LARDER, ServerTest
+from supervised import ServerTest
+from waiting import wait_for
 
 
 def begin(s3, key, *parts):
+    """Begins a multipart upload with these parts, and returns its ID."""
     upload = text(s3.post(key, uploads=""), "UploadId")
     for number, part in enumerate(parts, 1):
         assert s3.put(key, part, uploadId=upload, partNumber=number).status == 200
@@ -40,15 +42,16 @@ class Uploads(ServerTest):
         begin(self.s3, "/docs/other")
         begin(self.s3, "/photos/cat", b"1")
 
-        self.assertEqual(rows(self.store.larder("uploads", "--raw")),
+        self.assertEqual(rows(self.store.run_larder("uploads", "--raw").output),
                          [("2", "5B", odd), ("0", "0B", "/docs/other"), ("1", "1B", "/photos/cat")])
-        self.assertIn("bucket doc:", self.store.larder("uploads", "doc", status=1))
+        self.assertIn("bucket doc:", self.store.run_larder("uploads", "doc", exit_status=1).output)
 
         # Active uploads are aborted only on purpose.
-        self.assertIn("needs --older", self.store.larder("uploads", "--abort", status=2))
-        self.assertEqual(self.store.larder("uploads", "--abort", "--older", "1d"), "Aborted 0 uploads.\n")
+        self.assertIn("needs --older", self.store.run_larder("uploads", "--abort", exit_status=2).output)
+        finished = self.store.run_larder("uploads", "--abort", "--older", "1d")
+        self.assertEqual((finished.stdout, finished.stderr), ("Aborted 0 uploads.\n", ""))
 
-        output = self.store.larder("uploads", "--abort", "--older", "0s", "s3://docs/a+b &")
+        output = self.store.run_larder("uploads", "--abort", "--older", "0s", "s3://docs/a+b &").output
         self.assertEqual(rows(output), [("2", "5B", quote(odd))])
         self.assertEqual(self.open_keys("/docs"), ["other"])
         self.assertEqual(self.open_keys("/photos"), ["cat"])
@@ -58,22 +61,20 @@ class Uploads(ServerTest):
         for key in "/docs/tmp", "/docs/tmp/a", "/docs/tmp2/b":
             begin(self.s3, key)
 
-        self.store.larder("uploads", "--abort", "--older", "now", "docs/tmp")
+        self.store.run_larder("uploads", "--abort", "--older", "now", "docs/tmp")
 
         self.assertEqual(self.open_keys("/docs"), ["tmp2/b"])
 
     def test_an_access_key_reaches_only_its_bucket(self):
         begin(self.s3, "/docs/a")
         begin(self.s3, "/photos/cat")
-        added = self.store.larder("key", "add", "ann", "--bucket", "docs")
+        added = self.store.run_larder("key", "add", "ann", "--bucket", "docs").output
         secret_key = re.search(r"Secret key: +(\S+)", added)[1]
         env = {"LARDER_MASTER": self.store.url, "LARDER_TLS_CA": self.store.settings["tls-ca"],
                "LARDER_ACCESS_KEY": "ann", "LARDER_SECRET_KEY": secret_key, "LARDER_CONFIG_DIR": ""}
 
         for buckets, exit_status in (["photos"], 1), ([], 0):
-            done = subprocess.run([LARDER, "uploads", "--abort", "--older", "0s", *buckets], env=env,
-                                  capture_output=True, timeout=600)
-            self.assertEqual(done.returncode, exit_status, done)
+            run_larder("uploads", "--abort", "--older", "0s", *buckets, env=env, exit_status=exit_status)
 
         self.assertEqual((self.open_keys("/docs"), self.open_keys("/photos")), ([], ["cat"]))
 
@@ -82,7 +83,7 @@ class Uploads(ServerTest):
             begin(self.s3, "/docs/a b")
         begin(self.s3, "/docs/c", *[b"1"] * 1001)
 
-        listed = rows(self.store.larder("uploads", "docs"))
+        listed = rows(self.store.run_larder("uploads", "docs").output)
 
         self.assertEqual([parts for parts, _, _ in listed], ["0"] * 1001 + ["1001"])
 
@@ -97,12 +98,15 @@ class FullDisk(NetworkTest):
         self.expect(s3.put("/docs"), 200)
 
         upload = begin(s3, "/docs/large")
-        responses = (s3.put("/docs/large", part, uploadId=upload, partNumber=n) for n in range(1, 65))
+        responses = (s3.put("/docs/large", part, uploadId=upload, partNumber=number)
+                     for number in range(1, 65))
         refusal = self.expect(next(response for response in responses if response.status != 200), 507)
         self.assertIn("'larder uploads'", text(refusal, "Message"))
         self.assertNotIn("add-volume", text(refusal, "Message"))
-        store.until("the status names the uploads",
-                    lambda: "unfinished uploads" in store.larder("status", status=None))
+        wait_for("the status names the uploads",
+                 lambda: "unfinished uploads" in store.run_larder("status", exit_status=ANY).stdout,
+                 every=0.1)
 
-        store.larder("uploads", "--abort", "--older", "0s")
-        store.until("uploads work again", lambda: s3.put("/docs/new", part).status == 200)
+        store.run_larder("uploads", "--abort", "--older", "0s")
+        wait_for("uploads work again", lambda: s3.put("/docs/new", part).status == 200, every=0.1,
+                 ignoring=OSError)
