@@ -7,6 +7,7 @@ import unittest
 
 from access import Secret, basic, file_with
 from certificates import Authority
+from command_runner import ANY, run_command
 from console import Console
 from harness import BIN, SANITIZED, UNSHARE, ClusterTest, Raw, fetch, free_port, raw
 from masters import MastersTest, have_etcd
@@ -15,7 +16,7 @@ from waiting import wait_for
 MIB = 1 << 20
 
 
-def request(path, host="localhost"):
+def get_request(path, host="localhost"):
     return f"GET {path} HTTP/1.1\r\nHost: {host}\r\n\r\n".encode()
 
 
@@ -37,20 +38,23 @@ class PagesTest(ClusterTest):
                         "日本\u202e".encode()])
         for name in names:
             self.expect(self.cluster.put(b"/odd/" + name, b"<p>" + name, Content_Type="text/html"), 201)
+
         folder, = self.console.links("/keys", "/keys?prefix=/odd")
         for shown in ("<i>&'\"", "%FF%FE", "cr%0D%0AX", "日本%E2%80%AE"):
             self.assertIn(shown, self.console.text(folder))
+
         for name, link in zip(names, self.console.links(folder, "/download"), strict=True):
-            answer = self.expect(self.console.get(link), 200)
-            self.assertEqual(answer.body, b"<p>" + name)
-            self.assertEqual(answer.headers["content-type"], "application/octet-stream")
-            self.assertRegex(answer.headers["content-disposition"],
+            response = self.expect(self.console.get(link), 200)
+            self.assertEqual(response.body, b"<p>" + name)
+            self.assertEqual(response.headers["content-type"], "application/octet-stream")
+            self.assertRegex(response.headers["content-disposition"],
                              r"^attachment(; filename\*=UTF-8''[\w%.]+)?$")
 
     def test_pages_of_a_folder(self):
-        keys = [f"/many/{i:03}" for i in range(205)]
+        keys = [f"/many/{number:03}" for number in range(205)]
         for key in keys:
             self.expect(self.cluster.put(key, "x"), 201)
+
         first = "/keys?prefix=many/"
         second, = self.console.links(first, "/keys?prefix=/many/&start")
         self.assertEqual(self.console.links(first, "/download") + self.console.links(second, "/download"),
@@ -66,9 +70,9 @@ class PagesTest(ClusterTest):
         console, volume = self.console, self.cluster.volumes[0].address
 
         # Only a local Host is served.
-        self.expect(raw(console.port, request("/", "localhost:8")), 200)
+        self.expect(raw(console.port, get_request("/", "localhost:8")), 200)
         for host in ("other.test", "localhost.other.test", ""):
-            self.expect(raw(console.port, request("/", host)), 403)
+            self.expect(raw(console.port, get_request("/", host)), 403)
 
         # An action needs a POST with the console's own origin and token.
         for origin in ("null", "http://other.test", self.cluster.url):
@@ -88,35 +92,42 @@ class PagesTest(ClusterTest):
 
     def test_events_leave_room_for_pages(self):
         streams = [self.enterContext(Raw(self.console.port, 60)) for _ in range(25)]
-        self.assertEqual([s.send(request("/events?prefix=/new/")).head()[0] for s in streams],
+        self.assertEqual([stream.send(get_request("/events?prefix=/new/")).head()[0] for stream in streams],
                          [200] * 24 + [503])
+
+        # Pages are still served, and the streams get their events.
         self.expect(self.console.get(), 200)
         self.expect(self.cluster.put("/new/a", "x"), 201)
         with streams[0].sock.makefile("rb") as lines:
             self.assertIn(b"event: put\n", lines)
+
+        # The console notices that a stream is closed when it has an event to send.
         for stream in streams[:10]:
             stream.close()
-        wait_for("streams without a reader end",
-                 lambda: self.cluster.put("/new" + self.key(), "x") and
-                 fetch("HEAD", self.console.url + "/events").status == 200)
+
+        def accepts_a_stream():
+            self.cluster.put("/new" + self.key(), "x")
+            return fetch("HEAD", self.console.url + "/events").status == 200
+        wait_for("streams without a reader end", accepts_a_stream)
         self.console.stop()
 
     def test_a_port_that_is_taken(self):
         self.assertIn(self.console.url + "/\n", self.console.log_text())
-        done = self.cluster.larder("console", "--port", str(self.console.port))
-        self.assertEqual(done.returncode, 1)
-        self.assertIn(b"in use; choose another port with --port", done.stderr)
-        self.assertEqual(len(done.stderr.splitlines()), 1)
+
+        refusal = self.cluster.run_larder("console", "--port", self.console.port, exit_status=1)
+        self.assertIn("in use; choose another port with --port", refusal.stderr)
+        self.assertEqual(len(refusal.stderr.splitlines()), 1)
 
     def test_a_browser_is_opened_on_a_terminal_with_a_display(self):
-        opener, opened = (pathlib.Path(self.cluster.path(name)) for name in ("xdg-open", "opened"))
+        opener = pathlib.Path(self.cluster.path("xdg-open"))
+        opened = pathlib.Path(self.cluster.path("opened"))
         opener.write_text(f"#!/bin/sh\necho \"$1\" >>'{opened}'\n")
         opener.chmod(0o700)
         opened.touch()
 
-        for pair, display, options in ((os.pipe, "x", []), (os.openpty, "", []),
-                                       (os.openpty, "x", ["--no-open"]), (os.openpty, "x", [])):
-            ours, theirs = pair()
+        for open_channel, display, options in ((os.pipe, "x", []), (os.openpty, "", []),
+                                               (os.openpty, "x", ["--no-open"]), (os.openpty, "x", [])):
+            ours, theirs = open_channel()
             argv = [BIN + "/larder", "console", "-m", self.cluster.url, "--port", "0", *options]
             env = {"PATH": self.cluster.dir + ":" + os.defpath, "DISPLAY": display}
             with (open(ours) as lines,
@@ -153,94 +164,103 @@ class CodedSpaceTest(ClusterTest):
 class StoreTest(ClusterTest):
 
     def test_upkeep_and_failures(self):
-        c = self.new_cluster(volumes=2, subvolumes=1)
-        console = self.enterContext(Console(c))
+        cluster = self.new_cluster(volumes=2, subvolumes=1)
+        console = self.enterContext(Console(cluster))
 
         # A scrub of an empty store does not count as a check, and two replicas do not count as safe.
         console.shows("Store your first object")
         self.expect(console.post("/scrub"), 303)
         console.shows("and read no objects")
-        for i in range(5):
-            self.expect(c.put(f"/k{i}", "x"), 201)
+        for number in range(5):
+            self.expect(cluster.put(f"/k{number}", "x"), 201)
         console.shows("a failed disk can lose data")
         self.assertNotIn("is safe", console.text())
         self.assertNotRegex(console.text(), "Objects last checked|0 corrupt")
 
         # A scrub that has read the objects does count.
         self.expect(console.post("/scrub"), 303)
-        wait_for("a volume has read all", lambda: c.admin("/admin/scrub", c.volumes[1])["values"] == 5)
+        wait_for("a volume has read all",
+                 lambda: cluster.admin("/admin/scrub", cluster.volumes[1])["values"] == 5)
         console.shows("Objects last checked")
 
         # A drain shows its progress and the next command, and can be stopped.
-        name = c.volumes[0].address
+        name = cluster.volumes[0].address
         self.expect(console.post("/drain", volume="127.0.0.1:%d" % free_port()), 404)
         self.expect(console.post("/drain", volume=name), 303)
         console.shows("5 objects left on " + name)
-        self.assertEqual(c.larder("add-volume", c.new_volume().address).returncode, 0)
+        cluster.run_larder("add-volume", cluster.new_volume().address)
         console.shows("larder remove-volume " + name)
-        zoned = c.new_volume(options=["--zone", "attic"])
-        self.assertEqual(c.larder("add-volume", zoned.address).returncode, 0)
+        zoned = cluster.new_volume(options=["--zone", "attic"])
+        cluster.run_larder("add-volume", zoned.address)
         console.shows(" zone attic up")
         self.expect(console.post("/stop-drain", volume=name), 303)
         console.shows(name + " up")
 
         # The page reports a stopped volume and a stopped master, and recovers with the master.
-        c.volumes[0].kill()
+        cluster.volumes[0].kill()
         console.shows(name + " down")
         console.shows("Start the volume server")
-        c.master.stop()
+        cluster.master.stop()
         console.shows("The master does not respond")
-        c.start_master()
+        cluster.start_master()
         console.shows("needs attention")
 
     def test_replicas_on_separate_disks_are_called_safe(self):
         own_disk = [*UNSHARE, "-m", "sh", "-c", 'mkdir -p "$0" && mount -t tmpfs none "$0" && exec "$@"']
-        c = self.new_cluster(volumes=2, subvolumes=1, start=False)
-        if subprocess.run([*own_disk, c.volumes[0].dir, "true"], capture_output=True).returncode:
+        cluster = self.new_cluster(volumes=2, subvolumes=1, start=False)
+        if run_command(*own_disk, cluster.volumes[0].dir, "true", exit_status=ANY).exit_status:
             self.skipTest("this user cannot mount a file system")
-        c.volumes[0].argv[:0] = [*own_disk, c.volumes[0].dir]
-        for volume in c.volumes:
+        cluster.volumes[0].argv[:0] = [*own_disk, cluster.volumes[0].dir]
+        for volume in cluster.volumes:
             volume.start()
-        c.start_master()
-        self.expect(c.put("/k", "x"), 201)
-        console = self.enterContext(Console(c))
+        cluster.start_master()
+        self.expect(cluster.put("/k", "x"), 201)
+        console = self.enterContext(Console(cluster))
+
         console.shows("Your data is safe")
 
-        self.expect(fetch("POST", c.url + "/admin/offsite?name=usb&schedule=nightly&age=200000"), 200)
+        self.expect(fetch("POST", cluster.url + "/admin/offsite?name=usb&schedule=nightly&age=200000"), 200)
         console.shows("The store works, but its offsite copy is overdue")
         console.shows("usb (nightly) is overdue: it last succeeded 2 days ago")
 
     def test_a_frozen_master_holds_up_nothing_else(self):
-        c = self.new_cluster(volumes=1)
-        console = self.enterContext(Console(c))
-        c.master.pause()
+        cluster = self.new_cluster(volumes=1)
+        console = self.enterContext(Console(cluster))
+        cluster.master.pause()
         with Raw(console.port, 60) as waiting:
-            waiting.send(request("/"))
+            waiting.send(get_request("/"))
             self.expect(console.get("/console.js"), 200)
             self.assertIn(b"in time", self.expect(waiting.answer(), 502).body)
 
     def test_downloads_go_at_the_pace_of_their_readers(self):
         port = free_port()
-        c = self.new_cluster(volumes=1, master_options=["--s3", str(port)])
-        console = self.enterContext(Console(c))
+        cluster = self.new_cluster(volumes=1, master_options=["--s3", str(port)])
+        console = self.enterContext(Console(cluster))
         for path in ("bucket", "bucket/empty"):
             self.expect(fetch("PUT", f"http://127.0.0.1:{port}/{path}", b""), 200)
         self.assertEqual(self.expect(console.get("/download?key=bucket/empty"), 200).body, b"")
+
         value = os.urandom(MIB) * 64
-        self.expect(c.put("/large", value), 201)
+        self.expect(cluster.put("/large", value), 201)
+
+        # Four downloads of 64 MiB stall after their headers.
         readers = [self.enterContext(Raw(console.port, 60, rcvbuf=65536)) for _ in range(4)]
         for reader in readers:
-            _, headers = reader.send(request("/download?key=large")).head()
+            _, headers = reader.send(get_request("/download?key=large")).head()
             self.assertEqual(headers["content-length"], str(len(value)))
 
         def rest(reader):
             with reader.sock.makefile("rb") as stream:
                 return reader.buffer + stream.read()
+
+        # One reader leaves, and another gets everything, without the console holding it in memory.
         readers[0].close()
         self.assertTrue(rest(readers[1]) == value)
         if not SANITIZED:
             self.assertLess(console.peak_memory(), 40 * MIB)
-        c.master.kill()
+
+        # A download breaks off if the master fails.
+        cluster.master.kill()
         self.assertLess(len(rest(readers[2])), len(value))
         console.stop()
 
@@ -248,21 +268,21 @@ class StoreTest(ClusterTest):
         ca, secret = Authority(), Secret()
         keys = ["--credentials", file_with("me only-for-this-test admin\n")]
         both = ca.options() + secret.options
-        c = self.new_cluster(volumes=1, master_options=both + keys, volume_options=both)
-        self.expect(c.put("/a b/c", "value", **basic("me:only-for-this-test")), 201)
+        cluster = self.new_cluster(volumes=1, master_options=both + keys, volume_options=both)
+        self.expect(cluster.put("/a b/c", "value", **basic("me:only-for-this-test")), 201)
 
         # The console says which of the CA and the credentials it lacks.
-        with Console(c) as console:
+        with Console(cluster) as console:
             console.shows("certificate")
-        with Console(c, "--tls-ca", ca.cert) as console:
+        with Console(cluster, "--tls-ca", ca.cert) as console:
             console.shows("The master denied access")
 
         # With both, it can download, but a scrub also needs the cluster secret.
-        with Console(c, "--tls-ca", ca.cert, *keys) as console:
+        with Console(cluster, "--tls-ca", ca.cert, *keys) as console:
             link, = console.links("/keys?prefix=a+b/", "/download")
             self.assertEqual(console.get(link).body, b"value")
             self.assertIn(b"secret", self.expect(console.post("/scrub"), 502).body)
-        with Console(c, "--tls-ca", ca.cert, *keys, *secret.options) as console:
+        with Console(cluster, "--tls-ca", ca.cert, *keys, *secret.options) as console:
             self.expect(console.post("/scrub"), 303)
 
 
@@ -270,9 +290,10 @@ class StoreTest(ClusterTest):
 class SeveralMastersTest(MastersTest):
 
     def test_the_writer_is_shown(self):
-        c = self.new_masters(masters=2, etcds=1, volumes=1)
-        writer, follower = c.writer(), c.followers()[0]
-        console = self.enterContext(Console(c, "-m", follower.url))
+        cluster = self.new_masters(masters=2, etcds=1, volumes=1)
+        writer = cluster.writer()
+        follower = cluster.followers()[0]
+        console = self.enterContext(Console(cluster, "-m", follower.url))
         console.shows(" at " + writer.url)
         writer.stop()
         console.shows(" at " + follower.url)

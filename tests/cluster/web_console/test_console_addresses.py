@@ -35,13 +35,14 @@ class AddressTest(S3Test):
         self.ok(self.s3.put(self.key, b"v"))
 
     def deny(self, operator):
+        """Denies downloads on a condition that compares the client's address with OFFICE."""
         statement = {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject",
                      "Resource": "arn:aws:s3:::" + self.key[1:],
                      "Condition": {operator: {"aws:SourceIp": OFFICE}}}
         self.expect(self.s3.put(self.bucket, json.dumps({"Statement": [statement]}).encode(), policy=""), 204)
 
     def downloads(self, console):
-        """Returns the statuses of a download from HERE and of one from OFFICE."""
+        """Returns the statuses of downloads from HERE and from OFFICE. Each claims the other address."""
         cookie = User(console, *ROOT).cookie
         return [status_from(address, console.port, "/download?key=" + self.key,
                             {**cookie, "Larder-Browser": other + ":1", "X-Forwarded-For": other})
@@ -66,10 +67,13 @@ class AddressTest(S3Test):
         address, target = OFFICE + ":1", self.key + "?relay"
 
         def status(proof):
-            return status_from(HERE, self.cluster.master.port, target, {
-                **basic(":".join(ROOT)), "Larder-Browser": address, "Larder-Client": address,
-                "X-Forwarded-For": OFFICE, **({"Larder-Browser-Proof": proof} if proof else {})})
+            headers = {**basic(":".join(ROOT)), "Larder-Browser": address, "Larder-Client": address,
+                       "X-Forwarded-For": OFFICE}
+            if proof:
+                headers["Larder-Browser-Proof"] = proof
+            return status_from(HERE, self.cluster.master.port, target, headers)
 
+        # Only a current proof from the cluster secret, for this address and request, is believed.
         kind = "browser " + address
         self.assertEqual(status(self.secret.proof(kind, "GET", target)), 200)
         for proof in (None, "x", Secret().proof(kind, "GET", target),

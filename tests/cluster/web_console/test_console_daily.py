@@ -2,13 +2,12 @@
 import html
 import json
 import re
-import subprocess
 from urllib.parse import urlencode
 
 from access import Secret, basic, file_with
 from console import Console
 from console_user import User, text_of
-from harness import BIN, ClusterTest, fetch
+from harness import ClusterTest, fetch
 from http11 import quote
 from s3 import endpoint_of, text, texts, with_endpoint
 from waiting import wait_for
@@ -25,6 +24,7 @@ ROOT = basic("root:root-secret")
 
 
 def copyable(response):
+    """Returns the values of a page's read-only fields, which the user is meant to copy."""
     return map(html.unescape, re.findall(r"readonly[^>]*value='([^']*)'", response.body.decode()))
 
 
@@ -55,6 +55,8 @@ class DailyWorkTest(ClusterTest):
         pages = ("/buckets", "/bucket?prefix=/team/", "/keys?prefix=/team/", "/object?key=/team/plan")
         controls = ["Access keys", "name=quota", "name=versioning", "Create bucket", "Delete selected",
                     "Save tags", "Create link", "type=checkbox", "Download selected", "Download folder"]
+
+        # Each user lacks the controls before the position `first`, and has all the others.
         for user, first in ((self.root, 0), (self.monitor, 1), (self.owner, 2), (self.writer, 3),
                             (self.reader, 6)):
             markup = "".join(self.expect(user.get(page), 200).body.decode() for page in pages)
@@ -130,6 +132,8 @@ class DailyWorkTest(ClusterTest):
             self.assertIn(words, text_of(self.expect(self.editor.delete_folder(folder), status)))
             self.expect(self.s3.get(folder + "a"), 200)
         self.expect(self.root.get("/delete?prefix=/history/"), 409)
+
+        # An administrator may delete the buckets without versions, and a folder that is no bucket.
         self.put("/Not <a> bucket/a")
         for folder in ("/limited/", "/open/", "/Not <a> bucket/"):
             self.expect(self.root.delete_folder(folder), 303)
@@ -141,6 +145,7 @@ class DailyWorkTest(ClusterTest):
         for folder in ("a+ b", "gone", "here"):
             self.put(f"/past/{folder}/x")
         self.expect(self.root.delete_folder("/past/gone/"), 303)
+
         page = self.root.get("/deleted?prefix=/past/").body.decode()
         self.assertEqual(re.findall(r"aria-label='Restore ([^']*)'", page), ["/past/gone/"])
         self.assertIn("rm -r --old-versions past/", text_of(self.root.get("/bucket?prefix=/past/")))
@@ -149,10 +154,9 @@ class DailyWorkTest(ClusterTest):
 
     def test_the_key_command_names_missing_buckets(self):
         for name, buckets, words in (("cli1", "team", ""), ("cli2", "Team,team", "do not exist yet: Team.")):
-            done = subprocess.run([BIN + "/larder", "key", "add", name, "--bucket", buckets, "-m",
-                                   self.cluster.url, *SECRET], capture_output=True, text=True, check=True)
-            self.assertIn(words, done.stderr)
-            self.assertEqual("creates no bucket" in done.stderr, bool(words))
+            notes = self.cluster.run_larder("key", "add", name, "--bucket", buckets, *SECRET).stderr
+            self.assertIn(words, notes)
+            self.assertEqual("creates no bucket" in notes, bool(words))
 
     def test_only_changed_settings_are_stored(self):
         self.expect(self.s3.put("/shared"), 200)
@@ -161,8 +165,11 @@ class DailyWorkTest(ClusterTest):
             "Resource": "arn:aws:s3:::shared/*"}]}
         self.expect(self.s3.put("/shared", json.dumps(policy).encode(), policy=""), 204)
         self.expect(self.root.post("/bucket", prefix="/shared/", versioning="on"), 303)
+
+        # This form was loaded before versioning was turned on, and changes only "public".
         stale = {"versioning": "off", "was-versioning": "off", "public": "on", "was-public": "off"}
         self.expect(self.root.post("/bucket", prefix="/shared/", **stale), 303)
+
         self.assertEqual(text(self.s3.get("/shared", versioning=""), "Status"), "Enabled")
         self.assertEqual(len(json.loads(self.s3.get("/shared", policy="").body)["Statement"]), 2)
         self.assertIn("Theirs", text_of(self.root.get("/bucket?prefix=/shared/")))
@@ -173,10 +180,12 @@ class DailyWorkTest(ClusterTest):
         self.assertEqual(fetch("GET", link).body, b"text")
         for seconds in (0, 604801, "x"):
             self.expect(self.reader.post("/share", key="/team/plan", seconds=seconds), 400)
+
         with Console(self.cluster, *SECRET) as console:
             response = User(console).post("/share", key="/team/plan", seconds=60)
             self.assertIn("never with the cluster secret", text_of(self.expect(response, 502)))
             self.assertIn("no sign-in", console.text("/access-keys"))
+
         with Console(self.cluster, *SECRET, "--credentials", file_with("writer writer-secret\n")) as console:
             link, = copyable(User(console).post("/share", key="/team/plan", seconds=60))
             self.assertIn("X-Amz-Credential=writer", link)
@@ -206,8 +215,8 @@ class DailyWorkTest(ClusterTest):
 
     def test_the_longest_tags(self):
         self.put("/team/tagged")
-        form = {f"{part}{i}": "語" * (size - 1) + str(i)
-                for i in range(10) for part, size in (("name", 128), ("value", 256))}
+        form = {f"{part}{number}": "語" * (size - 1) + str(number)
+                for number in range(10) for part, size in (("name", 128), ("value", 256))}
         self.expect(self.writer.post("/tags", key="/team/tagged", **form), 303)
         self.assertEqual(len(texts(self.s3.get("/team/tagged", tagging=""), "TagSet/Tag/Key")), 10)
         self.assertIn(form["value9"], text_of(self.reader.get("/object?key=/team/tagged")))
@@ -215,25 +224,35 @@ class DailyWorkTest(ClusterTest):
     def test_a_selection_stays_inside_its_folder(self):
         for key in (b"/team/s/\xff?\r\n", "/team/s/f/a", "/team/s/fx"):
             self.put(key)
+
         for form in ({}, {"folder": ""}, {"folder": "f"}, {"object": "%zz"}, {"object": "a%00"},
                      {"object": "x" * 4000}, {"object": "fx", "prefix": "/team/s"},
                      {"object": "admin/status", "prefix": "/"}):
             self.expect(self.root.post("/delete-selected", deleted=0, **{"prefix": "/team/s/", **form}), 400)
         self.expect(self.root.post("/restore-selected", prefix="/team/s/", object="fx"), 400)
+
         self.expect(self.root.post("/delete-selected", prefix="/team/s/", deleted=0, folder="f/",
                                    object=quote(b"\xff?\r\n")), 303)
         self.assertEqual(texts(self.s3.get("/team", prefix="s/"), "Contents/Key"), ["s/fx"])
 
     def test_a_large_selection_is_deleted_in_rounds(self):
-        for name in ("first", *(f"many/{i}" for i in range(1001)), "last", "stays"):
+        for name in ("first", *(f"many/{number}" for number in range(1001)), "last", "stays"):
             self.put("/team/r/" + name)
-        path, form = "/delete-selected?prefix=/team/r/&deleted=0", "object=first&folder=many/&object=last"
+
+        # Each round responds with a form for the rest, which a browser would send automatically.
+        path = "/delete-selected?prefix=/team/r/&deleted=0"
+        form = "object=first&folder=many/&object=last"
         rounds = 0
-        while (response := fetch("POST", self.console.url + path, f"token={self.root.token}&{form}".encode(),
-                                 self.root.cookie)).status == 200:
-            page, rounds = response.body.decode(), rounds + 1
+        while True:
+            body = f"token={self.root.token}&{form}".encode()
+            response = fetch("POST", self.console.url + path, body, self.root.cookie)
+            if response.status != 200:
+                break
+            rounds += 1
+            page = response.body.decode()
             path = html.unescape(re.search(r"action='([^']*)'", page)[1])
             form = urlencode(re.findall(r"name=(object|folder) value='([^']*)'", page))
+
         self.expect(response, 303)
         self.assertGreater(rounds, 0)
         self.assertEqual(texts(self.s3.get("/team", prefix="r/"), "Contents/Key"), ["r/stays"])
@@ -241,10 +260,10 @@ class DailyWorkTest(ClusterTest):
     def test_an_upload_beyond_the_quota_names_it(self):
         self.expect(self.root.post("/create-bucket", name="small"), 303)
         self.expect(self.root.post("/bucket", prefix="/small/", quota="1k"), 303)
-        wait_for("the upload is refused",
-                 lambda: "The bucket is full"
-                         in text_of(self.root.upload("/small/a", bytes(2000), "&replace")),
-                 every=0.1)
+
+        def is_refused():
+            return "The bucket is full" in text_of(self.root.upload("/small/a", bytes(2000), "&replace"))
+        wait_for("the upload is refused", is_refused, every=0.1)
 
     def test_an_open_store_says_how_to_get_an_access_key(self):
         with Console(self.new_cluster(volumes=1, subvolumes=1)) as console:

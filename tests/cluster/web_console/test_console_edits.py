@@ -56,6 +56,8 @@ class EditTest(ClusterTest):
         self.expect(self.user.post("/cancel-upload", id=begun.body), 200)
         self.expect(self.user.send_piece(begun, MIB, bytes(MIB)), 404)
         wait_for("the key is free again", lambda: self.user.upload("/cut", b"x").status == 201)
+
+        # An upload in progress blocks no page, and ends with the console.
         self.upload_half("/stalled")
         self.expect(self.user.get("/keys"), 200)
         self.console.stop()
@@ -64,11 +66,15 @@ class EditTest(ClusterTest):
     def test_only_the_next_piece_is_accepted(self):
         begun = self.expect(self.user.begin_upload("/pieces", 4), 202)
         self.expect(self.user.send_piece(begun, 0, b"ab"), 202)
+
+        # These pieces have a wrong offset, or are too long or empty.
         for offset, piece in ((0, b"a"), (1, b"b"), (3, b"d"), (2, b"cde"), (2, b""), ("x", b"cd")):
             self.expect(self.user.send_piece(begun, offset, piece), 400)
         self.expect(self.cluster.get("/pieces"), 404)
+
         self.expect(self.user.send_piece(begun, 2, b"cd"), 201)
         self.assertEqual(self.cluster.get("/pieces").body, b"abcd")
+
         for size in ("", -1, 1 << 63):
             self.expect(self.user.begin_upload("/sized", size), 400)
 
@@ -84,7 +90,7 @@ class EditTest(ClusterTest):
         self.expect(self.user.begin_upload("/short", 4, "&id=a"), 400)
 
     def test_the_number_of_uploads_is_limited(self):
-        begun = [self.user.begin_upload(f"/many/{i}", 1) for i in range(13)]
+        begun = [self.user.begin_upload(f"/many/{number}", 1) for number in range(13)]
         self.assertEqual([response.status for response in begun], [202] * 12 + [503])
         for response in begun[:12]:
             self.expect(self.user.send_piece(response, 0, b"x"), 201)
@@ -100,10 +106,13 @@ class EditTest(ClusterTest):
     def test_deleting_objects_and_folders(self):
         for key in ("/d/keep", "/d/f", "/d/f/", "/d/fx", "/d/f/sub/a", b"/d/f/\xff\r\n%41"):
             self.expect(self.cluster.put(key, "x"), 201)
+
         self.assertIn("3 objects", text_of(self.user.get("/delete?prefix=/d/f/")))
         self.assertEqual(self.user.delete_folder("/d/f/").headers["location"], "/keys?prefix=/d/&done=delete")
+
         self.expect(self.user.post("/delete", key="/d/f"), 303)
         self.expect(self.user.post("/delete", key="/d/f"), 404)
+
         for prefix in ("", "/", "/d", "/admin/"):
             self.expect(self.user.post("/delete", prefix=prefix), 400)
         self.assertEqual(self.cluster.list("/d/")["keys"], ["/d/fx", "/d/keep"])
@@ -140,7 +149,6 @@ class EditTest(ClusterTest):
 
 
 class RefusalTest(ClusterTest):
-
     def test_a_master_that_protects_objects_and_has_no_s3_port(self):
         store = self.new_cluster(volumes=1, subvolumes=1, master_options=["--protect"])
         user = User(self.enterContext(Console(store)))
@@ -163,15 +171,14 @@ class RefusalTest(ClusterTest):
 
 def fill_and_delete_a_bucket(test, user):
     test.expect(user.post("/create-bucket", name="spread"), 303)
-    for i in range(8):
-        test.expect(user.upload(f"/spread/{i}", b"x"), 201)
+    for number in range(8):
+        test.expect(user.upload(f"/spread/{number}", b"x"), 201)
     test.assertIn("8 objects", text_of(user.get("/delete?prefix=/spread/")))
     test.expect(user.delete_folder("/spread/"), 303)
     test.assertNotIn("spread", text_of(test.expect(user.get("/keys"), 200)))
 
 
 class ShardedTest(ShardsTest):
-
     def test_edits_reach_every_shard(self):
         store = self.new_store(shards=2, volumes=1)
         fill_and_delete_a_bucket(self, User(self.enterContext(Console(store))))
@@ -179,7 +186,6 @@ class ShardedTest(ShardsTest):
 
 @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
 class FollowerTest(MastersTest):
-
     def test_edits_reach_the_leader(self):
         store = self.new_masters(masters=2, etcds=1, volumes=1)
         store.writer()

@@ -1,12 +1,11 @@
 """The console filters, sorts and creates folders, and shows the expiry that is in force."""
 import html
 import re
-import subprocess
 from urllib.parse import unquote
 
 from console import Console
 from console_user import User, text_of
-from harness import BIN, ClusterTest
+from harness import ClusterTest
 from s3 import endpoint_of, with_endpoint
 
 
@@ -23,10 +22,6 @@ class FolderTest(ClusterTest):
         cls.user = User(cls.enterClassContext(Console(cls.cluster)))
         cls.s3 = endpoint_of(cls.cluster.master)
 
-    def larder(self, *args):
-        return subprocess.run([BIN + "/larder", "-m", self.cluster.url, *args], check=True, text=True,
-                              capture_output=True).stdout
-
     def pages(self, path):
         """Follows the links to further pages, and yields the names and the text of each page."""
         while path:
@@ -41,10 +36,12 @@ class FolderTest(ClusterTest):
         return [name for names, _ in self.pages(path) for name in names]
 
     def test_filter_and_order(self):
-        sizes = {f"n{i:03}": 1 + i * 7 % 50 for i in range(230)} | {"Ärger <i>.TXT": 99, "sub/a.txt": 1}
+        sizes = {f"n{number:03}": 1 + number * 7 % 50 for number in range(230)}
+        sizes |= {"Ärger <i>.TXT": 99, "sub/a.txt": 1}
         for name, size in sizes.items():
             self.expect(self.cluster.put("/mixed/" + name, "x" * size), 201)
-        objects, folder = sorted(set(sizes) - {"sub/a.txt"}), "/keys?prefix=/mixed/"
+        objects = sorted(set(sizes) - {"sub/a.txt"})
+        folder = "/keys?prefix=/mixed/"
 
         # Sorting covers the whole folder.
         self.assertEqual(self.names(folder + "&sort=-name"), ["sub/", *reversed(objects)])
@@ -63,8 +60,8 @@ class FolderTest(ClusterTest):
         self.assertNotIn("covers only", text_of(self.user.get(folder + "&sort=size")))
 
     def test_a_large_folder_is_searched_completely(self):
-        self.larder("bench", "--op", "put", "--prefix", "/large/", "-n", "2100", "--size", "1")
-        keys = self.larder("ls", "/large/").split()
+        self.cluster.run_larder("bench", "--op", "put", "--prefix", "/large/", "-n", "2100", "--size", "1")
+        keys = self.cluster.run_larder("ls", "/large/").stdout.split()
         pages = list(self.pages("/keys?prefix=/large/&filter=99"))
         self.assertCountEqual([name for names, _ in pages for name in names],
                               [key.split("/", 2)[2] for key in keys if "99" in key])
@@ -101,7 +98,7 @@ class FolderTest(ClusterTest):
                       "</Tag></And></Filter><Expiration><Date>2099-01-31T00:00:00Z</Date></Expiration>"),
                  rule("old", "<Filter/><NoncurrentVersionExpiration><NoncurrentDays>7</NoncurrentDays>"
                       "<NewerNoncurrentVersions>3</NewerNoncurrentVersions></NoncurrentVersionExpiration>"),
-                 *(rule(f"p{i}", f"<Prefix>{i}/</Prefix>{day}") for i in range(10)),
+                 *(rule(f"p{number}", f"<Prefix>{number}/</Prefix>{day}") for number in range(10)),
                  rule("small", f"<Filter><ObjectSizeLessThan>9</ObjectSizeLessThan></Filter>{day}")]
         self.expect(self.s3.put("/ruled"), 200)
         document = "<LifecycleConfiguration>%s</LifecycleConfiguration>" % "".join(rules)
@@ -111,17 +108,21 @@ class FolderTest(ClusterTest):
             body = self.s3.get("/ruled", lifecycle="").body.replace(b"<Filter></Filter>", b"<Filter/>")
             return re.findall(b"<Rule>.*?</Rule>", body)
 
-        before, first = stored(), 'with the prefix "<i>" tagged "a"="b" from 2099-01-31 on.'
+        # No change in the console touches these rules, and the page describes those that are in force.
+        before = stored()
+        dated_rule = 'with the prefix "<i>" tagged "a"="b" from 2099-01-31 on.'
         for change, status in (({"versioning": "on"}, 303), ({"expire": "30"}, 303),
                                ({"expire-old": "5"}, 303), ({"expire": "off", "expire-old": "off"}, 409)):
             self.expect(self.user.post("/bucket", prefix="/ruled/", **change), status)
             self.assertEqual(stored()[:len(rules)], before)
             page = self.user.get("/bucket?prefix=/ruled/")
-            for words in (first, "all old versions after 7 days, except for the newest 3.",
+            for words in (dated_rule, "all old versions after 7 days, except for the newest 3.",
                           "rules in force: 2."):
                 self.assertIn(words, text_of(page))
             self.assertNotRegex(text_of(page), 'rule "(paused|larder)')
             self.assertNotRegex(page.body, rb"name=expire[^>]*placeholder='off'")
-        said = self.larder("bucket", "ruled", "--expire", "off")
-        self.assertRegex(said, "^expiry: off. The bucket's other lifecycle rules still apply. .*\n$")
-        self.assertIn(first, said)
+
+        # The command describes them too.
+        printed = self.cluster.run_larder("bucket", "ruled", "--expire", "off").stdout
+        self.assertRegex(printed, "^expiry: off. The bucket's other lifecycle rules still apply. .*\n$")
+        self.assertIn(dated_rule, printed)

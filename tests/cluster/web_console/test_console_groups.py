@@ -22,6 +22,7 @@ class GroupFormTest(ClusterTest):
                           policies="readwrite")
 
     def save(self, name, expected=303, **fields):
+        """Sends the form for a group as root. The fields "was_..." hold what the form showed at first."""
         fields = {field.replace("_", "-"): value for field, value in fields.items()}
         return self.expect(self.root.post("/group", name=name, **fields), expected)
 
@@ -33,11 +34,15 @@ class GroupFormTest(ClusterTest):
 
     def test_a_change_needs_the_keys_permission_and_the_own_page(self):
         self.save("guarded", members="bob")
+
+        # Other users may neither see nor change a group.
         for user, status in ((User(self.console, "adam", "adam-secret"), 403),
                              (User(self.console, "cy", "their-secret"), 403), (User(self.console), 401)):
             self.assertNotIn("bob", text_of(self.expect(user.get("/group?name=guarded"), status)))
             self.expect(user.post("/group", name="mine"), status)
             self.expect(user.post("/group?remove&was-members=bob", name="guarded"), status)
+
+        # Neither a wrong token, nor another origin, nor a GET changes anything.
         self.save("mine", 403, token="0" * 64)
         self.expect(self.root.post("/group", {"Origin": self.cluster.url}, name="mine"), 403)
         self.expect(self.root.get("/group?name=guarded&remove&was-members=bob"), 200)
@@ -71,7 +76,11 @@ class GroupFormTest(ClusterTest):
         shown = {"was_status": "enabled", "was_members": "ann", "was_policies": "readwrite"}
         self.save("shared", members="ann", policies="readwrite")
         self.save("shared", **shown, status="disabled", members="bob", policies="readonly")
+
+        # The second administrator's form still shows the first state, and adds only cy.
         self.save("shared", **shown, status="enabled", members="ann,cy", policies="readwrite")
+
+        # A removal needs the current members.
         self.save("shared", 409, remove="", was_members="bob")
         self.assertEqual(self.row("shared"), " disabled|bob, cy|readonly")
         self.save("shared", remove="", was_members="bob,cy")

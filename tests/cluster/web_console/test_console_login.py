@@ -21,7 +21,6 @@ ROOT = basic("root:root-secret")
 
 
 class LoginTest(ClusterTest):
-
     @classmethod
     def setUpClass(cls):
         cls.secret, cls.accounts = Secret(), pathlib.Path(file_with(ACCOUNTS + "leaver old admin\n"))
@@ -45,6 +44,7 @@ class LoginTest(ClusterTest):
                              ("root\r\nX: y", "root-secret"), ("x" * 2000, "x")):
             user = User(self.console, name, secret)
             self.assertNotIn("set-cookie", self.expect(user.sign_in, 403).headers)
+
         self.assertIn("Sign in", text_of(self.expect(user.get("/"), 200)))
         for path in ("/keys", "/download?key=/public/news", "/events", "/delete?key=/team/plan"):
             self.expect(user.get(path), 401)
@@ -52,16 +52,21 @@ class LoginTest(ClusterTest):
             self.expect(response, 401)
 
     def test_the_cookie_and_signing_out(self):
-        user, other = User(self.console, " root ", "root-secret\n"), self.user("root")
+        user = User(self.console, " root ", "root-secret\n")
+        other = self.user("root")
         self.assertRegex(user.sign_in.headers["set-cookie"],
                          rf"^larder-console-{self.console.port}=\w{{64}}; "
                          r"Path=/; Max-Age=43200; HttpOnly; SameSite=Strict$")
         page = self.expect(user.get("/"), 200).body.decode()
         self.assertNotIn("root-secret", page + self.console.log_text())
+
+        # Another session's token, another origin and two cookies at once are refused.
         self.expect(user.post("/repair", token=other.token), 403)
         self.expect(user.post("/repair", {"Origin": self.cluster.url}), 403)
         both = {"Cookie": other.cookie["Cookie"] + "; " + user.cookie["Cookie"]}
         self.expect(self.console.get("/keys", both), 401)
+
+        # Signing out ends only the user's own session.
         self.expect(user.post("/sign-out"), 303)
         self.expect(user.get("/keys"), 401)
         self.expect(other.post("/scrub"), 303)
@@ -95,6 +100,7 @@ class LoginTest(ClusterTest):
         shown = [word for word in ("Download", "Upload", "Delete", "plan") if word in page]
         self.assertEqual(shown, ["Download"])
         self.assertEqual(fetcher.get("/download?key=/team/plan").body, b"text")
+
         page = text_of(self.expect(dropper.get("/keys?prefix=/inbox/"), 200))
         self.assertEqual([word for word in ("Download", "Upload") if word in page], ["Upload"])
         self.expect(dropper.post("/create-bucket", name="inbox"), 303)
@@ -107,6 +113,7 @@ class LoginTest(ClusterTest):
             self.expect(fetch("PUT", url + "other", b"", headers), 403)
             self.expect(fetch("DELETE", url + "private", headers=headers), 403)
         self.assertNotIn(b"private", fetch("GET", url, headers=basic("team:team-secret")).body)
+
         with Console(self.cluster, *self.secret.options) as console:
             self.expect(User(console).post("/create-bucket", name="by-secret"), 303)
 
@@ -142,6 +149,7 @@ class LoginTest(ClusterTest):
             self.assertIn("; Secure", user.sign_in.headers["set-cookie"])
             body = os.urandom(5_000_000)
             self.expect(user.upload("/over-tls", body), 201)
+
             for new, old in zip(authority.issue(), (cert, key), strict=True):
                 shutil.copy(new, old)
             renewed = ssl.PEM_cert_to_DER_cert(pathlib.Path(cert).read_text())
@@ -153,22 +161,21 @@ class LoginTest(ClusterTest):
             self.assertTrue(user.get("/download?key=/over-tls").body == body)
 
     def test_unsafe_options_are_refused(self):
-        for options, advice in ((["--listen", "0.0.0.0", "--no-tls"], b"add --login"),
-                                (["--listen", "0.0.0.0", "--login"], b"needs TLS"),
-                                (["--tls-key", "key"], b"needs --tls-cert"),
-                                (["--tls-cert", "cert", "--no-tls"], b"contradicts"),
-                                (["--tls-cert", self.cluster.path("absent")], b"cannot use the file")):
-            done = self.cluster.larder("console", "--port", "0", *options)
-            self.assertEqual(done.returncode, 2)
-            self.assertIn(advice, done.stderr)
+        for options, advice in ((["--listen", "0.0.0.0", "--no-tls"], "add --login"),
+                                (["--listen", "0.0.0.0", "--login"], "needs TLS"),
+                                (["--tls-key", "key"], "needs --tls-cert"),
+                                (["--tls-cert", "cert", "--no-tls"], "contradicts"),
+                                (["--tls-cert", self.cluster.path("absent")], "cannot use the file")):
+            refusal = self.cluster.run_larder("console", "--port", "0", *options, exit_status=2)
+            self.assertIn(advice, refusal.stderr)
 
 
 class OpenStoreTest(ClusterTest):
-
     def test_nobody_signs_in_to_a_store_without_credentials_or_without_a_master(self):
         store = self.new_cluster(volumes=1, subvolumes=1)
         with Console(store, "--login") as console:
             self.assertIn("has no access keys", text_of(self.expect(User(console, "a", "b").sign_in, 403)))
+
         store.master.stop()
         with Console(store, "--login") as console:
             self.assertIn("unavailable", text_of(self.expect(User(console, "a", "b").sign_in, 502)))

@@ -8,11 +8,13 @@ import time
 
 from access import file_with
 from certificates import Authority
+from command_runner import ANY, run_command
 from console import Console
 from harness import BIN, SANITIZED, SLOW, UNSHARE, ClusterTest, Raw, raw
 from waiting import wait_for
 
 MIB = 1 << 20
+UNFINISHED_MAX = 32  # Of the tests' 100 large unfinished requests, the console may keep this many.
 GET = b"GET /console.css HTTP/1.1\r\nHost: localhost\r\n"
 # This prefix runs a command in a new network namespace that has the address 192.0.2.1.
 ISOLATED = [*UNSHARE, "-n", "sh", "-ec",
@@ -39,24 +41,31 @@ class NetworkTest(ClusterTest):
         piece = b"PUT /upload HTTP/1.1\r\nContent-Length: %d\r\n\r\n" % MIB + bytes(MIB - 1)
         for unfinished in (piece, GET + b"a:\r\n" * 20_000):
             senders = [self.enterContext(Raw(console.port)).send(unfinished) for _ in range(100)]
+            # The deadline is shorter than the timeout for a request, which would close them all anyway.
             wait_for("most are closed",
-                     lambda senders=senders: sum(map(is_closed, senders)) >= 68, within=8 * SLOW)
+                     lambda senders=senders: sum(map(is_closed, senders)) >= 100 - UNFINISHED_MAX,
+                     within=8 * SLOW)
             self.expect(console.get(), 200)
         if not SANITIZED:
             self.assertLess(console.peak_memory(), 100 * MIB)
 
     def test_idle_and_slow_clients_are_disconnected(self):
         console = self.enterContext(Console(self.cluster, "--login"))
+
+        # The oldest idle connections make way for new ones.
         idle = [self.enterContext(Raw(console.port)) for _ in range(520)]
         self.expect(console.get(), 200)
         self.assertTrue(all(is_closed(connection, 1) for connection in idle[:8]))
         self.assertFalse(is_closed(idle[-1]))
-        slow, deadline = idle[-1].send(GET + b"Cookie: "), time.monotonic() + 20 * SLOW
+
+        # A client that keeps sending single bytes is disconnected too.
+        slow = idle[-1].send(GET + b"Cookie: ")
+        deadline = time.monotonic() + 20 * SLOW
         while not is_closed(slow.send(b"x"), 0.5):
             self.assertLess(time.monotonic(), deadline)
 
     def test_another_address_and_readiness(self):
-        if subprocess.run([*ISOLATED, "true"], capture_output=True).returncode:
+        if run_command(*ISOLATED, "true", exit_status=ANY).exit_status:
             self.skipTest("this user cannot create a network namespace")
 
         authority = Authority()
@@ -78,8 +87,8 @@ class NetworkTest(ClusterTest):
         user = ["-U", "--preserve-credentials"] if os.getuid() else []
         curl = ["nsenter", "-t", str(console.pid), "-n", *user,
                 "curl", "-sS", "-m", "30", "--noproxy", "*", "--cacert", authority.cert]
-        for scheme, words in (("https", b"Sign in"), ("http", b"requires TLS")):
-            self.assertIn(words, subprocess.check_output([*curl, scheme + "://192.0.2.1:3080/"]))
+        for scheme, words in (("https", "Sign in"), ("http", "requires TLS")):
+            self.assertIn(words, run_command(*curl, scheme + "://192.0.2.1:3080/").stdout)
 
         console.terminate()
         self.assertEqual(console.wait(20 * SLOW), 0)

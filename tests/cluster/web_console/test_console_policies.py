@@ -2,12 +2,12 @@
 import html
 import json
 import re
-import subprocess
 
 from access import Secret, basic, file_with
+from command_runner import FAILURE
 from console import Console
 from console_user import User, text_of
-from harness import BIN, ClusterTest, fetch
+from harness import ClusterTest, fetch
 from s3 import endpoint_of, with_endpoint
 
 ACCOUNTS = """root root-secret keys
@@ -58,16 +58,19 @@ class PolicyTest(ClusterTest):
             cls.s3.put(path, b"text" if path.count("/") > 1 else b"")
 
     def setUp(self):
-        self.store(None)
+        self.set_policy(None)
 
     def client(self, name):
         return endpoint_of(self.cluster.master, account=(name, name + "-secret"))
 
-    def store(self, document):
-        self.expect(self.s3.put("/team", document.encode(), policy="") if document
-                    else self.s3.delete("/team", policy=""), 204)
+    def set_policy(self, document):
+        """Sets the policy of /team through S3, or removes it if `document` is None."""
+        if document:
+            self.expect(self.s3.put("/team", document.encode(), policy=""), 204)
+        else:
+            self.expect(self.s3.delete("/team", policy=""), 204)
 
-    def stored(self):
+    def stored_policy(self):
         response = self.expect(self.s3.get("/team", policy=""), 200, 404)
         return response.body.decode() if response.status == 200 else None
 
@@ -98,15 +101,14 @@ class PolicyTest(ClusterTest):
                               ("deleter", {"Delete"})):
             user, s3 = User(self.console, name, name + "-secret"), self.client(name)
             with self.subTest(name):
-                self.store(CLOSED)
+                self.set_policy(CLOSED)
                 self.expect(s3.get("/team", policy=""), 200 if "Get" in actions else 403)
-                for page in (EDITOR, EDITOR + "&remove",
-                             "/bucket?prefix=/team/"):
+                for page in (EDITOR, EDITOR + "&remove", "/bucket?prefix=/team/"):
                     self.assertEqual("team/secret/*" in text_of(user.get(page)), "Get" in actions, page)
 
                 response = user.post("/bucket-policy", prefix="/team/", document=PUBLIC)
                 self.expect(response, 303 if "Put" in actions else 403)
-                self.assertEqual(self.stored(), PUBLIC if "Put" in actions else CLOSED)
+                self.assertEqual(self.stored_policy(), PUBLIC if "Put" in actions else CLOSED)
                 if "Put" in actions:
                     following = self.expect(user.get(response.headers["location"]), 200)
                     self.assertIn("was saved", text_of(following))
@@ -115,11 +117,11 @@ class PolicyTest(ClusterTest):
                     self.assertRegex(text_of(response), r"Could not save the policy: \w")
                 self.expect(s3.put("/team", PUBLIC.encode(), policy=""), 204 if "Put" in actions else 403)
 
-                self.store(CLOSED)
+                self.set_policy(CLOSED)
                 response = user.post("/bucket-policy?remove", prefix="/team/")
                 self.expect(response, 303 if "Delete" in actions else 403)
                 self.assertEqual("Could not remove the policy" in text_of(response), "Delete" not in actions)
-                self.assertEqual(self.stored(), None if "Delete" in actions else CLOSED)
+                self.assertEqual(self.stored_policy(), None if "Delete" in actions else CLOSED)
                 self.expect(s3.delete("/team", policy=""), 204 if "Delete" in actions else 403)
 
     def test_a_console_without_a_sign_in_has_the_permission_of_the_command(self):
@@ -130,22 +132,22 @@ class PolicyTest(ClusterTest):
                 response = User(console).post("/bucket-policy", prefix="/team/", document=PUBLIC, token=token)
             self.expect(response, 303 if permitted else 403)
             self.assertEqual("Could not save the policy" in text_of(response), not permitted)
-            self.assertEqual(self.stored(), PUBLIC if permitted else None)
-            done = subprocess.run([BIN + "/larder", "bucket", "team", "--public", "on", *credentials,
-                                   "-m", self.cluster.url], capture_output=True, text=True, check=False)
-            self.assertEqual(done.returncode == 0, permitted, done.stderr)
+            self.assertEqual(self.stored_policy(), PUBLIC if permitted else None)
+
+            self.cluster.run_larder("bucket", "team", "--public", "on", *credentials,
+                                    exit_status=0 if permitted else FAILURE)
 
     def test_a_change_needs_the_consoles_own_form(self):
-        self.store(CLOSED)
+        self.set_policy(CLOSED)
         for path in ("/bucket-policy", "/bucket-policy?remove"):
             for flaw in ({"token": ""}, {"token": self.owner.token},
                          {"headers": {"Origin": "http://a.example"}}):
                 self.expect(self.root.post(path, prefix="/team/", document=PUBLIC, **flaw), 403)
         self.expect(self.root.get(f"{EDITOR}&remove&token={self.root.token}"), 200)
-        self.assertEqual(self.stored(), CLOSED)
+        self.assertEqual(self.stored_policy(), CLOSED)
 
     def test_a_refused_policy_keeps_the_text_and_says_why(self):
-        self.store(CLOSED)
+        self.set_policy(CLOSED)
 
         # The form returns with the user's text and the cause, and the stored policy is unchanged.
         for document, words in ((MARKUP, "JSON"),
@@ -157,7 +159,7 @@ class PolicyTest(ClusterTest):
             self.assertIn(words, html.unescape(re.search("role=alert>(.*?)</p>", response.body.decode())[1]))
             self.assertNotIn(b"<script>", response.body)
         self.expect(self.owner.post("/bucket-policy", prefix="/team/", document=PUBLIC + "\0"), 400)
-        self.assertEqual(self.stored(), CLOSED)
+        self.assertEqual(self.stored_policy(), CLOSED)
 
         # The prefix must name an existing bucket.
         self.expect(self.root.get("/bucket-policy?prefix=/absent/"), 404)
@@ -172,13 +174,14 @@ class PolicyTest(ClusterTest):
         self.addCleanup(self.s3.delete, "/team", publicAccessBlock="")
         response = self.expect(self.root.post("/bucket-policy", prefix="/team/", document=PUBLIC), 403)
         self.assertIn("BlockPublicPolicy", text_of(response))
-        self.assertIsNone(self.stored())
+        self.assertIsNone(self.stored_policy())
 
     def test_a_stored_policy_stays_text_and_keeps_its_bytes(self):
         document = CLOSED.replace("secret/", MARKUP).replace("[", "[\n\t")
         document = document.encode().rjust(20480).decode()
         self.expect(self.owner.post(EDITOR, document=document.replace("\n", "\r\n")), 303)
-        self.assertEqual(self.stored(), document)
+
+        self.assertEqual(self.stored_policy(), document)
         self.assertEqual(document_of(self.owner.get(EDITOR + "&template=public")), document)
         for page in ("/bucket?prefix=/team/", EDITOR + "&remove"):
             response = self.owner.get(page)
@@ -189,14 +192,17 @@ class PolicyTest(ClusterTest):
         folder = "a\u202a\u202e\u2066\u2069\x7f%E2\u202f/"
         self.expect(self.s3.put(f"/team/{folder}plan", b"text"), 200)
         parsed = json.loads(policy("s3:GetObject", f"team/{folder}*", Principal="*"))
-        self.store(json.dumps(parsed, ensure_ascii=False))
+        self.set_policy(json.dumps(parsed, ensure_ascii=False))
+
+        # The editor shows the characters as JSON escapes, so saving its text changes nothing.
         shown = document_of(self.owner.get(EDITOR))
         self.assertIn(r"a\u202a\u202e\u2066\u2069\u007f%E2" + "\u202f/", shown)
         self.assertIn(shown, text_of(self.owner.get("/bucket?prefix=/team/")))
         self.expect(self.owner.post(EDITOR, document=shown), 303)
-        self.assertEqual(json.loads(self.stored()), parsed)
+        self.assertEqual(json.loads(self.stored_policy()), parsed)
         self.expect(self.client("guest").get(f"/team/{folder}plan"), 200)
 
+        # The same holds for the policy of an access key.
         del parsed["Statement"][0]["Principal"]
         self.add_user("invisible", json.dumps(parsed, ensure_ascii=False))
         shown = document_of(self.root.get("/policy?name=invisible"))
@@ -205,13 +211,14 @@ class PolicyTest(ClusterTest):
 
     def test_an_outdated_form_does_not_undo_another_change(self):
         for seen in (PUBLIC, None):
-            self.store(seen)
+            self.set_policy(seen)
             was = field_of(self.owner.get(EDITOR), "was")
-            self.store(CLOSED)
+            self.set_policy(CLOSED)
             for path in ("/bucket-policy?remove", "/bucket-policy"):
                 refusal = self.expect(self.owner.post(path, prefix="/team/", document=PUBLIC, was=was), 409)
                 self.assertIn(CLOSED, text_of(refusal))
-                self.assertEqual(self.stored(), CLOSED)
+                self.assertEqual(self.stored_policy(), CLOSED)
+
             self.assertEqual(document_of(refusal), PUBLIC)
             self.expect(self.owner.post("/bucket-policy", prefix="/team/", document=PUBLIC,
                                         was=field_of(refusal, "was")), 303)
@@ -225,7 +232,7 @@ class PolicyTest(ClusterTest):
                 refusal = self.expect(self.root.post(page, document=document, **form), 400, 409)
                 self.assertRegex(text_of(refusal), "still has the placeholder REPLACE_WITH_[A-Z]")
                 self.assertEqual(document_of(refusal), document)
-        self.assertIsNone(self.stored())
+        self.assertIsNone(self.stored_policy())
         self.assertNotIn("untouched", text_of(self.root.get("/access-keys")))
 
     def test_the_templates_grant_only_what_they_say(self):
@@ -241,7 +248,7 @@ class PolicyTest(ClusterTest):
 
         # These are the templates for a bucket's policy. Only "public" opens anything to everyone.
         for template, granted in (("read", reads), ("write", grants["write"]), ("public", set())):
-            self.store(None)
+            self.set_policy(None)
             document = document_of(self.owner.get(EDITOR + "&template=" + template))
             document = document.replace("REPLACE_WITH_ACCESS_KEY", "guest")
             document = document.replace("REPLACE_WITH_FOLDER", "open")
@@ -262,7 +269,10 @@ class PolicyTest(ClusterTest):
         def post(path, policies, **form):
             fields = "".join("&policies=" + name.replace("&", "%26") for name in policies)
             return self.root.post(f"{path}?name=picker{fields}", **form)
+
         form = {"secret": "picker-secret", "permissions": "read,write"}
+
+        # A refused form keeps the choice.
         for policies, status, words in ((["readonly", "none"], 400, "but not both"),
                                         (["readonly", "gone"], 409, "no policy 'gone'")):
             refusal = self.expect(post("/add-access-key", policies, **form), status)
@@ -270,6 +280,8 @@ class PolicyTest(ClusterTest):
             self.assertEqual(ticked(refusal), policies)
         for malformed in ("%zz", "%00"):
             self.expect(post("/add-access-key", [malformed], **form), 400)
+
+        # The chosen policies take effect, and the form shows them again.
         self.expect(post("/add-access-key", ["none"], **form), 200)
         self.assertEqual(self.allowed("picker"), set())
         for policies, granted in ((names, {"download"}), ([], set())):
@@ -278,16 +290,24 @@ class PolicyTest(ClusterTest):
             self.assertEqual(self.allowed("picker"), granted)
 
     def test_a_secret_key_can_be_chosen(self):
-        secret, form = "a+b /<c>&'é=%41", {"name": "chooser", "permissions": "read"}
+        secret = "a+b /<c>&'é=%41"
+        form = {"name": "chooser", "permissions": "read"}
+
         for bad in ("two\twords", "x" * 257, "'quoted'", "a\nb keys", "abc", " 1234567 ", "é" * 7):
             refusal = self.expect(self.root.post("/add-access-key", secret=bad, **form), 400)
             self.assertIn("The field 'Secret key' is invalid", text_of(refusal))
+
+        # A form that is refused for another reason keeps the secret key.
         refusal = self.expect(self.root.post("/add-access-key", secret=secret, expires="soon", **form), 400)
         self.assertEqual(field_of(refusal, "secret"), secret)
         self.expect(self.owner.post("/add-access-key", secret=secret, **form), 403)
+
+        # Outer spaces are dropped, an existing name is refused, and eight characters are enough.
         self.expect(self.root.post("/add-access-key", secret=f" {secret} ", **form), 200)
         self.expect(self.root.post("/add-access-key", secret="another-one", **form), 400)
         self.expect(self.root.post("/add-access-key", secret="12345678", **form | {"name": "eight"}), 200)
+
+        # The secret key works, and is never shown again.
         self.expect(fetch("GET", self.cluster.url + "/admin/account", None, basic("chooser:" + secret)), 200)
         self.assertNotIn(secret, html.unescape(self.root.get("/access-keys").body.decode()))
         self.assertNotIn(secret, self.console.log_text())

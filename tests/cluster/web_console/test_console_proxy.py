@@ -2,13 +2,14 @@
 import http.client
 import re
 import shutil
-import subprocess
 import types
 
+from command_runner import run_command, run_larder
 from console_user import User
 from harness import BIN, Server, fetch, free_port
 from supervised import ServerTest
 
+S3, CONSOLE = 10, 11  # local_machine() puts these ports so far above the master's.
 NGINX = """daemon off; master_process off; pid nginx.pid; events {}
 http { access_log off; server { listen 127.0.0.1:%d;
     location / { proxy_set_header Host $http_host; proxy_pass %s; } } }
@@ -19,10 +20,11 @@ class ProxyTest(ServerTest):
     def test_only_given_names_are_accepted(self):
         store = self.local_machine(tls=False)  # The proxy is what provides TLS.
         store.start("a", "--name", "Store.Example,other.example")
-        user = User(types.SimpleNamespace(url=f"http://{store.host}:{store.port + 11}"))
+        user = User(types.SimpleNamespace(url=f"http://{store.host}:{store.port + CONSOLE}"))
 
         def repair(host, origin):
-            connection = http.client.HTTPConnection(store.host, store.port + 11, timeout=60)
+            """Presses the console's repair button, and returns the response's status and text."""
+            connection = http.client.HTTPConnection(store.host, store.port + CONSOLE, timeout=60)
             self.addCleanup(connection.close)
             connection.request("POST", "/repair", "token=" + user.token, {"Host": host, "Origin": origin})
             response = connection.getresponse()
@@ -35,32 +37,41 @@ class ProxyTest(ServerTest):
             self.assertRegex(repair(host, "http://" + host), "^403 .*'larder server'.* --name HOST")
         for host in ("store.example", "localhost"):
             self.assertRegex(repair(host, "https://other.example"), "^403 .*Host header")
-        self.assertIn("without a scheme", store.larder("console", "--name", "https://a.example", status=2))
+
+        refusal = store.run_larder("console", "--name", "https://a.example", exit_status=2)
+        self.assertIn("without a scheme", refusal.stderr)
 
     def test_links_and_access_keys_have_the_public_url(self):
-        store, port = self.local_machine(), free_port()
+        store = self.local_machine()
+        port = free_port()
         url = f"http://127.0.0.1:{port}"
         store.start("a", "--s3-url", url.upper() + "/")
-        (store.root / "nginx.conf").write_text(NGINX % (port, f"https://{store.host}:{store.port + 10}"))
+        (store.root / "nginx.conf").write_text(NGINX % (port, f"https://{store.host}:{store.port + S3}"))
         argv = [shutil.which("nginx") or "/usr/sbin/nginx", "-p", str(store.root), "-c", "nginx.conf",
                 "-e", "stderr"]
-        self.addCleanup(Server("nginx", argv, port, "/", store.root / "nginx.log").start().kill)
+        nginx = Server("nginx", argv, port, "/", store.root / "nginx.log").start()
+        self.addCleanup(nginx.kill)
+
+        # `larder key add` prints the public URL, on the store's machine and elsewhere.
         endpoint = f"S3 endpoint:  {url}\n"
-        self.assertIn(endpoint, store.larder("key", "add", "owner", "--permissions", "keys"))
+        self.assertIn(endpoint, store.run_larder("key", "add", "owner", "--permissions", "keys").stdout)
         store.await_banner(2)
         self.expect(store.request("PUT", "/photos/a%20b", b"content"), 201)
         name, secret = store.account()
-        remote = subprocess.run([BIN + "/larder", "-m", f"{store.host}:{store.port}", "key", "add", "remote",
-                                 "--permissions", "read"], capture_output=True, text=True,
-                                env={"LARDER_ACCESS_KEY": name, "LARDER_SECRET_KEY": secret,
-                                     "LARDER_TLS_CA": store.settings["tls-ca"], "LARDER_CONFIG_DIR": ""})
-        self.assertIn(endpoint, remote.stdout, remote)
+        env = {"LARDER_ACCESS_KEY": name, "LARDER_SECRET_KEY": secret,
+               "LARDER_TLS_CA": store.settings["tls-ca"], "LARDER_CONFIG_DIR": ""}
+        remote = run_larder("-m", f"{store.host}:{store.port}", "key", "add", "remote",
+                            "--permissions", "read", env=env)
+        self.assertIn(endpoint, remote.stdout)
 
-        user = User(types.SimpleNamespace(url=f"https://{store.host}:{store.port + 11}"), name, secret)
+        # The console shows it too.
+        user = User(types.SimpleNamespace(url=f"https://{store.host}:{store.port + CONSOLE}"), name, secret)
         self.assertIn(f"value='{url}'".encode(),
                       user.post("/add-access-key", name="web", permissions="read").body)
+
+        # Links from the command and from the console work through the proxy.
         page = user.post("/share", key="/photos/a b", seconds=3600).body.decode().replace("&#38;", "&")
-        for output in (store.larder("share", "s3://photos/a b"), page):
+        for output in (store.run_larder("share", "s3://photos/a b").stdout, page):
             link = re.search(re.escape(url) + r"/photos/[^\s']*Signature[^\s']*", output)[0]
             self.assertEqual(self.expect(fetch("GET", link), 200).body, b"content")
         self.expect(fetch("GET", url + "/photos/a%20b"), 403)
@@ -68,7 +79,6 @@ class ProxyTest(ServerTest):
     def test_an_invalid_url_is_refused(self):
         for url, cause in (("s3.example", "no scheme"), ("https://a.example/s3", "path"),
                            ("ftp://a.example", "http or https")):
-            done = subprocess.run([BIN + "/larder-master", "--db", "/dev/null/index", "--s3-url", url],
-                                  capture_output=True, text=True)
-            self.assertEqual(done.returncode, 2)
-            self.assertRegex(done.stderr, "--s3-url: .*" + cause)
+            refusal = run_command(BIN + "/larder-master", "--db", "/dev/null/index", "--s3-url", url,
+                                  exit_status=2)
+            self.assertRegex(refusal.stderr, "--s3-url: .*" + cause)

@@ -13,10 +13,12 @@ from listing_master import ListingMaster
 from s3 import endpoint_of, with_endpoint
 
 SEARCH = "/keys?prefix=/b/&subfolders=1&sort=-size"
-SCAN_SECONDS, SCANS_MAX = 5, 4
+SCAN_SECONDS = 5  # The console ends a page of results after this time.
+SCANS_MAX = 4  # It runs only so many long searches at once.
 
 
 def url_in(page, pattern):
+    """Returns the URL in the attribute whose name `pattern` ends with."""
     return html.unescape(re.search(pattern + "='([^']*)'", page.body.decode())[1])
 
 
@@ -31,13 +33,14 @@ class ResultsTest(ClusterTest):
         search = "/keys?prefix=/rows/&filter=a%26b&subfolders=1&sort=-size"
         question = self.user.get(url_in(self.user.get(search), "class=delete href"))
         self.assertEqual(url_in(question, "class=buttons .*<a href"), search)
-        done = self.user.post(url_in(question, "class=buttons method=post action"))
-        self.assertEqual(done.headers["location"], search + "&done=delete")
+        response = self.user.post(url_in(question, "class=buttons method=post action"))
+        self.assertEqual(response.headers["location"], search + "&done=delete")
 
     def test_an_invalid_way_back_is_ignored(self):
         for back in "elsewhere", "?prefix=a\r\nb":
-            done = self.user.post("/delete-selected", prefix="/rows/", object="gone", deleted=0, back=back)
-            self.assertEqual(done.headers["location"], "/keys?prefix=/rows/&done=delete")
+            response = self.user.post("/delete-selected", prefix="/rows/", object="gone", deleted=0,
+                                      back=back)
+            self.assertEqual(response.headers["location"], "/keys?prefix=/rows/&done=delete")
 
     def test_a_search_without_a_match_suggests_a_wider_one(self):
         self.assertIn("tick Include subfolders", text_of(self.user.get("/keys?prefix=/b/&filter=q1")))
@@ -47,7 +50,7 @@ class ResultsTest(ClusterTest):
     def test_the_buckets_of_the_results_decide_whether_a_deletion_is_final(self):
         for bucket in "/kept", "/plain":
             self.expect(endpoint_of(self.cluster.master).put(bucket), 200)
-        self.assertEqual(self.cluster.larder("bucket", "kept", "--versioning", "on").returncode, 0)
+        self.cluster.run_larder("bucket", "kept", "--versioning", "on")
         for first, second, words in (("kept/a", "kept/b", "You can undo this"),
                                      ("plain/a", "plain/b", "cannot be undone."),
                                      ("plain/a", "kept/b", "unless the bucket keeps versions")):
@@ -65,11 +68,13 @@ class LongSearchTest(ClusterTest):
     def test_the_pages_of_a_slow_search_have_every_name_once(self):
         delays = iter([SCAN_SECONDS + 0.1])
         self.master.before_page = lambda start: time.sleep(next(delays, 0))
+
         pages = [self.console.get(SEARCH)]
         while link := re.search(r"rel=next href='([^']*)'", pages[-1].body.decode()):
             self.assertIn("subfolders=1", link[1])
             pages.append(self.console.get(link[1].replace("&amp;", "&")))
 
+        # The first page of results ends after the master's first 1,000 names. Each page is sorted by itself.
         names = [int(name) for page in pages for name in re.findall(rb"<tr id='key:/b/(\d+)", page.body)]
         self.assertEqual(names, [*range(999, -1, -1), *range(1299, 999, -1)])
         self.assertIn("covers only 1,000 names before 1000.", text_of(pages[0]))
@@ -91,11 +96,13 @@ class LongSearchTest(ClusterTest):
                 arrived.release()
                 released.wait(60)
         self.master.before_page = hold_second_page
+
         with ThreadPoolExecutor(SCANS_MAX) as pool:
             for _ in range(SCANS_MAX):
                 pool.submit(self.console.get, SEARCH)
                 self.assertTrue(arrived.acquire(timeout=60))
             extra = self.console.text(SEARCH)
             released.set()
+
         self.assertIn("busy with other searches, so this order covers only 1,000 names", extra)
         self.assertNotIn("other searches", self.console.text(SEARCH))

@@ -12,7 +12,7 @@ from urllib.parse import parse_qsl, urlencode, urlsplit
 from access import Secret, file_with
 from console import Console
 from console_user import User, text_of
-from harness import SLOW, Cluster, ClusterTest, Raw, fetch, free_port, poll
+from harness import SLOW, Cluster, ClusterTest, Raw, fetch, free_port
 from http11 import Answer
 from issuer import Issuer, exchange
 from masters import MastersTest
@@ -46,13 +46,21 @@ def next_url(response):
     return html.unescape(re.search(r"http-equiv=refresh content='0;url=([^']*)'", response.body.decode())[1])
 
 
+def await_tokens_accepted(master, issuer, group):
+    """Waits until the master has the issuer's keys, and exchanges a token of this group for a session."""
+    port = endpoint_of(master).port
+    wait_for("the master accepts tokens", lambda: exchange(port, issuer.token(groups=[group])).status == 200,
+             every=0.1)
+
+
 def send(console, method, target, headers):
     """Returns a response whose `cookies` map the name of each new cookie, without the port, to its header."""
     connection = http.client.HTTPConnection("127.0.0.1", console.port, timeout=120 * SLOW)
     try:
         connection.request(method, target, headers=headers)
         reply = connection.getresponse()
-        response = Answer(reply.status, {name.lower(): v for name, v in reply.getheaders()}, reply.read())
+        response = Answer(reply.status, {name.lower(): value for name, value in reply.getheaders()},
+                          reply.read())
     finally:
         connection.close()
     response.cookies = {line.split(f"-{console.port}=")[0]: line
@@ -80,6 +88,8 @@ class Flow:
 
 
 class Person(User):
+    """A user who has signed in through the issuer."""
+
     def __init__(self, console, issuer):
         self.sign_in = Flow(console, issuer).finish()
         assert self.sign_in.status == 200, text_of(self.sign_in)
@@ -88,6 +98,7 @@ class Person(User):
         self.token = re.search(rb"name=token value=(\w+)", self.get("/keys").body)[1].decode()
 
     def tools_key(self, port):
+        """Returns an S3 client with the access key that the console offers for other tools."""
         fields = re.findall(r"readonly[^>]*value='([^']*)'", self.get("/my-key").body.decode())
         return Session(port, *map(html.unescape, fields[:3]))
 
@@ -97,7 +108,6 @@ class Person(User):
 
 
 class SignOnTest(ClusterTest):
-
     @classmethod
     def setUpClass(cls):
         cls.issuer = Issuer()
@@ -107,14 +117,14 @@ class SignOnTest(ClusterTest):
         cls.s3.put("/team")
         cls.s3.put("/team/plan", b"text")
         cls.console = cls.enterClassContext(Console(cls.cluster, "--login", "--name", "store.test", *SECRET))
-        poll("the master accepts tokens", 30 * SLOW, every=0.1, condition=lambda: exchange(
-            cls.s3.port, cls.issuer.token(groups=["readonly"])).status == 200)
+        await_tokens_accepted(cls.cluster.master, cls.issuer, "readonly")
         cls.console.shows(BUTTON)
 
     def setUp(self):
         self.become("ann", "readwrite")
 
     def become(self, name, *groups):
+        """Chooses who signs in at the issuer next."""
         self.issuer.person = {"sub": "id-of-" + name, "preferred_username": name, "groups": groups}
 
     def person(self, name, *groups):
@@ -124,7 +134,7 @@ class SignOnTest(ClusterTest):
     def flow(self, origin=None):
         return Flow(self.console, self.issuer, origin)
 
-    def refused(self, response, words, status=403):
+    def assert_sign_in_refused(self, response, words, status=403):
         self.assertIn(words, text_of(self.expect(response, status)))
         self.assertIn(BUTTON, text_of(response))
         self.assertNotIn("larder-console", response.cookies)
@@ -149,7 +159,7 @@ class SignOnTest(ClusterTest):
 
         # The code is not logged, and works only once.
         self.assertNotIn(flow.result["code"], self.console.log_text() + self.cluster.master.log_text())
-        self.refused(flow.finish(), "invalid_grant")
+        self.assert_sign_in_refused(flow.finish(), "invalid_grant")
 
     def test_the_requested_page_follows(self):
         search = "/keys?prefix=/team/a%20b;c/&filter=x"
@@ -161,24 +171,25 @@ class SignOnTest(ClusterTest):
         flow, other = self.flow(), self.flow()
         redeemed = self.issuer.requests["/token"]
         name, value = flow.cookie.split("=")
-        old = struct.pack("=Q", int(time.time() - 601) * 1000).hex()
+        # The cookie's first 16 digits are the time at which the sign-in began.
+        long_ago = struct.pack("=Q", int(time.time() - 601) * 1000).hex()
 
         # A wrong state, or a wrong or expired cookie, is refused before the code is redeemed.
         for state in (other.result["state"], "", "0" * 64, flow.result["state"] + "0", "\0"):
-            self.refused(flow.finish(state=state), "state does not match")
+            self.assert_sign_in_refused(flow.finish(state=state), "state does not match")
         for cookie, words in (("", "no sign-in in progress"),
                               (f"{name}={'x' * 64}", "no sign-in in progress"),
                               (f"{other.cookie}; {flow.cookie}", "no sign-in in progress"),
                               (other.cookie, "state does not match"),
-                              (f"{name}={old}{value[16:]}", "more than 10 minutes"),
+                              (f"{name}={long_ago}{value[16:]}", "more than 10 minutes"),
                               (f"{name}={'7' * 16}{value[16:]}", "state does not match")):
             response = flow.finish({"Cookie": cookie})
-            self.refused(response, words)
+            self.assert_sign_in_refused(response, words)
             self.assertEqual(response.cookies, {})
         self.assertEqual(self.issuer.requests["/token"], redeemed)
 
         # Another sign-in's code is refused, and the real callback still succeeds.
-        self.refused(self.flow().finish(code=other.result["code"]), "invalid_grant")
+        self.assert_sign_in_refused(self.flow().finish(code=other.result["code"]), "invalid_grant")
         self.expect(flow.finish(), 200)
 
     def test_other_sites_can_only_link_to_the_callback(self):
@@ -191,7 +202,7 @@ class SignOnTest(ClusterTest):
     def test_the_callback_of_minio(self):
         for path in ("/oauth_callback", "/oauth_callback/"):
             flow = self.flow()
-            self.refused(flow.finish(path=path, state="0" * 64), "state does not match")
+            self.assert_sign_in_refused(flow.finish(path=path, state="0" * 64), "state does not match")
             self.assertIn("another site", text_of(flow.finish({"Sec-Fetch-Dest": "iframe"}, path)))
             self.assertIn("larder-console", flow.finish(path=path).cookies)
 
@@ -203,10 +214,15 @@ class SignOnTest(ClusterTest):
     def test_the_issuer_must_ask_again_after_a_sign_out(self):
         self.assertNotIn("prompt", self.flow().request)
         ann = self.person("ann", "readwrite")
+
+        # A sign-out leaves a cookie as a mark.
         for status in (303, 401):  # The second time, the login has already ended.
             response = send(self.console, "POST", "/sign-out?token=" + ann.token, ann.cookie)
             mark = self.expect(response, status).cookies["larder-signed-out"].split(";")[0]
-        failed, flow = (Flow(self.console, self.issuer, cookie=each) for each in (mark, f"{mark}; {mark}"))
+
+        # The mark makes the issuer ask again, until a sign-in has succeeded.
+        failed = Flow(self.console, self.issuer, cookie=mark)
+        flow = Flow(self.console, self.issuer, cookie=f"{mark}; {mark}")
         self.assertEqual([failed.request["prompt"], flow.request["prompt"]], ["login", "login"])
         response = failed.finish({"Cookie": f"{mark}; {failed.cookie}"}, code="wrong")
         self.assertNotIn("larder-signed-out", self.expect(response, 403).cookies)
@@ -215,17 +231,23 @@ class SignOnTest(ClusterTest):
 
     def test_refusals_are_shown_as_text(self):
         for code in ("", "x" * 9000, "a\0"):
-            self.refused(self.flow().finish(code=code), "no code", 400)
+            self.assert_sign_in_refused(self.flow().finish(code=code), "no code", 400)
+
+        # The issuer's error is shown, but only if the state is right.
         self.issuer.person = None
         response = self.flow().finish(error_description="Ask <b>Bob</b>")
-        self.refused(response, "'access_denied': Ask <b>Bob</b>")
+        self.assert_sign_in_refused(response, "'access_denied': Ask <b>Bob</b>")
         self.assertNotIn("Bob", text_of(self.flow().finish(error_description="Bob", state="forged")))
+
+        # So are groups that grant nothing.
         self.become("eve", "<i>visitors")
-        self.refused(self.flow().finish(), "<i>visitors")
+        self.assert_sign_in_refused(self.flow().finish(), "<i>visitors")
+
+        # A token for another sign-in is refused.
         self.become("ann", "readwrite")
         self.addCleanup(self.issuer.id_claims.clear)
         self.issuer.id_claims["nonce"] = "another"
-        self.refused(self.flow().finish(), "nonce")
+        self.assert_sign_in_refused(self.flow().finish(), "nonce")
 
     def test_daily_work(self):
         ann = self.person("<ann>", "readwrite")
@@ -289,6 +311,8 @@ class SignOnTest(ClusterTest):
         link = ann.share("/team/plan", 604800)
         self.assertIn(int(query_of(link)["X-Amz-Expires"]), range(40000, 43201))
         self.assertEqual(fetch("GET", link).body, b"text")
+
+        # Ending all sessions ends the login and the link, but the person can sign in again.
         self.expect(fetch("POST", self.cluster.url + "/admin/end-sessions", b"", basic(ROOT)), 204)
         self.assertIn("no longer accepts your session", text_of(self.expect(ann.get("/keys"), 401)))
         self.assertIn("no longer signed in", text_of(self.expect(ann.get("/keys"), 401)))
@@ -320,14 +344,20 @@ class SignOnTest(ClusterTest):
         def expiry(token):
             return int(base64.b64decode(token).split()[1])
 
-        began, ann = time.time(), self.person("ann", "readwrite")
+        began = time.time()
+        ann = self.person("ann", "readwrite")
         seconds = int(re.search(r"Max-Age=(\d+)", ann.sign_in.cookies["larder-console"])[1])
         login_ends = time.time() + seconds
-        key, page = ann.tools_key(self.s3.port), text_of(ann.get("/my-key"))
+
+        # The access key expires no later than the login, and the page says when.
+        key = ann.tools_key(self.s3.port)
+        page = text_of(ann.get("/my-key"))
         own = query_of(ann.share("/team/plan", 60))["X-Amz-Security-Token"]
         self.assertLessEqual(expiry(key.token), min(expiry(own), login_ends))
         shown = calendar.timegm(time.strptime(re.search(r"at (.{16}) UTC", page)[1], "%Y-%m-%d %H:%M"))
         self.assertAlmostEqual(shown, expiry(key.token), delta=60 + time.time() - began)
+
+        # It survives a sign-out, but not the end of all sessions.
         self.assertIn("Signing out does not end this access key", page)
         self.expect(ann.post("/sign-out"), 303)
         self.expect(ann.get("/my-key"), 401)
@@ -364,10 +394,9 @@ class SignOnTest(ClusterTest):
         self.assertIn("; Secure", self.expect(flow.finish(), 200).cookies["larder-console"])
 
     def console_with_redirect_uri(self, uri):
-        store = self.new_cluster(**store_options(*self.issuer.options(
-            "--oidc-policies", "readwrite", "--oidc-redirect-uri", uri)))
-        poll("the master accepts tokens", 30 * SLOW, every=0.1, condition=lambda: exchange(
-            endpoint_of(store.master).port, self.issuer.token(groups=["readwrite"])).status == 200)
+        options = self.issuer.options("--oidc-policies", "readwrite", "--oidc-redirect-uri", uri)
+        store = self.new_cluster(**store_options(*options))
+        await_tokens_accepted(store.master, self.issuer, "readwrite")
         return self.enterContext(Console(store, "--login", "--name", "store.test", *SECRET))
 
     def test_a_path_as_the_redirect_uri(self):
@@ -383,7 +412,10 @@ class SignOnTest(ClusterTest):
         flow = Flow(console, self.issuer, "https://store.test:8443")
         self.assertEqual(flow.request["redirect_uri"], uri)
         self.assertIn("; Secure", flow.finish().cookies["larder-console"])
-        self.refused(send(console, "POST", "/sign-in/start", flow.host), "that port has no TLS", 502)
+        self.assert_sign_in_refused(send(console, "POST", "/sign-in/start", flow.host),
+                                    "that port has no TLS", 502)
+
+        # A sign-in that starts under another name is first sent to that URL, and begins there.
         elsewhere = send(console, "POST", "/sign-in/start", {})
         self.assertEqual((next_url(elsewhere), elsewhere.cookies), (uri + "?begin", {}))
         begun = send(console, "GET", "/ui/oauth_callback/?begin&state=chosen", {**flow.host, **FROM_ISSUER})
@@ -397,12 +429,14 @@ class SignOnTest(ClusterTest):
         self.assertIn("load balancer", text_of(self.expect(flow.finish(), 403)))
 
     def test_a_hanging_issuer_delays_nobody_else(self):
-        ann, flows = self.person("ann", "readwrite"), [self.flow() for _ in range(SIGN_ONS_MAX + 1)]
+        ann = self.person("ann", "readwrite")
+        flows = [self.flow() for _ in range(SIGN_ONS_MAX + 1)]
+
         with ThreadPoolExecutor(len(flows)) as pool:
             self.issuer.hang()
             try:
                 waiting = as_completed([pool.submit(flow.finish) for flow in flows])
-                self.refused(next(waiting).result(), "too many sign-ins", 503)
+                self.assert_sign_in_refused(next(waiting).result(), "too many sign-ins", 503)
                 self.expect(User(self.console, *ROOT).sign_in, 303)
                 self.expect(ann.get("/keys"), 200)
             finally:
@@ -413,7 +447,7 @@ class SignOnTest(ClusterTest):
         issuer.close()
         console = self.enterContext(Console(self.new_cluster(**issuer_options(issuer)), "--login", *SECRET))
         console.shows(BUTTON)
-        self.refused(send(console, "POST", "/sign-in/start", {}), "cannot use the issuer", 502)
+        self.assert_sign_in_refused(send(console, "POST", "/sign-in/start", {}), "cannot use the issuer", 502)
         self.expect(User(console, *ROOT).sign_in, 303)
 
     def test_the_button_needs_an_issuer_a_client_and_the_cluster_secret(self):
@@ -429,12 +463,12 @@ class SignOnTest(ClusterTest):
 
 
 class SeveralMastersTest:
-    def check(self, store, master, keys):
+    def assert_admin_can_work(self, store, master, keys):
         """An admin signs in at a console of `master`, and works with keys that other masters write."""
         self.issuer.person["groups"] = ["staff"]
         console = self.enterContext(Console(store, "-m", master.url, "--login", *SECRET))
-        poll("the master knows the issuer and the sign-in secret", 30 * SLOW, every=0.1, condition=lambda: (
-            exchange(endpoint_of(master).port, self.issuer.token(groups=["readonly"])).status == 200))
+        await_tokens_accepted(master, self.issuer, "readonly")
+
         admin = Person(console, self.issuer)
         self.assertIn("Overview", text_of(self.expect(admin.get("/"), 200)))
         self.expect(admin.post("/create-bucket", name="work"), 303)
@@ -456,7 +490,7 @@ class FollowerTest(SeveralMastersTest, MastersTest):
         options = {**issuer_options(self.issuer), "masters": 2}
         del options["master_options"][:2]  # Each master gets its own S3 port.
         store = self.new_masters(**options)
-        self.check(store, store.only_follower(), ["/work/a"])
+        self.assert_admin_can_work(store, store.only_follower(), ["/work/a"])
 
 
 class ShardTest(SeveralMastersTest, ShardsTest):
@@ -464,6 +498,6 @@ class ShardTest(SeveralMastersTest, ShardsTest):
         options = issuer_options(self.issuer)
         store = self.new_store(Guarded, **options)
         store.join(["--s3", str(free_port()), *options["master_options"][2:]])
-        keys = {store.owner(key): key for key in (f"/work/{n}" for n in range(30))}
+        keys = {store.owner(key): key for key in (f"/work/{number}" for number in range(30))}
         self.assertEqual(len(keys), 2)
-        self.check(store, store.shards[1], keys.values())
+        self.assert_admin_can_work(store, store.shards[1], keys.values())

@@ -22,6 +22,7 @@ LARGE = os.urandom(1 << 20) * 24  # This is more than the sockets to the browser
 
 
 def entries(body):
+    """Returns the content of each file in a ZIP archive, by name."""
     with zipfile.ZipFile(io.BytesIO(body)) as archive:
         return {name: archive.read(name) for name in archive.namelist()}
 
@@ -45,6 +46,7 @@ class ZipTest(ClusterTest):
             self.expect(self.s3.put("/team/" + name, body), 200)
 
     def begin(self, prefix):
+        """Requests a folder as a ZIP file, and returns the response, whose body is still unread."""
         connection = http.client.HTTPConnection("127.0.0.1", self.console.port, timeout=180)
         connection.request("GET", "/zip?prefix=" + quote(prefix), headers=self.user.cookie)
         response = self.enterContext(connection.getresponse())
@@ -60,14 +62,20 @@ class ZipTest(ClusterTest):
     def test_a_folder_and_a_selection(self):
         objects = {"é/a b+%41?": b"a", "é/empty": b"", "é/new/": b"", "é/sub/large": LARGE[:700000]}
         self.store({**objects, "é2": b"outside"})
+
+        # A folder's archive has its objects, with their times.
         response = self.expect(self.user.get("/zip?prefix=/team/%C3%A9/"), 200)
         self.assertEqual(entries(response.body), objects)
         self.assertEqual(response.headers["content-disposition"], "attachment; filename*=UTF-8''%C3%A9.zip")
         stored = zipfile.ZipFile(io.BytesIO(response.body)).getinfo("é/empty").date_time
         self.assertAlmostEqual(time.mktime((*stored, 0, 0, -1)), time.time(), delta=4000)
         self.expect(fetch("HEAD", self.user.url + "/zip?prefix=/team/%C3%A9/", headers=self.user.cookie), 200)
+
+        # A selection's archive has only what is selected.
         response = self.expect(self.user.post("/zip", prefix="/team/é/", object="empty", folder="sub/"), 200)
         self.assertEqual(list(entries(response.body)), ["é/empty", "é/sub/large"])
+
+        # Missing and invalid sources are refused.
         self.expect(self.user.post("/zip", prefix="/team/é/", object="missing", folder="sub/"), 404)
         for prefix, status in ("/team/none/", 404), ("/team/x", 400), ("/admin/", 400):
             self.expect(self.user.get("/zip?prefix=" + prefix), status)
@@ -88,6 +96,8 @@ class ZipTest(ClusterTest):
     def test_an_object_beside_a_folder_of_the_same_name(self):
         names = "a", "a.txt", "a/b", "a/b/c", "d", "d.txt"
         self.store({"twins/" + name: name.encode() for name in names})
+
+        # An object that has a folder's name gets a hash before its name, if the archive has both.
         both = {"e8b7be43~a": "a", "a/71beeff9~b": "a/b", "a/b/c": "a/b/c"}
         others = {name: name for name in ("a.txt", "d", "d.txt")}
         for response, expected in (
@@ -113,11 +123,12 @@ class ZipTest(ClusterTest):
             self.assertNotIn("content-disposition", response.headers)
         self.expect(self.console.get("/zip?prefix=/team/"), 401)
 
-        # Wherever the response ends, the end of a complete inner archive is near.
+        # An aborted download must not pass for a ZIP file, even if it contains complete inner archives.
         inner = io.BytesIO()
         with zipfile.ZipFile(inner, "w") as archive:
             archive.writestr("inner", LARGE[:20000])
-        self.store({**{f"mixed/{n}.zip": inner.getvalue() for n in range(20)}, "mixed/secret": b"secret"})
+        self.store({f"mixed/{number}.zip": inner.getvalue() for number in range(20)})
+        self.store({"mixed/secret": b"secret"})
         deny = statement("s3:GetObject", "arn:aws:s3:::team/*/secret", "Deny", Principal={"AWS": "reader"})
         self.expect(self.s3.put("/team", policy(deny).encode(), policy=""), 204)
         self.expect_aborted(self.begin("/team/mixed/"), "could not read /team/mixed/secret.*403")
@@ -129,6 +140,7 @@ class ZipTest(ClusterTest):
         self.store({"busy/replaced": b"longer"})
         self.assertTrue(entries(response.read()) == {"busy/a": LARGE, "busy/replaced": b"longer"})
 
+        # A download that the browser closes does no harm, and signing out aborts one.
         self.begin("/team/busy/").close()
         response = self.begin("/team/busy/")
         self.expect(self.user.post("/sign-out"), 303)
