@@ -1,4 +1,7 @@
-"""Clients may send their configured headers with every request, without gaining a right or losing a lock."""
+"""Some clients send the headers of their configuration, such as an SSE-C key or a lock, with every request.
+
+The store accepts those headers, but they neither gain a permission nor lose a lock.
+"""
 from access import file_with
 from client_keys import OTHER_KEY, blocking, keyed
 from harness import Cluster, Raw
@@ -19,10 +22,11 @@ class ConfiguredHeaders(LockTest):
 
     def setUp(self):
         self.enter(self.cluster.master, account=ROOT)
-        wait_for("the store accepts keys",
+        wait_for("the store accepts SSE-C keys",
                  lambda: self.s3.put(self.object_key, b"old", keyed()).status == 200)
 
     def send_unsigned(self, unsigned, method, body=None, signed=None, **query):
+        """Sends a request whose signature covers the headers `signed`, but not the headers `unsigned`."""
         head = self.s3.request_head(method, self.object_key, body, signed, **query)
         lines = "".join("%s: %s\r\n" % header for header in unsigned.items())
         with Raw(self.s3.port, 60) as connection:
@@ -48,22 +52,25 @@ class ConfiguredHeaders(LockTest):
         self.denied(session.delete(self.object_key, {"x-amz-copy-source": self.object_key}))
 
     def test_a_lock_may_be_repeated_but_not_added(self):
-        s3, k, lock = self.s3, self.object_key, {MODE: "GOVERNANCE", UNTIL: EARLY}
-        self.refused(s3.complete(k, self.upload(k, [b"v"]), [b"v"], lock), 400, "InvalidRequest")
+        s3, key, lock = self.s3, self.object_key, {MODE: "GOVERNANCE", UNTIL: EARLY}
+        self.refused(s3.complete(key, self.upload(key, [b"v"]), [b"v"], lock), 400, "InvalidRequest")
 
-        upload = self.upload(k, fields=lock)
-        self.ok(s3.put(k, b"v", lock, uploadId=upload, partNumber=1))
+        upload = self.upload(key, fields=lock)
+        self.ok(s3.put(key, b"v", lock, uploadId=upload, partNumber=1))
+
+        # The completion may repeat the upload's lock, but not change it.
         for _ in "first attempt", "retry":
             for more in {MODE: "COMPLIANCE"}, {UNTIL: LATE}, {UNTIL: ""}, {HOLD: "ON"}:
-                self.refused(s3.complete(k, upload, [b"v"], lock | more), 400, "InvalidRequest")
-            self.ok(s3.complete(k, upload, [b"v"], lock))
-        self.assertEqual(self.lock_of(k), ("GOVERNANCE", EARLY, None))
+                self.refused(s3.complete(key, upload, [b"v"], lock | more), 400, "InvalidRequest")
+            self.ok(s3.complete(key, upload, [b"v"], lock))
+        self.assertEqual(self.lock_of(key), ("GOVERNANCE", EARLY, None))
 
     def test_a_url_may_sign_only_the_algorithm(self):
         key = keyed(OTHER_KEY)
         algorithm = {ALGORITHM: key.pop(ALGORITHM)}
         self.ok(self.send_unsigned(key, "PUT", b"new", algorithm, expires=600))
 
+        # No other mixture of signed and unsigned headers is accepted.
         for unsigned, signed, expires in ((key, {}, 600), (key | algorithm, {}, 600),
                                           (key, {ALGORITHM: ""}, 600), (key, algorithm, None),
                                           (key | {"x-amz-acl": "public-read"}, algorithm, 600),
@@ -86,8 +93,8 @@ class ConfiguredHeaders(LockTest):
         self.refused(self.s3.copy(self.object_key, self.object_key, as_s3cmd), 400, "InvalidRequest")
 
     def test_an_object_has_no_annotations(self):
-        s3, k, version = self.s3, self.object_key, self.put()
-        self.assertEqual(text(self.ok(s3.get(k, annotation="", versionId=version)), "AnnotationCount"), "0")
-        self.refused(s3.get(k + "2", annotation=""), 404, "NoSuchKey")
-        self.denied(endpoint_of(self.cluster.master).get(k, annotation=""))
-        self.assertEqual(self.ok(s3.get(k, annotation="7")).body, b"value")
+        s3, key, version = self.s3, self.object_key, self.put()
+        self.assertEqual(text(self.ok(s3.get(key, annotation="", versionId=version)), "AnnotationCount"), "0")
+        self.refused(s3.get(key + "2", annotation=""), 404, "NoSuchKey")
+        self.denied(endpoint_of(self.cluster.master).get(key, annotation=""))
+        self.assertEqual(self.ok(s3.get(key, annotation="7")).body, b"value")

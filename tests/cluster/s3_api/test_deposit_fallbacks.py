@@ -1,4 +1,5 @@
-"""A follower forwards the body to the leader whenever a deposit might fail or break a promise."""
+"""A follower usually deposits a large upload: it sends the body straight to the volume servers. It forwards
+the body to the leader instead whenever a deposit might fail or break a promise."""
 import http11
 from depositing import BODY, SECRET, DepositTest, SecretMasters, temporary_files
 from harness import start_together
@@ -6,7 +7,6 @@ from s3_stores import S3Masters
 from shards import Joining
 from timing import no_stalls
 from waiting import wait_for
-
 
 
 class SecretShards(Joining, SecretMasters):
@@ -17,7 +17,7 @@ class SecretShards(Joining, SecretMasters):
 
 
 class Fallbacks(DepositTest):
-    def is_forwarded(self, key):
+    def assert_put_is_forwarded(self, key):
         with self.counting():
             self.ok(self.s3.put(key, BODY))
         self.has(key, BODY)
@@ -25,56 +25,66 @@ class Fallbacks(DepositTest):
     def test_no_cluster_secret(self):
         self.cluster_class = S3Masters
         self.use(self.new_masters(volumes=1))
-        self.is_forwarded(self.object_key)
+        self.assert_put_is_forwarded(self.object_key)
 
     def test_a_shard_joins_during_an_upload(self):
         self.cluster_class = SecretShards
         self.use(self.new_masters(volumes=1))
         self.await_deposits()
-        uploads = {key: self.held(key, BODY) for key in (f"{self.object_key}{number}" for number in range(8))}
+        keys = [f"{self.object_key}{number}" for number in range(8)]
+        uploads = {key: self.held(key, BODY) for key in keys}
         shard = self.cluster.join()
         moved = [key for key in uploads if self.cluster.owner(key) is shard]
         self.assertTrue(0 < len(moved) < len(uploads))
+
+        # The uploads of keys that now belong to the new shard fail, and leave nothing behind.
         for key, connection in uploads.items():
             with self.counting(adopted=key not in moved, discarded=key in moved):
                 self.expect(self.finish(connection), 503 if key in moved else 200)
             self.expect(self.s3.head(key), 404 if key in moved else 200)
-            self.is_forwarded(key)
+            self.assert_put_is_forwarded(key)
 
     @no_stalls
     def test_the_retry_after_a_failed_deposit(self):
         self.use(self.new_masters(volumes=1))
         self.await_deposits()
-        connection, (volume,) = self.deposit_only(self.object_key), self.cluster.volumes
+        [volume] = self.cluster.volumes
+
+        # The volume server restarts, and so loses the deposit before the leader can adopt it.
+        connection = self.deposit_only(self.object_key)
         volume.stop()
         self.assertEqual(temporary_files([volume]), [])
         volume.start()
         self.leader.resume()
         self.cluster.catch_up()
+
         self.expect(connection.answer(), 503)
         self.refused(self.s3.get(self.object_key), 404, "NoSuchKey")
-        self.is_forwarded(self.object_key)
+        self.assert_put_is_forwarded(self.object_key)
 
     @no_stalls
     def test_only_the_leader_reaches_a_zone(self):
-        c = self.new_masters(replicas=2, start=False)
-        for volume, zone in zip(c.volumes, "aab"):
+        cluster = self.new_masters(replicas=2, start=False)
+        for volume, zone in zip(cluster.volumes, "aab"):
             volume.argv += ["--zone", zone]
-        c.masters[1].argv += ["--voltimeout=500ms"]
-        start_together(c.volumes)
-        c.start_master()
-        self.use(c)
+        cluster.masters[1].argv += ["--voltimeout=500ms"]
+        start_together(cluster.volumes)
+        cluster.start_master()
+        self.use(cluster)
         self.await_deposits()
 
-        distant = c.volumes[2]
+        distant = cluster.volumes[2]
+
+        def follower_sees_it_down():
+            volumes = cluster.admin("/admin/volumes", self.follower)["volumes"]
+            return any(volume["name"] == distant.address and volume["state"] == "down" for volume in volumes)
+
         distant.pause()
-        wait_for("the follower has given up on the zone", lambda: any(
-            (volume["name"], volume["state"]) == (distant.address, "down")
-            for volume in c.admin("/admin/volumes", self.follower)["volumes"]), every=0.1)
+        wait_for("the follower has given up on the zone", follower_sees_it_down, every=0.1)
 
         # The follower makes no deposit, so the object still gets a replica in that zone.
         connection = self.held(self.object_key, BODY)
         distant.resume()
         with self.counting():
             self.ok(self.finish(connection))
-        self.assertIn(distant.address, c.record(self.object_key)["volumes"])
+        self.assertIn(distant.address, cluster.record(self.object_key)["volumes"])

@@ -1,4 +1,8 @@
-"""A follower sends a large upload straight to the volume servers, and clients notice no difference."""
+"""A follower sends a large upload straight to the volume servers, and clients notice no difference.
+
+Such an upload is a deposit. The follower sends the leader a receipt, and the leader then has the deposit
+adopted as the object, or discarded. counting() checks how many uploads had each outcome.
+"""
 import hashlib
 import json
 import time
@@ -52,12 +56,12 @@ class Uploads(DepositTest):
     @classmethod
     def setUpClass(cls):
         accounts = file_with("%s %s admin\n%s %s read\nanonymous - write /public/\n" % (*ROOT, *READER))
-        c = cls.cluster = SecretMasters(["--credentials", accounts, f"--max-value={MAX_VALUE}",
-                                         "--s3-domain=s3.example"], start=False)
-        for master in c.masters:
-            master.argv += ["--access-log=changes", "--access-log-dir", c.path(master.name + ".access")]
-        start_together(c.volumes)
-        c.start_master()
+        cluster = cls.cluster = SecretMasters(["--credentials", accounts, f"--max-value={MAX_VALUE}",
+                                               "--s3-domain=s3.example"], start=False)
+        for master in cluster.masters:
+            master.argv += ["--access-log=changes", "--access-log-dir", cluster.path(master.name + ".access")]
+        start_together(cluster.volumes)
+        cluster.start_master()
 
     def setUp(self):
         self.use(self.cluster, account=ROOT)
@@ -67,11 +71,12 @@ class Uploads(DepositTest):
         return self.ok(self.s3.head(key, {"x-amz-checksum-mode": "ENABLED"})).headers.get(CRC)
 
     def set_quota(self, size):
-        def is_counted(master):
-            return self.cluster.admin("/admin/totals?quotas",
-                                      master)["quotas"].get(self.bucket[1:]) is not None
+        def is_counted():
+            quotas = self.cluster.admin("/admin/totals?quotas", self.leader)["quotas"]
+            return quotas.get(self.bucket[1:]) is not None
+
         self.ok(self.s3.put(self.bucket, b"<BucketQuota><Bytes>%d</Bytes></BucketQuota>" % size, quota=""))
-        wait_for("the leader knows the bucket's size", lambda: is_counted(self.leader))
+        wait_for("the leader knows the bucket's size", is_counted)
 
     def test_objects(self):
         for body in BODY, PART[:MIB - 10], PART:
@@ -97,19 +102,21 @@ class Uploads(DepositTest):
             first = self.s3.put(self.object_key, PART, {CRC: crc32(PART)}, uploadId=upload, partNumber=1)
             last = self.s3.put(self.object_key, *with_trailer(BODY, crc32(BODY)), uploadId=upload,
                                partNumber=2)
-            self.assertEqual([self.ok(r).headers[CRC] for r in (first, last)], [crc32(PART), crc32(BODY)])
+            self.assertEqual([self.ok(response).headers[CRC] for response in (first, last)],
+                             [crc32(PART), crc32(BODY)])
             self.ok(self.s3.complete(self.object_key, upload, [PART, BODY]))
         self.has(self.object_key, PART + BODY, FIELDS)
         self.assertEqual(self.checksum_of(self.object_key), crc32(PART + BODY))
 
     def test_the_response_is_the_same_as_the_leaders(self):
+        def digest_headers(s3, fields):
+            headers = self.ok(s3.put(self.object_key, BODY, fields)).headers
+            return {name: value for name, value in headers.items()
+                    if name.startswith(("etag", "x-amz-checksum"))}
+
         for fields, _ in digests(BODY):
             with self.subTest(fields), self.counting(adopted=1):
-                ours, theirs = ({name: value for name, value in self.ok(response).headers.items()
-                                 if name.startswith(("etag", "x-amz-checksum"))}
-                                for s3 in (self.s3, self.at_leader())
-                                for response in [s3.put(self.object_key, BODY, fields)])
-                self.assertEqual(ours, theirs)
+                self.assertEqual(digest_headers(self.s3, fields), digest_headers(self.at_leader(), fields))
 
     def test_aws_chunked(self):
         framed = with_trailer(BODY, crc32(BODY))
@@ -138,8 +145,8 @@ class Uploads(DepositTest):
         with self.counting(adopted=1):
             self.ok(self.s3.put(self.object_key, BODY, {**FIELDS, CRC: crc32(BODY)}))
         self.has(self.object_key, BODY, FIELDS)
-        self.assertEqual((self.cluster.record(self.object_key)["generation"],
-                          self.checksum_of(self.object_key)), (0, crc32(BODY)))
+        self.assertEqual(self.cluster.record(self.object_key)["generation"], 0)
+        self.assertEqual(self.checksum_of(self.object_key), crc32(BODY))
 
     @needs_replicas("expects no REBALANCE in the log")
     def test_the_access_logs_count_the_body(self):
@@ -154,6 +161,8 @@ class Uploads(DepositTest):
         form = (b'--B\r\nContent-Disposition: form-data; name="key"\r\n\r\nform\r\n--B\r\n'
                 b'Content-Disposition: form-data; name="file"; filename="f"\r\n\r\n%s\r\n--B--\r\n' % BODY)
         self.ok(self.s3.put("/public"))
+
+        # A small body, a body of unknown length, a copy and a form are not deposited.
         with self.counting():
             self.ok(self.s3.put(self.bucket + "/small", BODY[:-1]))
             self.ok(self.s3.put(self.object_key,
@@ -222,10 +231,10 @@ class Uploads(DepositTest):
             self.await_no_temporary_files()
 
             self.ok(self.s3.put(self.bucket + "/next", BODY))
-        self.assertEqual((self.cluster.record(self.object_key), files_of(self.cluster, self.object_key)),
-                         (None, []))
+        self.assertIsNone(self.cluster.record(self.object_key))
+        self.assertEqual(files_of(self.cluster, self.object_key), [])
 
-    def outlast(self, seconds):
+    def upload_across_expiry(self, seconds):
         """Returns the statuses of uploads whose signature, session or retention expires during the body."""
         end = int(time.time()) + seconds
         session = forge(self.s3.port, ROOT[1], f"1 {end} root\n")
@@ -234,7 +243,7 @@ class Uploads(DepositTest):
                        session.begin("PUT", "/locked/session", BODY),
                        S3(self.s3.port, ROOT, skew=seconds - 900).begin("PUT", "/locked/date", BODY),
                        self.s3.begin("PUT", "/locked/retention", BODY, lock)]
-        wait_for("all of them have expired", lambda: time.time() > end + 2, within=2 * seconds + 10)
+        wait_for("all of them have expired", lambda: time.time() > end + 2)
         self.refused(session.put("/locked/session", BODY), 400, "ExpiredToken")
         return [self.enterContext(connection).send(BODY).answer().status for connection in connections]
 
@@ -242,10 +251,12 @@ class Uploads(DepositTest):
     def test_expiry_during_the_upload(self):
         self.patiently(lambda: self.s3.put("/locked", None, WITH_LOCK), 200)
         for seconds in 2, 10, 30:  # On a slow machine, they may expire before they have arrived.
-            before, statuses = count(self.cluster.volumes, "adopted"), self.outlast(seconds)
+            before = count(self.cluster.volumes, "adopted")
+            statuses = self.upload_across_expiry(seconds)
             if statuses == [200] * 4:
                 break
-        self.assertEqual((statuses, count(self.cluster.volumes, "adopted") - before), ([200] * 4, 12))
+        self.assertEqual(statuses, [200] * 4)
+        self.assertEqual(count(self.cluster.volumes, "adopted") - before, 4 * 3)  # Each has three replicas.
 
     def test_receipts_that_no_follower_sent(self):
         def send(receipt, signed=True, method="PUT"):
@@ -271,7 +282,8 @@ class Uploads(DepositTest):
 
 
 class Versions(DepositTest):
-    def shown(self, version):
+    def describe(self, version):
+        """Returns all that a client can learn about a version."""
         response = self.ok(self.s3.get("/locked/k", {"x-amz-checksum-mode": "ENABLED"}, versionId=version))
         tags = texts(self.s3.get("/locked/k", tagging="", versionId=version), "TagSet/Tag/Value")
         return {"md5": md5(response.body), "tags": tags,
@@ -280,16 +292,16 @@ class Versions(DepositTest):
 
     def rebuild(self):
         """Replaces the masters with a single one, whose index comes from the volumes."""
-        c = self.cluster
+        cluster = self.cluster
         self.follower.stop()
         self.leader.stop()
-        done = c.larder("rebuild", "--db", c.path("index"), "--replicas=3", "--subvolumes=1",
-                        "--volumes", ",".join(c.names()), master=False)
-        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
-        master = Cluster.new_master(c, [*SECRET.options, "--s3", str(free_port())])
-        c.masters.append(master)
+        cluster.run_larder("rebuild", "--db", cluster.path("index"), "--replicas=3", "--subvolumes=1",
+                           "--volumes", ",".join(cluster.names()), master=False)
+
+        master = Cluster.new_master(cluster, [*SECRET.options, "--s3", str(free_port())])
+        cluster.masters.append(master)
         master.start()
-        wait_for("it is ready", lambda: fetch("GET", master.url + "/admin/ready").status == 200)
+        wait_for("the new master is ready", lambda: fetch("GET", master.url + "/admin/ready").status == 200)
         self.s3 = endpoint_of(master)
 
     def test_events_locks_and_a_rebuild(self):
@@ -307,8 +319,9 @@ class Versions(DepositTest):
             with self.counting(adopted=1):
                 response = self.s3.put("/locked/k", framed, {**fields, **framing, "x-amz-tagging": tagging})
             version = self.ok(response).headers["x-amz-version-id"]
-            shown = versions[version] = self.shown(version)
-            self.assertEqual(shown, {**shown, **fields, "md5": md5(body), "tags": tags, CRC: crc32(body)})
+            description = versions[version] = self.describe(version)
+            self.assertEqual(description,
+                             {**description, **fields, "md5": md5(body), "tags": tags, CRC: crc32(body)})
             events.append(("ObjectCreated:Put", version, len(body), md5(body)))
 
         # Each deposit causes one event.
@@ -318,6 +331,6 @@ class Versions(DepositTest):
         # A rebuild recovers the metadata and the locks of both versions.
         self.verify()
         self.rebuild()
-        for version, shown in versions.items():
-            self.assertEqual(self.shown(version), shown)
+        for version, description in versions.items():
+            self.assertEqual(self.describe(version), description)
             self.refused(self.s3.delete("/locked/k", versionId=version), 403, "AccessDenied")

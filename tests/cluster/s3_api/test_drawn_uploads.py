@@ -12,6 +12,7 @@ from placed_parts import MIB, ON_ANY_EXT4, SIZE, content, is_on_ext4, uploads_on
 from s3 import S3Test, etag, parts_document, texts
 from waiting import wait_for
 
+# Each round has one of these in turn, and up to two more.
 ODDITIES = "gap", "unequal", "twice", "subset", "late", "broken off", "abort", "none"
 
 
@@ -33,7 +34,8 @@ class DrawnUploads(S3Test):
     def send(self, key, upload, parts, threads):
         """Returns the parts that the store has kept, in order."""
         def put(part):
-            return self.s3.put(key, part[1], uploadId=upload, partNumber=part[0])
+            number, data = part
+            return self.s3.put(key, data, uploadId=upload, partNumber=number)
 
         with ThreadPoolExecutor(threads) as pool:
             for response in pool.map(put, parts):
@@ -41,7 +43,7 @@ class DrawnUploads(S3Test):
 
         kept = texts(self.ok(self.s3.get(key, uploadId=upload)), "Part/ETag")
         self.assertEqual(len(kept), len(dict(parts)))
-        return sorted(part for part in parts if etag(part[1]) in kept)
+        return sorted((number, data) for number, data in parts if etag(data) in kept)
 
     def run_upload(self, key, rng, oddities):
         """Returns the object's bytes, or None after an abort."""

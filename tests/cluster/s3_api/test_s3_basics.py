@@ -18,19 +18,23 @@ REPLACE = {"x-amz-metadata-directive": "REPLACE"}
 class BucketTest(S3Test):
     SHARED = True
 
-    def test_life(self):
-        s3, b = self.s3, self.bucket
-        self.ok(s3.put(b, b"<CreateBucketConfiguration/>"))
-        self.ok(s3.head(b))
-        self.ok(s3.put(b + "/k", b"v"))
-        self.assertEqual(texts(s3.get("/"), "Buckets/Bucket/Name").count(b[1:]), 1)
-        self.refused(s3.delete(b), 409, "BucketNotEmpty")
-        for path in (b + "/k", b + "/k", b):
+    def test_creating_and_deleting(self):
+        s3, bucket = self.s3, self.bucket
+        self.ok(s3.put(bucket, b"<CreateBucketConfiguration/>"))
+        self.ok(s3.head(bucket))
+        self.ok(s3.put(bucket + "/k", b"v"))
+        self.assertEqual(texts(s3.get("/"), "Buckets/Bucket/Name").count(bucket[1:]), 1)
+
+        # Only an empty bucket can be deleted. Deleting a key twice succeeds.
+        self.refused(s3.delete(bucket), 409, "BucketNotEmpty")
+        for path in (bucket + "/k", bucket + "/k", bucket):
             self.expect(s3.delete(path), 204)
-        self.assertNotIn(b[1:], texts(s3.get("/"), "Buckets/Bucket/Name"))
-        for answer in (s3.get(b), s3.delete(b), s3.get(b + "/k"), s3.put(b + "/k", b"v"),
-                       s3.delete(b + "/k"), s3.post(b + "/k", uploads="")):
-            self.refused(answer, 404, "NoSuchBucket")
+        self.assertNotIn(bucket[1:], texts(s3.get("/"), "Buckets/Bucket/Name"))
+
+        for response in (s3.get(bucket), s3.delete(bucket),
+                         s3.get(bucket + "/k"), s3.put(bucket + "/k", b"v"), s3.delete(bucket + "/k"),
+                         s3.post(bucket + "/k", uploads="")):
+            self.refused(response, 404, "NoSuchBucket")
 
     def test_names(self):
         for name in ("ab", "Upper", "a_b", "a..b", "-ab", "ab-", "10.0.0.1", "a" * 64, "admin"):
@@ -46,16 +50,17 @@ class BucketTest(S3Test):
                          [["page-a"], ["page-b"]])
 
     def test_both_endpoints(self):
-        c, s3 = self.cluster, self.s3
-        self.expect(c.put("/plain/k", "v", Content_Type="a/b"), 201)
+        """The native API and S3 see the same buckets and objects."""
+        cluster, s3 = self.cluster, self.s3
+        self.expect(cluster.put("/plain/k", "v", Content_Type="a/b"), 201)
         self.assertIn("plain", texts(s3.get("/"), "Buckets/Bucket/Name"))
         self.has("/plain/k", b"v", {"content-type": "a/b"})
         self.ok(s3.put("/plain/k", b""))
-        self.assertEqual(self.ok(c.get("/plain/k")).body, b"")
-        self.soon(lambda: c.put("/plain/k", "w"), 403)
+        self.assertEqual(self.ok(cluster.get("/plain/k")).body, b"")
+        self.soon(lambda: cluster.put("/plain/k", "w"), 403)
         self.expect(s3.delete("/plain/k"), 204)
         self.ok(s3.head("/plain"))
-        self.assertEqual(c.list("/adm")["keys"], [])
+        self.assertEqual(cluster.list("/adm")["keys"], [])
 
     def test_bucket_in_the_host(self):
         hosted = endpoint_of(self.cluster.master, host=self.bucket[1:] + ".S3.example:9000")
@@ -63,15 +68,15 @@ class BucketTest(S3Test):
         self.assertEqual(texts(hosted.get("/"), "Contents/Key"), ["a/b"])
         self.ok(endpoint_of(self.cluster.master, host="s3.example").get(self.bucket + "/a/b"))
 
-    def test_settings_are_not_taken_for_the_thing(self):
-        s3, b, key = self.s3, self.bucket, self.bucket + "/k"
+    def test_a_request_for_a_setting_does_not_reach_the_object(self):
+        s3, bucket, key = self.s3, self.bucket, self.bucket + "/k"
         self.ok(s3.put(key, b"v"))
 
         # A request for a setting, a range or a part never changes or deletes the object itself.
         for name in ("website", "encryption", "logging", "attributes"):
-            for path in (b, key):
+            for path in (bucket, key):
                 self.refused(s3.put(path, b"<x/>", **{name: ""}), 501, "NotImplemented")
-                unset = path == b and name in ("website", "encryption")
+                unset = path == bucket and name in ("website", "encryption")
                 self.expect(s3.delete(path, **{name: ""}), 204 if unset else 501)
         self.refused(s3.put(key, b"w", {"Content-Range": "bytes 1-1/2"}), 501, "NotImplemented")
         self.refused(s3.put(key, b"", x_amz_copy_source="a/b"), 404, "NoSuchBucket")
@@ -80,19 +85,19 @@ class BucketTest(S3Test):
         self.refused(s3.delete(key, versionId="3"), 400, "InvalidArgument")
 
         # A request for a bucket's setting gets that setting, and not a listing.
-        self.refused(s3.get(b, policy=""), 404, "NoSuchBucketPolicy")
-        self.assertIn(b"<LocationConstraint", s3.get(b, location="").body)
-        self.assertIn(b"<VersioningConfiguration", s3.get(b, versioning="").body)
+        self.refused(s3.get(bucket, policy=""), 404, "NoSuchBucketPolicy")
+        self.assertIn(b"<LocationConstraint", s3.get(bucket, location="").body)
+        self.assertIn(b"<VersioningConfiguration", s3.get(bucket, versioning="").body)
 
         # Setting an ACL does not overwrite the object either.
-        for path in (b, key):
+        for path in (bucket, key):
             self.ok(s3.put(path, self.ok(s3.get(path, acl="")).body, acl=""))
             self.ok(s3.put(path, None, {"x-amz-acl": "private"}, acl=""))
             self.expect(s3.put(path, None, {"x-amz-acl": "log-delivery-write"}, acl=""), 501)
         self.has(key, b"v")
 
-    def walk(self, kind, marker, **query):
-        """Reads all pages of a listing, and returns its keys and its folders."""
+    def list_all_pages(self, kind, marker, **query):
+        """Returns the entries after `marker` as pairs of a name and whether it is a folder."""
         found = []
         query.update({"v1": {"marker": marker}, "v2": {"list_type": 2, "start_after": marker},
                       "versions": {"versions": "", "key_marker": marker}}[kind])
@@ -104,6 +109,7 @@ class BucketTest(S3Test):
             found += sorted([(key, False) for key in keys] + [(name, True) for name in folders])
             if text(page, "IsTruncated") == "false":
                 return found
+
             self.assertEqual(len(keys + folders), query["max_keys"])
             if kind == "v2":
                 self.assertEqual(int(text(page, "KeyCount")), query["max_keys"])
@@ -119,53 +125,59 @@ class BucketTest(S3Test):
 
         def word(*lengths):
             return bytes(rng.choices(b"aaa///0.+ %&\n\x01\xff\xff", k=rng.choice(lengths)))
+
         names = sorted({word(1, 2, 3, 4, 5) for _ in range(90)})
         with ThreadPoolExecutor(8) as pool:
-            for answer in pool.map(lambda n: self.s3.put(self.bucket.encode() + b"/" + n, n), names):
-                self.ok(answer)
+            for response in pool.map(lambda name: self.s3.put(self.bucket.encode() + b"/" + name, name),
+                                     names):
+                self.ok(response)
+
+        # Random listings of all three kinds return what this simple model does.
         for _ in range(150):
             prefix, delimiter, marker = word(0, 0, 1, 2), word(0, 1, 1, 2), word(0, 0, 1, 2, 3)
             model = set()
-            for name in (n for n in names if n.startswith(prefix)):
+            for name in names:
+                if not name.startswith(prefix):
+                    continue
                 at = name.find(delimiter, len(prefix)) if delimiter else -1
                 model.add((name, False) if at < 0 else (name[:at + len(delimiter)], True))
             kind = rng.choice(["v1", "v2", "versions"])
-            self.assertEqual(self.walk(kind, marker, prefix=prefix, delimiter=delimiter,
-                                       max_keys=rng.choice([1, 2, 7, 7, 1000])),
+            self.assertEqual(self.list_all_pages(kind, marker, prefix=prefix, delimiter=delimiter,
+                                                 max_keys=rng.choice([1, 2, 7, 7, 1000])),
                              sorted(entry for entry in model if entry[0] > marker),
                              (seed, kind, prefix, delimiter, marker))
 
-    def test_what_a_list_says(self):
-        s3, b = self.s3, self.bucket
-        self.ok(s3.put(b + "/<ä&\r\n", b"abc"))
-        page = s3.get(b, list_type=2, continuation_token="")
-        self.assertEqual([text(page, "Contents/" + e) for e in ("Key", "Size", "ETag", "Owner")],
+    def test_the_elements_of_a_listing(self):
+        s3, bucket = self.s3, self.bucket
+        self.ok(s3.put(bucket + "/<ä&\r\n", b"abc"))
+        page = s3.get(bucket, list_type=2, continuation_token="")
+        self.assertEqual([text(page, "Contents/" + element) for element in ("Key", "Size", "ETag", "Owner")],
                          ["<ä&\r\n", "3", etag(b"abc"), None])
         self.assertEqual(text(page, "ContinuationToken"), "")
-        self.assertTrue(text(s3.get(b, list_type=2, fetch_owner="true"), "Contents/Owner/ID"))
-        self.assertEqual(self.walk("v1", "", max_keys=0), [])
+        self.assertTrue(text(s3.get(bucket, list_type=2, fetch_owner="true"), "Contents/Owner/ID"))
+        self.assertEqual(self.list_all_pages("v1", "", max_keys=0), [])
         for query in ({"max_keys": "x"}, {"max_keys": -1}, {"continuation_token": "!"}):
-            self.refused(s3.get(b, list_type=2, **query), 400, "InvalidArgument")
+            self.refused(s3.get(bucket, list_type=2, **query), 400, "InvalidArgument")
 
     def test_delete_many(self):
-        s3, b = self.s3, self.bucket
+        s3, bucket = self.s3, self.bucket
         for name in (" a&b ", "c", "stays"):
-            self.ok(s3.put(b + "/" + name, b"v"))
-        names = [" a&b ", "c", "c"] + ["%01024d" % i for i in range(997)]
+            self.ok(s3.put(bucket + "/" + name, b"v"))
+        names = [" a&b ", "c", "c"] + ["%01024d" % number for number in range(997)]
 
         # A request is refused if it is malformed, has more than 1,000 keys or has a wrong digest.
         for body in (delete_document(["stays", *names]), delete_document(["stays"])[:-1], b"",
                      b"<!DOCTYPE Delete>" + delete_document(["stays"]), delete_document([""])):
-            self.refused(s3.post(b, body, delete=""), 400, "MalformedXML")
-        self.refused(s3.post(b, delete_document(["stays"]), {"Content-MD5": b64(bytes(16))},
+            self.refused(s3.post(bucket, body, delete=""), 400, "MalformedXML")
+        self.refused(s3.post(bucket, delete_document(["stays"]), {"Content-MD5": b64(bytes(16))},
                              delete=""), 400, "BadDigest")
 
         # Every named key is reported as deleted, except in quiet mode.
-        answer = self.ok(s3.post(b, delete_document(names), delete=""))
-        self.assertCountEqual(texts(answer, "Deleted/Key"), names)
-        answer = s3.post(b, delete_document(["c"], "<Quiet>true</Quiet>"), delete="")
-        self.assertEqual(texts(answer, "*"), [])
-        self.assertEqual(texts(s3.get(b), "Contents/Key"), ["stays"])
+        response = self.ok(s3.post(bucket, delete_document(names), delete=""))
+        self.assertCountEqual(texts(response, "Deleted/Key"), names)
+        response = s3.post(bucket, delete_document(["c"], "<Quiet>true</Quiet>"), delete="")
+        self.assertEqual(texts(response, "*"), [])
+        self.assertEqual(texts(s3.get(bucket), "Contents/Key"), ["stays"])
 
 
 class ValueTest(S3Test):
@@ -174,23 +186,27 @@ class ValueTest(S3Test):
     def test_sizes_and_fields(self):
         key = self.bucket + "/k"
         for size in (0, 1, 65536, 65537, 0, 2 * MIB):
-            answer = self.ok(self.s3.put(key, PART[:size], FIELDS, x_id="PutObject"))
-            self.assertEqual(answer.headers["etag"], etag(PART[:size]))
+            response = self.ok(self.s3.put(key, PART[:size], FIELDS, x_id="PutObject"))
+            self.assertEqual(response.headers["etag"], etag(PART[:size]))
             self.has(key, PART[:size], {**FIELDS, "etag": etag(PART[:size])})
             self.assertEqual(self.s3.head(key).headers["content-length"], str(size))
         self.assertEqual(self.s3.head(key, response_content_type="a/b").headers["content-type"], "a/b")
-        answer = self.expect(self.s3.head(key, response_expires="1\r\nMore: x"), 400)
-        self.assertNotIn("more", answer.headers)
+        response = self.expect(self.s3.head(key, response_expires="1\r\nMore: x"), 400)
+        self.assertNotIn("more", response.headers)
 
     def test_limits(self):
         s3, key = self.s3, "/%s/%s" % ("b" * 63, "ÿ" * 512)
-        most = {"x-amz-meta-%02d" % i: "v" * 30 for i in range(64)}
-        self.ok(s3.put(key[:64]))
-        self.ok(s3.put(key, b"v", most))
-        self.has(key, b"v", most)
+        most_headers = {"x-amz-meta-%02d" % number: "v" * 30 for number in range(64)}
+
+        # The longest bucket name, the longest key and the most metadata work together.
+        self.ok(s3.put("/" + "b" * 63))
+        self.ok(s3.put(key, b"v", most_headers))
+        self.has(key, b"v", most_headers)
         self.ok(s3.copy(key, key, REPLACE))
-        self.put_in_parts(key, [b"w"], most)
-        self.has(key, b"w", most)
+        self.put_in_parts(key, [b"w"], most_headers)
+        self.has(key, b"w", most_headers)
+
+        # Anything beyond the limits is refused.
         self.refused(s3.put(key + "x", b"v"), 400, "KeyTooLongError")
         self.refused(s3.put(key, b"v", {"x-amz-meta-a": "v" * 2048}), 400, "MetadataTooLarge")
         self.refused(s3.put(key), 411, "MissingContentLength")
@@ -234,6 +250,8 @@ class ValueTest(S3Test):
         self.refused(s3.copy(key, copy), 404, "NoSuchKey")
         self.refused(s3.copy("/nowhere/k", copy), 404, "NoSuchBucket")
         self.refused(s3.copy("/admin/s3/b" + self.bucket, copy), 400, "InvalidArgument")
+
+        # A copy keeps the headers. A copy onto itself must replace them.
         for value in (b"", PART[:MIB]):
             self.ok(s3.put(key, value, FIELDS))
             self.assertEqual(text(s3.copy(key[1:], copy), "ETag"), etag(value))
@@ -282,26 +300,36 @@ class ValueTest(S3Test):
         mode = {"x-amz-checksum-mode": "ENABLED"}
         self.assertEqual(s3.head(key, mode).headers[name], crc)
         self.assertNotIn(name, s3.get(key, {**mode, "Range": "bytes=1-2"}).headers)
-        told = s3.get(key, {"x-amz-object-attributes": "ETag,Checksum,ObjectParts"}, attributes="")
-        self.assertEqual([text(told, e) for e in ("ETag", "*/ChecksumCRC32", "ObjectParts")],
+        attributes = s3.get(key, {"x-amz-object-attributes": "ETag,Checksum,ObjectParts"}, attributes="")
+        self.assertEqual([text(attributes, element)
+                          for element in ("ETag", "*/ChecksumCRC32", "ObjectParts")],
                          [etag(value)[1:-1], crc, None])
 
     def test_writers_at_the_same_time(self):
-        key, values = self.bucket + "/k", [bytes([i]) * 20000 * i for i in range(8)]
+        key, values = self.bucket + "/k", [bytes([number]) * 20000 * number for number in range(8)]
 
         def write_and_read(value):
             self.ok(self.s3.put(key, value))
-            answer = self.ok(self.s3.get(key))
-            return answer.body in values and answer.headers["etag"] == etag(answer.body)
+            response = self.ok(self.s3.get(key))
+            return response.body in values and response.headers["etag"] == etag(response.body)
+
+        def create(value):
+            return self.s3.put(key, value, {"If-None-Match": "*"}).status
+
         with ThreadPoolExecutor(8) as pool:
-            ends = [*pool.map(lambda v: self.s3.put(key, v, {"If-None-Match": "*"}).status, values)]
-            self.assertEqual(sorted(ends), [200] + [412] * 7)
-            self.has(key, values[ends.index(200)])
+            # Exactly one conditional write wins.
+            statuses = list(pool.map(create, values))
+            self.assertEqual(sorted(statuses), [200] + [412] * 7)
+            self.has(key, values[statuses.index(200)])
+
+            # Readers never see a mixture of two writes.
             self.assertTrue(all(pool.map(write_and_read, values * 3)))
 
     def test_clients_that_leave(self):
         s3, key = self.s3, self.bucket + "/k"
         self.ok(s3.put(key, PART))
+
+        # Clients leave during uploads, a deletion, a copy and downloads. The object stays as it is.
         for value in (b"short", bytes(MIB)):
             self.held(key, value).close()
         body = delete_document(["k"]) + b" "
@@ -318,8 +346,8 @@ class ValueTest(S3Test):
 class PauseTest(S3Test):
     """An upload that pauses does not block other writes to its key."""
 
-    def test_who_ends_last_wins(self):
-        c = self.store()
+    def test_the_upload_that_ends_last_wins(self):
+        cluster = self.store()
         values = {self.bucket + "/" + name: PART[:size] for name, size in (
             ("alone", MIB), ("new", MIB), ("small", 9), ("old", MIB))}
         self.ok(self.s3.put(self.bucket + "/old", b"before"))
@@ -339,15 +367,15 @@ class PauseTest(S3Test):
                              etag(value))
 
         # The headers are those of the last writer, and no extra file remains.
-        c.wait_idle()
+        cluster.wait_idle()
         for key, value in values.items():
             self.has(key, value, {**FIELDS, "etag": etag(value)})
-            self.assertEqual(len(files_of(c, key)), 3)
+            self.assertEqual(len(files_of(cluster, key)), 3)
 
     def test_what_happened_meanwhile_counts(self):
         self.store(volumes=2)
         s3, value = self.s3, PART[:MIB]
-        made, changed, deleted, left = keys = [self.bucket + "/%d" % i for i in range(4)]
+        made, changed, deleted, left = keys = [self.bucket + "/%d" % number for number in range(4)]
         for key in (changed, deleted):
             self.ok(s3.put(key, b"before"))
 

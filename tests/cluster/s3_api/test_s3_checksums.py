@@ -13,6 +13,7 @@ STREAMING = {"x-amz-content-sha256": "STREAMING-UNSIGNED-PAYLOAD-TRAILER"}
 
 
 def reflected_crc(polynomial, size, data):
+    """Computes the CRCs that Python's library lacks. `size` is in bytes."""
     table = list(range(256))
     for _ in range(8):
         table = [entry >> 1 ^ (polynomial if entry & 1 else 0) for entry in table]
@@ -38,6 +39,7 @@ def checksum(algorithm, data):
 
 
 def composite(algorithm, parts):
+    """Returns the checksum of the parts' checksums, followed by the number of parts."""
     joined = b"".join(digest(algorithm, part) for part in parts)
     return "%s-%d" % (checksum(algorithm, joined), len(parts))
 
@@ -46,28 +48,29 @@ def header(algorithm):
     return "x-amz-checksum-" + algorithm.lower()
 
 
-def document(algorithm, checksums):
-    parts = ("<Part><PartNumber>%d</PartNumber><ETag>%s</ETag><Checksum%s>%s</Checksum%s></Part>"
-             % (i + 1, etag(PARTS[i]), algorithm, named, algorithm)
-             for i, named in enumerate(checksums))
+def completion_document(algorithm, checksums):
+    """Returns the body of a CompleteMultipartUpload request for PARTS, which claims these checksums."""
+    parts = (f"<Part><PartNumber>{number}</PartNumber><ETag>{etag(part)}</ETag>"
+             f"<Checksum{algorithm}>{claimed}</Checksum{algorithm}></Part>"
+             for number, (part, claimed) in enumerate(zip(PARTS, checksums), 1))
     return ("<CompleteMultipartUpload>%s</CompleteMultipartUpload>" % "".join(parts)).encode()
 
 
 class Checksums(S3Test):
-    def begin(self, key, algorithm, kind):
+    def upload_parts(self, key, algorithm, kind):
         """Returns an open upload of PARTS, and the checksums of those."""
         upload = self.upload(key, (), {"x-amz-checksum-algorithm": algorithm,
                                        "x-amz-checksum-type": kind})
-        sums = [checksum(algorithm, part) for part in PARTS]
-        for i, part in enumerate(PARTS):
-            self.ok(self.s3.put(key, part, {header(algorithm): sums[i]}, uploadId=upload,
-                                partNumber=i + 1))
-        return upload, sums
+        checksums = [checksum(algorithm, part) for part in PARTS]
+        for number, part in enumerate(PARTS, 1):
+            headers = {header(algorithm): checksum(algorithm, part)}
+            self.ok(self.s3.put(key, part, headers, uploadId=upload, partNumber=number))
+        return upload, checksums
 
-    def has_checksum(self, key, algorithm, value):
+    def assert_checksum(self, key, algorithm, value):
         kind = "COMPOSITE" if "-" in value else "FULL_OBJECT"
-        told = self.ok(self.s3.get(key, {"x-amz-object-attributes": "Checksum"}, attributes=""))
-        self.assertEqual([text(told, "Checksum/Checksum" + name) for name in (algorithm, "Type")],
+        attributes = self.ok(self.s3.get(key, {"x-amz-object-attributes": "Checksum"}, attributes=""))
+        self.assertEqual([text(attributes, "Checksum/Checksum" + name) for name in (algorithm, "Type")],
                          [value.partition("-")[0], kind])
         headers = self.ok(self.s3.head(key, MODE)).headers
         self.assertEqual((headers.get(header(algorithm)), headers.get("x-amz-checksum-type")),
@@ -83,43 +86,44 @@ class ChecksumTest(Checksums):
                                 ("CRC64NVME", "FULL_OBJECT"), ("CRC32", "COMPOSITE"),
                                 ("SHA256", "COMPOSITE")):
             key = "%s/%s-%s" % (self.bucket, algorithm, kind)
-            upload, sums = self.begin(key, algorithm, kind)
+            upload, checksums = self.upload_parts(key, algorithm, kind)
             right = (composite(algorithm, PARTS) if kind == "COMPOSITE"
                      else checksum(algorithm, WHOLE))
             wrong = checksum(algorithm, b"wrong")
             complete = functools.partial(self.s3.post, key, uploadId=upload)
-            body = document(algorithm, sums)
+            body = completion_document(algorithm, checksums)
 
             # A wrong checksum, part, size or algorithm stores nothing, and keeps the upload.
             self.refused(complete(body, {header(algorithm): wrong}), 400, "BadDigest")
-            self.refused(complete(document(algorithm, [sums[0], wrong])), 400, "InvalidPart")
+            self.refused(complete(completion_document(algorithm, [checksums[0], wrong])), 400, "InvalidPart")
             self.refused(complete(body, {"x-amz-mp-object-size": 7}), 400, "InvalidRequest")
             self.refused(complete(body, {header("SHA1"): checksum("SHA1", WHOLE)}), 400,
                          "InvalidRequest")
             self.assertEqual(files_of(self.cluster, key), [])
             listed = self.s3.get(key, uploadId=upload)
-            self.assertEqual(texts(listed, "Part/Checksum" + algorithm), sums)
+            self.assertEqual(texts(listed, "Part/Checksum" + algorithm), checksums)
             self.assertEqual(text(listed, "ChecksumType"), kind)
 
             # The right request can be repeated, but a repetition with a wrong checksum is still refused.
             for _ in range(2):
-                answer = complete(body, {header(algorithm): right,
-                                         "x-amz-mp-object-size": len(WHOLE)})
-                self.assertEqual(text(self.ok(answer), "Checksum" + algorithm), right)
+                response = complete(body, {header(algorithm): right, "x-amz-mp-object-size": len(WHOLE)})
+                self.assertEqual(text(self.ok(response), "Checksum" + algorithm), right)
             self.refused(complete(body, {header(algorithm): wrong}), 400, "BadDigest")
-            self.has_checksum(key, algorithm, right)
+            self.assert_checksum(key, algorithm, right)
 
     def test_parts_that_came_without_checksums(self):
         key = self.bucket + "/k"
         upload = self.upload(key, PARTS)
-        sums = [checksum("SHA1", part) for part in PARTS]
+        checksums = [checksum("SHA1", part) for part in PARTS]
         complete = functools.partial(self.s3.post, key, uploadId=upload)
-        self.refused(complete(document("SHA1", sums[::-1])), 400, "InvalidPart")
-        self.refused(complete(document("SHA512", sums)), 400, "MalformedXML")
-        body = document("SHA1", sums)
+
+        # Checksums that are first named in the completion are verified too.
+        self.refused(complete(completion_document("SHA1", checksums[::-1])), 400, "InvalidPart")
+        self.refused(complete(completion_document("SHA512", checksums)), 400, "MalformedXML")
+        body = completion_document("SHA1", checksums)
         self.refused(complete(body, {header("CRC32"): "AAAAAA=="}), 400, "BadDigest")
         self.ok(complete(body, {header("CRC32"): checksum("CRC32", WHOLE)}))
-        self.has_checksum(key, "CRC32", checksum("CRC32", WHOLE))
+        self.assert_checksum(key, "CRC32", checksum("CRC32", WHOLE))
 
     def test_copies(self):
         s3, source, key = self.s3, self.bucket + "/source", self.bucket + "/copy"
@@ -131,21 +135,21 @@ class ChecksumTest(Checksums):
 
         # A copy keeps the source's checksum, or gets one with the requested algorithm.
         for algorithm, fields in (("CRC32", {}), ("SHA1", {"x-amz-checksum-algorithm": "SHA1"})):
-            answer = self.ok(s3.copy(source, key, fields))
-            self.assertEqual(text(answer, "Checksum" + algorithm), checksum(algorithm, b"value"))
-            self.has_checksum(key, algorithm, checksum(algorithm, b"value"))
+            response = self.ok(s3.copy(source, key, fields))
+            self.assertEqual(text(response, "Checksum" + algorithm), checksum(algorithm, b"value"))
+            self.assert_checksum(key, algorithm, checksum(algorithm, b"value"))
 
         # A copied part gets the checksum of its range.
         upload = self.upload(key, (), {"x-amz-checksum-algorithm": "SHA256"})
-        answer = s3.copy(source, key, {"x-amz-copy-source-range": "bytes=1-3"}, uploadId=upload,
-                         partNumber=1)
-        self.assertEqual(text(self.ok(answer), "ChecksumSHA256"), checksum("SHA256", b"alu"))
+        response = s3.copy(source, key, {"x-amz-copy-source-range": "bytes=1-3"}, uploadId=upload,
+                           partNumber=1)
+        self.assertEqual(text(self.ok(response), "ChecksumSHA256"), checksum("SHA256", b"alu"))
         self.ok(s3.complete(key, upload, [b"alu"]))
-        self.has_checksum(key, "SHA256", composite("SHA256", [b"alu"]))
+        self.assert_checksum(key, "SHA256", composite("SHA256", [b"alu"]))
 
         # A copy of a multipart object gets a checksum of its content instead of the composite checksum.
         self.ok(s3.copy(key, source))
-        self.has_checksum(source, "SHA256", checksum("SHA256", b"alu"))
+        self.assert_checksum(source, "SHA256", checksum("SHA256", b"alu"))
 
     def test_what_cannot_be_verified_is_refused(self):
         s3, key, source = self.s3, self.bucket + "/k", self.bucket + "/source"
@@ -155,13 +159,13 @@ class ChecksumTest(Checksums):
         # Every kind of write refuses an unknown algorithm, or a trailer that cannot arrive.
         for fields in ({header("XXHASH64"): "AAAAAAAAAAA="}, {"x-amz-checksum-algorithm": "NEW"},
                        {"x-amz-trailer": header("CRC32")}):
-            for answer in (s3.put(key, b"v", fields), s3.copy(source, key, fields),
-                           s3.put(key, b"v", fields, uploadId=upload, partNumber=1),
-                           s3.copy(source, key, fields, uploadId=upload, partNumber=1),
-                           s3.post(key, None, fields, uploads=""),
-                           s3.complete(key, upload, [b"v"], fields),
-                           s3.post(self.bucket, delete_document(["source"]), fields, delete="")):
-                self.expect(answer, 400)
+            for response in (s3.put(key, b"v", fields), s3.copy(source, key, fields),
+                             s3.put(key, b"v", fields, uploadId=upload, partNumber=1),
+                             s3.copy(source, key, fields, uploadId=upload, partNumber=1),
+                             s3.post(key, None, fields, uploads=""),
+                             s3.complete(key, upload, [b"v"], fields),
+                             s3.post(self.bucket, delete_document(["source"]), fields, delete="")):
+                self.expect(response, 400)
 
         # A trailer is verified even if it was not announced.
         unannounced = b"1\r\nv\r\n0\r\nx-amz-checksum-crc32:AAAAAA==\r\n\r\n"
@@ -170,24 +174,23 @@ class ChecksumTest(Checksums):
 
     def test_framing_is_never_stored(self):
         for fields in ({"Content-Encoding": "aws-chunked"}, {"x-amz-decoded-content-length": 1}):
-            answer = self.s3.put(self.bucket + "/k", b"1\r\nv\r\n0\r\n\r\n",
-                                 {"x-amz-content-sha256": "UNSIGNED-PAYLOAD", **fields})
-            self.refused(answer, 400, "InvalidRequest")
+            response = self.s3.put(self.bucket + "/k", b"1\r\nv\r\n0\r\n\r\n",
+                                   {"x-amz-content-sha256": "UNSIGNED-PAYLOAD", **fields})
+            self.refused(response, 400, "InvalidRequest")
         self.expect(self.s3.head(self.bucket + "/k"), 404)
 
 
 class RebuildTest(Checksums):
-    def rebuild(self, c):
-        c.master.stop()
-        shutil.rmtree(c.path("index"))
-        done = c.larder("rebuild", "--db", c.path("index"), "--subvolumes", "2",
-                        "--volumes", ",".join(c.names()), master=False)
-        self.assertEqual(done.returncode, 0, done)
-        c.start_master()
+    def rebuild(self, cluster):
+        cluster.master.stop()
+        shutil.rmtree(cluster.path("index"))
+        cluster.run_larder("rebuild", "--db", cluster.path("index"), "--subvolumes", "2",
+                           "--volumes", ",".join(cluster.names()), master=False)
+        cluster.start_master()
 
     def test_a_pause_before_the_trailer(self):
         """For some sizes of the stored headers, adding the checksum moves them in memory."""
-        c = self.store()
+        cluster = self.store()
         name, value = header("SHA256"), checksum("SHA256", b"data")
         data, trailer = b"4\r\ndata\r\n", ("0\r\n%s:%s\r\n\r\n" % (name, value)).encode()
 
@@ -203,13 +206,14 @@ class RebuildTest(Checksums):
 
         # The trailers arrive later, and both the headers and the checksum are stored intact.
         for key, stored, connection in uploads:
-            self.soon(lambda k=key: c.request("UNLINK", k), 404)  # It is 409 until the PUT gives way.
+            # It is 409 until the PUT gives way.
+            self.soon(lambda key=key: cluster.request("UNLINK", key), 404)
             self.ok(connection.send(trailer).answer("PUT"))
             self.has(key, b"data", stored)
-            self.has_checksum(key, "SHA256", value)
+            self.assert_checksum(key, "SHA256", value)
 
     def test_checksums_in_trailers(self):
-        c = self.store()
+        cluster = self.store()
         sizes = (0, 5, 65536, 65537, 1024 * 1024 - 100, 1024 * 1024)
         values = {"%s/%d" % (self.bucket, size): PART[:size] for size in sizes}
         for key, value in values.items():
@@ -219,36 +223,37 @@ class RebuildTest(Checksums):
             self.ok(self.s3.put(key, body, {**STREAMING, "x-amz-trailer": header("CRC32"),
                                             "x-amz-decoded-content-length": len(value),
                                             "x-amz-meta-owner": "ann"}))
-            self.has_checksum(key, "CRC32", checksum("CRC32", value))
+            self.assert_checksum(key, "CRC32", checksum("CRC32", value))
 
         # A rebuild recovers the checksums, whatever the size of the object.
-        self.rebuild(c)
+        self.rebuild(cluster)
         for key, value in values.items():
             self.has(key, value, {"x-amz-meta-owner": "ann"})
-            self.has_checksum(key, "CRC32", checksum("CRC32", value))
+            self.assert_checksum(key, "CRC32", checksum("CRC32", value))
 
     def test_larder_mv_keeps_a_composite_checksum(self):
-        c = self.store()
+        cluster = self.store()
         joined, moved = self.bucket + "/joined", self.bucket + "/moved"
-        upload, sums = self.begin(joined, "SHA256", "COMPOSITE")
-        self.ok(self.s3.post(joined, document("SHA256", sums), uploadId=upload))
+        upload, checksums = self.upload_parts(joined, "SHA256", "COMPOSITE")
+        self.ok(self.s3.post(joined, completion_document("SHA256", checksums), uploadId=upload))
 
-        self.assertEqual(c.larder("mv", joined, moved).returncode, 0)
+        cluster.run_larder("mv", joined, moved)
 
-        self.has_checksum(moved, "SHA256", composite("SHA256", PARTS))
+        self.assert_checksum(moved, "SHA256", composite("SHA256", PARTS))
         parts = self.s3.get(moved, {"x-amz-object-attributes": "ObjectParts"}, attributes="")
-        self.assertEqual(texts(parts, "ObjectParts/Part/ChecksumSHA256"), sums)
+        self.assertEqual(texts(parts, "ObjectParts/Part/ChecksumSHA256"), checksums)
         self.assertEqual(self.s3.get(moved, partNumber="2").body, PARTS[1])
 
     def test_checksums_survive(self):
-        c = self.store()
+        cluster = self.store()
         joined, copy = self.bucket + "/joined", self.bucket + "/copy"
-        upload, sums = self.begin(joined, "SHA256", "COMPOSITE")
-        self.ok(self.s3.post(joined, document("SHA256", sums), uploadId=upload))
+        upload, checksums = self.upload_parts(joined, "SHA256", "COMPOSITE")
+        self.ok(self.s3.post(joined, completion_document("SHA256", checksums), uploadId=upload))
         self.ok(self.s3.copy(joined, copy, {"x-amz-checksum-algorithm": "CRC32"}))
-        self.wait_no_uploads(c)
-        self.rebuild(c)
-        self.has_checksum(joined, "SHA256", composite("SHA256", PARTS))
-        self.has_checksum(copy, "CRC32", checksum("CRC32", WHOLE))
-        told = self.s3.get(joined, {"x-amz-object-attributes": "ObjectParts"}, attributes="")
-        self.assertEqual(texts(told, "ObjectParts/Part/ChecksumSHA256"), sums)
+        self.wait_no_uploads(cluster)
+
+        self.rebuild(cluster)
+        self.assert_checksum(joined, "SHA256", composite("SHA256", PARTS))
+        self.assert_checksum(copy, "CRC32", checksum("CRC32", WHOLE))
+        attributes = self.s3.get(joined, {"x-amz-object-attributes": "ObjectParts"}, attributes="")
+        self.assertEqual(texts(attributes, "ObjectParts/Part/ChecksumSHA256"), checksums)

@@ -1,7 +1,7 @@
-"""The CORS rules of a bucket."""
+"""The CORS rules of a bucket: what they allow, and how they replace the store's --cors."""
 from access import basic, file_with
 from harness import Cluster
-from s3 import S3Test, endpoint_of, texts, with_endpoint
+from s3 import S3, S3Test, endpoint_of, texts, with_endpoint
 from shards import ShardsTest, owner
 
 ROOT = ("root", "the-secret-of-root")
@@ -13,8 +13,9 @@ def rule(origin, *methods, **more):
     return "<CORSRule>%s</CORSRule>" % "".join("<%s>%s</%s>" % (name, value, name) for name, value in items)
 
 
-def granted(answer):
-    return {name.removeprefix("access-control-"): value for name, value in answer.headers.items()
+def granted(response):
+    """Returns the Access-Control headers, without that prefix."""
+    return {name.removeprefix("access-control-"): value for name, value in response.headers.items()
             if name.startswith("access-control-")}
 
 
@@ -26,9 +27,8 @@ class CorsTest(S3Test):
     def preflight(self, origin, method, headers=None, **query):
         fields = {"Origin": origin, "Access-Control-Request-Method": method,
                   "Access-Control-Request-Headers": headers}
-        return type(self.s3)(self.s3.port).request(
-            "OPTIONS", self.bucket + "/k", None, {name: value for name, value in fields.items() if value},
-            **query)
+        present = {name: value for name, value in fields.items() if value}
+        return S3(self.s3.port).request("OPTIONS", self.bucket + "/k", None, present, **query)
 
 
 class Rules(CorsTest):
@@ -43,10 +43,12 @@ class Rules(CorsTest):
     def test_rules_replace_the_option_until_they_are_deleted(self):
         self.ok(self.s3.put(self.bucket + "/k", b"v", {"x-amz-meta-a": "1"}))
         self.refused(self.s3.get(self.bucket, cors=""), 404, "NoSuchCORSConfiguration")
+
         self.ok(self.configure(rule(APP, "GET", "PUT", ID="first"), encoding="utf-16"))
         self.assertEqual(texts(self.s3.get(self.bucket, cors=""), "CORSRule/AllowedMethod"), ["GET", "PUT"])
         self.refused(self.preflight(STOREWIDE, "GET"), 403, "AccessForbidden")
         self.assertEqual(granted(self.ok(self.s3.get(self.bucket + "/k", {"Origin": STOREWIDE}))), {})
+
         self.expect(self.s3.delete(self.bucket, cors=""), 204)
         self.ok(self.preflight(STOREWIDE, "GET"))
         self.expect(self.preflight(APP, "GET"), 403)
@@ -65,9 +67,9 @@ class Rules(CorsTest):
         # An origin, method or header that no rule allows is refused.
         for request in ((APP + ".other", "PUT"), (APP, "DELETE"), (APP, "PUT", "x-amz-date,range"),
                         (APP, "GET", "range")):
-            answer = self.preflight(*request)
-            self.refused(answer, 403, "AccessForbidden")
-            self.assertEqual(granted(answer), {})
+            response = self.preflight(*request)
+            self.refused(response, 403, "AccessForbidden")
+            self.assertEqual(granted(response), {})
 
         # A request without an origin or a method is malformed.
         for request in ((None, "GET"), (APP, None)):
@@ -78,16 +80,20 @@ class Rules(CorsTest):
         key, origin = self.bucket + "/k", {"Origin": APP}
         self.assertEqual(granted(self.ok(self.s3.put(key, b"v", origin))), {})
         self.assertIn("Origin", self.ok(self.s3.get(key)).headers["vary"])
+
+        # Every response to an allowed request has the headers, even an error.
         hosted = endpoint_of(self.cluster.master, account=ROOT, host=self.bucket[1:] + ".s3.example")
-        for answer, status in ((self.s3.get(key, origin, expires=60), 200), (hosted.get("/k", origin), 200),
-                               (self.s3.get(self.bucket, origin), 200), (self.s3.get(key + "2", origin), 404),
-                               (self.s3.get(key + "\0", origin), 400),
-                               (endpoint_of(self.cluster.master).get(key, origin), 403)):
-            self.assertEqual(granted(self.expect(answer, status)),
+        for response, status in ((self.s3.get(key, origin, expires=60), 200),
+                                 (hosted.get("/k", origin), 200), (self.s3.get(self.bucket, origin), 200),
+                                 (self.s3.get(key + "2", origin), 404),
+                                 (self.s3.get(key + "\0", origin), 400),
+                                 (endpoint_of(self.cluster.master).get(key, origin), 403)):
+            self.assertEqual(granted(self.expect(response, status)),
                              {"allow-origin": APP, "allow-methods": "GET", "allow-credentials": "true",
                               "expose-headers": "ETag"})
 
     def test_rules_do_not_lend_a_password(self):
+        """Only an origin of --cors may use the password that a browser has remembered."""
         self.ok(self.configure(rule(APP, "PUT"), rule(STOREWIDE, "PUT"), rule("null", "PUT")))
         self.assertNotIn("allow-credentials", granted(self.ok(self.preflight("null", "PUT"))))
         browser, password = endpoint_of(self.cluster.master), basic(":".join(ROOT))
@@ -113,6 +119,8 @@ class Sharded(CorsTest, ShardsTest):
         self.refused(self.preflight(APP, "PUT"), 403, "AccessForbidden")
         self.ok(self.configure(rule(APP, "PUT")))
         self.ok(self.preflight(APP, "PUT"))
+
         for shard in (1, 2):
-            key = next(k for k in map((self.bucket + "/{}").format, range(99)) if owner(k, [1, 2]) == shard)
+            candidates = (f"{self.bucket}/{number}" for number in range(99))
+            key = next(key for key in candidates if owner(key, [1, 2]) == shard)
             self.assertEqual(granted(self.ok(self.s3.put(key, b"v", {"Origin": APP})))["allow-origin"], APP)

@@ -23,8 +23,8 @@ class RefusalTest(S3Test):
                                  ("<VersionId>7</VersionId>", ["NoSuchVersion"]),
                                  (tag, []), (tag, ["NoSuchKey"])):
             body = "<Delete><Object><Key>k</Key>%s</Object></Delete>" % condition
-            answer = self.ok(s3.post(self.bucket, body.encode(), delete=""))
-            self.assertEqual(texts(answer, "Error/Code"), codes)
+            response = self.ok(s3.post(self.bucket, body.encode(), delete=""))
+            self.assertEqual(texts(response, "Error/Code"), codes)
 
     def test_unknown_elements(self):
         self.ok(self.s3.put(self.bucket + "/k", b"v"))
@@ -35,17 +35,20 @@ class RefusalTest(S3Test):
         self.has(self.bucket + "/k", b"v")
 
     def test_many_different_names_are_refused_early(self):
+        """The refusal comes after the first 8 KiB of a body with 400,000 different XML names."""
         for form in (b"<n%d/>", b"<p%d:Quiet/>", b'<Quiet a%d=""/>'):
-            body = b"<Delete>" + b"".join(form % i for i in range(400000))
+            body = b"<Delete>" + b"".join(form % number for number in range(400000))
             with self.s3.begin("POST", self.bucket, body, delete="") as connection:
                 self.refused(connection.send(body[:8192]).answer(), 400, "MalformedXML")
 
     def test_create_bucket_drops_no_body(self):
+        """An upload with the bucket in an unknown host name looks like CreateBucket, and must fail."""
         s3, name = self.s3, "/report.pdf"
         for body in (b"%PDF-1.7", b"<svg/>", bytes(70000)):
-            answer = s3.put(name, body)
-            self.refused(answer, 400, "MalformedXML")
-            self.assertRegex(text(answer, "Message"), "path style.*--s3-domain")
+            response = s3.put(name, body)
+            self.refused(response, 400, "MalformedXML")
+            self.assertRegex(text(response, "Message"), "path style.*--s3-domain")
+
         form = b"<CreateBucketConfiguration>%s</CreateBucketConfiguration>"
         self.refused(s3.put(name, form % b"<Bucket><Type>Directory</Type></Bucket>"), 501,
                      "NotImplemented")
@@ -69,6 +72,8 @@ class RefusalTest(S3Test):
         self.expect(s3.delete("/native/k", {"If-Match": "other"}), 412)
         self.expect(s3.delete("/native"), 409)
         self.assertEqual(files_of(self.cluster, marker), [])
+
+        # A deletion that succeeds writes the marker, so that the bucket outlives its last key.
         self.expect(s3.delete("/native/k"), 204)
         self.ok(s3.head("/native"))
 
@@ -77,6 +82,7 @@ class RefusalTest(S3Test):
         neighbour = self.upload(self.bucket + "x/k")
         for name in "abc":
             self.upload(self.bucket + "/" + name, [b"part"])
+
         self.expect(self.s3.delete(self.bucket), 204)
         self.ok(self.s3.put(self.bucket))
         self.assertEqual(texts(self.s3.get(self.bucket, uploads=""), "Upload"), [])

@@ -77,16 +77,18 @@ class DetailTest(LockTest):
             for parts in ([PART, b"end"], [b"only"]):
                 self.put_in_parts(self.object_key, parts, {ALGORITHM: "CRC32", TYPE: kind})
                 for number, part in enumerate(parts, 1):
-                    headers = self.expect(self.s3.head(self.object_key, WITH_CHECKSUM, partNumber=number),
-                                          206).headers
+                    response = self.s3.head(self.object_key, WITH_CHECKSUM, partNumber=number)
+                    headers = self.expect(response, 206).headers
                     self.assertEqual((headers.get(CRC32), headers.get(TYPE)), (crc32(part), kind))
         self.assertNotIn(CRC32, self.s3.get(self.object_key, {**WITH_CHECKSUM, "Range": "bytes=0-1"}).headers)
 
     def test_part_one_of_an_ordinary_object(self):
         self.put({CRC32: crc32(b"value")})
         response = self.expect(self.s3.get(self.object_key, WITH_CHECKSUM, partNumber=1), 206)
-        self.assertEqual([response.body, *map(response.headers.get, ("content-range", CRC32, TYPE))],
-                         [b"value", "bytes 0-4/5", crc32(b"value"), "FULL_OBJECT"])
+        self.assertEqual(response.body, b"value")
+        self.assertEqual([response.headers.get(name) for name in ("content-range", CRC32, TYPE)],
+                         ["bytes 0-4/5", crc32(b"value"), "FULL_OBJECT"])
+
         self.refused(self.s3.get(self.object_key, partNumber=10001), 400, "InvalidArgument")
         self.ok(self.s3.put(self.object_key, b""))
         self.ok(self.s3.get(self.object_key, partNumber=1))
@@ -144,19 +146,23 @@ class DetailTest(LockTest):
         self.ok(endpoint_of(self.cluster.master).get(self.object_key))
 
     def test_harmless_settings(self):
+        """Empty settings, and headers that change nothing in larder, are accepted."""
         for name, root, content in (("notification", "NotificationConfiguration", "EventBridgeConfiguration"),
                                     ("logging", "BucketLoggingStatus", "LoggingEnabled")):
             self.ok(self.s3.put(self.bucket, ("<%s/>" % root).encode(), **{name: ""}))
             document = "<{0}><{1}/></{0}>".format(root, content).encode()
             self.refused(self.s3.put(self.bucket, document, **{name: ""}), 501, "NotImplemented")
+
         size = {"x-amz-transition-default-minimum-object-size": "varies_by_storage_class"}
         self.ok(self.s3.put(self.bucket, lifecycle(abort(1)), size, lifecycle=""))
+
         policy = {"Statement": {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject",
                                 "Resource": "arn:aws:s3:::" + self.object_key[1:]}}
         confirm = {"x-amz-confirm-remove-self-bucket-access": "true"}
         self.expect(self.s3.put(self.bucket, json.dumps(policy).encode(), confirm, policy=""), 204)
 
     def test_the_abort_date_heeds_abandon_after(self):
+        """The rule says 30 days, but the default of --abandon-after is 7 days."""
         self.ok(self.s3.put(self.bucket, lifecycle(abort(30)), lifecycle=""))
         before = int(time.time())
         created = self.ok(self.s3.post(self.object_key, uploads=""))
@@ -167,11 +173,13 @@ class DetailTest(LockTest):
 
 class ListingTest(ShardedS3Test):
     def check_listings(self, keys):
+        """Every kind of listing names the checksum algorithm of the entries that have one."""
         for key in keys:
             self.ok(self.s3.put(key, b"v", {CRC32: crc32(b"v")}))
             self.upload(key, (), {ALGORITHM: "SHA256"})
         self.ok(self.s3.put(self.bucket + "/without", b"v"))
         self.upload(self.bucket + "/without")
+
         for query, element, algorithm, kind in (({}, "Contents", "CRC32", "FULL_OBJECT"),
                                                 ({"list_type": 2}, "Contents", "CRC32", "FULL_OBJECT"),
                                                 ({"versions": ""}, "Version", "CRC32", "FULL_OBJECT"),

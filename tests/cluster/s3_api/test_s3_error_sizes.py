@@ -4,18 +4,19 @@ from s3 import S3Test, text
 
 
 class Sizes(S3Test):
-    def test_members(self):
+    def test_the_error_has_the_size_and_the_limit(self):
         self.store("--max-value", "1000", volumes=1, subvolumes=1)
         put, key = self.s3.put, self.bucket + "/k"
-        for response, code, member, size, limit in (
+        for response, code, size_element, size, limit in (
                 (put(key, bytes(1001)), "EntityTooLarge", "ProposedSize", "1001", "1000"),
                 (put(key + "é" * 600, b"v"), "KeyTooLongError", "Size", "1201", "1024"),
                 (put(key, b"v", {"x-amz-meta-a": "v" * 4000}), "MetadataTooLarge", "Size", "4001", "2048")):
             self.refused(response, 400, code)
-            self.assertEqual([text(response, name) for name in (member, "MaxSizeAllowed", "HostId")],
+            self.assertEqual([text(response, name) for name in (size_element, "MaxSizeAllowed", "HostId")],
                              [size, limit, "larder"])
 
     def test_the_limit_applies_to_the_plain_text(self):
+        """Encryption makes an object larger, which must not count towards --max-value."""
         self.store("--max-value", "1000", "--client-keys", volumes=1, subvolumes=1)
         key, chunked = self.bucket + "/k", {**keyed(), "Transfer-Encoding": "chunked"}
         for size, status in (1000, 200), (1001, 400):

@@ -9,13 +9,13 @@ from xml.etree import ElementTree
 from access import basic, file_with
 from harness import Cluster, free_port, md5
 from masters import have_etcd
-from s3 import MIB, PART, V4, S3Test, b64, endpoint_of, etag, text, with_endpoint
+from s3 import MIB, PART, S3, V4, S3Test, b64, endpoint_of, etag, text, with_endpoint
 from shards import Groups, ShardsTest, owner
 from waiting import wait_for
 
 ROOT, READER = ("root", "the-secret-of-root"), ("reader", "the-secret-of-reader")
 FORM = {"Content-Type": "multipart/form-data; boundary=BOUNDARY"}
-NEAR_MISSES = b"\r\n--BOUNDAR\r\r\n--\r\n-"
+NEAR_MISSES = b"\r\n--BOUNDAR\r\r\n--\r\n-"  # Content that almost looks like the boundary.
 
 
 def part(name, value, filename=None):
@@ -25,6 +25,7 @@ def part(name, value, filename=None):
 
 
 def body_of(fields, file=b"content", filename="a.txt", after=b""):
+    """Returns a form with the fields and the file. `after` has further parts, which follow the file."""
     return (b"".join(part(*field) for field in fields.items()) + part("file", file, filename) + after +
             b"--BOUNDARY--\r\n")
 
@@ -37,11 +38,12 @@ def sign_v2(policy, account=ROOT):
 
 class FormTest(S3Test):
     def policy(self, *conditions, seconds=600):
+        """Returns a form's policy, which allows any key in the test's bucket."""
         return {"expiration": time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime(time.time() + seconds)),
                 "conditions": [{"bucket": self.bucket[1:]}, ["starts-with", "$key", ""], *conditions]}
 
     def signed(self, *conditions, account=ROOT, **fields):
-        """The fields of a form with a version 4 signature. Its policy allows each of `fields`."""
+        """Returns the fields of a form with a version 4 signature. Its policy allows each of `fields`."""
         date = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
         scope, key = date[:8] + "/anywhere/s3/aws4_request", b"AWS4" + account[1].encode()
         fields.update({"x-amz-algorithm": V4, "x-amz-credential": account[0] + "/" + scope,
@@ -53,7 +55,7 @@ class FormTest(S3Test):
         return {"key": "k", **fields, "policy": encoded, "x-amz-signature": key.hex()}
 
     def post(self, body, headers=FORM, path=None):
-        return type(self.s3)(self.s3.port).post(path or self.bucket, body, headers)
+        return S3(self.s3.port).post(path or self.bucket, body, headers)
 
     def submit(self, *form, **more):
         return self.post(body_of(*form, **more))
@@ -71,9 +73,9 @@ class Forms(FormTest):
     def test_both_signature_versions(self):
         for fields in (self.signed(), {"key": "k", **sign_v2(self.policy())}):
             for content in (b"", NEAR_MISSES, PART + NEAR_MISSES * 50000):
-                answer = self.expect(self.submit(fields, content, after=part("submit", "Upload")), 204)
-                self.assertEqual(answer.headers["etag"], etag(content))
-                self.assertEqual(answer.headers["location"], "http://%s%s/k" % (self.s3.host, self.bucket))
+                response = self.expect(self.submit(fields, content, after=part("submit", "Upload")), 204)
+                self.assertEqual(response.headers["etag"], etag(content))
+                self.assertEqual(response.headers["location"], "http://%s%s/k" % (self.s3.host, self.bucket))
                 self.has(self.bucket + "/k", content)
 
     def test_signatures_and_permissions(self):
@@ -141,8 +143,10 @@ class Forms(FormTest):
             response = self.submit(fields, content)
             self.refused(response, 400, code)
             self.assertEqual(text(response, element), limit)
+
+        # A file that is far too large is refused before all of it has been sent.
         body = body_of(fields, PART)
-        with type(self.s3)(self.s3.port).begin("POST", self.bucket, body, FORM) as connection:
+        with S3(self.s3.port).begin("POST", self.bucket, body, FORM) as connection:
             self.refused(connection.send(body[:5000]).answer(), 400, "EntityTooLarge")
         self.has(self.bucket + "/k", PART[:100000])
 
@@ -153,22 +157,26 @@ class Forms(FormTest):
             self.expect(self.submit(fields, filename=sent), 204)
             self.has(self.bucket + "/up/" + name, b"content")
         self.has(self.bucket + "/up/a.txt", b"content", {"x-amz-meta-name": "a.txt"})
+
         self.refused(self.submit({**fields, "key": "${filename}"}, filename=None), 400, "InvalidArgument")
         exact = self.submit(self.signed(key="${filename}"), filename="a.txt")
         self.assertIn("use starts-with", text(self.expect(exact, 403), "Message"))
         self.refused(self.submit({**fields, "key": "k" * 1025}), 400, "KeyTooLongError")
 
     def test_responses(self):
+        # The form chooses the status, but an invalid choice gives 204.
         for asked, status in (("200", 200), ("404", 204)):
             self.assertEqual(self.expect(self.submit(self.signed(success_action_status=asked)), status).body,
                              b"")
-        answer = self.expect(self.submit(self.signed(key="a&b", success_action_status="201")), 201)
-        self.assertEqual({e.tag: e.text for e in ElementTree.fromstring(answer.body)},
+        response = self.expect(self.submit(self.signed(key="a&b", success_action_status="201")), 201)
+        self.assertEqual({element.tag: element.text for element in ElementTree.fromstring(response.body)},
                          {"Location": "http://%s%s/a%%26b" % (self.s3.host, self.bucket),
                           "Bucket": self.bucket[1:],
                           "Key": "a&b", "ETag": etag(b"content")})
-        answer = self.submit(self.signed(key="a/b&c", success_action_redirect="https://app.test/?x=1#top"))
-        self.assertEqual(self.expect(answer, 303).headers["location"],
+
+        # A redirect gets the object's details in its query. An invalid URL is ignored.
+        response = self.submit(self.signed(key="a/b&c", success_action_redirect="https://app.test/?x=1#top"))
+        self.assertEqual(self.expect(response, 303).headers["location"],
                          "https://app.test/?x=1&bucket=%s&key=a%%2Fb%%26c&etag=%%22%s%%22#top" % (
                              self.bucket[1:], md5(b"content")))
         self.expect(self.submit(self.signed(redirect="https://app.test/\r\nSet-Cookie: x")), 204)
@@ -181,6 +189,8 @@ class Forms(FormTest):
         self.refused(self.submit(fields, b"other"), 400, "BadDigest")
         self.refused(self.submit(self.signed(**{"Content-MD5": b64(bytes(16))})), 400, "BadDigest")
         self.has(self.bucket + "/k", b"content", headers)
+
+        # Invalid and unsupported fields are refused.
         self.refused(self.submit(self.signed(**{"x-amz-meta-a": "1\r\nb: 2"})), 400, "InvalidArgument")
         self.refused(self.submit(self.signed(tagging="a=b")), 400, "MalformedXML")
         for name in ("x-amz-copy-source", "x-amz-server-side-encryption-aws-kms-key-id"):
@@ -189,8 +199,8 @@ class Forms(FormTest):
     def test_versions_and_locks(self):
         self.bucket += "-locked"
         self.ok(self.s3.put(self.bucket, None, {"x-amz-bucket-object-lock-enabled": "true"}))
-        answer = self.expect(self.submit(self.signed(**{"x-amz-object-lock-legal-hold": "ON"})), 204)
-        version = answer.headers["x-amz-version-id"]
+        response = self.expect(self.submit(self.signed(**{"x-amz-object-lock-legal-hold": "ON"})), 204)
+        version = response.headers["x-amz-version-id"]
         self.expect(self.submit(self.signed(), b"newer"), 204)
         self.refused(self.s3.delete(self.bucket + "/k", versionId=version), 403, "AccessDenied")
         self.assertEqual(self.s3.get(self.bucket + "/k", versionId=version).body, b"content")
@@ -211,18 +221,22 @@ class Forms(FormTest):
     def test_clients_that_stop(self):
         body = body_of(self.signed())
         file_at = body.index(b"content\r\n")
+
+        # A form that is broken off at any point stores nothing.
         for end in (10, file_at - 1, file_at, file_at + 3, len(body) - 5):
-            with type(self.s3)(self.s3.port).begin("POST", self.bucket, body, FORM) as connection:
+            with S3(self.s3.port).begin("POST", self.bucket, body, FORM) as connection:
                 connection.send(body[:end])
         self.refused(self.s3.get(self.bucket + "/k"), 404, "NoSuchKey")
+
+        # A form that arrives in chunks of one byte is stored.
         chunks = b"".join(b"1\r\n%c\r\n" % byte for byte in body) + b"0\r\n\r\n"
         self.expect(self.post(chunks, {**FORM, "Transfer-Encoding": "chunked"}), 204)
         self.has(self.bucket + "/k", b"content")
 
     def test_the_bucket(self):
         hosted = endpoint_of(self.cluster.master, host=self.bucket[1:] + ".s3.example")
-        answer = self.expect(hosted.post("/", body_of(self.signed()), FORM), 204)
-        self.assertEqual(answer.headers["location"], "http://%s/k" % hosted.host)
+        response = self.expect(hosted.post("/", body_of(self.signed()), FORM), 204)
+        self.assertEqual(response.headers["location"], "http://%s/k" % hosted.host)
         self.has(self.bucket + "/k", b"content")
         self.bucket = "/missing"
         self.refused(self.submit(self.signed()), 404, "NoSuchBucket")
@@ -233,23 +247,25 @@ class Forwarded(FormTest, ShardsTest):
     def test_through_a_follower_to_each_shard_without_credentials(self):
         store = self.new_store(Groups, masters=2, etcds=1, volumes=1, subvolumes=1)
         leader = store.writer()
-        follower = next(m for m in store.join_group() if not store.report(m)["writes"])
+        follower = next(master for master in store.join_group() if not store.report(master)["writes"])
         follower.stop()
         follower.argv += ["--s3", str(free_port())]
         follower.start()
-        wait_for("it serves", lambda: endpoint_of(follower).put("/ready").status == 200)
+        wait_for("the follower serves", lambda: endpoint_of(follower).put("/ready").status == 200)
 
         # Until its first heartbeat, it may forward to a follower of shard 1. When it then learns who leads
         # that shard, it fails the requests in progress with 503, as after a change of leader.
-        wait_for("it knows the leader of shard 1", lambda: store.at(
-            follower, "GET", store.key_of(leader), follow=False).headers.get("location", "").startswith(
-                leader.url + "/"))
+        def redirects_to_leader():
+            response = store.at(follower, "GET", store.key_of(leader), follow=False)
+            return response.headers.get("location", "").startswith(leader.url + "/")
+
+        wait_for("the follower knows the leader of shard 1", redirects_to_leader)
 
         # The form's redirect, status and size limits apply on both shards.
         self.enter(follower)
         for shard in (1, 2):
-            key = next(k for k in map("k{}".format, range(99))
-                       if owner(self.bucket + "/" + k, [1, 2]) == shard)
+            candidates = (f"k{number}" for number in range(99))
+            key = next(key for key in candidates if owner(f"{self.bucket}/{key}", [1, 2]) == shard)
             self.expect(self.submit({"key": key, "redirect": "https://app.test/"}), 303)
             fields = self.signed(["content-length-range", 1, len(PART)], key=key, success_action_status="201")
             self.assertEqual(text(self.expect(self.submit(fields, PART), 201), "ETag"), etag(PART))

@@ -24,10 +24,10 @@ class UploadTest(S3Test):
 
         # Concurrent and repeated completions succeed, but only with the same parts.
         with ThreadPoolExecutor(3) as pool:
-            answers = list(pool.map(lambda _: s3.complete(key, upload, parts), range(3)))
+            responses = list(pool.map(lambda _: s3.complete(key, upload, parts), range(3)))
         self.wait_no_uploads(self.cluster)
-        for answer in (*answers, s3.complete(key, upload, parts, {"If-None-Match": "*"})):
-            self.assertEqual(text(self.ok(answer), "ETag"), joined_etag(parts))
+        for response in (*responses, s3.complete(key, upload, parts, {"If-None-Match": "*"})):
+            self.assertEqual(text(self.ok(response), "ETag"), joined_etag(parts))
         self.refused(s3.complete(key, upload, parts[:1]), 404, "NoSuchUpload")
 
         # The object is complete, and its parts did not pass through the master.
@@ -37,14 +37,14 @@ class UploadTest(S3Test):
 
         # Each part can be read by its number, and its size is listed.
         for number, part in enumerate(parts, 1):
-            answer = self.expect(s3.get(key, partNumber=number), 206)
-            self.assertEqual((etag(answer.body), answer.headers["x-amz-mp-parts-count"]),
+            response = self.expect(s3.get(key, partNumber=number), 206)
+            self.assertEqual((etag(response.body), response.headers["x-amz-mp-parts-count"]),
                              (etag(part), "3"))
         self.refused(s3.get(key, partNumber=4), 400, "InvalidPart")
         self.refused(s3.get(key, partNumber=0), 400, "InvalidArgument")
-        told = s3.get(key, {"x-amz-object-attributes": "ObjectParts",
-                            "x-amz-part-number-marker": 1}, attributes="")
-        self.assertEqual(texts(told, "ObjectParts/Part/Size"), [str(len(PART)), "7"])
+        attributes = s3.get(key, {"x-amz-object-attributes": "ObjectParts", "x-amz-part-number-marker": 1},
+                            attributes="")
+        self.assertEqual(texts(attributes, "ObjectParts/Part/Size"), [str(len(PART)), "7"])
 
         # An object from a plain PUT has only part 1.
         self.ok(s3.put(key, b"v", {"If-Match": joined_etag(parts)}))
@@ -74,10 +74,9 @@ class UploadTest(S3Test):
         self.expect(s3.delete(key, uploadId=upload), 204)
         self.wait_no_uploads(self.cluster)
         self.expect(s3.delete(key, uploadId=upload), 204)
-        for answer in (s3.get(key, uploadId=upload),
-                       s3.put(key, b"", uploadId=upload, partNumber=1),
-                       s3.complete(key, upload, [b"a"]), late.send(b"e").answer()):
-            self.refused(answer, 404, "NoSuchUpload")
+        for response in (s3.get(key, uploadId=upload), s3.put(key, b"", uploadId=upload, partNumber=1),
+                         s3.complete(key, upload, [b"a"]), late.send(b"e").answer()):
+            self.refused(response, 404, "NoSuchUpload")
         self.wait_no_uploads(self.cluster)
         self.has(key, b"")
 
@@ -89,12 +88,14 @@ class UploadTest(S3Test):
         def copy(span):
             return s3.copy(key, key, {"x-amz-copy-source-range": span}, uploadId=upload,
                            partNumber=10000)
+
         self.ok(s3.copy(key, key, uploadId=upload, partNumber=7))
         self.refused(copy("bytes=1-"), 400, "InvalidArgument")
         self.refused(copy("bytes=0-%d" % len(PART)), 416, "InvalidRange")
         self.assertEqual(text(copy("bytes=2-4"), "ETag"), etag(PART[2:5]))
+
         page = s3.get(key, uploadId=upload, max_parts=1)
-        self.assertEqual([text(page, e) for e in ("IsTruncated", "NextPartNumberMarker")],
+        self.assertEqual([text(page, element) for element in ("IsTruncated", "NextPartNumberMarker")],
                          ["true", "7"])
         page = s3.get(key, uploadId=upload, part_number_marker=7)
         self.assertEqual(texts(page, "Part/Size"), ["3"])
@@ -102,82 +103,92 @@ class UploadTest(S3Test):
         self.has(key, PART + PART[2:5])
 
     def test_list_of_uploads(self):
-        made = sorted((n, self.upload(self.bucket + "/" + n)) for n in ("a", "a", "a/b", "a b", "c"))
-        at = ("", "")
-        for upload in made:
-            page = self.s3.get(self.bucket, uploads="", max_uploads=1, key_marker=at[0],
-                               upload_id_marker=at[1])
+        uploads = sorted((name, self.upload(self.bucket + "/" + name))
+                         for name in ("a", "a", "a/b", "a b", "c"))
+
+        # Pages of one upload each are sorted by key, and then by upload ID.
+        key_marker = id_marker = ""
+        for upload in uploads:
+            page = self.s3.get(self.bucket, uploads="", max_uploads=1, key_marker=key_marker,
+                               upload_id_marker=id_marker)
             self.assertEqual((text(page, "Upload/Key"), text(page, "Upload/UploadId")), upload)
-            at = text(page, "NextKeyMarker"), text(page, "NextUploadIdMarker")
+            key_marker, id_marker = text(page, "NextKeyMarker"), text(page, "NextUploadIdMarker")
         self.assertEqual(text(page, "IsTruncated"), "false")
+
         page = self.s3.get(self.bucket, uploads="", prefix="a", delimiter="/", key_marker="a")
         self.assertEqual((texts(page, "Upload/Key"), texts(page, "*/Prefix")), (["a b"], ["a/"]))
 
 
 class FailureTest(S3Test):
-    def part_files(self, c, key, upload, number):
-        return files_of(c, "/admin/s3/p%s\1%s/%05d" % (key, upload, number))
+    def part_files(self, cluster, key, upload, number):
+        return files_of(cluster, "/admin/s3/p%s\1%s/%05d" % (key, upload, number))
 
     def test_master_killed(self):
-        c = self.store()
+        cluster = self.store()
         key, body = self.bucket + "/k", parts_document(enumerate(PARTS, 1))
         upload = self.upload(key, PARTS, FIELDS)
+
+        # The master dies while it joins the parts, and while a replacement of part 1 is arriving.
         self.held(key, PART[::-1], uploadId=upload, partNumber=1)
         with self.s3.begin("POST", key, body, uploadId=upload).send(body):
-            wait_for("the join has begun", lambda: c.record(key), every=0.002)
-            c.master.kill()
+            wait_for("the join has begun", lambda: cluster.record(key), every=0.002)
+            cluster.master.kill()
+
         with racing():  # The retry must not wait for the janitor.
-            c.start_master()
+            cluster.start_master()
         self.ok(self.s3.complete(key, upload, PARTS))
         self.has(key, WHOLE, FIELDS)
-        self.wait_no_uploads(c)
+        self.wait_no_uploads(cluster)
 
     def test_abandoned(self):
-        c = self.store(volumes=1)
+        cluster = self.store(volumes=1)
         upload = self.upload(self.bucket + "/k", [b"v"] * 140)  # more than are removed at a time
-        c.master.stop()
-        c.master.argv += ["--abandon-after", "100ms"]
-        c.start_master()
-        self.wait_no_uploads(c)
+        cluster.master.stop()
+        cluster.master.argv += ["--abandon-after", "100ms"]
+        cluster.start_master()
+        self.wait_no_uploads(cluster)
         self.refused(self.s3.get(self.bucket + "/k", uploadId=upload), 404, "NoSuchUpload")
         self.ok(self.s3.head(self.bucket))
 
     def test_damaged_parts_and_a_volume_down(self):
-        c = self.store()
+        cluster = self.store()
         key = self.bucket + "/k"
 
         # One intact replica of each part is enough.
         for damaged in (1, 2):
             upload = self.upload(key, PARTS)
-            for path in self.part_files(c, key, upload, 2)[:damaged]:
+            for path in self.part_files(cluster, key, upload, 2)[:damaged]:
                 damage(path)
-            wait_for("it is completed", lambda u=upload: self.s3.complete(key, u, PARTS).status == 200)
+            wait_for("the upload is completed",
+                     lambda upload=upload: self.s3.complete(key, upload, PARTS).status == 200)
             self.has(key, WHOLE)
 
         # If all replicas of a part are corrupt, the completion fails and the old object remains.
         upload = self.upload(key, [b"all damaged"])
-        for path in self.part_files(c, key, upload, 1):
+        for path in self.part_files(cluster, key, upload, 1):
             damage(path)
         self.refused(self.s3.complete(key, upload, [b"all damaged"]), 400, "InvalidPart")
         self.has(key, WHOLE)
 
         # An upload can be completed while a volume is down.
         upload = self.upload(key, [b"on two"])
-        c.volumes[0].kill()
+        cluster.volumes[0].kill()
         self.ok(self.s3.complete(key, upload, [b"on two"]))
         self.has(key, b"on two")
 
     @unittest.skipUnless(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"), "no nginx")
     def test_nginx(self):
-        c = self.store(nginx=True, volumes=2)
+        cluster = self.store(nginx=True, volumes=2)
         key = self.bucket + "/k"
         for parts in ([b""], PARTS):
             self.put_in_parts(key, parts, FIELDS)
             self.has(key, b"".join(parts), {**FIELDS, "etag": joined_etag(parts)})
         self.assertEqual(self.s3.get(key, partNumber=2).body, PARTS[1])
-        self.wait_no_uploads(c)
+        self.wait_no_uploads(cluster)
+
+        # If all replicas of a part are corrupt, the completion fails and the old object remains.
         upload = self.upload(key, PARTS)
-        for path in self.part_files(c, key, upload, 1):
+        for path in self.part_files(cluster, key, upload, 1):
             damage(path)
         self.refused(self.s3.complete(key, upload, PARTS), 503, "ServiceUnavailable")
         self.has(key, WHOLE)

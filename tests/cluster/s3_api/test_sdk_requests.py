@@ -101,6 +101,9 @@ BOTO3 = {
 }
 BOTO3_TLS = BOTO3 | dict.fromkeys(("PutObject", "UploadPart"), EXPECT | ALGORITHM | TRAILER | CHUNKED)
 
+SDKS = {"java": JAVA, "java-tls": JAVA_TLS, "iceberg": ICEBERG, "go-plain": GO, "go-tls": GO_TLS,
+        "javascript": JAVASCRIPT, "boto3": BOTO3, "boto3-tls": BOTO3_TLS}
+
 VALUE = PART[:200_000]
 METADATA = {"content-type": "text/x-test", "x-amz-meta-colour": "blue"}
 
@@ -115,6 +118,7 @@ def chunks_of(data):
 
 
 def chunked(data, trailer=b""):
+    """Returns the framing that both HTTP's chunks and unsigned aws-chunked bodies have."""
     *chunks, _ = chunks_of(data)
     return b"".join(b"%x\r\n%s\r\n" % (len(chunk), chunk) for chunk in chunks) + b"0\r\n%s\r\n" % trailer
 
@@ -158,6 +162,7 @@ class SdkRequests(S3Test):
             return self.expect(connection.send(body or b"").answer(method), status)
 
     def send(self, operation, method, path, data=None, headers=None, status=200, **query):
+        """Sends the request as `self.sdk` would, checks its status, and returns the response."""
         added, parameters = self.additions(operation, data or b"")
         headers, body = self.sdk["*"] | added | (headers or {}), data
         is_signed = headers.get("x-amz-content-sha256") == SIGNED_CHUNKS
@@ -193,7 +198,7 @@ class SdkRequests(S3Test):
         if "-" not in (checksum := response.headers.get("x-amz-checksum-crc32", "-")):
             self.assertEqual(checksum, crc(data))
 
-    def objects(self, key):
+    def check_objects(self, key):
         for data in b"", VALUE:
             self.send("PutObject", "PUT", key, data, METADATA)
             self.expect_download(key, data)
@@ -204,7 +209,7 @@ class SdkRequests(S3Test):
         self.send("CopyObject", "PUT", key + "-copy", b"", {"x-amz-copy-source": key[1:]})
         self.has(key + "-copy", VALUE, METADATA)
 
-    def listings_and_deletes(self, bucket):
+    def check_listings_and_deletes(self, bucket):
         query = {"list_type": 2, "delimiter": "/", "max_keys": 1}
         first = self.send("ListObjectsV2", "GET", bucket, **query)
         second = self.send("ListObjectsV2", "GET", bucket, **query,
@@ -215,7 +220,7 @@ class SdkRequests(S3Test):
         for key in "/k", "/k-copy":
             self.refused(self.send("GetObject", "GET", self.bucket + key, status=404), 404, "NoSuchKey")
 
-    def transfers(self, key):
+    def check_multipart_transfers(self, key):
         parts, listed = {1: PART, 2: b"end"}, ""
         upload = text(self.send("CreateMultipartUpload", "POST", key, b"", uploads=""), "UploadId")
         for number, part in parts.items():
@@ -224,11 +229,13 @@ class SdkRequests(S3Test):
             if "x-amz-checksum-algorithm" in self.sdk["CreateMultipartUpload"]:
                 listed += f"<ChecksumCRC32>{response.headers['x-amz-checksum-crc32']}</ChecksumCRC32>"
             listed += "</Part>"
+
         document = f"<CompleteMultipartUpload>{listed}</CompleteMultipartUpload>".encode()
         tag = text(self.send("CompleteMultipartUpload", "POST", key, document, uploadId=upload), "ETag")
         for number, part in parts.items():
             self.expect_download(key, part, {"if-match": tag}, 206, partNumber=number)
         self.expect_download(key, b"end", {"if-match": tag, "range": f"bytes={len(PART)}-"}, 206)
+
         source = {"x-amz-copy-source": key[1:], "x-amz-copy-source-if-match": tag,
                   "x-amz-copy-source-range": "bytes=10-19"}
         response = self.send("UploadPartCopy", "PUT", key + "-copy", b"", source,
@@ -237,17 +244,15 @@ class SdkRequests(S3Test):
 
     def test_every_sdk(self):
         self.store(*credentials(self), account=ROOT, volumes=1)
-        for name, self.sdk in {"java": JAVA, "java-tls": JAVA_TLS, "iceberg": ICEBERG, "go-plain": GO,
-                               "go-tls": GO_TLS, "javascript": JAVASCRIPT, "boto3": BOTO3,
-                               "boto3-tls": BOTO3_TLS}.items():
+        for name, self.sdk in SDKS.items():
             with self.subTest(name):
                 self.bucket = "/" + name
                 bucket = self.bucket + "/" if self.sdk is JAVASCRIPT else self.bucket
 
                 self.send("CreateBucket", "PUT", bucket, b"")
-                self.objects(self.bucket + "/k")
-                self.listings_and_deletes(bucket)
-                self.transfers(self.bucket + "/large")
+                self.check_objects(self.bucket + "/k")
+                self.check_listings_and_deletes(bucket)
+                self.check_multipart_transfers(self.bucket + "/large")
 
                 presigned = self.presigned_v2 if name.startswith("boto3") else self.presigned_v4
                 presigned("PUT", self.bucket + "/presigned", VALUE)

@@ -16,6 +16,7 @@ class QueryTest(S3Test):
         self.store(*credentials(self), account=ROOT, volumes=1)
 
     def presigned(self, client, key, headers):
+        """Returns the head of a PUT that signs the headers, but has their values only in its query."""
         head = client.request_head("PUT", key, b"", headers, expires=600, **headers)
         return re.sub(rb"(?m)^x-amz-.*\n", b"", head)
 
@@ -52,6 +53,7 @@ class QueryTest(S3Test):
                 "Resource": "arn:aws:s3:::home/*",
                 "Condition": {"StringEquals": {"s3:x-amz-acl": "bucket-owner-full-control"}}}
         self.expect(self.s3.put("/home", json.dumps({"Statement": [deny]}).encode(), policy=""), 204)
+
         for headers in ({"x-amz-acl": "bucket-owner-full-control"},
                         {"x-amz-copy-source": self.bucket + "/secret"}):
             self.refused(self.send(self.presigned(ann, "/home/ann/k", headers)), 403, "AccessDenied")
