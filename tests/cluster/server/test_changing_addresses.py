@@ -3,34 +3,43 @@ import os
 import signal
 import unittest
 
+from command_runner import ANY
 from failover import ETCD, FailoverTest, seats
 from namespaces import ip
 from supervised import objects
 from timing import real_timeouts
+from waiting import wait_for
 
-OTHER = "192.168.7.15"
+OTHER_ADDRESS = "192.168.7.15"
 
 
 class AddressTest(FailoverTest):
     def add_other_network(self, machine):
         """Gives the machine a default route, through a network that leads to no other machine."""
-        ip(["link add nat type veth peer name gateway", f"addr add {OTHER}/24 dev nat", "link set nat up",
-            "link set gateway up", "route add default via 192.168.7.1"], machine.prefix)
+        ip(["link add nat type veth peer name gateway", f"addr add {OTHER_ADDRESS}/24 dev nat",
+            "link set nat up", "link set gateway up", "route add default via 192.168.7.1"], machine.prefix)
 
-    def change(self, machine, verb, host=None):
+    def add_address(self, machine, host=None):
         host = host or machine.host
-        options = "/64 dev eth0" + " nodad" * (verb == "add") if ":" in host else "/24 dev eth0"
-        ip([f"addr {verb} {host}{options}"], machine.prefix)
+        ip([f"addr add {host}/64 dev eth0 nodad" if ":" in host else f"addr add {host}/24 dev eth0"],
+           machine.prefix)
+
+    def remove_address(self, machine):
+        prefix_length = 64 if ":" in machine.host else 24
+        ip([f"addr del {machine.host}/{prefix_length} dev eth0"], machine.prefix)
 
     def await_host(self, machine, host):
-        machine.until(f"the machine uses {host}", lambda: machine.record()["host"] == host)
+        wait_for(f"the machine uses {host}", lambda: machine.record()["host"] == host, ignoring=OSError)
 
     def await_volumes(self, machine, *addresses):
         def are_up():
             machine.read_settings()
-            return machine.request("GET", "/admin/ready").status == 200 and sorted(
-                v["address"] for v in machine.volumes() if v["state"] == "up") == sorted(addresses)
-        machine.until(f"the volumes are up at {addresses}", are_up)
+            if machine.request("GET", "/admin/ready").status != 200:
+                return False
+            up = [volume["address"] for volume in machine.volumes() if volume["state"] == "up"]
+            return sorted(up) == sorted(addresses)
+
+        wait_for(f"the volumes are up at {addresses}", are_up, every=0.1, ignoring=OSError)
 
 
 @real_timeouts
@@ -44,15 +53,16 @@ class Cluster(AddressTest):
 
         # One boot without the storage network has no lasting effect.
         third.stop()
-        self.change(third, "del")
+        self.remove_address(third)
         third.launch("a")
-        third.await_output(f"no longer has the address 10.9.0.3, so it uses {OTHER}")
-        self.await_host(third, OTHER)
+        third.await_output(f"no longer has the address 10.9.0.3, so it uses {OTHER_ADDRESS}")
+        self.await_host(third, OTHER_ADDRESS)
         third.stop(signal.SIGKILL)
-        self.change(third, "add")
+        self.add_address(third)
         third.start("a")
         self.await_cluster(*machines)
 
+        # Two machines swap their addresses. The store refuses that, and says how to undo it.
         swaps = (second, "10.9.0.2", "10.9.0.3"), (third, "10.9.0.3", "10.9.0.2")
         for machine, _, new in swaps:
             machine.stop()
@@ -63,9 +73,13 @@ class Cluster(AddressTest):
             banner = machine.await_banner()
             self.assertIn(f"knows this machine as {old}, and has not accepted the address {new}", banner)
             self.assertIn("give them the old ones back", banner)
-        first.until("the status explains the swap", lambda: first.larder("status", status=None).count(
-            "if machines have swapped addresses") >= 2)
-        self.assertNotIn("--lost", first.larder("status", status=None))
+
+        def explains_both():
+            text = first.run_larder("status", exit_status=ANY).stdout
+            return text.count("if machines have swapped addresses") >= 2
+
+        wait_for("the status explains the swap", explains_both, every=0.1)
+        self.assertNotIn("--lost", first.run_larder("status", exit_status=ANY).output)
 
         # That advice is enough, without a restart.
         for machine, old, _ in swaps:
@@ -79,9 +93,9 @@ class Cluster(AddressTest):
         first, second, third = machines = self.new_hosts(3)
         self.add_other_network(third)
         self.start_cluster(*machines)
-        self.change(third, "del")
-        self.await_host(third, OTHER)
-        self.change(third, "add")
+        self.remove_address(third)
+        self.await_host(third, OTHER_ADDRESS)
+        self.add_address(third)
         self.await_cluster(*machines)
 
         for machine in second, third:
@@ -103,44 +117,52 @@ class SoleMaster(AddressTest):
         self.add_other_network(first)
         # With this setting, which load balancers need, any address can be bound.
         self.inside(first, "sh", "-c", "echo 1 >/proc/sys/net/ipv4/ip_nonlocal_bind")
+
+        # The machine refuses to start with only the other network.
         first.stop()
-        self.change(first, "del")
+        self.remove_address(first)
         self.assert_refused(first, ["a"], "start it once with --setup-only")
 
+        # It starts if its address appears in time.
         first.launch("a")
         first.await_output("the network of 10.9.0.1 is not up")
-        self.change(first, "add")
+        self.add_address(first)
         first.await_banner()
         self.await_volumes(first, "10.9.0.1:3001", "10.9.0.2:3001")
         self.assert_readable(first, stored)
 
+        # --setup-only confirms the new address.
         first.stop()
-        self.change(first, "del")
-        self.assertIn(f"so it uses {OTHER}. Restart the other machines", first.run("a", "--setup-only"))
+        self.remove_address(first)
+        self.assertIn(f"so it uses {OTHER_ADDRESS}. Restart the other machines",
+                      first.run("a", "--setup-only"))
 
     def test_a_joined_machine_gets_a_new_ipv6_address_while_it_runs(self):
         """The restart does not depend on the options that were meant for the first start."""
         first, second = self.host(ipv6=True), self.host(ipv6=True)
         first.start("a", "--listen", "::")
         self.join(second, first)
-        first.larder("put", "greeting", data=b"hello")
+        first.run_larder("put", "greeting", data=b"hello")
+
         (second / "token").unlink()
-        self.change(second, "del")
+        self.remove_address(second)
         second.await_output("has lost the address fd00::2")
-        self.change(second, "add", "fd00::20")
+        self.add_address(second, "fd00::20")
         self.assertEqual(second.await_banner(2).count("has joined the store, with 2 disks"), 2)
-        self.assertIn("[fd00::20]:3001", first.larder("status", status=None))
-        self.assertEqual(second.larder("get", "greeting"), "hello")
+        self.assertIn("[fd00::20]:3001", first.run_larder("status", exit_status=ANY).output)
+        self.assertEqual(second.run_larder("get", "greeting").output, "hello")
 
     def test_one_machine_returns_to_its_address(self):
         [store] = self.new_hosts(1)
         self.found(store)
         stored = self.fill(store, objects(3))
         self.add_other_network(store)
+
+        # The machine starts without its address, and takes it again as soon as it appears.
         store.stop()
-        self.change(store, "del")
-        self.assertIn(f"no longer has the address 10.9.0.1, so it uses {OTHER}", self.found(store))
-        self.change(store, "add")
+        self.remove_address(store)
+        self.assertIn(f"no longer has the address 10.9.0.1, so it uses {OTHER_ADDRESS}", self.found(store))
+        self.add_address(store)
         store.await_banner(2)
         self.await_volumes(store, "10.9.0.1:3001")
         self.assert_readable(store, stored)
@@ -154,6 +176,8 @@ class SoleMaster(AddressTest):
         second.launch("--token", "token", "a")
         second.await_output("This machine has that address too")
         self.assertIn("--advertise", second.output())
+
+        # The advice works.
         second.server.kill()
         first.restart("a", "--listen", "0.0.0.0", "--advertise", first.host)
         self.assertIn("has joined the store, with 2 disks", self.join(second, first))

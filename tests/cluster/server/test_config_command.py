@@ -1,5 +1,4 @@
 """`larder config`, the warning about deleted lines, and the other programs' options in server.conf."""
-import json
 import os
 import pathlib
 import re
@@ -9,14 +8,16 @@ import subprocess
 
 from access import basic
 from certificates import openssl
+from command_runner import ANY, run_command, run_larder
 from failover import FailoverTest, roster
 from harness import BIN, fetch
 from supervised import LARDER, ServerTest, objects
+from waiting import wait_for
 
 CONFIG = ("--config", "server.conf")
 
 
-def start(machine, lines, *args, **how):
+def restart_with_config(machine, lines, *args, **how):
     if machine.running():
         machine.stop()
     (machine / "server.conf").write_text(lines)
@@ -25,24 +26,27 @@ def start(machine, lines, *args, **how):
 
 def settings(machine):
     """Returns the value and the origin of each setting, with paths relative to the machine's directory."""
-    lines = machine.larder("config").replace(f"{machine.top}/", "").splitlines()[1:]
-    rows = (re.fullmatch(r"(\S+) +(.*?)  +(.*)", line) for line in lines if not line.startswith("larder:"))
-    return {row[1]: (row[2], row[3]) for row in rows}
+    table = machine.run_larder("config").stdout.replace(f"{machine.top}/", "")
+    rows = (re.fullmatch(r"(\S+) +(.*?)  +(.*)", line).groups() for line in table.splitlines()[1:])
+    return {name: (value, origin) for name, value, origin in rows}
 
 
 def unset(machine, name):
-    said = machine.larder("config", "unset", name, "--yes")
+    finished = machine.run_larder("config", "unset", name, "--yes")
     machine.read_settings()
     machine.catch_up()
-    return said
+    return finished
 
 
-def arguments(machine, part):
+def arguments_of(machine, part):
     return pathlib.Path(f"/proc/{machine.parts().get(part)}/cmdline").read_text().split("\0")
 
 
-def run(*argv, lines=""):
-    return subprocess.run(argv, input=lines, text=True, capture_output=True)
+def complaint_about_huge_value(command, option):
+    """Returns the program's error about a huge value in its config file, from the quoted value on."""
+    finished = run_command(*command, "--config=/dev/stdin", "--version", data=f"{option}=99999999999\n",
+                           exit_status=(0, 2))
+    return finished.stderr.partition("'")[2]
 
 
 class ConfigTest(ServerTest):
@@ -53,9 +57,12 @@ class ConfigTest(ServerTest):
         lines = ("\ufeffdir = a\r\ndir = b\r\n# Comment\r\nCORS = https://a.example\r\n"
                  "cors = https://b.example\r\ncache = 8M # small\r\nscrub_days = 0\r\nmaster-reserve = 1M\r\n"
                  "no-md5sum\r\nupload-pause = 9m\r\nzone = one\r\nrepair-share = 30%\r\n")
-        start(store, lines, "--zone", "two",
-              env=["MINIO_ROOT_USER=hush-name", "MINIO_ROOT_PASSWORD=hush-password",
-                   "MINIO_DOMAIN=s3.example", "MINIO_NOTIFY_WEBHOOK_ENDPOINT=http://127.0.0.1:1/hush"])
+        restart_with_config(store, lines, "--zone",
+                            "two", env=["MINIO_ROOT_USER=hush-name",
+                                        "MINIO_ROOT_PASSWORD=hush-password", "MINIO_DOMAIN=s3.example",
+                                        "MINIO_NOTIFY_WEBHOOK_ENDPOINT=http://127.0.0.1:1/hush"])
+
+        # The report has each setting's value and origin, but no secret. All secrets here contain "hush".
         found = settings(store)
         expected = {"dir": ("a,b", "server.conf:1,2"), "cache": ("8M", "server.conf:6"),
                     "cors": ("https://a.example,https://b.example", "server.conf:4,5"),
@@ -65,29 +72,36 @@ class ConfigTest(ServerTest):
         self.assertEqual({name: found[name] for name in expected}, expected)
         self.assertIn("master-defaults.conf:", found["master-threads"][1])
         self.assertIn("volume-defaults.conf:", found["reserve"][1])
-        self.assertNotIn("hush", store.larder("config") + (store / "b/settings.json").read_text())
-        self.assertEqual(json.loads(store.larder("config", "--json", "Scrub_Days"))["value"], "0")
-        self.assertIn("no setting 'colour'", store.larder("config", "colour", status=2))
+        self.assertNotIn("hush", store.run_larder("config").output + (store / "b/settings.json").read_text())
+        self.assertEqual(store.run_larder("config", "--json", "Scrub_Days").json()["value"], "0")
+        self.assertIn("no setting 'colour'", store.run_larder("config", "colour", exit_status=2).output)
 
-        self.assertLess({"--cache=8M", "--reserve=1M", "--upload-pause=9m"}, set(arguments(store, "master")))
-        self.assertLess({"--scrub-days=0", "--upload-pause=9m"}, set(arguments(store, "b")))
+        # The programs have got the options from the file.
+        self.assertLess({"--cache=8M", "--reserve=1M", "--upload-pause=9m"},
+                        set(arguments_of(store, "master")))
+        self.assertLess({"--scrub-days=0", "--upload-pause=9m"}, set(arguments_of(store, "b")))
         response = fetch("GET", store.url + "/key", None, {"Origin": "https://a.example"}, follow=False)
         self.assertIn("access-control-allow-origin", response.headers)
 
-        self.assertNotIn("warning", store.larder("config"))
+        # Only an edit that would change a setting gets a warning.
+        self.assertNotIn("warning", store.run_larder("config").output)
         text = (store / "server.conf").read_text()
         (store / "server.conf").write_text(text + "\n  # A comment\nForget=c\n")
-        self.assertNotIn("warning", store.larder("config"))
+        self.assertNotIn("warning", store.run_larder("config").output)
         (store / "server.conf").write_text(text + "scrub-days = 7\n")
-        self.assertIn("has changed since the start", store.larder("config"))
+        self.assertIn("has changed since the start", store.run_larder("config").output)
+
+        # An invalid line is reported before a restart would fail.
         for line in "scrub-dyas = 7", "scrub-days = often":
             (store / "server.conf").write_text(f"dir = a,b\n{line}\n")
-            said = store.larder("config")
-            self.assertRegex(said, f"server.conf:2: {line.split()[0]}: .*\n.*before you restart")
-            self.assertNotIn("Restart the server", said)
+            output = store.run_larder("config").output
+            self.assertRegex(output, f"server.conf:2: {line.split()[0]}: .*\n.*before you restart")
+            self.assertNotIn("Restart the server", output)
+
+        # A stopped store still has a report, and refuses to start with an invalid line or a secret.
         store.stop()
-        self.assertIn("settings of its last run", store.larder("config"))
-        self.assertIn("is not running", store.larder("config", "unset", "zone", status=1))
+        self.assertIn("settings of its last run", store.run_larder("config").output)
+        self.assertIn("is not running", store.run_larder("config", "unset", "zone", exit_status=1).output)
         self.assert_refused(store, CONFIG, "server.conf:2: scrub-days: 'often'", status=2)
         (store / "server.conf").write_text("fallback = http://u:hush@127.0.0.1:1\n")
         self.assert_refused(store, [*CONFIG, "a", "b"], "may contain a secret", status=2)
@@ -96,52 +110,54 @@ class ConfigTest(ServerTest):
         """Each option has the same default and the same limits as in its own program."""
         store = self.local_machine()
         store.start("a")
-        defaults = {row["name"]: row["default"] for row in json.loads(store.larder("config", "--json"))}
-        own = re.findall(r"(?m)^  (?:-., |    )--([\w-]+)", run(LARDER, "server", "--help").stdout)
+        defaults = {row["name"]: row["default"] for row in store.run_larder("config", "--json").json()}
+        server_options = re.findall(r"(?m)^  (?:-., |    )--([\w-]+)", run_larder("server", "--help").stdout)
+
+        # `larder server` sets these options itself.
         managed = (r"db|volumes|subvolumes|socket-dir|cluster.*|join|credentials-role|unready-file|founding"
                    r"|master|base|weight|minio-auto-encryption")
 
         for part in ("master", "volume"):
             program = f"{BIN}/larder-{part}"
-            for entry in re.split(r"(?m)^  (?:-., |    )--", run(program, "--help").stdout)[1:]:
+            for entry in re.split(r"(?m)^  (?:-., |    )--", run_command(program, "--help").stdout)[1:]:
                 option = entry.split()[0]
-                if option in own or re.fullmatch(managed, option):
+                if option in server_options or re.fullmatch(managed, option):
                     continue
                 has_prefix = part == "master" and option in ("reserve", "pool-threads")
                 name = f"master-{option}" if has_prefix else option
                 if defaults[name] != "none":
                     self.assertIn("(default: " + defaults[name], " ".join(entry.split()))
                 if (part, option) != ("master", "threads"):  # The volume servers have the lower limit.
-                    ours, theirs = (
-                        run(*argv, "--config=/dev/stdin", "--version", lines=f"{word}=99999999999\n").stderr
-                        for argv, word in (([LARDER, "server"], name), ([program], option)))
-                    self.assertEqual(ours.partition("'")[2], theirs.partition("'")[2], name)
+                    self.assertEqual(complaint_about_huge_value([LARDER, "server"], name),
+                                     complaint_about_huge_value([program], option), name)
 
     def test_a_deleted_line_is_reported_until_it_is_unset(self):
         store = self.local_machine()
-        start(store, "zone = rack\nreplicas = 4\nerasure = 2+1\nname = s3.example\nno-failover\nrelay\n",
-              *"abcd")
+        lines = "zone = rack\nreplicas = 4\nerasure = 2+1\nname = s3.example\nno-failover\nrelay\n"
+        restart_with_config(store, lines, "a", "b", "c", "d")
         stored = self.fill(store, objects(2))
-        self.assertIn("server.conf:1", store.larder("config", "unset", "zone", status=1))
+        self.assertIn("server.conf:1", store.run_larder("config", "unset", "zone", exit_status=1).output)
 
         # Each start, and the status, name the settings that are still in force without their lines.
         names = ["replicas", "erasure", "zone", "failover", "name"]
         for _ in range(2):
-            for said in start(store, "", *"abcd"), store.larder("status", status=None):
-                self.assertEqual(re.findall(r"'larder config unset (\S+)'", said), names)
+            for output in restart_with_config(store, "", "a", "b", "c",
+                                              "d"), store.run_larder("status", exit_status=ANY).output:
+                self.assertEqual(re.findall(r"'larder config unset (\S+)'", output), names)
 
         # Unsetting needs a confirmation, and a dry run shows the consequences.
-        self.assertIn("already has its default", unset(store, "relay"))
-        self.assertIn("fail together", store.larder("config", "unset", "zone", "--dry-run"))
-        self.assertIn("add --yes", store.larder("config", "unset", "zone", status=1))
+        self.assertIn("already has its default", unset(store, "relay").output)
+        self.assertIn("fail together", store.run_larder("config", "unset", "zone", "--dry-run").output)
+        self.assertIn("add --yes", store.run_larder("config", "unset", "zone", exit_status=1).output)
         self.assertEqual(settings(store)["zone"], ("rack", "disk"))
 
         # Unsetting ends the warnings. The replica count stays at 4, and the objects are intact.
         for name in names:
-            self.assertRegex(unset(store, name), rf"\n{name} .* default\n")
-        self.assertNotIn("config unset", store.larder("status", status=None) + start(store, "", *"abcd"))
+            self.assertRegex(unset(store, name).output, rf"\n{name} .* default\n")
+        self.assertNotIn("config unset", store.run_larder("status", exit_status=ANY).output)
+        self.assertNotIn("config unset", restart_with_config(store, "", "a", "b", "c", "d"))
         self.assertEqual(store.admin("status")["replicas"], 4)
-        self.assertIn("--erasure=off", arguments(store, "master"))
+        self.assertIn("--erasure=off", arguments_of(store, "master"))
         self.assertNotIn("rack", {volume["zone"] for volume in store.volumes()})
         self.assert_readable(store, stored)
 
@@ -149,15 +165,18 @@ class ConfigTest(ServerTest):
         store = self.local_machine()
         store.start("a", "--zone", "rack")
         self.assertNotIn("config unset", store.restart("a"))
+
+        # The command leaves its request for the supervisor, and then both are killed.
         store.server.pause()
         with subprocess.Popen([LARDER, "config", "--store", store.home, "unset", "zone", "-y"],
                               stdout=subprocess.DEVNULL) as command:
-            store.until("the request exists", (store / "a/unset.request").is_symlink)
+            wait_for("the request exists", (store / "a/unset.request").is_symlink,
+                     every=0.1, ignoring=OSError)
             command.kill()
         store.stop(signal.SIGKILL)
         store.start("a")
         self.assertEqual(settings(store)["zone"][1], "default")
-        self.assertNotIn("will change", unset(store, "zone"))
+        self.assertNotIn("will change", unset(store, "zone").output)
 
 
 class SafetyTest(ServerTest):
@@ -170,26 +189,34 @@ class SafetyTest(ServerTest):
         openssl("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=own",
                 "-keyout", store / "key.pem", "-out", store / "cert.pem",
                 "-addext", f"subjectAltName=IP:{store.host}")
-        start(store, "root-user = former\nroot-password-file = password\n", "a")
+
+        restart_with_config(store, "root-user = former\nroot-password-file = password\n", "a")
         stored = self.fill(store, objects(1))
-        said = start(store, "credentials = keys\nsecret = secret\ntls-cert = cert.pem\ntls-key = key.pem\n",
-                     "a")
-        self.assertIn("does not revoke its access key", said)
-        store.larder("key", "remove", "former", "--force")  # The unused security/credentials still has it.
-        start(store, "tls-key = key.pem\n", "a")
-        self.assertIn("has not dropped", store.larder("config", "unset", "tls-cert", "-y", status=1))
+        lines = "credentials = keys\nsecret = secret\ntls-cert = cert.pem\ntls-key = key.pem\n"
+        output = restart_with_config(store, lines, "a")
+        self.assertIn("does not revoke its access key", output)
+        # The unused security/credentials still has it.
+        store.run_larder("key", "remove", "former", "--force")
+
+        # The certificate cannot be unset while a line still names its key.
+        restart_with_config(store, "tls-key = key.pem\n", "a")
+        self.assertIn("has not dropped",
+                      store.run_larder("config", "unset", "tls-cert", "-y", exit_status=1).output)
         store.await_banner(2)
         self.assertEqual(settings(store)["tls-cert"], ("cert.pem", "disk"))
 
-        def access():
+        def statuses():
+            """Returns the statuses for a stranger, for the current access key, and for the removed one."""
             return [fetch("GET", store.url + "/photos/0", None, headers).status
                     for headers in (None, basic("app:the-secret-of-app"), basic("former:" + "p" * 20))]
-        start(store, "", "a")
-        self.assertEqual(access(), [401, 200, 403])
+
+        # No `unset` changes who has access.
+        restart_with_config(store, "", "a")
+        self.assertEqual(statuses(), [401, 200, 403])
         for name in ("credentials", "secret", "tls-cert", "tls"):
-            self.assertIn("add --yes", store.larder("config", "unset", name, status=1))
-            self.assertIn("Done", unset(store, name))
-            self.assertEqual(access(), [401, 200, 403], name)
+            self.assertIn("add --yes", store.run_larder("config", "unset", name, exit_status=1).output)
+            self.assertIn("Done", unset(store, name).output)
+            self.assertEqual(statuses(), [401, 200, 403], name)
         self.assertEqual(set(store.record()["settings"]), {"listen"})
         self.assert_readable(store, stored)
 
@@ -198,23 +225,23 @@ class SafetyTest(ServerTest):
         for name in "secret", "password":
             (store / name).write_text(name * 8 + "\n")
             (store / name).chmod(0o600)
-        start(store, "root-user = root\nroot-password-file = password\n", "a", "b")
+        restart_with_config(store, "root-user = root\nroot-password-file = password\n", "a", "b")
         shutil.copy(store / "a/security/secret", store / "leaked")
-        start(store, "secret = secret\n", "a", "b")
-        start(store, "", "a", "b")
+        restart_with_config(store, "secret = secret\n", "a", "b")
+        restart_with_config(store, "", "a", "b")
 
         # Unsetting keeps the present secret, even if its file has moved.
         present = (store / "secret").rename(store / "moved")
-        self.assertIn("Done", unset(store, "secret"))
-        self.assertIn("secret", store.larder("ls", "--secret", store / "leaked", status=1))
-        store.larder("ls", "--secret", present)
+        self.assertIn("Done", unset(store, "secret").output)
+        self.assertIn("secret", store.run_larder("ls", "--secret", store / "leaked", exit_status=1).output)
+        store.run_larder("ls", "--secret", present)
         self.assertEqual((store / "b/security-copy/secret").read_text(), present.read_text())
 
         # So does an empty value in the file.
-        start(store, "secret = password\n", "a", "b")
-        start(store, "secret =\n", "a", "b")
-        self.assertIn("secret", store.larder("ls", "--secret", present, status=1))
-        store.larder("ls", "--secret", store / "password")
+        restart_with_config(store, "secret = password\n", "a", "b")
+        restart_with_config(store, "secret =\n", "a", "b")
+        self.assertIn("secret", store.run_larder("ls", "--secret", present, exit_status=1).output)
+        store.run_larder("ls", "--secret", store / "password")
 
     def test_root_follows_no_link_of_another_user(self):
         if os.geteuid():
@@ -228,13 +255,13 @@ class SafetyTest(ServerTest):
         store.home = f"{store / 'outer'}/"
         self.assertEqual(settings(store)["dir"], ("a", "command line"))
         os.lchown(store / "inner", 12345, 12345)
-        self.assertIn("symbolic link", store.larder("config", "unset", "zone", status=1))
+        self.assertIn("symbolic link", store.run_larder("config", "unset", "zone", exit_status=1).output)
 
         # The settings file itself may not be a link.
         store.home = store / "a"
         (store / "a/settings.json").rename(store / "moved")
         (store / "a/settings.json").symlink_to(store / "moved")
-        self.assertIn("symbolic link", store.larder("config", status=1))
+        self.assertIn("symbolic link", store.run_larder("config", exit_status=1).output)
 
 
 class SharedTest(FailoverTest):
@@ -243,25 +270,32 @@ class SharedTest(FailoverTest):
 
         def await_option(option, is_set):
             for machine in machines:
-                machine.until(f"{option} is {is_set}",
-                              lambda m=machine: (option in arguments(m, "master")) == is_set)
+                wait_for(f"{option} is {is_set}",
+                         lambda machine=machine: (option in arguments_of(machine, "master")) == is_set,
+                         ignoring=OSError)
             self.await_cluster(*machines)
 
-        start(first, "trusted-proxy = 192.0.2.4\ns3-domain = one.example\nlisten = 0.0.0.0\n", "a")
-        await_option("--s3-domain=one.example", True)
-        said = start(first, "s3-domain = one.example\n", "a")
-        self.assertIn("'larder config unset trusted-proxy'", said)
-        self.assertIn("other machines need it", first.larder("config", "unset", "listen", "-y", status=1))
+        # A deleted line stays in force, and a setting that other machines need cannot be unset.
+        restart_with_config(first, "trusted-proxy = 192.0.2.4\ns3-domain = one.example\nlisten = 0.0.0.0\n",
+                            "a")
+        await_option("--s3-domain=one.example", is_set=True)
+        output = restart_with_config(first, "s3-domain = one.example\n", "a")
+        self.assertIn("'larder config unset trusted-proxy'", output)
+        self.assertIn("other machines need it",
+                      first.run_larder("config", "unset", "listen", "-y", exit_status=1).output)
         self.await_cluster(*machines)
-        self.assertNotIn("config unset", start(second, "s3-domain = two.example\n", "a"))
-        await_option("--s3-domain=two.example", True)
+
+        # Another machine's later value overrides the first machine's line.
+        self.assertNotIn("config unset", restart_with_config(second, "s3-domain = two.example\n", "a"))
+        await_option("--s3-domain=two.example", is_set=True)
         self.assertEqual(settings(first)["s3-domain"],
                          ("two.example", "store, which overrides server.conf:1"))
         self.assertIn("may also replace the store's 's3-domain",
-                      first.larder("config", "unset", "trusted-proxy", "-n"))
+                      first.run_larder("config", "unset", "trusted-proxy", "-n").output)
 
+        # Any machine can unset a shared setting.
         self.assertEqual(settings(second)["trusted-proxy"], ("192.0.2.4", "store"))
-        self.assertIn("X-Forwarded-For", unset(second, "trusted-proxy"))
+        self.assertIn("X-Forwarded-For", unset(second, "trusted-proxy").output)
         self.assertNotIn("trusted-proxy", roster(second)["options"])
-        await_option("--trusted-proxy=192.0.2.4", False)
-        self.assertNotIn("trusted-proxy", first.larder("status", status=None))
+        await_option("--trusted-proxy=192.0.2.4", is_set=False)
+        self.assertNotIn("trusted-proxy", first.run_larder("status", exit_status=ANY).output)

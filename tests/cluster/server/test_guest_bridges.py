@@ -1,6 +1,7 @@
 """A store of one machine advertises a bridge such as docker0 only while it has no other network."""
 from namespaces import NetworkTest, ip
 from supervised import objects
+from waiting import wait_for
 
 COMMAND = ["a", "--listen", "0.0.0.0"]
 
@@ -13,15 +14,19 @@ class GuestBridges(NetworkTest):
 
     def assert_reachable(self, store):
         self.assertEqual(store.url, "https://10.9.0.1:3000")
-        store.until("the volume has moved", lambda: store.volumes()[0]["address"] == "10.9.0.1:3001")
-        self.assert_readable(store, self.fill(store, objects(1)))
+        wait_for("the volume has moved", lambda: store.volumes()[0]["address"] == "10.9.0.1:3001",
+                 every=0.1, ignoring=OSError)
+        stored = self.fill(store, objects(1))
+        self.assert_readable(store, stored)
 
     def test_the_next_start_leaves_the_bridge(self):
         store = self.host()
         store.start("a")
         store.stop()
+
         self.start_before_the_network(store)
         store.stop()
+
         ip(["addr add 10.9.0.1/24 dev eth0"], store.prefix)
         store.start(*COMMAND)
         self.assert_reachable(store)
@@ -29,6 +34,7 @@ class GuestBridges(NetworkTest):
     def test_a_store_that_was_created_there_leaves_it_while_it_runs(self):
         store = self.host()
         self.start_before_the_network(store)
+
         ip(["addr add 10.9.0.1/24 dev eth0"], store.prefix)
         store.await_banner(2)
         self.assert_reachable(store)

@@ -9,22 +9,25 @@ import unittest
 
 import settling
 from access import basic
+from command_runner import ANY
 from failover import FailoverTest, status
-from harness import SLOW, fetch
+from harness import fetch
 from namespaces import NetworkTest
 from timing import has_speed_limit, real_timeouts, speed_limit
 from waiting import wait_for
 
-ROUTINE = {"Larder-Routine": "1"}
+ROUTINE = {"Larder-Routine": "1"}  # A request with this header does not count as work.
 PERIOD = 6  # An idle store is watched for this many seconds.
 # The limit is per second, for a machine with two disks. Release 1.4.0 needs about 125.
 WAKEUPS = 70
 
 
 def is_idle(machine):
+    """Asks as another server of the store would, with the cluster secret."""
     sign = settling.signer(machine.seen(machine.settings["secret"]), None)
     headers = ROUTINE | sign("GET", machine.url.partition("//")[2], "/admin/health", ROUTINE)
-    return "larder-idle" in map(str.lower, fetch("GET", machine.url + "/admin/health", None, headers).headers)
+    response = fetch("GET", machine.url + "/admin/health", None, headers)
+    return "larder-idle" in map(str.lower, response.headers)
 
 
 def peek(machine, page):
@@ -33,17 +36,17 @@ def peek(machine, page):
     return json.loads(fetch("GET", f"{machine.url}/admin/{page}", None, headers).body)
 
 
-def rounds(machine):
+def janitor_rounds(machine):
     return peek(machine, "status")["repair"]["rounds"]
 
 
-def overdue(machine):
+def overdue_hosts(machine):
     """Returns the hosts of the volumes that the master has not checked for two seconds, in order."""
     return sorted(volume["address"].partition(":")[0] for volume in peek(machine, "volumes")["volumes"]
                   if volume["check_age_ms"] > 2000)
 
 
-def wakeups(machine):
+def count_wakeups(machine):
     threads = [path for pid in [machine.server.pid, *machine.children()]
                for path in pathlib.Path(f"/proc/{pid}/task").glob("*/status")]
     return sum(int(re.search(r"(?m)^voluntary_ctxt_switches:\s+(\d+)", path.read_text())[1])
@@ -64,14 +67,17 @@ class IdleStore(NetworkTest):
     def await_quiet_period(self, machine):
         """One such period is enough, because a busy machine causes more wakeups."""
         def is_quiet():
-            first_round, began, before = rounds(machine), time.monotonic(), wakeups(machine)
+            first_round = janitor_rounds(machine)
+            began = time.monotonic()
+            before = count_wakeups(machine)
             time.sleep(PERIOD)
-            rate = (wakeups(machine) - before) / (time.monotonic() - began)
+            rate = (count_wakeups(machine) - before) / (time.monotonic() - began)
             print(f"{rate:.0f} wakeups per second")
-            return rate < WAKEUPS and rounds(machine) - first_round <= 2
+            return rate < WAKEUPS and janitor_rounds(machine) - first_round <= 2
         wait_for("the store rests", is_quiet)
 
     def test_it_rests_until_it_has_work(self):
+        # Each of these separate stores will get one kind of work.
         machines = client, native, administrator, probed, editor, failing = [self.host() for _ in range(6)]
         for machine in machines:
             machine.start("a", "b", "--listen", "0.0.0.0")
@@ -80,21 +86,28 @@ class IdleStore(NetworkTest):
         self.await_quiet_period(client)
 
         self.expect(client.s3().request("GET", "/"), 200)
+        # The limit shows that it was the request that ended the idleness.
         wait_for("an S3 request ends the idleness", lambda: not is_idle(client), within=10)
+
         # Six rounds of an idle janitor would outlast the 20 seconds after which the store is idle again.
-        goal = rounds(client) + 6
-        wait_for("the janitor is prompt", lambda: rounds(client) >= goal, every=0.2)
+        goal = janitor_rounds(client) + 6
+        wait_for("the janitor is prompt", lambda: janitor_rounds(client) >= goal, every=0.2)
         self.assertFalse(is_idle(client))
 
         self.assertTrue(all(map(is_idle, machines[1:])))
         self.expect(native.request("GET", "/absent"), 404)
         self.assertFalse(is_idle(native))
-        administrator.larder("status", status=None)
+
+        administrator.run_larder("status", exit_status=ANY)
         self.assertFalse(is_idle(administrator))
+
         probed.request("GET", "/admin/ready?serving")
         self.assertFalse(is_idle(probed))
+
         os.utime(editor.settings["accounts"])
+        # The limit shows that it was the edit that ended the idleness.
         wait_for("an edit of the access keys ends the idleness", lambda: not is_idle(editor), within=10)
+
         hung = failing.parts()["b"]
         os.kill(hung, signal.SIGSTOP)
         self.addCleanup(os.kill, hung, signal.SIGCONT)
@@ -109,8 +122,8 @@ class IdleCluster(FailoverTest):
         address = status(machines[0])["cluster"]["writer"]
         leader, follower, other = sorted(machines, key=lambda machine: not machine.url.endswith(address))
         wait_for("the follower checks only the leader's volume often",
-                 lambda: overdue(follower) == sorted([follower.host, other.host]), every=0.3)
-        wait_for("the leader checks all volumes often", lambda: not overdue(leader), within=10 * SLOW)
+                 lambda: overdue_hosts(follower) == sorted([follower.host, other.host]), every=0.3)
+        wait_for("the leader checks all volumes often", lambda: not overdue_hosts(leader))
 
         # An idle follower has just probed etcd's members, and would not do so again for 15 seconds.
         time.sleep(16 - time.time() % 15)
@@ -119,7 +132,7 @@ class IdleCluster(FailoverTest):
         self.addCleanup(os.kill, member, signal.SIGCONT)
         began = time.monotonic()
         wait_for("the follower finds the frozen member",
-                 lambda: not all(each["healthy"] for each in status(follower)["cluster"]["etcd"]), every=0.1)
+                 lambda: not all(etcd["healthy"] for etcd in status(follower)["cluster"]["etcd"]), every=0.1)
         speed_limit("seconds until a busy follower finds a frozen member", time.monotonic() - began, 8)
         self.assertFalse(is_idle(follower))
 

@@ -4,6 +4,7 @@ import shutil
 
 from supervised import ServerTest, objects
 
+# The store continues on the disk "b" without the disk "a", which has the index.
 FORGET = ["b", "--forget", "a", "--replicas", "1"]
 
 
@@ -12,7 +13,7 @@ class IndexMove(ServerTest):
         super().setUp()
         self.store = self.local_machine()
         self.store.env = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=a-long-password"]
-        self.store.start(*"ab")
+        self.store.start("a", "b")
         self.stored = self.fill(self.store, objects(5))
         self.store.settle()
         self.first_index = self.index_id()
@@ -34,7 +35,7 @@ class IndexMove(ServerTest):
         (self.store / "b/index.checkpoint-new").touch()
         self.assertIn("cannot move the index", self.store.run(*FORGET, status=1))
 
-        self.store.start(*"ab")
+        self.store.start("a", "b")
         self.assertEqual(self.index_id(), self.first_index)
         self.assert_readable(self.store, self.stored)
 

@@ -5,10 +5,11 @@ import pathlib
 import shutil
 import subprocess
 import tempfile
-import time
 import unittest
 
+from command_runner import ANY, run_command
 from harness import BIN, ROOT, patience
+from waiting import wait_for
 
 PACKAGE = pathlib.Path(ROOT, "tools/package")
 NEW_KEY = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
@@ -29,6 +30,8 @@ class CertificateTest(unittest.TestCase):
         self.dir = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp"))).resolve()
         self.addCleanup(os.umask, os.umask(0o022))
         self.dir.chmod(0o755)
+
+        # The scripts and programs are laid out as in the image.
         lib = self.dir / "lib"
         (lib / "programs").mkdir(parents=True)
         for source, name in (("entrypoint.sh", "minio"), ("certificates.sh", "certificates.sh"),
@@ -39,6 +42,8 @@ class CertificateTest(unittest.TestCase):
         for name in "larder", "larder-master", "larder-volume":
             shutil.copy(f"{BIN}/{name}", lib / "programs")
             (lib / name).symlink_to("unprivileged")
+
+        # This process keeps the container's namespaces alive.
         holder = self.enterContext(subprocess.Popen(
             ["unshare", "--net", "--mount", "sh", "-c", CONTAINER], cwd=self.dir, stdin=subprocess.PIPE,
             stdout=subprocess.PIPE))
@@ -49,16 +54,16 @@ class CertificateTest(unittest.TestCase):
         self.server = None
         self.addCleanup(self.stop)
 
-    def shell(self, script, status=0):
-        done = subprocess.run([*self.inside, script], stdin=subprocess.DEVNULL, capture_output=True,
-                              text=True, timeout=120 * patience())
-        self.assertEqual(done.returncode, status, done)
-        self.assertNotIn("PRIVATE KEY", done.stdout + done.stderr)
-        return done.stdout + done.stderr
+    def in_container(self, script, **options):
+        """Runs a script as root in the container. No script may print a TLS key."""
+        finished = run_command(*self.inside, script, **options)
+        self.assertNotIn("PRIVATE KEY", finished.output)
+        return finished
 
     def certify(self, directory, names, options=""):
-        self.shell(f"mkdir -p {directory}; {NEW_KEY} -subj /O=test -addext subjectAltName={names} {options} "
-                   f"-out {directory}/public.crt -keyout {directory}/private.key")
+        self.in_container(
+            f"mkdir -p {directory}; {NEW_KEY} -subj /O=test -addext subjectAltName={names} {options} "
+            f"-out {directory}/public.crt -keyout {directory}/private.key")
 
     def stop(self):
         if self.server:
@@ -73,21 +78,27 @@ class CertificateTest(unittest.TestCase):
             self.server = subprocess.Popen(
                 [*self.inside, f"exec minio server data --console-address :9001 {options}"],
                 stdin=subprocess.DEVNULL, stdout=output, stderr=output)
-        scheme, deadline = url.partition(":")[0], time.monotonic() + 120 * patience()
-        while not self.shell(f"""curl -fsk {scheme}://localhost:9000/minio/health/cluster -o /dev/null &&
+        scheme = url.partition(":")[0]
+
+        def is_ready():
+            self.assertIsNone(self.server.poll(), log.read_text())
+            checks = f"""curl -fsk {scheme}://localhost:9000/minio/health/cluster -o /dev/null &&
                 curl -fsk {scheme}://localhost:9001/minio/health/live -o /dev/null &&
-                larder status --store data 2>&1 || true""").startswith("ready"):
-            self.assertTrue(self.server.poll() is None and time.monotonic() < deadline, log.read_text())
-            time.sleep(0.2)
+                larder status --store data"""
+            return self.in_container(checks, exit_status=ANY).stdout.startswith("ready")
+
+        wait_for("the store is ready", is_ready, every=0.2, explain=log.read_text)
+
+        # The object of the first start is still there, and both ports respond.
         s3 = f"curl -fsS {trust} --aws-sigv4 aws:amz:us-east-1:s3 -u app:hidden-password {url}:9000/photos/a"
         if not (self.dir / "stored").exists():
-            self.shell(f"echo kept >stored; {s3} -T stored -H x-amz-content-sha256:UNSIGNED-PAYLOAD")
-        self.assertEqual(self.shell(s3), "kept\n")
-        self.shell(f"""curl -fsk {scheme}://localhost:9000/minio/health/live
+            self.in_container(f"echo kept >stored; {s3} -T stored -H x-amz-content-sha256:UNSIGNED-PAYLOAD")
+        self.assertEqual(self.in_container(s3).stdout, "kept\n")
+        self.in_container(f"""curl -fsk {scheme}://localhost:9000/minio/health/live
             curl -fsS {trust} {url}:9001/minio/health/live""")
 
     def test_one_store_follows_its_certificates(self):
-        self.shell("mkdir -m 700 /root/.minio")
+        self.in_container("mkdir -m 700 /root/.minio")
         self.serve("", "http://localhost")
 
         # This certificate is self-signed, and only root can enter its directory.
@@ -95,15 +106,16 @@ class CertificateTest(unittest.TestCase):
         self.serve("", "https://storage", "--cacert /root/.minio/certs/public.crt")
 
         # The store is not given the CA of this one.
-        self.shell(f"{NEW_KEY} -subj /CN=ca -out ca.crt -keyout ca.key")
+        self.in_container(f"{NEW_KEY} -subj /CN=ca -out ca.crt -keyout ca.key")
         self.certify("config", "DNS:storage", "-CA ca.crt -CAkey ca.key -addext basicConstraints=CA:FALSE")
         self.serve("--config-dir config", "https://storage", "--cacert ca.crt")
         # Both starts have copied a key. With -s, grep ignores temporary files that vanish meanwhile.
-        self.assertEqual(self.shell("grep -rls 'PRIVATE KEY' data log /dev/shm | xargs stat -c '%a %u %m'"),
-                         "600 900 /dev/shm\n")
+        copies = self.in_container("grep -rls 'PRIVATE KEY' data log /dev/shm | xargs stat -c '%a %u %m'")
+        self.assertEqual(copies.stdout, "600 900 /dev/shm\n")
 
+        # --certs-dir overrides -C, and a key that user 900 can read is used in place.
         self.certify("local", "DNS:localhost")
-        self.shell("chown 900 local/private.key")
+        self.in_container("chown 900 local/private.key")
         self.serve("-C config --certs-dir=local", "https://localhost", "--cacert local/public.crt")
         self.assertIn(f"--tls-key={self.dir}/local/private.key", (self.dir / "log").read_text())
 
@@ -113,23 +125,26 @@ class CertificateTest(unittest.TestCase):
     def test_only_the_image_minio_looks_for_certificates_unasked(self):
         (self.dir / "lib/programs/larder").write_text("#!/bin/sh\n")
         self.certify("certs", "DNS:localhost")
-        self.shell("mkdir -p /root/.minio; cp -a certs /root/.minio; chmod 700 /root")
-        self.assertIn("server --tls ", self.shell("minio server data"))
-        self.assertIn("plain HTTP", self.shell("rm /root/.minio/certs/public.crt; minio server data"))
+        self.in_container("mkdir -p /root/.minio; cp -a certs /root/.minio; chmod 700 /root")
+        self.assertIn("server --tls ", self.in_container("minio server data").output)
+        self.assertIn("plain HTTP",
+                      self.in_container("rm /root/.minio/certs/public.crt; minio server data").output)
 
-        self.shell("rm lib/preparation.sh; chown -R 900 certs; mount --bind certs /root/.minio/certs")
+        # Without preparation.sh, this is the ordinary image. It needs an option.
+        self.in_container("rm lib/preparation.sh; chown -R 900 certs; mount --bind certs /root/.minio/certs")
         for mode in 700, 755:
-            self.assertRegex(self.shell(f"chmod {mode} /root; unprivileged minio server data"),
+            self.assertRegex(self.in_container(f"chmod {mode} /root; unprivileged minio server data").output,
                              "(?s)certs are ignored.*server --no-tls --relay ")
         for option in "--certs-dir", "--config-dir":
-            said = self.shell(f"unprivileged minio server data {option} /root/.minio/certs")
-            self.assertIn("server --tls --tls-cert=/root/.minio/certs/public.crt ", said)
-            self.assertNotIn("ignored", said)
+            output = self.in_container(f"unprivileged minio server data {option} /root/.minio/certs").output
+            self.assertIn("server --tls --tls-cert=/root/.minio/certs/public.crt ", output)
+            self.assertNotIn("ignored", output)
 
     def test_a_certificate_that_cannot_be_used_prevents_the_start(self):
         self.certify("good", "DNS:storage")
         self.certify("foreign", "DNS:elsewhere,DNS:*.test.example")
-        self.shell("""for name in keyless garbled mismatched linked replaceable; do cp -a good $name; done
+        self.in_container("""
+            for name in keyless garbled mismatched linked replaceable; do cp -a good $name; done
             mkdir -p unmounted/{public.crt,private.key} encrypted expired
             cp good/public.crt encrypted; cp good/private.key expired
             openssl pkey -in good/private.key -aes256 -passout pass:word -out encrypted/private.key
@@ -138,17 +153,25 @@ class CertificateTest(unittest.TestCase):
             ln -sf ../good/private.key linked; chown 900 replaceable
             mkdir volume; ln -s ../good volume/certs; chown 900 volume
             cp -a good closed; chmod 700 closed; ln -s ../closed volume/closed""")
+
+        # Root does not copy a key that user 900 could have replaced.
         for name in "linked", "replaceable", "volume/certs":
-            self.assertRegex(self.shell(f"minio server data -S {name}", 2), "cannot read .*/private.key")
-        self.assertEqual(self.shell("ls /dev/shm"), "")
+            self.assertRegex(self.in_container(f"minio server data -S {name}", exit_status=2).output,
+                             "cannot read .*/private.key")
+        self.assertEqual(self.in_container("ls /dev/shm").stdout, "")
+
+        # Every other fault has its own message.
         for name, message in (("volume/closed", "cannot look"), ("keyless", "no private.key"),
                               ("garbled", "not a certificate"), ("foreign", "extra_hosts"),
                               ("unmounted", "not a regular file"), ("expired", "has expired"),
                               ("encrypted", "is encrypted")):
-            self.assertIn(message, self.shell(f"minio server data -S {name}", 2))
+            self.assertIn(message, self.in_container(f"minio server data -S {name}", exit_status=2).output)
         for name, message in ("good", "cannot read"), ("closed", "cannot look"):
-            self.assertIn(message, self.shell(f"unprivileged minio server data -S {name}", 2))
-        self.assertIn("does not match", self.shell("minio server data -S mismatched", 2))
+            self.assertIn(message, self.in_container(f"unprivileged minio server data -S {name}",
+                                                     exit_status=2).output)
+        self.assertIn("does not match",
+                      self.in_container("minio server data -S mismatched", exit_status=2).output)
 
-        self.shell("echo 127.0.0.1 s3.test.example >>hosts")
+        # The foreign certificate works once one of its names leads to the container.
+        self.in_container("echo 127.0.0.1 s3.test.example >>hosts")
         self.serve("-S foreign", "https://s3.test.example", "--cacert foreign/public.crt")

@@ -3,21 +3,18 @@ import os
 import pathlib
 import re
 import shutil
-import subprocess
 import tempfile
 import unittest
 
-from harness import ROOT, fetch, patience
+from command_runner import run_command
+from harness import ROOT, fetch
 from supervised import ServerTest
+from waiting import wait_for
 
 PACKAGE = pathlib.Path(ROOT, "tools/package")
+# "hidden" marks the secrets in these tests.
 PASSWORD = 'hidden"\\$x:@password'
-KEY = ["MINIO_ROOT_USER=app", "MINIO_ROOT_PASSWORD=" + PASSWORD]
-
-
-def run(argv, **how):
-    return subprocess.run(list(map(str, argv)), stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                          timeout=120 * patience(), **how)
+ROOT_USER = ["MINIO_ROOT_USER=app", "MINIO_ROOT_PASSWORD=" + PASSWORD]
 
 
 def make_folders(top, *names):
@@ -32,7 +29,7 @@ def buckets(store):
 class BucketFolderTest(ServerTest):
     def test_the_empty_folders_of_a_new_store_become_buckets(self):
         store = self.local_machine()
-        store.env = [*KEY, "LARDER_BUCKETS=listed,photos"]
+        store.env = [*ROOT_USER, "LARDER_BUCKETS=listed,photos"]
         own_names = ["index", "pending", "security", "volume"]
         make_folders(store / "a", "lost+found", "photos", *own_names)
         make_folders(store / "b", "photos", "second")
@@ -43,7 +40,7 @@ class BucketFolderTest(ServerTest):
         stored = self.fill(store, {"/photos/a": b"kept"})
 
         # A service runs its mkdir at every start, which must not bring back a bucket that was removed.
-        store.larder("bucket", "second", "--remove")
+        store.run_larder("bucket", "second", "--remove")
         store.stop()
         make_folders(store / "a", "photos", "pending", "second")
         make_folders(store / "c", "third")
@@ -70,37 +67,47 @@ class InitialBucketTest(ServerTest):
     def setUp(self):
         super().setUp()
         self.store = self.local_machine()
-        self.store.start("a", env=KEY)
+        self.store.start("a", env=ROOT_USER)
         self.url = self.store.settings["s3"]
 
-    def s3(self, method, path, body=b"", **query):
+    def s3_succeeds(self, method, path, body=b"", **query):
         return self.expect(self.store.s3().request(method, path, body, **query), 200, 204)
 
     def test_a_bucket_that_a_client_creates_between_two_attempts_stays_private(self):
         def folders():
             return set((self.store / "a/volume").glob("[0-9a-f][0-9a-f]/[0-9a-f][0-9a-f]"))
 
-        def pause():
-            """During an attempt, the supervisor has a second connection to its master."""
+        def pause_between_attempts():
+            """Leaves the supervisor paused if it is between two attempts, and returns whether it is.
+            During an attempt, it has a second connection to its master."""
             self.store.server.pause()
-            sockets = run(["ss", "-Htnp", "dst", f"{self.store.host}:{self.store.port}"], check=True).stdout
-            return sockets.count(f"pid={self.store.server.pid},") == 1 or self.store.server.resume()
+            sockets = run_command("ss", "-Htnp", "dst", f"{self.store.host}:{self.store.port}").stdout
+            is_between_attempts = sockets.count(f"pid={self.store.server.pid},") == 1
+            if not is_between_attempts:
+                self.store.server.resume()
+            return is_between_attempts
+
+        # Creating the bucket once shows in which folder its marker is stored.
         before = folders()
-        self.s3("PUT", "/photos")
+        self.s3_succeeds("PUT", "/photos")
         (obstacle,) = folders() - before
-        self.store.larder("bucket", "photos", "--remove")
+        self.store.run_larder("bucket", "photos", "--remove")
         self.store.stop()
+
         # A file in place of the folder of the bucket's marker makes each attempt fail.
         shutil.rmtree(obstacle, ignore_errors=True)
         obstacle.touch()
-        self.store.launch("a", env=[*KEY, "LARDER_BUCKETS=photos:public"])
+        self.store.launch("a", env=[*ROOT_USER, "LARDER_BUCKETS=photos:public"])
         self.store.await_output("cannot create the bucket photos")
-        self.store.until("the supervisor stands between two attempts", pause)
+
+        # A client creates the bucket before the supervisor's next attempt.
+        wait_for("the supervisor stands between two attempts", pause_between_attempts,
+                 every=0.1, ignoring=OSError)
         obstacle.unlink()
-        self.s3("PUT", "/photos")
+        self.s3_succeeds("PUT", "/photos")
         self.store.server.resume()
         self.store.await_banner()
-        self.store.until("the start is complete", lambda: not (self.store / "a/pending").exists())
+        wait_for("the start is complete", lambda: not (self.store / "a/pending").exists())
         self.expect(fetch("GET", self.url + "/photos"), 403)
         self.assertIn("its permission is not applied", self.store.output())
 
@@ -108,32 +115,45 @@ class InitialBucketTest(ServerTest):
         names = ["old", "download", "upload", "public", "none", "private", "plain"]
 
         def start():
-            self.store.start("a", env=[*KEY, "LARDER_BUCKETS=old:public,native:public, plain;"
-                                       + ",".join(f"{name}:{name}" for name in names[1:-1])])
+            named_after_their_permission = ",".join(f"{name}:{name}" for name in names[1:-1])
+            listed = "old:public,native:public, plain;" + named_after_their_permission
+            self.store.start("a", env=[*ROOT_USER, "LARDER_BUCKETS=" + listed])
 
-        def rights():
-            """Returns where a stranger can list (l), read (r) and write (w)."""
-            return ["l" * (fetch("GET", f"{self.url}/{name}").status == 200)
-                    + "r" * (fetch("GET", f"{self.url}/{name}/x").status == 200)
-                    + "w" * (fetch("PUT", f"{self.url}/{name}/y", b"y").status == 200) for name in names]
-        self.s3("PUT", "/old")
+        def public_access():
+            """Returns what a stranger may do in each bucket, and leaves out the private ones."""
+            found = {}
+            for name in names:
+                responses = {"list": fetch("GET", f"{self.url}/{name}"),
+                             "read": fetch("GET", f"{self.url}/{name}/x"),
+                             "write": fetch("PUT", f"{self.url}/{name}/y", b"y")}
+                if allowed := [action for action, response in responses.items() if response.status == 200]:
+                    found[name] = allowed
+            return found
+
+        # Two of the listed buckets exist already, and stay private.
+        self.s3_succeeds("PUT", "/old")
         self.fill(self.store, {"/native/x": b"x"})
         self.store.stop()
         start()
         self.expect(fetch("GET", self.url + "/native/x"), 403)
         self.fill(self.store, {f"/{name}/x": b"x" for name in names})
-        self.assertEqual(rights(), ["", "lr", "w", "lrw", "", "", ""])
-        narrower = self.s3("GET", "/download", policy="").body.replace(b":::download", b":::public")
-        self.s3("PUT", "/public", narrower, policy="")
-        self.s3("DELETE", "/download", policy="")
+        self.assertEqual(public_access(), {"download": ["list", "read"], "upload": ["write"],
+                                           "public": ["list", "read", "write"]})
+
+        # A restart does not undo later changes of the policies.
+        narrower = self.s3_succeeds("GET", "/download", policy="").body.replace(b":::download", b":::public")
+        self.s3_succeeds("PUT", "/public", narrower, policy="")
+        self.s3_succeeds("DELETE", "/download", policy="")
         self.store.stop()
         start()
-        self.assertEqual(rights(), ["", "", "w", "lr", "", "", ""])
+        self.assertEqual(public_access(), {"upload": ["write"], "public": ["list", "read"]})
+
+        # Nor does a rebuild of the index.
         self.store.stop()
         shutil.rmtree(self.store / "a/index")
         self.store.run("a", "--setup-only", "--replace", "a")
         start()
-        self.assertEqual(rights(), ["", "", "w", "lr", "", "", ""])
+        self.assertEqual(public_access(), {"upload": ["write"], "public": ["list", "read"]})
 
 
 @unittest.skipUnless(os.geteuid() == 0, "needs root to change a file's owner")
@@ -158,59 +178,65 @@ class RootTest(unittest.TestCase):
         for path in lib.rglob("*"):
             path.chmod(0o755)
 
-    def enter(self, command, env=KEY, status=0):
-        done = run(["env", "-i", f"PATH={self.dir}/bin:/usr/bin:/bin", f"HOME={self.dir}", *env,
-                    "sh", "-c", command], cwd=self.top)
-        self.assertEqual(done.returncode, status, done)
-        return done.stdout + done.stderr
+    def in_image(self, command, env=ROOT_USER, **options):
+        """Runs a shell command as root, with the image's PATH and only these variables."""
+        return run_command("env", "-i", f"PATH={self.dir}/bin:/usr/bin:/bin", f"HOME={self.dir}", *env,
+                           "sh", "-c", command, cwd=self.top, **options)
 
     def given_away(self):
+        """Returns the paths that no longer belong to root."""
         return sorted(str(path.relative_to(self.top)) for path in self.top.rglob("*") if path.lstat().st_uid)
 
     def test_no_route_keeps_the_privileges(self):
         for command in ("../lib/entrypoint server data", "../lib/entrypoint larder server data",
                         "minio server data", "minio --version", "larder status", "larder-volume --help"):
-            said = self.enter("setpriv --groups 0,44 " + command)
+            output = self.in_image("setpriv --groups 0,44 " + command).stdout
             for line in (r"Uid:(\t900){4}", r"Gid:(\t900){4}", r"Groups:\t44 900 ?", r"CapPrm:\t0+",
                          r"NoNewPrivs:\t1"):
-                self.assertRegex(said, f"(?m)^{line}$", command)
-        self.assertIn("Uid:\t1000\t", self.enter("setpriv --reuid 1000 minio server other"))
+                self.assertRegex(output, f"(?m)^{line}$", command)
+        self.assertIn("Uid:\t1000\t", self.in_image("setpriv --reuid 1000 minio server other").stdout)
+
+        # If root cannot switch to user 900, nothing runs.
         for command in "minio server other", "larder status":
-            said = self.enter("setpriv --bounding-set -setuid " + command, status=2)
-            self.assertIn("never runs as root", said)
-            self.assertNotIn("Uid:", said)
+            output = self.in_image("setpriv --bounding-set -setuid " + command, exit_status=2).output
+            self.assertIn("never runs as root", output)
+            self.assertNotIn("Uid:", output)
         self.assertEqual(os.listdir(self.top), ["data"])
 
     def test_a_program_does_not_learn_the_path_that_keeps_the_privileges(self):
         shutil.copy(shutil.which("bash"), self.dir / "lib/programs/larder")
         for user in 0, 1000:
-            self.assertEqual(self.enter(f"setpriv --reuid {user} larder -c 'echo $0'"), "larder\n")
+            self.assertEqual(self.in_image(f"setpriv --reuid {user} larder -c 'echo $0'").output, "larder\n")
 
     def test_default_buckets_may_have_permissions(self):
         shutil.copy(PACKAGE / "minio/default-command.sh", self.dir / "bin")
-        said = self.enter("default-command.sh", [*KEY, "MINIO_DATA_DIR=data",
-                                                 "MINIO_DEFAULT_BUCKETS=one:download, two;three:none"])
-        self.assertIn("\nLARDER_BUCKETS=one:download, two;three:none\n", said)
+        output = self.in_image("default-command.sh",
+                               [*ROOT_USER, "MINIO_DATA_DIR=data",
+                                "MINIO_DEFAULT_BUCKETS=one:download, two;three:none"]).stdout
+        self.assertIn("\nLARDER_BUCKETS=one:download, two;three:none\n", output)
 
     def test_the_default_command_uses_the_certificate_in_certs(self):
         certs, script = self.top / "certs", self.dir / "bin/default-command.sh"
         script.write_text((PACKAGE / "minio/default-command.sh").read_text().replace("=/certs", f"={certs}"))
         script.chmod(0o755)
 
-        def start(scheme, status=0):
-            return self.enter(script.name, [*KEY, "MINIO_DATA_DIR=data", "MINIO_SCHEME=" + scheme], status)
-        self.assertIn("must be http or https", start("tls", 2))
-        self.assertIn("public.crt is missing", start("https", 2))
+        def start(scheme, **options):
+            return self.in_image(script.name, [*ROOT_USER, "MINIO_DATA_DIR=data", "MINIO_SCHEME=" + scheme],
+                                 **options)
+
+        self.assertIn("must be http or https", start("tls", exit_status=2).output)
+        self.assertIn("public.crt is missing", start("https", exit_status=2).output)
         certs.mkdir()
-        self.assertIn("public.crt is missing", start("HTTPS", 2))
-        self.assertIn(" --no-tls ", start("http"))
-        self.enter("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /O=test "
-                   "-addext subjectAltName=IP:127.0.0.1 -out certs/public.crt -keyout certs/private.key")
+        self.assertIn("public.crt is missing", start("HTTPS", exit_status=2).output)
+        self.assertIn(" --no-tls ", start("http").output)
+
+        self.in_image("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /O=test "
+                      "-addext subjectAltName=IP:127.0.0.1 -out certs/public.crt -keyout certs/private.key")
         (certs / "private.key").chmod(0o644)
         for scheme in "https", "":
-            said = start(scheme)
-            self.assertIn(f" --tls --tls-cert={certs}/public.crt ", said)
-            self.assertNotIn("MINIO_SCHEME", said)
+            output = start(scheme).output
+            self.assertIn(f" --tls --tls-cert={certs}/public.crt ", output)
+            self.assertNotIn("MINIO_SCHEME", output)
 
     def test_root_does_not_act_on_what_user_900_can_change(self):
         make_folders(self.top, "volume/inner", "system")
@@ -229,14 +255,15 @@ class RootTest(unittest.TestCase):
         # A file of variables that user 900 can change makes root neither read a secret nor give a directory
         # away.
         for name in "owned", "writable", "volume/inner/variables", "shortcut/variables":
-            said = self.enter("minio server", [KEY[0], f"MINIO_CONFIG_ENV_FILE={self.top}/{name}"])
-            self.assertNotIn("hidden", said, name)
-            self.assertIn("user 900 can change", said)
+            output = self.in_image("minio server",
+                                   [ROOT_USER[0], f"MINIO_CONFIG_ENV_FILE={self.top}/{name}"]).output
+            self.assertNotIn("hidden", output, name)
+            self.assertIn("user 900 can change", output)
         self.assertEqual(self.given_away(), ["owned", "volume"])
 
         # A password file in that user's directory is not read as root either.
-        self.assertNotIn("hidden", self.enter("minio server volume", [
-            KEY[0], f"MINIO_ROOT_PASSWORD_FILE={self.top}/volume/secret"]))
+        variables = [ROOT_USER[0], f"MINIO_ROOT_PASSWORD_FILE={self.top}/volume/secret"]
+        self.assertNotIn("hidden", self.in_image("minio server volume", variables).output)
 
     def test_only_directories_without_data_change_their_owner(self):
         make_folders(self.top, "empty", "folders/one", "folders/lost+found", "file/one", "deep/one/two",
@@ -246,17 +273,19 @@ class RootTest(unittest.TestCase):
         (self.top / "has-link/one").symlink_to("../target/inner")
         (self.top / "link").symlink_to("target")
         (self.top / "dangling").symlink_to("target/absent")
-        self.enter("minio server refused", env=[], status=2)
-        self.enter(f"minio server ./empty/ {self.top}//folders new/-disk{{1...2}} file deep deep-file "
-                   "has-link link link/ link/. link/inner link/absent link/../target "
-                   "dangling dangling/x file/.letter")
+
+        self.in_image("minio server refused", env=[], exit_status=2)
+        self.in_image(f"minio server ./empty/ {self.top}//folders new/-disk{{1...2}} file deep deep-file "
+                      "has-link link link/ link/. link/inner link/absent link/../target "
+                      "dangling dangling/x file/.letter")
         self.assertEqual(self.given_away(), ["empty", "folders", "folders/one", "new/-disk1", "new/-disk2"])
         self.assertEqual(os.listdir(self.top / "target"), ["inner"])
 
     def test_no_line_of_the_variables_is_dropped(self):
-        def start(content, status=0):
+        def start(content, **options):
             (self.top / "variables").write_bytes(content)
-            return self.enter("minio server data", [*KEY, "MINIO_CONFIG_ENV_FILE=variables"], status)
+            return self.in_image("minio server data", [*ROOT_USER, "MINIO_CONFIG_ENV_FILE=variables"],
+                                 **options)
 
         # The usual encodings, line endings and spellings are understood, and comments are skipped.
         line = "MINIO_API_CORS_ALLOW_ORIGIN=https://ä.example"
@@ -264,16 +293,16 @@ class RootTest(unittest.TestCase):
                         ("\ufeff" + line).encode("utf-16-be"), f"# note\r{line}\r".encode(),
                         line.replace("=", " = ").encode(), line.lower().encode(),
                         f"; MINIO_DOMAIN=comment\n[section]\n{line}".encode()):
-            said = start(content)
-            self.assertIn(f"\n{line}\n", said, content)
-            self.assertNotIn("MINIO_DOMAIN", said)
-        self.assertIn("\nLARDER_ENCRYPTED_DISKS=on\n", start(b"LARDER_ENCRYPTED_DISKS=on"))
+            output = start(content).output
+            self.assertIn(f"\n{line}\n", output, content)
+            self.assertNotIn("MINIO_DOMAIN", output)
+        self.assertIn("\nLARDER_ENCRYPTED_DISKS=on\n", start(b"LARDER_ENCRYPTED_DISKS=on").output)
 
         # A line that is not understood stops the start, and its value is not printed.
         for unclear in "MINIO_ROOT_PASSWORD: hidden", "set MINIO_ROOT_PASSWORD=hidden":
-            said = start(f"\r\n{unclear}\r\n".encode(), status=2)
-            self.assertIn("line 2 of variables is not understood", said)
-            self.assertNotIn("hidden", said)
+            output = start(f"\r\n{unclear}\r\n".encode(), exit_status=2).output
+            self.assertIn("line 2 of variables is not understood", output)
+            self.assertNotIn("hidden", output)
 
     def test_root_reads_a_private_secret_but_not_through_a_link(self):
         (self.top / "secret").write_text("hidden-password\n")
@@ -285,14 +314,19 @@ class RootTest(unittest.TestCase):
             (self.top / f"link-{name}").symlink_to(name)
         (self.top / "here").symlink_to(".")
 
-        said = self.enter("minio server data", [KEY[0], f"MINIO_ROOT_PASSWORD_FILE={self.top}/secret"])
-        self.assertIn("\nMINIO_ROOT_PASSWORD=hidden-password\n", said)
-        said = self.enter("minio server", ["MINIO_CONFIG_ENV_FILE=variables"])
-        self.assertCountEqual(re.findall(r"(?m)^MINIO_(?:ROOT|DOMAIN|CONFIG).*", said),
+        output = self.in_image("minio server data",
+                               [ROOT_USER[0], f"MINIO_ROOT_PASSWORD_FILE={self.top}/secret"]).stdout
+        self.assertIn("\nMINIO_ROOT_PASSWORD=hidden-password\n", output)
+        output = self.in_image("minio server", ["MINIO_CONFIG_ENV_FILE=variables"]).output
+        self.assertCountEqual(re.findall(r"(?m)^MINIO_(?:ROOT|DOMAIN|CONFIG).*", output),
                               ["MINIO_ROOT_USER=app", "MINIO_ROOT_PASSWORD=hidden$(>ran)"])
-        self.assertIn("-- one two\n", said)
+        self.assertIn("-- one two\n", output)
+
+        # Neither file is read through a link.
         for way in "link-", "here/":
-            self.assertNotIn("hidden", self.enter("minio server data",
-                                                  [KEY[0], f"MINIO_ROOT_PASSWORD_FILE={way}secret"]))
+            self.assertNotIn("hidden",
+                             self.in_image("minio server data",
+                                           [ROOT_USER[0], f"MINIO_ROOT_PASSWORD_FILE={way}secret"]).output)
             self.assertIn("cannot read",
-                          self.enter("minio server", [f"MINIO_CONFIG_ENV_FILE={way}variables"], status=2))
+                          self.in_image("minio server", [f"MINIO_CONFIG_ENV_FILE={way}variables"],
+                                        exit_status=2).output)

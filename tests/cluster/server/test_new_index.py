@@ -2,9 +2,9 @@
 import re
 import shlex
 import shutil
-import subprocess
 
-from supervised import LARDER, ServerTest, objects, snapshot, wipe
+from command_runner import run_larder
+from supervised import ServerTest, objects, snapshot, wipe
 
 
 class NewIndex(ServerTest):
@@ -12,13 +12,14 @@ class NewIndex(ServerTest):
         super().setUp()
         self.store = self.local_machine()
         self.store.env = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=a-long-password"]
-        self.store.start(*"ab")
+        self.store.start("a", "b")
         self.stored = self.fill(self.store, objects(5))
         self.backup = self.store.root / "index.backup"
-        self.store.larder("backup", self.backup)
+        self.store.run_larder("backup", self.backup)
 
+        # These changes are missing from the backup.
         self.stored |= self.fill(self.store, objects(3, "/later/"))
-        self.store.larder("rm", "/photos/0")
+        self.store.run_larder("rm", "/photos/0")
         del self.stored["/photos/0"]
         self.store.settle()
         self.store.stop()
@@ -26,17 +27,18 @@ class NewIndex(ServerTest):
     def type_advice(self, message, *more):
         """Runs the one `larder rebuild` that the message quotes."""
         (command,) = set(re.findall(r"'larder (rebuild[^']*)'", message))
-        done = subprocess.run([LARDER, *shlex.split(command), *more], capture_output=True, text=True)
-        self.assertEqual(done.returncode, 0, done)
+        run_larder(*shlex.split(command), *more)
 
     def assert_recovered(self):
         self.assert_readable(self.store, self.stored)
         self.expect(self.store.request("GET", "/photos/0"), 404)
         self.fill(self.store, objects(1, "/new/"))
 
-    def assert_harmless(self, status, message, *args, data=b""):
+    def assert_changes_nothing(self, *args, says, exit_status=0, **options):
+        """Runs a command, which must print the text `says` and leave all disks as they are."""
         before = snapshot(self.store.top)
-        self.assertIn(message, self.store.larder(*args, status=status, data=data))
+        finished = self.store.run_larder(*args, exit_status=exit_status, **options)
+        self.assertIn(says, finished.stderr if exit_status else finished.stdout)
         self.assertEqual(snapshot(self.store.top), before)
 
     def old_indexes(self):
@@ -44,61 +46,69 @@ class NewIndex(ServerTest):
 
     def test_the_advice_for_a_corrupt_index_works(self):
         (self.store / "a/index/CURRENT").write_text("corrupt")
-        log = self.store.run(*"ab", status=1)
-        self.assert_harmless(1, "add --yes", "rebuild")
-        self.assert_harmless(0, "Nothing was changed", "rebuild", "--dry-run")
+        log = self.store.run("a", "b", status=1)
+        self.assert_changes_nothing("rebuild", says="add --yes", exit_status=1)
+        self.assert_changes_nothing("rebuild", "--dry-run", says="Nothing was changed")
 
         self.type_advice(log, "--yes")
-        self.assertIn("Rebuilding the index", self.store.start(*"ab"))
+        self.assertIn("Rebuilding the index", self.store.start("a", "b"))
         self.assert_recovered()
         self.assertEqual(self.old_indexes(), ["corrupt"])
 
     def test_the_advice_for_a_missing_index_works(self):
         shutil.rmtree(self.store / "a/index")
-        self.type_advice(self.store.run(*"ab", status=1))
-        self.assert_harmless(0, "already been given up", "rebuild")
+        self.type_advice(self.store.run("a", "b", status=1))
+        self.assert_changes_nothing("rebuild", says="already been given up")
 
-        self.store.start(*"ab")
+        self.store.start("a", "b")
         self.assert_recovered()
 
     def test_a_restore_takes_the_place_of_a_planned_rebuild(self):
-        self.store.larder("rebuild", "--yes")
-        said = self.store.larder("restore", "-", data=self.backup.read_bytes())
-        self.assertIn("The index in standard input has", said)
+        self.store.run_larder("rebuild", "--yes")
+        output = self.store.run_larder("restore", "-", data=self.backup.read_bytes()).output
+        self.assertIn("The index in standard input has", output)
 
-        self.assertNotIn("Rebuilding", self.store.start(*"ab"))
-        self.assertIn("keys written after the backup", self.store.larder("verify", "--repair"))
+        self.assertNotIn("Rebuilding", self.store.start("a", "b"))
+        self.assertIn("keys written after the backup", self.store.run_larder("verify", "--repair").output)
         self.assert_recovered()
         self.assertEqual(len(self.old_indexes()), 1)
 
     def test_a_bad_backup_changes_nothing(self):
         truncated = self.backup.read_bytes()[:-10]
-        self.assert_harmless(1, "is incomplete", "restore", "--yes", "-", data=truncated)
-        self.assert_harmless(1, "is incomplete", "restore", "--dry-run", "-", data=truncated)
-        self.assert_harmless(1, "could not open", "restore", "--yes", self.store.root / "absent")
+        self.assert_changes_nothing("restore", "--yes", "-", says="is incomplete", data=truncated,
+                                    exit_status=1)
+        self.assert_changes_nothing("restore", "--dry-run", "-", says="is incomplete", data=truncated,
+                                    exit_status=1)
+        self.assert_changes_nothing("restore", "--yes", self.store.root / "absent", says="could not open",
+                                    exit_status=1)
 
         other = self.local_machine()
         other.start("a")
         self.fill(other, objects(1))
-        other.larder("backup", other.root / "backup")
-        self.assert_harmless(1, "of another store", "restore", "--yes", other.root / "backup")
+        other.run_larder("backup", other.root / "backup")
+        self.assert_changes_nothing("restore", "--yes", other.root / "backup", says="of another store",
+                                    exit_status=1)
 
     def test_a_running_store_is_refused(self):
-        self.store.start(*"ab")
-        self.assertIn("Stop it", self.store.larder("rebuild", "--yes", status=1))
-        self.assertIn("Stop it", self.store.larder("restore", "--yes", self.backup, status=1))
+        self.store.start("a", "b")
+        self.assertIn("Stop it", self.store.run_larder("rebuild", "--yes", exit_status=1).output)
+        self.assertIn("Stop it", self.store.run_larder("restore", "--yes", self.backup, exit_status=1).output)
         self.assertEqual(self.old_indexes(), [])
 
     def test_a_lost_disk_must_be_given_up(self):
-        self.assert_harmless(1, "still works", "rebuild", "--yes", "--forget", self.store / "b")
-        self.assert_harmless(1, "no such disk", "rebuild", "--yes", "--forget", "store9")
-        self.assert_harmless(2, "--db DIR is required", "rebuild", "--yes", "--volumes", "store9:3001")
+        self.assert_changes_nothing("rebuild", "--yes", "--forget", self.store / "b", says="still works",
+                                    exit_status=1)
+        self.assert_changes_nothing("rebuild", "--yes", "--forget", "store9", says="no such disk",
+                                    exit_status=1)
+        self.assert_changes_nothing("rebuild", "--yes", "--volumes", "store9:3001",
+                                    says="--db DIR is required", exit_status=2)
 
         wipe(self.store / "b")
-        self.assert_harmless(1, "needs all disks", "restore", "--yes", self.backup)
-        self.assert_harmless(1, "add --allow-loss", "rebuild", "--yes", "--forget", self.store / "b")
+        self.assert_changes_nothing("restore", "--yes", self.backup, says="needs all disks", exit_status=1)
+        self.assert_changes_nothing("rebuild", "--yes", "--forget", self.store / "b", says="add --allow-loss",
+                                    exit_status=1)
 
-        advice = self.store.larder("rebuild", "--yes", status=1)
+        advice = self.store.run_larder("rebuild", "--yes", exit_status=1).stderr
         self.type_advice(advice, "--yes", "--allow-loss")
         self.store.start("a", "--replicas", "1")
         self.assert_recovered()

@@ -9,11 +9,12 @@ class AddressesTest(NetworkTest):
         first, second = self.host(ipv6=True), self.host(ipv6=True)
         first.start("a", "--listen", "::")
         self.assertEqual(first.url, "https://[fd00::1]:3000")
-        first.larder("put", "greeting", data=b"hello")
+        first.run_larder("put", "greeting", data=b"hello")
+
         self.copy_token(first, second)
         self.assertIn("has joined the store, with 2 disks", second.start("--token", "token", "a"))
         self.await_replicas(second, "a", ["/greeting"])
-        self.assertEqual(second.larder("get", "greeting"), "hello")
+        self.assertEqual(second.run_larder("get", "greeting").output, "hello")
 
     def test_both_machines_get_new_addresses(self):
         first, second = self.host("one"), self.host("two")
@@ -42,28 +43,30 @@ class AddressesTest(NetworkTest):
         first, second = self.host("one"), self.host("two")
         first.start("a", "--listen", "0.0.0.0")
         self.copy_token(first, second)
-        second.start("--token", "token", *"abc")
+        second.start("--token", "token", "a", "b", "c")
         stored = self.fill(first, objects(10))
 
         # With the first disk empty, the machine still serves the other disks, and does not write to it.
         second.stop()
         wipe(second / "a")
-        self.assert_refused(second, [*"abc", "--setup-only"], "but it is empty")
-        self.assertIn("runs only the volume servers", second.start(*"abc"))
+        self.assert_refused(second, ["a", "b", "c", "--setup-only"], "but it is empty")
+        self.assertIn("runs only the volume servers", second.start("a", "b", "c"))
         self.assert_readable(first, stored)
         second.stop()
         self.assertEqual(list((second / "a").iterdir()), [])
 
         # --replace and --forget work without the token.
-        self.assertIn("has joined the store, with 4 disks", second.start(*"bc", "--replace", "a"))
-        first.larder("repair", "--wait")
-        self.assertIn("has joined the store, with 3 disks", second.restart(*"ab", "--forget", "c"))
+        self.assertIn("has joined the store, with 4 disks", second.start("b", "c", "--replace", "a"))
+        first.run_larder("repair", "--wait")
+        self.assertIn("has joined the store, with 3 disks", second.restart("a", "b", "--forget", "c"))
         self.await_replicas(second, "ab", stored)
 
     def test_own_certificates(self):
         first, second, authority = self.host(), self.host(), Authority()
         first.start("a", "--listen", "0.0.0.0", *authority.options(names="IP:" + first.host))
         stored = self.fill(first, objects(2))
+
+        # The token is not enough, because the store cannot issue a certificate for the new machine.
         self.copy_token(first, second)
         self.assert_refused(second, ["--token", "token", "a"], "did not issue", status=2)
         cert, key = authority.issue("IP:" + second.host)

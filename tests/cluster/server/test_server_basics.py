@@ -7,6 +7,7 @@ import time
 from harness import SLOW, fetch
 from supervised import ServerTest, objects
 from timing import no_stalls, races
+from waiting import wait_for
 
 
 class BasicsTest(ServerTest):
@@ -16,6 +17,8 @@ class BasicsTest(ServerTest):
         banner = store.start("new/data")
         self.assertIn("has created a new store, with 1 disk and 1 replica", banner)
         self.assertIn(f"curl -L -X PUT -d hello {store.url}/greeting", banner)
+
+        # The native API, S3 and the console work.
         self.expect(store.request("PUT", "/greeting", b"hello"), 201)
         self.expect(store.request("PUT", "/greeting", b"again"), 201, 204)
         self.expect(store.s3().put("/bucket"), 200)
@@ -23,11 +26,12 @@ class BasicsTest(ServerTest):
         console = f"http://{store.host}:{store.port + 11}"
         self.assertIn(console, banner)
         self.assertIn(b"greeting", self.expect(fetch("GET", console + "/keys"), 200).body)
-        self.assertIn("give 'larder server' directories on further disks", store.larder("status"))
+        self.assertIn("give 'larder server' directories on further disks", store.run_larder("status").output)
         self.assertEqual([volume["zone"] for volume in store.volumes()], [socket.gethostname().lower()])
 
-        for number in (signal.SIGINT, signal.SIGKILL):
-            store.stop(number)
+        # The objects survive a stop and a crash.
+        for stop_signal in (signal.SIGINT, signal.SIGKILL):
+            store.stop(stop_signal)
             self.assertIn("larder is running, with 1 disk", store.start("new/data"))
             self.assert_readable(store, {"/greeting": b"again", "/bucket/key": b"through S3"})
 
@@ -45,6 +49,7 @@ class BasicsTest(ServerTest):
         self.assertEqual(response.body, b"one")
         self.assertIn("access-control-allow-origin", response.headers)
 
+        # The zone and the number of replicas are remembered.
         self.assertIn("2 disks and 1 replica", store.restart("a", "b"))
         self.assertEqual({volume["zone"] for volume in store.volumes()}, {"rack-1"})
         self.assertIn("2 disks and 2 replicas", store.restart("a", "b", "--replicas", "auto"))
@@ -54,13 +59,17 @@ class BasicsTest(ServerTest):
         store = self.local_machine()
         store.start("a", "b")
         stored = self.fill(store, objects(5))
+
+        # All four programs die, and are started again.
         before = {name: store.parts()[name] for name in ("master", "console", "a", "b")}
         for pid in before.values():
             os.kill(pid, signal.SIGKILL)
         store.await_output("starting it again in 0.1 s", 4)
-        store.until("the store accepts writes", lambda: store.request("PUT", "/new", b"x").status == 201)
-        store.until("the console responds",
-                    lambda: fetch("GET", f"https://{store.host}:{store.port + 11}/").status == 200)
+        wait_for("the store accepts writes", lambda: store.request("PUT", "/new", b"x").status == 201,
+                 every=0.1, ignoring=OSError)
+        wait_for("the console responds",
+                 lambda: fetch("GET", f"https://{store.host}:{store.port + 11}/").status == 200,
+                 every=0.1, ignoring=OSError)
         self.assert_readable(store, stored)
         self.assertFalse({store.parts()[name] for name in before} & set(before.values()))
 
@@ -70,7 +79,7 @@ class BasicsTest(ServerTest):
         store.await_output("is not restarted until")
         self.assertFalse((store / "b").exists())
         (store / "away").rename(store / "b")
-        store.until("the volume server is back", lambda: "b" in store.parts())
+        wait_for("the volume server is back", lambda: "b" in store.parts(), ignoring=OSError)
 
     @no_stalls  # The test pauses the master itself.
     def test_a_second_interrupt_does_not_wait(self):
@@ -78,13 +87,15 @@ class BasicsTest(ServerTest):
         store.start("data")
         os.kill(store.parts()["master"], signal.SIGSTOP)
         store.server.process.send_signal(signal.SIGINT)
-        store.until("the stop has begun", lambda: "console" not in store.parts())
+        wait_for("the stop has begun", lambda: "console" not in store.parts(), ignoring=OSError)
+
         began = time.monotonic()
         store.stop(signal.SIGINT)
         self.assertLess(time.monotonic() - began, 10)
 
     def test_readiness_and_reload(self):
         store = self.local_machine()
+        # This socket stands for systemd.
         manager = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
         manager.bind(str(store.root / "notify"))
         manager.settimeout(60 * SLOW)
@@ -95,11 +106,12 @@ class BasicsTest(ServerTest):
         store.await_banner()
         self.expect(store.request("PUT", "/key", b"x"), 201)
 
+        # A reload applies a valid credentials file, and reports an invalid one.
         (store / "accounts").write_text("owner second-secret admin\n")
-        store.larder("reload", str(store.server.pid))
+        store.run_larder("reload", store.server.pid)
         self.assert_readable(store, {"/key": b"x"})
         (store / "accounts").write_text("owner second-secret nonsense\n")
-        self.assertIn("[master]", store.larder("reload", str(store.server.pid), status=1))
+        self.assertIn("[master]", store.run_larder("reload", store.server.pid, exit_status=1).output)
         store.stop()
         self.assertEqual(manager.recv(100), b"STOPPING=1")
 

@@ -1,13 +1,14 @@
 """The certificates of `larder server` fit the S3 domain, and a clock that has been corrected."""
 import socket
 import ssl
-import subprocess
 
 from certificates import NEW_KEY, openssl
 from clocks import YEAR, Clock
+from command_runner import run_command
 from harness import fetch
 from supervised import ServerTest, objects
 from timing import racing
+from waiting import wait_for
 
 
 class CertificateTest(ServerTest):
@@ -15,9 +16,10 @@ class CertificateTest(ServerTest):
         self.store = self.local_machine()
         self.security = self.store / "a/security"
         self.clock = Clock(str(self.store.root / "clock"))
-        self.wrong = [f"{name}={value}" for name, value in self.clock.environment().items()]
+        self.wrong_clock = [f"{name}={value}" for name, value in self.clock.environment().items()]
 
-    def verifies(self, port, ca, name=None):
+    def verify_certificate(self, port, ca, name=None):
+        """Returns True, or raises SSLError if the port's certificate is not valid for the CA and name."""
         context = ssl.create_default_context(cadata=ca)
         context.verify_flags |= ssl.VERIFY_X509_STRICT
         connection = socket.create_connection((self.store.host, port), 30)
@@ -25,30 +27,35 @@ class CertificateTest(ServerTest):
             return True
 
     def set_up_store(self):
-        self.store.launch("a", "--tls", "--setup-only", env=self.wrong)
+        """Runs --setup-only at the time that `clock` shows."""
+        self.store.launch("a", "--tls", "--setup-only", env=self.wrong_clock)
         self.store.await_exit(0)
 
-    def date_the_ca(self):
+    def install_dated_ca(self):
         """Replaces the CA with one like those of earlier releases, which lasted 30 years."""
-        subprocess.run(["env", *self.wrong, "openssl", "req", "-x509", *NEW_KEY, "-days", "10950",
-                        "-subj", "/CN=larder CA 01234567", "-addext", "keyUsage=critical,keyCertSign",
-                        "-keyout", self.security / "ca-key.pem", "-out", self.security / "ca.pem"],
-                       check=True, capture_output=True)
+        run_command("env", *self.wrong_clock, "openssl", "req", "-x509", *NEW_KEY, "-days", "10950",
+                    "-subj", "/CN=larder CA 01234567", "-addext", "keyUsage=critical,keyCertSign",
+                    "-keyout", self.security / "ca-key.pem", "-out", self.security / "ca.pem")
 
     def test_a_new_ca_is_valid_whenever_it_was_created(self):
         self.clock.shift(YEAR)
         with racing():  # The barrier does not share the store's wrong clock.
-            self.store.start("a", "--tls", env=self.wrong)
+            self.store.start("a", "--tls", env=self.wrong_clock)
         ca = (self.security / "ca.pem").read_text()
+
+        # The CA is still valid when the store restarts with the right time.
         self.store.restart("a")
-        self.assert_readable(self.store, self.fill(self.store, objects(1)))
-        self.verifies(self.store.port, ca)
+        stored = self.fill(self.store, objects(1))
+        self.assert_readable(self.store, stored)
+        self.verify_certificate(self.store.port, ca)
 
     def test_a_dated_ca_is_signed_again(self):
         self.set_up_store()
+
+        # The CA was created when the clock was unset, or a year ahead. It keeps its key.
         for make_wrong in self.clock.unset, lambda: self.clock.shift(YEAR):
             make_wrong()
-            self.date_the_ca()
+            self.install_dated_ca()
             self.set_up_store()
             key = (self.security / "ca-key.pem").read_text()
             self.assertIn("signed again", self.store.run("a", "--setup-only"))
@@ -57,11 +64,15 @@ class CertificateTest(ServerTest):
 
     def test_clients_keep_their_copy_of_a_good_ca(self):
         self.set_up_store()
-        self.date_the_ca()
+        self.install_dated_ca()
         copy = self.store / "copy.pem"
         copy.write_text((self.security / "ca.pem").read_text())
+
+        # A valid CA is left alone.
         self.set_up_store()
         self.assertEqual((self.security / "ca.pem").read_text(), copy.read_text())
+
+        # The copy still works after a start with an unset clock.
         for change in self.clock.unset, lambda: self.clock.shift(0):
             change()
             self.set_up_store()
@@ -71,22 +82,25 @@ class CertificateTest(ServerTest):
         store = self.store
         self.clock.unset()
         self.set_up_store()
-        self.date_the_ca()
+        self.install_dated_ca()
         with racing():  # The barrier would reject the CA, which is not valid now.
-            store.start("a", env=self.wrong)
+            store.start("a", env=self.wrong_clock)
 
         # After the correction, every port gets a valid certificate without a restart.
         self.clock.shift(0)
         store.await_output("signed again")
         ca = (self.security / "ca.pem").read_text()
         for port in store.port, store.port + 1, store.port + 11:
-            store.until(f"port {port} has a valid certificate", lambda port=port: self.verifies(port, ca))
+            wait_for(f"port {port} has a valid certificate",
+                     lambda port=port: self.verify_certificate(port, ca), every=0.1, ignoring=OSError)
 
         # Both clients and the console can use the store.
         store.await_banner()  # This makes the test's client trust the new CA.
-        self.assert_readable(store, self.fill(store, objects(1)))
+        stored = self.fill(store, objects(1))
+        self.assert_readable(store, stored)
         console = f"https://{store.host}:{store.port + 11}/keys?prefix=/photos/"
-        store.until("the console reaches the master", lambda: fetch("GET", console).status == 200)
+        wait_for("the console reaches the master", lambda: fetch("GET", console).status == 200,
+                 every=0.1, ignoring=OSError)
 
     def test_a_token_with_a_dated_ca(self):
         store, other = self.store, self.local_machine()
@@ -94,12 +108,15 @@ class CertificateTest(ServerTest):
         store.options += ["--secret", "secret", "--replicas", "1"]
         self.clock.unset()
         self.set_up_store()
-        self.date_the_ca()
+        self.install_dated_ca()
         self.set_up_store()
         (other / "token").write_text((self.security / "token").read_text())
+
+        # The machine joins, although the store has signed its CA again since the token was written.
         store.start("a")
         other.start("b", "--token", "token")
-        store.until("both disks are up", lambda: [v["state"] for v in store.volumes()] == ["up"] * 2)
+        wait_for("both disks are up", lambda: [volume["state"] for volume in store.volumes()] == ["up"] * 2,
+                 every=0.1, ignoring=OSError)
 
     def test_the_s3_domain(self):
         store = self.store
@@ -107,7 +124,9 @@ class CertificateTest(ServerTest):
         (store / "master.conf").write_text("S3_Domain = '*.S3.example.' # for buckets\n")
         store.start("a", "--master-config", "master.conf")
         for name in "s3.example", "photos.s3.example", store.host:
-            self.verifies(store.port + 10, (self.security / "ca.pem").read_text(), name)
+            self.verify_certificate(store.port + 10, (self.security / "ca.pem").read_text(), name)
+
+        # The next start keeps the certificate.
         store.stop()
         certificate = (self.security / "server.pem").read_text()
         store.run("a", "--master-config", "master.conf", "--setup-only")

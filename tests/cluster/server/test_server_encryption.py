@@ -1,20 +1,26 @@
 """`larder server` refuses disks that are not declared as encrypted, if the store or a variable needs that."""
+from command_runner import ANY
 from namespaces import NetworkTest
 from s3_stores import DEFAULT_ENCRYPTION
 from supervised import ServerTest, objects, wipe
+from waiting import wait_for
 
-DEMAND, DECLARED = "MINIO_KMS_AUTO_ENCRYPTION=on", "LARDER_ENCRYPTED_DISKS=on"
+DEMAND = "MINIO_KMS_AUTO_ENCRYPTION=on"  # With this variable, MinIO encrypts every object.
+DECLARED = "LARDER_ENCRYPTED_DISKS=on"  # With this one, the operator says that the disks are encrypted.
 REFUSAL = "because a bucket has default encryption"
 
 
 def encrypt_bucket(machine):
-    machine.until("the bucket has default encryption",
-                  lambda: machine.s3().put("/photos", DEFAULT_ENCRYPTION, encryption="").status == 200)
-    machine.until("the record has that", lambda: machine.record().get("needs_encryption"))
+    wait_for("the bucket has default encryption",
+             lambda: machine.s3().put("/photos", DEFAULT_ENCRYPTION, encryption="").status == 200,
+             every=0.1, ignoring=OSError)
+    wait_for("the machine's record says that it needs encryption",
+             lambda: machine.record().get("needs_encryption"), ignoring=OSError)
 
 
 def await_warning(machine, text):
-    machine.until("the status warns", lambda: text in machine.larder("status", status=None))
+    wait_for("the status warns", lambda: text in machine.run_larder("status", exit_status=ANY).output,
+             every=0.1)
 
 
 class OneMachine(ServerTest):
@@ -23,12 +29,15 @@ class OneMachine(ServerTest):
         store.env = [DEMAND]
         self.assert_refused(store, ["a"], "or remove MINIO_KMS_AUTO_ENCRYPTION", status=2)
         self.assertIn(DECLARED, store.output())
+
+        # With the declaration, the store is created without a warning.
         self.assertNotIn("MINIO_KMS", store.start("a", env=[DECLARED]))
-        self.assertRegex(store.larder("config"), "encrypted-disks.* on .*LARDER_ENCRYPTED_DISKS")
-        status = store.larder("status")
+        self.assertRegex(store.run_larder("config").output, "encrypted-disks.* on .*LARDER_ENCRYPTED_DISKS")
+        status = store.run_larder("status").output
         self.assertIn("\nencryption           every volume has declared --encrypted-disks\n", status)
         self.assertNotIn("MINIO_KMS", status)
 
+        # Without it, the existing store starts, but warns, and does not claim to encrypt.
         self.assertIn("warning: MINIO_KMS_AUTO_ENCRYPTION", store.restart("a", "--buckets", "photos"))
         await_warning(store, "does NOT encrypt")
         header = "x-amz-server-side-encryption"
@@ -41,16 +50,21 @@ class OneMachine(ServerTest):
         encrypt_bucket(store)
         stored = self.fill(store, objects(3))
         store.stop()
+
+        # Neither an added disk nor a replacement is accepted without the declaration.
         self.assert_refused(store, ["a", "b", "c"], REFUSAL, status=2)
         wipe(store / "a")
         self.assert_refused(store, ["b", "--replace", "a"], REFUSAL, status=2)
         store.start("b", "--replace", "a", "--encrypted-disks")
         self.await_replicas(store, "a", stored)
 
+        # The known disks only get a warning.
         store.restart("a", "b")
         await_warning(store, "default encryption of the bucket photos")
+
+        # Without default encryption, a disk may be added again.
         self.expect(store.s3().delete("/photos", encryption=""), 204)
-        store.until("the record follows", lambda: not store.record().get("needs_encryption"))
+        wait_for("the record follows", lambda: not store.record().get("needs_encryption"), ignoring=OSError)
         self.assertIn("with 3 disks", store.restart("a", "b", "c"))
 
 
@@ -61,6 +75,7 @@ class Joining(NetworkTest):
         encrypt_bucket(first)
         self.copy_token(first, second)
         self.assert_refused(second, ["--token", "token", "a"], REFUSAL, status=2)
+
         self.expect(first.s3().delete("/photos", encryption=""), 204)
         self.assertIn("has joined the store", second.start("--token", "token", "a", env=[DEMAND]))
         await_warning(first, "does NOT encrypt the objects on the volume " + second.host)

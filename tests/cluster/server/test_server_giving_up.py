@@ -6,12 +6,13 @@ import socket
 from failover import FailoverTest, recorded_volumes
 from supervised import ServerTest, objects
 from timing import racing
+from waiting import wait_for
 
 VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 
 
 class GivingUpTest(ServerTest):
-    def assert_kept(self, machine, args, message):
+    def assert_keeps_disks(self, machine, args, message):
         """Checks that a start fails with and without --setup-only, and leaves the records as they are."""
         def records():
             return {path: path.read_bytes() for path in machine.top.glob("*/members.json")}
@@ -25,7 +26,7 @@ class GivingUpTest(ServerTest):
     def drain(self, machine, disk):
         name = next(entry["name"] for entry in machine.record()["disks"]
                     if entry["path"] == str(machine / disk))
-        machine.larder("drain", "--wait", name)
+        machine.run_larder("drain", "--wait", name)
 
 
 class OneMachine(GivingUpTest):
@@ -33,52 +34,62 @@ class OneMachine(GivingUpTest):
         store = self.local_machine()
         store.env = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=a-long-password"]
         store.more["master"] = ["--erasure-above=64", "--erasure-pause=0"]
-        store.start(*"abcdef", "--erasure", "4+2")
+        store.start("a", "b", "c", "d", "e", "f", "--erasure", "4+2")
         stored = self.fill(store, {f"/large/{number}": os.urandom(100000) for number in range(4)})
-        store.larder("rebalance")
-        store.until("the objects are coded", lambda: all(
-            len(recorded_volumes(store, key)) == 6 for key in stored))
+        store.run_larder("rebalance")
+        wait_for("the objects are coded",
+                 lambda: all(len(recorded_volumes(store, key)) == 6 for key in stored),
+                 every=0.1, ignoring=OSError)
+
+        # 4+2 does not survive the loss of three disks.
         store.stop()
-        self.assert_kept(store, [*"abc", "--forget", "d,e,f"], "would be lost")
+        self.assert_keeps_disks(store, ["a", "b", "c", "--forget", "d,e,f"], "would be lost")
 
         # Two disks may go, but a later command must not take a third.
-        store.run(*"abcd", "--forget", "e,f", "--setup-only")
+        store.run("a", "b", "c", "d", "--forget", "e,f", "--setup-only")
         # The stored access keys are an object too, and the ports decide which three disks have it.
         lost = 4 if any(store.holds(disk, ["/admin/s3/c/admin"]) for disk in "abc") else 5
-        self.assert_kept(store, [*"abc", "--forget", "d"], f"{lost} objects would be lost")
+        self.assert_keeps_disks(store, ["a", "b", "c", "--forget", "d"], f"{lost} objects would be lost")
         with racing():  # The fragments cannot be recreated.
-            store.start(*"abcd")
+            store.start("a", "b", "c", "d")
         self.assert_readable(store, stored)
 
     def test_replicas(self):
         store = self.local_machine()
-        store.start(*"ab", "--replicas", "1")
+        store.start("a", "b", "--replicas", "1")
         stored = self.fill(store, objects(30))
         counts = {disk: len(store.holds(disk, stored)) for disk in "ab"}
+
+        # Each disk has the only replica of some objects.
         store.stop()
-        self.assert_kept(store, ["a", "--forget", "b"], f" {counts['b']} objects would be lost")
-        self.assert_kept(store, ["b", "--forget", "a"], f" {counts['a']} objects would be lost")
-        self.assert_kept(store, ["a", "--replace", "c"], f" {counts['b']} objects would be lost")
-        store.start(*"ab")
+        self.assert_keeps_disks(store, ["a", "--forget", "b"], f" {counts['b']} objects would be lost")
+        self.assert_keeps_disks(store, ["b", "--forget", "a"], f" {counts['a']} objects would be lost")
+        self.assert_keeps_disks(store, ["a", "--replace", "c"], f" {counts['b']} objects would be lost")
+
+        # After a drain, a disk may go.
+        store.start("a", "b")
         self.drain(store, "b")
         store.restart("a", "--forget", "b")
         self.assert_readable(store, stored)
 
     def test_an_acknowledged_loss_does_not_count(self):
         store = self.local_machine()
-        store.start(*"ab", "--replicas", "1")
+        store.start("a", "b", "--replicas", "1")
         stored = self.fill(store, objects(30))
         lost = sorted(store.holds("b", stored))
+
+        def are_losses_known():
+            store.run_larder("verify", exit_status=1)
+            return len(store.run_larder("lost").stdout.splitlines()) == len(lost)
 
         # One disk loses its files, and the losses are acknowledged.
         store.stop()
         for folder in (store / "b/volume").glob("[0-9a-f][0-9a-f]"):
             shutil.rmtree(folder)
         with racing():  # The objects cannot be repaired.
-            store.start(*"ab")
-            store.until("the losses are known", lambda: store.larder("verify", status=1) and len(
-                store.larder("lost").splitlines()) == len(lost))
-            store.larder("lost", "--acknowledge", "--all")
+            store.start("a", "b")
+            wait_for("the losses are known", are_losses_known, every=0.1)
+            store.run_larder("lost", "--acknowledge", "--all")
 
         # The disk can then be given up.
         self.drain(store, "b")
@@ -87,7 +98,7 @@ class OneMachine(GivingUpTest):
 
     def test_only_replicas_that_are_there_count(self):
         store = self.local_machine()
-        store.start(*"abc")
+        store.start("a", "b", "c")
         self.expect(store.s3().put("/versions"), 200)
         self.expect(store.s3().put("/versions", VERSIONING, versioning=""), 200)
         for body in (b"old", b"new"):
@@ -102,18 +113,18 @@ class OneMachine(GivingUpTest):
         (store / "old/.larder").rename(store / "a/volume/.larder")
 
         # Giving up a disk is refused unless another disk with the files is in use.
-        self.assert_kept(store, ["a", "--forget", "b,c"], "would be lost")
-        self.assert_kept(store, ["a", "--without", "b", "--forget", "c"], "would be lost")
-        store.run(*"ab", "--forget", "c", "--setup-only")
+        self.assert_keeps_disks(store, ["a", "--forget", "b,c"], "would be lost")
+        self.assert_keeps_disks(store, ["a", "--without", "b", "--forget", "c"], "would be lost")
+        store.run("a", "b", "--forget", "c", "--setup-only")
 
     def test_without_an_index(self):
         store = self.local_machine()
-        store.start(*"abc", "--replicas", "1")
+        store.start("a", "b", "c", "--replicas", "1")
         self.fill(store, objects(30))
         store.stop()
         shutil.rmtree(store / "a")
-        self.assert_kept(store, ["b", "--forget", "a,c"], "no usable index")
-        store.run(*"bc", "--forget", "a", "--setup-only")
+        self.assert_keeps_disks(store, ["b", "--forget", "a,c"], "no usable index")
+        store.run("b", "c", "--forget", "a", "--setup-only")
 
 
 class SeveralMachines(GivingUpTest, FailoverTest):
@@ -121,48 +132,53 @@ class SeveralMachines(GivingUpTest, FailoverTest):
         first, second = self.new_hosts(2)
         self.found(first, "--replicas", "1")
         self.copy_token(first, second)
-        second.start("--token", "token", *"ab")
+        second.start("--token", "token", "a", "b")
         stored = self.fill(first, objects(60))
         count = len(second.holds("b", stored))
 
         # The master's count of the objects makes the other machine refuse.
         second.stop()
-        self.assert_kept(second, ["a", "--forget", "b"], f" {count} objects would be lost")
+        self.assert_keeps_disks(second, ["a", "--forget", "b"], f" {count} objects would be lost")
 
         # After a drain, the disk can be given up, but only while a master can confirm that.
-        second.start(*"ab")
+        second.start("a", "b")
         self.drain(second, "b")
         for machine in (second, first):
             machine.stop()
-        self.assert_kept(second, ["a", "--forget", "b"], "no master has counted them")
+        self.assert_keeps_disks(second, ["a", "--forget", "b"], "no master has counted them")
         with racing():  # The other machine is down.
             first.start("a")
         second.start("a", "--forget", "b")
         self.assert_readable(first, stored)
 
     def start_volume(self, machine):
+        def accepts_connections():
+            with socket.create_connection((machine.host, 3001), timeout=10):
+                return True
+
         machine.launch("a")
-        machine.until("the volume server listens", lambda: socket.create_connection(
-            (machine.host, 3001), 10).close() is None)
+        wait_for("the volume server listens", accepts_connections, ignoring=OSError)
 
     def test_only_files_that_another_machine_confirms_count(self):
         first, second = self.new_hosts(2)
-        first.start(*"ab", "--listen", "0.0.0.0", "--replicas", "2")
+        first.start("a", "b", "--listen", "0.0.0.0", "--replicas", "2")
         self.join(second, first)
         stored = self.fill(first, objects(30))
         self.await_replicas(second, "a", stored)
         first.settle()
         for machine in (second, first):
             machine.stop()
-        self.assert_kept(first, ["a", "--forget", "b"], "would be lost")
+        self.assert_keeps_disks(first, ["a", "--forget", "b"], "would be lost")
 
         # The volume runs, but lacks files that the index has no doubt about.
         folders = list((second / "a/volume").glob("[0-9a-f][0-9a-f]"))
         for folder in folders:
             folder.rename(second / ("hidden-" + folder.name))
         self.start_volume(second)
-        self.assert_kept(first, ["a", "--forget", "b"],
-                         f" {len(first.holds('b', stored))} objects would be lost")
+        self.assert_keeps_disks(first, ["a", "--forget", "b"],
+                                f" {len(first.holds('b', stored))} objects would be lost")
+
+        # With its files back, it confirms them, and the disk may go.
         second.stop()
         for folder in folders:
             (second / ("hidden-" + folder.name)).rename(folder)
@@ -176,9 +192,10 @@ class SeveralMachines(GivingUpTest, FailoverTest):
         self.join(second, first)
         stored = self.fill(first, objects(30))
         self.assertTrue(second.holds("a", stored))
+
         first.stop()
         shutil.rmtree(first / "a/index")
         first.run("--replace", "a", "--forget", f"{second.host}:3001", "--setup-only")
         first.start("a", "--listen", "0.0.0.0")
-        first.until("the volume is removed", lambda: len(first.volumes()) == 1)
+        wait_for("the volume is removed", lambda: len(first.volumes()) == 1, every=0.1, ignoring=OSError)
         self.assert_readable(first, stored)

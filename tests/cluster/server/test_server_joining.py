@@ -1,11 +1,11 @@
 """`larder server --token`: the token file, and networks that are unusual or broken."""
 import base64
 import json
-import subprocess
 import time
 
+from command_runner import FAILURE, run_larder
 from namespaces import NetworkTest
-from supervised import LARDER, snapshot
+from supervised import snapshot
 from timing import races
 
 
@@ -14,38 +14,47 @@ class JoiningTest(NetworkTest):
     def test_tokens_and_unreachable_machines(self):
         """The cases share one test, so that their long waits overlap."""
         first, second, early, hidden, other = (self.host() for _ in range(5))
+
+        # `early` has the token of a store that never starts.
         other.run("a", "--listen", "0.0.0.0", "--setup-only")
-        foreign = (other / "a/security/token").read_text()
+        foreign_token = (other / "a/security/token").read_text()
         began = time.monotonic()
         early.launch("--token", other / "a/security/token", "a")
 
+        # `hidden` advertises an address at which the master cannot reach it.
         first.start("a", "--listen", "0.0.0.0")
         self.copy_token(first, hidden)
         hidden.launch("--token", "token", "a", "--advertise", other.host)
 
-        text = (first / "a/security/token").read_text()
-        token = json.loads(text)
+        # Meanwhile, `second` tries broken tokens, which are refused at once.
+        token_text = (first / "a/security/token").read_text()
+        token = json.loads(token_text)
         wrong_secret = base64.b64encode(b"x" * 64).decode()
         for content, message, status in (
-                (text[:len(text) // 2], "not a complete token", 2), ("", "not a complete token", 2),
-                (json.dumps({**token, "larder_token": 2}), "newer release", 2),
-                (json.dumps({**token, "secret": wrong_secret}), "cannot join the store", 1),
-                (text.replace(first.host, "127.0.0.1"), "names a loopback address", 1),
-                (foreign.replace(other.host, first.host), "certificate", 1)):
+            (token_text[:len(token_text) // 2], "not a complete token", 2), ("", "not a complete token", 2),
+            (json.dumps({**token, "larder_token": 2}), "newer release", 2),
+            (json.dumps({**token, "secret": wrong_secret}), "cannot join the store", 1),
+            (token_text.replace(first.host, "127.0.0.1"), "names a loopback address", 1),
+            (foreign_token.replace(other.host, first.host), "certificate", 1)):
             (second / "token").write_text(content)
             self.assert_refused(second, ["--token", "token", "a"], message, status)
             self.assertNotIn("does not respond yet", second.output())
+
         # This banner must come before the next join, which restarts the master.
         self.assertIn("the master can reach their ports at " + other.host, hidden.await_banner())
-        (second / "token").write_bytes(text.replace("\n", "\r\n").encode("utf-16"))
+
+        # A token still works after Windows has changed its encoding and line endings.
+        (second / "token").write_bytes(token_text.replace("\n", "\r\n").encode("utf-16"))
         self.assertIn("has joined the store", second.start("--token", "token", "a"))
-        self.assertIn("Added 'app'", second.larder("key", "add", "app"))
-        plain = subprocess.run([*first.prefix, LARDER, "status"], capture_output=True, text=True, timeout=60)
-        self.assertIn("use --store DIR", plain.stderr)
+        self.assertIn("Added 'app'", second.run_larder("key", "add", "app").output)
+        without_store = run_larder("status", prefix=first.prefix, exit_status=FAILURE)
+        self.assertIn("use --store DIR", without_store.stderr)
+
         second.stop()
         self.assert_refused(second, ["a", "--replicas", "2"], "only on the first machine", status=2)
         self.assert_refused(other, ["a", "--token", second / "token"], "different store", status=2)
 
+        # `hidden` joins with its real address. `early` gives up after 30 seconds, and has written nothing.
         self.assertIn("has joined the store", hidden.restart("a", "--advertise", ""))
         self.assertIn("cannot join the store at 10.9.0.5:3000", early.await_exit(1))
         self.assertGreater(time.monotonic() - began, 29)

@@ -1,13 +1,16 @@
 """`larder server` on several secured machines: setting them up, and losing one of them."""
+from command_runner import ANY
 from namespaces import NetworkTest
 from supervised import objects, wipe
 from timing import real_timeouts
+from waiting import wait_for
 
 
 class MachinesTest(NetworkTest):
     def await_survival(self, first, text):
-        first.until("the store survives " + text,
-                    lambda: first.admin("status")["survives"]["text"].startswith(text))
+        wait_for("the store survives " + text,
+                 lambda: first.admin("status")["survives"]["text"].startswith(text),
+                 every=0.1, ignoring=OSError)
 
     @real_timeouts
     def test_three_machines_and_a_cut(self):
@@ -15,13 +18,14 @@ class MachinesTest(NetworkTest):
         first, second, third = (self.host(f"store{number}") for number in (1, 2, 3))
         first.start("a", "--listen", "0.0.0.0")
         stored = self.fill(first, objects(30))
+
         self.copy_token(first, second, third)
         self.assertIn("joined the store, with 3 disks and 3 replicas",
-                      second.start("--token", "token", *"ab"))
+                      second.start("--token", "token", "a", "b"))
         self.assertIn("joined the store, with 4 disks and 3 replicas", third.start("--token", "token", "a"))
         self.await_replicas(third, "a", stored)
         self.await_survival(first, "any two machines")
-        self.assertIn("survives: any two machines", third.larder("status", status=None))
+        self.assertIn("survives: any two machines", third.run_larder("status", exit_status=ANY).output)
         self.assertEqual(sorted(volume["zone"] for volume in first.volumes()),
                          ["store1", "store2", "store2", "store3"])
 
@@ -29,20 +33,23 @@ class MachinesTest(NetworkTest):
         self.disconnect(second)
         for key, body in stored.items():
             self.assertEqual(self.expect(first.s3().get(key), 200).body, body)
-        first.until("the master has noticed",
-                    lambda: [volume["state"] for volume in first.volumes()].count("down") == 2)
+        wait_for("the master has noticed",
+                 lambda: [volume["state"] for volume in first.volumes()].count("down") == 2,
+                 every=0.1, ignoring=OSError)
         self.assert_readable(first, stored)
-        self.assertEqual(third.larder("get", "photos/0").encode(), stored["/photos/0"])
+        self.assertEqual(third.run_larder("get", "photos/0").stdout_bytes, stored["/photos/0"])
         later = self.fill(first, objects(5, "/later/"))
         self.expect(first.s3().put("/photos/through-s3", b"x"), 200)
 
         self.reconnect(second)
-        first.until("the second machine has caught up",
-                    lambda: second.holds("a", later) | second.holds("b", later) == set(later))
+        wait_for("the second machine has caught up",
+                 lambda: second.holds("a", later) | second.holds("b", later) == set(later))
         self.assert_readable(first, stored | later)
 
     def test_equal_host_names_and_lost_machines(self):
         first, second, third = self.host(), self.host(), self.host()
+
+        # Two machines start before the first, and wait for it. Their zones differ despite the same name.
         first.run("a", "--listen", "0.0.0.0", "--setup-only", "--no-failover")
         first.home = first / "a"
         self.copy_token(first, second, third)
@@ -52,8 +59,9 @@ class MachinesTest(NetworkTest):
         first.start("a", "--listen", "0.0.0.0")
         for machine in (second, third):
             self.assertIn("has joined the store", machine.await_banner())
-        first.until("there are three replicas", lambda: first.admin("status")["replicas"] == 3
-                    and first.admin("status")["ready"])
+        wait_for("there are three replicas",
+                 lambda: first.admin("status")["replicas"] == 3 and first.admin("status")["ready"],
+                 every=0.1, ignoring=OSError)
         zones = ["store", "store-10.9.0.2", "store-10.9.0.3"]
         self.assertEqual(sorted(volume["zone"] for volume in first.volumes()), zones)
         stored = self.fill(first, objects(10))
@@ -64,16 +72,18 @@ class MachinesTest(NetworkTest):
         first.stop()
         second.stop()
         second.launch("a")
-        second.until("the volume server runs", lambda: "a" in second.parts())
+        wait_for("the volume server runs", lambda: "a" in second.parts(), ignoring=OSError)
         first.start("a")
         self.assertIn("has joined the store", second.await_banner())
 
+        # A wiped machine needs --replace.
         third.stop()
         wipe(third / "a")
         self.assert_refused(third, ["--token", "token", "a"], "already has a disk at 10.9.0.3:3001")
         self.assertIn("has joined the store", third.start("--token", "token", "--replace", "a"))
         self.await_replicas(third, "a", stored)
 
+        # The first machine is wiped too, and rebuilds the index from the others.
         first.stop()
         wipe(first / "a")
         self.copy_token(second, first)
@@ -93,7 +103,8 @@ class MachinesTest(NetworkTest):
         self.assert_readable(first, stored)
 
         # The package passes the old token at every start, but the disk that was given up stays gone.
-        first.until("the record has forgotten the disk", lambda: len(first.record()["volumes"]) == 2)
+        wait_for("the record has forgotten the disk", lambda: len(first.record()["volumes"]) == 2,
+                 ignoring=OSError)
         first.stop()
         (first / "a/index").rename(first / "older-index")
         self.assertIn("2 disks and 3 replicas", first.start("--token", "token", "--replace", "a"))

@@ -5,18 +5,20 @@ import socket
 import time
 
 from supervised import ServerTest, objects, snapshot, wipe
+from waiting import wait_for
 
 
 class MissingDisks(ServerTest):
     def await_healthy(self, store, stored):
-        store.until("all volumes are up", lambda: [v["state"] for v in store.volumes()] == ["up"] * 3)
-        store.larder("repair", "--wait")
+        wait_for("all volumes are up", lambda: [volume["state"] for volume in store.volumes()] == ["up"] * 3,
+                 every=0.1, ignoring=OSError)
+        store.run_larder("repair", "--wait")
         self.await_replicas(store, "abc", stored)
-        self.assertRegex(store.larder("status"), "^ready")
+        self.assertRegex(store.run_larder("status").output, "^ready")
 
     def test_a_machine_with_three_disks(self):
         store = self.local_machine()
-        store.start(*"abc")
+        store.start("a", "b", "c")
         stored = self.fill(store, objects(5))
         self.await_replicas(store, "abc", stored)
         store.stop()
@@ -31,9 +33,10 @@ class MissingDisks(ServerTest):
         (store / "b").mkdir()
         self.assert_refused(store, "abcd", "while the disk of")
 
-        said = store.start(*"abc")
-        self.assertIn(f"starting without the disk of {store / 'b'}, which is empty", said)
-        self.assertIn(f"WARNING: A disk is missing: {store / 'b'} is empty. Mount it", said)
+        # The store serves without a disk that has no index, and does not write to its mount point.
+        output = store.start("a", "b", "c")
+        self.assertIn(f"starting without the disk of {store / 'b'}, which is empty", output)
+        self.assertIn(f"WARNING: A disk is missing: {store / 'b'} is empty. Mount it", output)
         stored |= self.fill(store, objects(3, "/later/"))
         self.assert_readable(store, stored)
         self.assertEqual(snapshot(store / "b"), {})
@@ -45,6 +48,7 @@ class MissingDisks(ServerTest):
         store.await_output("now holds a different disk")
         (store / "b").rename(store / "wrong")
         self.assertEqual(snapshot(store / "wrong"), before)
+
         (store / "away").rename(store / "b")
         store.await_banner(2)
         self.await_healthy(store, stored)
@@ -53,18 +57,19 @@ class MissingDisks(ServerTest):
         # Reading the start of a process's memory fails with EIO, like reading a broken disk.
         (store / "c/members.json").unlink()
         (store / "c/members.json").symlink_to("/proc/self/mem")
-        self.assertIn(f"{store / 'c'} gives I/O errors", store.start(*"abc"))
+        self.assertIn(f"{store / 'c'} gives I/O errors", store.start("a", "b", "c"))
         stored |= self.fill(store, objects(3, "/last/"))
         store.stop()
+
         wipe(store / "c")
-        store.run(*"abc", "--setup-only", "--replace", "c")
-        self.assertNotIn("MISSING", store.start(*"abc"))
+        store.run("a", "b", "c", "--setup-only", "--replace", "c")
+        self.assertNotIn("MISSING", store.start("a", "b", "c"))
         self.await_healthy(store, stored)
 
     def test_a_disk_that_hangs_and_one_that_does_not_exist(self):
         """Opening a FIFO blocks, like opening a file on a disk that hangs."""
         store = self.local_machine()
-        store.start(*"abc")
+        store.start("a", "b", "c")
         stored = self.fill(store, objects(3))
         self.await_replicas(store, "abc", stored)
         store.stop()
@@ -76,20 +81,20 @@ class MissingDisks(ServerTest):
         self.addCleanup(socket.create_server((store.host, store.port + 2)).close)
 
         # The store starts, names both disks, and does not create the missing directory.
-        store.launch(*"abc")
+        store.launch("a", "b", "c")
         store.await_output("which does not respond")
         self.assertIn(f"{store / 'c'} does not exist", store.await_banner())
         self.assertFalse((store / "c").exists())
-        store.until("the master runs", lambda: store.admin("status"))
+        wait_for("the master runs", lambda: store.admin("status"), every=0.1, ignoring=OSError)
         store.stop()
 
     def test_a_disk_that_comes_and_goes(self):
         store = self.local_machine()
-        store.start(*"abc")
+        store.start("a", "b", "c")
         store.stop()
         for disk in "bc":
             (store / disk).rename(store / f"{disk}-away")
-        store.start(*"abc")
+        store.start("a", "b", "c")
 
         # One disk returns, and is missing again when the other returns.
         (store / "b-away").rename(store / "b")
@@ -105,4 +110,4 @@ class MissingDisks(ServerTest):
         self.assertEqual(store.output().count(f"{store / 'b'} is back"), 1)
 
         # A restart uses it at once.
-        self.assertNotIn("MISSING", store.restart(*"abc"))
+        self.assertNotIn("MISSING", store.restart("a", "b", "c"))

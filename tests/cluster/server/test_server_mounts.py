@@ -1,9 +1,10 @@
 """`larder server` does not mistake disks that are not mounted for a new store."""
-import subprocess
 
-from harness import BIN, ROOT, patience
+from command_runner import run_command
+from harness import BIN, ROOT
 from namespaces import NetworkTest
 from supervised import ServerTest, wipe
+from waiting import wait_for
 
 
 class FstabTest(NetworkTest):
@@ -20,24 +21,28 @@ class FstabTest(NetworkTest):
         self.store.seen("/etc/fstab").write_text(
             f"# comment\nUUID=1 / ext4 defaults 0 1\nUUID=2 none swap sw\nUUID=3 {escaped} ext4 {options}\n")
 
-    def assert_unmounted(self, *args):
+    def assert_refused_as_unmounted(self, *args):
         self.assert_refused(self.store, [*args, "--setup-only"],
                             f"{self.disk} is in /etc/fstab, but is not mounted")
 
     def test_a_new_directory(self):
         store = self.store
         (store / "link").symlink_to("my disk")
+
+        # No spelling of the mount point or of the directory is accepted while nothing is mounted.
         for point in self.disk, f"{self.disk}/", store / "link":
             self.list_in_fstab(point)
-            self.assert_unmounted("my disk/larder")
-        self.assert_unmounted("my disk")
-        self.assert_unmounted("link/a/b")
+            self.assert_refused_as_unmounted("my disk/larder")
+        self.assert_refused_as_unmounted("my disk")
+        self.assert_refused_as_unmounted("link/a/b")
+
+        # A directory whose name only begins like the mount point is accepted.
         store.run("my disk 2", "--setup-only")
-        self.assert_unmounted("my disk 2", "my disk/larder")
+        self.assert_refused_as_unmounted("my disk 2", "my disk/larder")
         store.run("my disk 2", "--setup-only")
 
         self.inside(store, "mount", "--bind", self.disk, self.disk)  # systemd does this for ReadWritePaths=.
-        self.assert_unmounted("my disk/larder")
+        self.assert_refused_as_unmounted("my disk/larder")
         self.inside(store, "mount", "-t", "tmpfs", "none", self.disk)
         self.assertNotIn("fstab", store.run("my disk/larder", "--setup-only"))
 
@@ -47,9 +52,10 @@ class FstabTest(NetworkTest):
         (self.disk / "inner").mkdir()
         self.inside(store, "mount", "-t", "tmpfs", "none", self.disk / "inner")
         store.run("my disk/inner/larder", "--setup-only")
+
         (store / "source").mkdir()
         self.list_in_fstab(self.disk, "bind")
-        self.assert_unmounted("my disk/larder")
+        self.assert_refused_as_unmounted("my disk/larder")
         self.inside(store, "mount", "--bind", store / "source", self.disk)
         store.run("my disk/larder", "--setup-only")
 
@@ -70,7 +76,8 @@ class FstabTest(NetworkTest):
         # The disk is used once it is mounted, and nothing was written below the mount point.
         self.inside(store, "mount", "--bind", store / "device", self.disk)
         store.await_banner(2)
-        store.until("both disks are up", lambda: [v["state"] for v in store.volumes()] == ["up"] * 2)
+        wait_for("both disks are up", lambda: [volume["state"] for volume in store.volumes()] == ["up"] * 2,
+                 every=0.1, ignoring=OSError)
         self.assertEqual(list(self.disk.iterdir()), [])  # The mount is not visible from here.
 
     def test_a_store_below_a_bare_mount_point_still_starts(self):
@@ -87,18 +94,17 @@ class ServiceTest(ServerTest):
             f"dir = {store / 'a'}\nlisten = {store.host}\nport = {store.port}\ns3 = off\nconsole = off\n"
             "setup-only = true\n")
 
-        def start(status):
-            done = subprocess.run([ROOT + "/tools/package/start-server.sh", BIN + "/larder", store.top],
-                                  env={"STATE_DIRECTORY": store / "state"}, capture_output=True, text=True,
-                                  timeout=60 * patience())
-            self.assertEqual(done.returncode, status, done)
-            return done.stderr
+        def start_service(**options):
+            return run_command(ROOT + "/tools/package/start-server.sh", BIN + "/larder", store.top,
+                               env={"STATE_DIRECTORY": store / "state"}, **options)
 
         store.run("a", "--setup-only")  # The store is older than the service's memory.
-        self.assertNotIn("--state-file", start(0))
-        start(0)
+        self.assertNotIn("--state-file", start_service().stderr)
+        start_service()
+
+        # An empty disk becomes a new store only after the service's memory has been deleted.
         wipe(store / "a")
-        self.assertIn(f"delete {store / 'state/has-store'}", start(1))
+        self.assertIn(f"delete {store / 'state/has-store'}", start_service(exit_status=1).stderr)
         self.assertEqual(list((store / "a").iterdir()), [])
         (store / "state/has-store").unlink()
-        start(0)
+        start_service()

@@ -34,11 +34,13 @@ class ReplaceTest(ServerTest):
         for disk in "ba":
             wipe(store / disk)
             with racing():  # The objects must be readable while the disk is refilled.
-                self.assertEqual("Rebuilding the index" in store.start(*"ab", "--replace", disk), disk == "a")
+                banner = store.start("a", "b", "--replace", disk)
+            self.assertEqual("Rebuilding the index" in banner, disk == "a")  # Only "a" had the index.
             self.assert_recovered(store, "ab")
-            store.larder("repair", "--wait")
+            store.run_larder("repair", "--wait")
             store.stop()
-        self.assertIn("has no effect", store.start(*"ab", "--replace", "a"))
+
+        self.assertIn("has no effect", store.start("a", "b", "--replace", "a"))
         self.assert_recovered(store, "ab")
 
     def test_two_of_three_disks_at_new_paths(self):
@@ -46,7 +48,7 @@ class ReplaceTest(ServerTest):
         shutil.rmtree(store / "a")
         shutil.rmtree(store / "c")
         store.run("b", "--replace", "x", "--replace", "y", "--setup-only")
-        self.assertIn("3 disks and 3 replicas", store.start(*"bxy"))
+        self.assertIn("3 disks and 3 replicas", store.start("b", "x", "y"))
         self.assert_recovered(store, "bxy")
 
     def test_at_a_new_address(self):
@@ -55,28 +57,28 @@ class ReplaceTest(ServerTest):
             wipe(store / disk)
             store.options = self.local_machine().options
             with racing():  # The objects must be readable while the disk is refilled.
-                self.assertIn("3 disks and 3 replicas", store.start(*"abc", "--replace", disk))
+                self.assertIn("3 disks and 3 replicas", store.start("a", "b", "c", "--replace", disk))
             self.assert_recovered(store, "abc")
-            store.larder("repair", "--wait")
+            store.run_larder("repair", "--wait")
             store.stop()
 
     def test_with_shifted_ports(self):
         """Disks may take each other's addresses, but not while one of them is being replaced."""
         store = self.stopped_store("abc")
-        store.start(*"abc", "--volume-port", store.port + 2)
+        store.start("a", "b", "c", "--volume-port", store.port + 2)
         self.assert_recovered(store, "abc")
         store.stop()
         wipe(store / "a")
-        self.assert_refused(store, [*"abc", "--replace", "a", "--volume-port", store.port + 2],
+        self.assert_refused(store, ["a", "b", "c", "--replace", "a", "--volume-port", store.port + 2],
                             "by which the store knows another disk")
-        store.start(*"abc", "--replace", "a", "--volume-port", store.port + 6)
+        store.start("a", "b", "c", "--replace", "a", "--volume-port", store.port + 6)
         self.assert_recovered(store, "abc")
 
     def test_forgetting_the_index_disk(self):
         store = self.stopped_store("abc")
         shutil.rmtree(store / "a")
-        self.assert_refused(store, [*"bc", "--forget", "a", "--without", "c"], "needs all other disks")
-        self.assertIn("2 disks and 3 replicas", store.start(*"bc", "--forget", "a"))
+        self.assert_refused(store, ["b", "c", "--forget", "a", "--without", "c"], "needs all other disks")
+        self.assertIn("2 disks and 3 replicas", store.start("b", "c", "--forget", "a"))
         self.assert_recovered(store, "bc")
         store.stop()
         shutil.rmtree(store / "b")
@@ -85,28 +87,30 @@ class ReplaceTest(ServerTest):
 
     def test_forgetting_a_disk_counts_the_lost_objects(self):
         store = self.local_machine()
-        store.start(*"ab", "--replicas", "1")
-        lost = store.holds("b", self.fill(store, objects(30)))
+        store.start("a", "b", "--replicas", "1")
+        stored = self.fill(store, objects(30))
+        lost = store.holds("b", stored)
         store.stop()
         with racing():  # The lost objects are never repaired.
             store.start("a", "--forget", "b", "--allow-loss")
-        store.until("the volume is removed", lambda: len(store.volumes()) == 1)
+        wait_for("the volume is removed", lambda: len(store.volumes()) == 1, every=0.1, ignoring=OSError)
         store.await_output(f" {len(lost)} objects will be lost")
 
     def store_with_outdated_member_lists(self):
         """Returns a running store that has forgotten the disk c, whose other volumes still list it. That
         state usually lasts for a fraction of a second."""
         store = self.local_machine()
-        store.start(*"abc")
+        store.start("a", "b", "c")
         self.stored = self.fill(store, objects(3))
         self.await_replicas(store, "abc", self.stored)
-        member_list, self.forgotten = store / "b/volume/.larder/members", f"{store.host}:{store.port + 3}"
-        store.until("b has a member list", lambda: self.forgotten in member_list.read_text())
+        member_list = store / "b/volume/.larder/members"
+        self.forgotten = f"{store.host}:{store.port + 3}"
+        wait_for("b has a member list", lambda: self.forgotten in member_list.read_text(), ignoring=OSError)
         store.stop()
         shutil.rmtree(store / "c")
         for disk in "ab":  # This keeps the volumes from replacing their lists.
             (store / disk / "volume/.larder/members.new").mkdir()
-        store.start(*"ab", "--forget", "c", "--replicas", "2")
+        store.start("a", "b", "--forget", "c", "--replicas", "2")
         self.assertIn(self.forgotten, member_list.read_text())
         return store
 
@@ -117,17 +121,19 @@ class ReplaceTest(ServerTest):
         shutil.rmtree(store / "a")
         store.start("b", "--forget", "a", "--replicas", "1")
         self.assert_readable(store, self.stored)
-        store.until("the record has one volume", lambda: len(store.record()["volumes"]) == 1)
+        wait_for("the record has one volume", lambda: len(store.record()["volumes"]) == 1, ignoring=OSError)
 
     def test_a_volume_that_is_added_again_is_not_removed(self):
         store = self.store_with_outdated_member_lists()
         self.expect(store.request("POST", "/admin/add-volume", self.forgotten.encode()), 200)
         entry = {"name": self.forgotten, "address": self.forgotten}
-        store.until("the record has it as a member", lambda: entry in store.record()["volumes"])
+        wait_for("the record has it as a member", lambda: entry in store.record()["volumes"],
+                 ignoring=OSError)
         self.assertIn(self.forgotten, [volume["name"] for volume in store.volumes()])
+
         # An older index would lack a volume in the same way, and a rebuild must not skip that one.
         self.expect(store.request("POST", "/admin/remove-volume?lost", self.forgotten.encode()), 200)
-        store.until("the record has changed", lambda: entry not in store.record()["volumes"])
+        wait_for("the record has changed", lambda: entry not in store.record()["volumes"], ignoring=OSError)
         self.assertIn({**entry, "removed": True}, store.record()["volumes"])
 
     def test_a_corrupt_index(self):
@@ -138,15 +144,17 @@ class ReplaceTest(ServerTest):
 
     def test_interrupted_and_run_again(self):
         store = self.stopped_store("abc")
+
+        # The replacement is killed as soon as each of these files exists. Only "a" gets an index.
         steps = ("members.json", "volume/.larder/id", "index*", "index/CURRENT")
         for disk, files in (("a", steps), ("b", steps[:2])):
             wipe(store / disk)
             for name in files:
-                store.launch(*"abc", "--replace", disk)
+                store.launch("a", "b", "c", "--replace", disk)
                 wait_for(f"{name} exists",
                          lambda path=f"{disk}/{name}": any(store.top.glob(path)), every=0.001)
                 store.stop(signal.SIGKILL)
-            store.start(*"abc", "--replace", disk)
+            store.start("a", "b", "c", "--replace", disk)
             self.assert_recovered(store, "abc")
-            store.larder("repair", "--wait")
+            store.run_larder("repair", "--wait")
             store.stop()

@@ -7,16 +7,17 @@ from harness import fetch
 from s3 import texts
 from supervised import Endpoint, ServerTest, snapshot
 from timing import races
+from waiting import wait_for
 
 OWNER = ("ops+s3@example.com", "#p@ss:w/rd+=$&%'\\é")
 
 
-def variables(account, buckets="", prefix="LARDER"):
+def root_variables(account, buckets="", prefix="LARDER"):
     return [f"{prefix}_ROOT_USER={account[0]}", f"{prefix}_ROOT_PASSWORD={account[1]}",
             f"LARDER_BUCKETS={buckets}"]
 
 
-class Checks:
+class AccountChecks:
     def buckets(self, machine, account):
         response = Endpoint(machine.settings["s3"], account).request("GET", "/")
         return texts(self.expect(response, 200), "Buckets/Bucket/Name")
@@ -25,33 +26,38 @@ class Checks:
         self.expect(Endpoint(machine.settings["s3"], account).request("GET", "/"), 403)
 
     def access_keys(self, machine):
-        return [line.split()[0] for line in machine.larder("key", "list").splitlines()[1:]]
+        return [line.split()[0] for line in machine.run_larder("key", "list").stdout.splitlines()[1:]]
 
 
-class RootKeyTest(Checks, ServerTest):
+class RootKeyTest(AccountChecks, ServerTest):
     def await_probe(self, machine):
         """Returns as soon as a health check passes, without waiting for the banner."""
         machine.settings = {"s3": f"http://{machine.host}:{machine.port + 10}"}
 
         def is_ready():
             assert machine.running(), machine.output()
-            try:
-                return fetch("GET", machine.settings["s3"] + "/minio/health/ready").status == 200
-            except OSError:
-                return False
-        machine.until("the probe passes", is_ready)
+            return fetch("GET", machine.settings["s3"] + "/minio/health/ready").status == 200
+
+        wait_for("the probe passes", is_ready, ignoring=OSError)
 
     @races  # The variables must apply as soon as the banner appears.
     def test_every_start_applies_the_variables(self):
         store = self.local_machine(tls=False)  # The probe begins before the store has a CA.
+
+        # The buckets exist when the first health check passes, despite odd separators and line endings.
         many = [f"b{number:02}" for number in range(40)]
-        store.launch("a", env=[line + "\r" for line in variables(OWNER, " one, two\tone;" + " ".join(many))])
+        store.launch("a",
+                     env=[line + "\r" for line in root_variables(OWNER, " one, two\tone;" + " ".join(many))])
         self.await_probe(store)
         self.assertEqual(self.buckets(store, OWNER), [*many, "one", "two"])
         store.await_banner()
+
+        # The status reports a start whose changes are still pending.
         (store / "a/pending").touch()
-        self.assertIn("has yet to confirm", store.larder("status", status=1))
+        self.assertIn("has yet to confirm", store.run_larder("status", exit_status=1).output)
         (store / "a/pending").unlink()
+
+        # The root key is the only one. No program has its secret key in its environment or its arguments.
         self.assertEqual(self.access_keys(store), [OWNER[0]])
         self.expect(fetch("GET", store.url + "/admin/accounts", None, basic(":".join(OWNER))), 200)
         self.expect(fetch("GET", store.url + "/one/key"), 401)
@@ -59,13 +65,14 @@ class RootKeyTest(Checks, ServerTest):
             for name in "environ", "cmdline":
                 self.assertNotIn(OWNER[1].encode(), pathlib.Path(f"/proc/{child}/{name}").read_bytes())
 
+        # The next start undoes changes to the root key and the buckets, and applies a new secret key.
         self.fill(store, {"/one/key": b"kept"})
         self.expect(store.s3().request("DELETE", "/two"), 204)
-        store.larder("key", "add", "app", "--bucket", "one", "--expires", "1d")
-        store.larder("key", "add", OWNER[0], "--update", "--permissions", "read", "--force")
+        store.run_larder("key", "add", "app", "--bucket", "one", "--expires", "1d")
+        store.run_larder("key", "add", OWNER[0], "--update", "--permissions", "read", "--force")
         store.stop()
         rotated = (OWNER[0], "minio123")
-        store.start("a", env=variables(rotated, "one,two"))
+        store.start("a", env=root_variables(rotated, "one,two"))
         self.assertIn("two", self.buckets(store, rotated))
         self.assert_rejected(store, OWNER)
         self.assert_readable(store, {"/one/key": b"kept"})
@@ -74,17 +81,20 @@ class RootKeyTest(Checks, ServerTest):
         # Options override the variables. An old mirror cannot change the store's accounts by itself.
         (store / "a/security/credentials").write_text("stale secret read\n#revision=1\n")
         (store / "password").write_bytes("from-a-file\r\n".encode("utf-16"))
-        said = store.start("a", "--root-user", "app", "--root-password-file", "password",
-                           "--buckets", "three", env=variables(rotated, "four"))
-        self.assertIn("the former root access key was removed", said)
-        self.assertIn("--root-user names an existing access key", said)
+        output = store.start("a", "--root-user", "app", "--root-password-file", "password", "--buckets",
+                             "three", env=root_variables(rotated, "four"))
+        self.assertIn("the former root access key was removed", output)
+        self.assertIn("--root-user names an existing access key", output)
         self.assertEqual(self.buckets(store, ("app", "from-a-file"))[-3:], ["one", "three", "two"])
         self.assert_rejected(store, rotated)
         store.stop()
 
-        said = store.start("a", env=variables(("", "")) + variables(("minioadmin",) * 2, prefix="MINIO"))
-        self.assertIn("are ignored, because the store was not created with them", said)
-        self.assert_rejected(store, ("minioadmin",) * 2)
+        # MinIO's variables do not apply to a store that was created with larder's.
+        minio_default = ("minioadmin", "minioadmin")
+        output = store.start("a",
+                             env=root_variables(("", "")) + root_variables(minio_default, prefix="MINIO"))
+        self.assertIn("are ignored, because the store was not created with them", output)
+        self.assert_rejected(store, minio_default)
         self.assertIn("one", self.buckets(store, ("app", "from-a-file")))
         for secret in OWNER[1], "minio123", "from-a-file", "minioadmin":
             self.assertNotIn(secret, store.logs())
@@ -93,14 +103,17 @@ class RootKeyTest(Checks, ServerTest):
     def test_minio_variables_and_setup_only(self):
         store = self.local_machine()
         default, changed = ("minioadmin", "minioadmin"), ("minio", "password")
-        store.env = [*variables(default, "uploads", "MINIO"), "MINIO_DEFAULT_BUCKETS=other"]
+        store.env = [*root_variables(default, "uploads", "MINIO"), "MINIO_DEFAULT_BUCKETS=other"]
         self.assertIn("MINIO_DEFAULT_BUCKETS is ignored", store.run("a", "--setup-only"))
+
+        # The first real start applies what --setup-only has left, without the variables.
         store.env = []
         store.start("a")
         self.assertEqual(self.buckets(store, default), ["uploads"])
         self.expect(store.s3().request("DELETE", "/uploads"), 204)
         store.stop()
-        self.assertNotIn("ignored", store.start("a", env=variables(changed, prefix="MINIO")))
+
+        self.assertNotIn("ignored", store.start("a", env=root_variables(changed, prefix="MINIO")))
         self.assertEqual(self.buckets(store, changed), [])
         self.assert_rejected(store, default)
         self.assertNotIn("minioadmin", store.logs())
@@ -117,9 +130,10 @@ class RootKeyTest(Checks, ServerTest):
             store.stop()
 
             # The variable itself overrides its file. MinIO's files are read only if they apply.
-            said = store.start("a", env=["MINIO_ROOT_PASSWORD_FILE=missing", *files,
-                                         f"{prefix}_ROOT_PASSWORD=another"])
-            self.assertIn(f"{prefix}_ROOT_PASSWORD_FILE is ignored, because {prefix}_ROOT_PASSWORD is", said)
+            output = store.start("a", env=["MINIO_ROOT_PASSWORD_FILE=missing", *files,
+                                           f"{prefix}_ROOT_PASSWORD=another"])
+            self.assertIn(f"{prefix}_ROOT_PASSWORD_FILE is ignored, because {prefix}_ROOT_PASSWORD is",
+                          output)
             self.assertEqual(self.buckets(store, (OWNER[0], "another")), ["one"])
             self.assert_rejected(store, OWNER)
             store.stop()
@@ -128,15 +142,18 @@ class RootKeyTest(Checks, ServerTest):
     @races
     def test_an_open_store_gets_buckets_and_declares_encryption(self):
         store = self.local_machine()
-        said = store.start("a", "b", "--buckets", "one two", "--encrypted-disks")
-        self.assertIn("open to every user", said)
+        output = store.start("a", "b", "--buckets", "one two", "--encrypted-disks")
+        self.assertIn("open to every user", output)
         self.assertEqual(self.buckets(store, None), ["one", "two"])
         self.assertEqual([volume["encrypted"] for volume in store.volumes()], [True, True])
         store.stop()
-        said = store.start("a", "b", env=["MINIO_ROOT_USER_FILE=missing", "MINIO_ROOT_PASSWORD_FILE=missing"])
-        self.assertIn("MINIO_ROOT_PASSWORD_FILE are ignored, because the store was not created", said)
+
+        # MinIO's variables do not secure it later, but larder's do. The declaration is not remembered.
+        output = store.start("a", "b",
+                             env=["MINIO_ROOT_USER_FILE=missing", "MINIO_ROOT_PASSWORD_FILE=missing"])
+        self.assertIn("MINIO_ROOT_PASSWORD_FILE are ignored, because the store was not created", output)
         store.stop()
-        store.start("a", "b", env=variables(OWNER))
+        store.start("a", "b", env=root_variables(OWNER))
         self.assert_rejected(store, None)
         self.assertEqual(self.buckets(store, OWNER), ["one", "two"])
         self.assertEqual([volume["encrypted"] for volume in store.volumes()], [False, False])
@@ -146,9 +163,9 @@ class RootKeyTest(Checks, ServerTest):
         store = self.local_machine()
         (store / "accounts").write_text("mine my-secret admin\n")
         store.options += ["--credentials", "accounts"]
-        store.env = variables(("mine", "other"))
+        store.env = root_variables(("mine", "other"))
         self.assert_refused(store, ["a"], "accounts defines too", status=2)
-        store.env = variables(OWNER, "one")
+        store.env = root_variables(OWNER, "one")
         self.assert_refused(store, ["a", "--setup-only"], "cannot store the root access key", status=2)
         store.start("a")
         for account in OWNER, ("mine", "my-secret"):
@@ -157,7 +174,7 @@ class RootKeyTest(Checks, ServerTest):
 
     def test_the_key_stays_when_your_own_file_is_added(self):
         store = self.local_machine()
-        store.start("a", env=variables(OWNER, "one"))
+        store.start("a", env=root_variables(OWNER, "one"))
         store.stop()
         (store / "accounts").write_text("mine my-secret admin\n")
         store.start("a", "--credentials", "accounts")  # The variables would add a removed key again.
@@ -167,15 +184,15 @@ class RootKeyTest(Checks, ServerTest):
     def test_bad_values_create_nothing(self):
         store = self.local_machine()
         for env, args, message in (
-                (variables(("app", "")), [], "LARDER_ROOT_PASSWORD is empty or not set"),
-                (variables(("", "hidden")), [], "LARDER_ROOT_USER is empty or not set"),
+                (root_variables(("app", "")), [], "LARDER_ROOT_PASSWORD is empty or not set"),
+                (root_variables(("", "hidden")), [], "LARDER_ROOT_USER is empty or not set"),
                 (["MINIO_ROOT_PASSWORD=hidden"], [], "MINIO_ROOT_USER is empty or not set"),
-                (variables(("a b", "hidden")), [], "LARDER_ROOT_USER is not valid: a name must"),
-                (variables(("Anonymous", "hidden")), [], "stands for unsigned requests"),
-                (variables(("app", "hidden\twords")), [], "tabs"),
-                (variables(("app", "hidden\nx y admin")), [], "line breaks"),
-                (variables(("app", '"hidden"')), [], "without quotes"),
-                (variables(("app", "hidden" * 50)), [], "at most 256 bytes"),
+                (root_variables(("a b", "hidden")), [], "LARDER_ROOT_USER is not valid: a name must"),
+                (root_variables(("Anonymous", "hidden")), [], "stands for unsigned requests"),
+                (root_variables(("app", "hidden\twords")), [], "tabs"),
+                (root_variables(("app", "hidden\nx y admin")), [], "line breaks"),
+                (root_variables(("app", '"hidden"')), [], "without quotes"),
+                (root_variables(("app", "hidden" * 50)), [], "at most 256 bytes"),
                 ([], ["--root-user", "app", "--root-password", "hidden"], "must name a file"),
                 (["LARDER_ROOT_USER=app", "LARDER_ROOT_PASSWORD_FILE=hidden"], [],
                  "LARDER_ROOT_PASSWORD_FILE must name a file"),
@@ -183,7 +200,7 @@ class RootKeyTest(Checks, ServerTest):
                 (["LARDER_ROOT_USER_FILE=/dev/null", "LARDER_ROOT_PASSWORD=hidden"], [], "it is empty"),
                 (["LARDER_ROOT_USER_FILE=/proc/sys/kernel/ostype"], [],
                  "LARDER_ROOT_USER_FILE is set, but LARDER_ROOT_PASSWORD is empty"),
-                (variables(("a" * 600, "hidden")), [], "LARDER_ROOT_USER is not valid"),
+                (root_variables(("a" * 600, "hidden")), [], "LARDER_ROOT_USER is not valid"),
                 *((["LARDER_BUCKETS=good," + name], [], f"LARDER_BUCKETS: '{name[:64]}' cannot be a bucket")
                   for name in ("Uploads", "my_files", "admin", "ab", "x" * 100)),
                 *((["LARDER_BUCKETS=good,media:" + permission], [], "media has an unknown permission")
@@ -196,22 +213,23 @@ class RootKeyTest(Checks, ServerTest):
         self.assertNotIn("hidden", store.logs())
 
 
-class MachinesTest(Checks, FailoverTest):
+class MachinesTest(AccountChecks, FailoverTest):
     def test_machines_that_join_and_restart(self):
         first, second, third = machines = self.new_hosts(3)
         for number, machine in enumerate(machines):
-            machine.env = variables(OWNER, f"shared bucket{number}", "MINIO")
+            machine.env = root_variables(OWNER, f"shared bucket{number}", "MINIO")
         self.found(first)
         for machine in second, third:
             self.assertNotIn("ignored", self.join(machine, first))
         self.await_cluster(*machines)
         self.assertEqual(self.buckets(third, OWNER), ["bucket0", "bucket1", "bucket2", "shared"])
 
+        # A new root user on one machine replaces the old one on all of them.
         renamed = ("renamed", "another")
-        second.env = variables(renamed, "later", "MINIO")
+        second.env = root_variables(renamed, "later", "MINIO")
         second.restart("a")
         self.await_cluster(*machines)
         for machine in machines:
             self.assertIn("later", self.buckets(machine, renamed))
             self.assert_rejected(machine, OWNER)
-        first.until("the mirror follows", lambda: first.account() == renamed)
+        wait_for("the mirror follows", lambda: first.account() == renamed, ignoring=OSError)

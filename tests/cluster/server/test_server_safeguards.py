@@ -3,6 +3,7 @@ import json
 
 from harness import free_port
 from supervised import ServerTest, wipe
+from waiting import wait_for
 
 
 class SafeguardsTest(ServerTest):
@@ -11,19 +12,21 @@ class SafeguardsTest(ServerTest):
         store = self.machine(["--port", free_port(), "--volume-port", free_port(), "--s3", "off",
                               "--console", "off", "--setup-only"])
         store.run("a")
+
         path = store / "a/members.json"
         record = json.loads(path.read_text())
         record["volumes"].append({"name": "127.0.0.1:4001", "address": "127.0.0.1:4001"})
         path.write_text(json.dumps(record))
+
         self.assertIn("open to every user of this machine.\n", store.run("a"))
         self.assertIn("master = http://127.0.0.1:", (store / "a/client.conf").read_text())
 
     def test_an_unreadable_copy_does_not_lead_to_new_access_keys(self):
         store = self.local_machine()
-        store.run(*"abc", "--setup-only")
+        store.run("a", "b", "c", "--setup-only")
         accounts = "owner owner-secret admin\n"
         (store / "a/security/credentials").write_text(accounts)
-        store.run(*"abc", "--setup-only")
+        store.run("a", "b", "c", "--setup-only")
 
         # Replacing the first disk fails while a copy of the credentials cannot be read.
         wipe(store / "a")
@@ -31,11 +34,11 @@ class SafeguardsTest(ServerTest):
         broken.unlink()
         broken.mkdir()  # Unlike a file without permissions, this is unreadable even for root.
         self.assertIn(f"cannot restore a file from {broken}",
-                      store.run(*"abc", "--replace", "a", "--setup-only", status=1))
+                      store.run("a", "b", "c", "--replace", "a", "--setup-only", status=1))
 
         # Afterwards, the original credentials are restored.
         broken.rmdir()
-        store.run(*"abc", "--setup-only")
+        store.run("a", "b", "c", "--setup-only")
         self.assertEqual((store / "a/security/credentials").read_text(), accounts)
 
     def test_a_replaced_first_machine_keeps_the_latest_replicas(self):
@@ -44,9 +47,12 @@ class SafeguardsTest(ServerTest):
         (first / "secret").write_text("a cluster secret that is long enough\n")
         first.start("a", "--secret", "secret", "--replicas", "1")
         second.start("a", "--token", first / "a/security/token")
+
+        # The second machine's token learns of the new number, and brings it back to the wiped machine.
         first.restart("a", "--replicas", "2")
         token = second / "a/security/token"
-        second.until("the token is current", lambda: json.loads(token.read_text())["replicas"] == 2)
+        wait_for("the token is current", lambda: json.loads(token.read_text())["replicas"] == 2,
+                 ignoring=OSError)
         first.stop()
         wipe(first / "a")
         self.assertIn("2 disks and 2 replicas", first.start("--token", token, "--replace", "a"))

@@ -12,6 +12,7 @@ from namespaces import NetworkTest
 from sessions import policy, statement
 from supervised import Endpoint
 from visitor import Visitor, origin_of
+from waiting import wait_for
 
 OPENID, S3_PORT = "MINIO_IDENTITY_OPENID_", 9000
 NEIGHBOUR = "10.9.0.254"  # It stands for another container, because it is not a loopback address.
@@ -87,8 +88,8 @@ SETUPS = {
         Provider(SECURE, f"{USUAL} ROLE_POLICY=team", {}, PROXIED, "_PEOPLE")],
     "a_realm_for_each_project": [
         Provider(f"{SECURE}/realms/{name}", f"{SECRET} DISPLAY_NAME={name} ROLE_POLICY={name} {SCOPES} "
-                 "REDIRECT_URI_DYNAMIC=on", {}, PROXIED, "_TEAM_" + name.upper(), name, no_console=said)
-        for name, said in (("blue", ""), ("red", "for workloads only"))],
+                 "REDIRECT_URI_DYNAMIC=on", {}, PROXIED, "_TEAM_" + name.upper(), name, no_console=message)
+        for name, message in (("blue", ""), ("red", "for workloads only"))],
     "stray_variable_and_another_path": [Provider(
         PLAIN + "/auth/realms/home", "DISPLAY_NAME=Work SCOPES=openid REDIRECT_URI={callback} "
         f"{OPENID}CLAIM_USERINFO=on MINIO_BROWSER_REDIRECT_URL=https://files.test/files/", TEAM,
@@ -110,6 +111,7 @@ class Setups(NetworkTest):
         issuer = Issuer(path=url.path, host=host, tls=url.scheme == "https")
         self.addCleanup(issuer.close)
         issuer.url = issuer.url.replace(host, url.hostname)
+
         words = provider.variables.format(callback=provider.callback, origin=origin_of(issuer.url))
         values = {"CONFIG_URL": issuer.url.rstrip("/") + DISCOVERY, "CLIENT_ID": "Files" + provider.suffix,
                   **dict(word.split("=", 1) for word in shlex.split(words))}
@@ -117,6 +119,8 @@ class Setups(NetworkTest):
                            for name, value in values.items()]
         if url.scheme == "https":
             self.store.options += ["--oidc-ca", issuer.ca]
+
+        # The issuer knows the client and one person.
         issuer.client_id, issuer.client_secret = values["CLIENT_ID"], values.get("CLIENT_SECRET")
         issuer.redirect_uri = provider.callback
         issuer.person = {"sub": "id-of-ann", "preferred_username": "ann", **provider.claims}
@@ -128,6 +132,7 @@ class Setups(NetworkTest):
         return issuer, values
 
     def check_workload(self, provider, issuer, values):
+        """A program exchanges a token for a session with the policy. Another client's token is refused."""
         role = role_arn(issuer.client_id) if "ROLE_POLICY" in values else None
         client = {"aud": "account", "azp": issuer.client_id} if "/realms/" in issuer.url else {}
         session = assume(S3_PORT, issuer.token(**issuer.person, **client), RoleArn=role)
@@ -137,8 +142,10 @@ class Setups(NetworkTest):
         self.expect(exchange(S3_PORT, stranger, RoleArn=role), 400)
 
     def check_console(self, provider, issuer, values):
+        """A person signs in to the console, and sees the workload's object."""
         person = Visitor(origin_of(provider.callback), f"http://{NEIGHBOUR}:3080", issuer.url)
-        self.store.until("the console offers it", lambda: "single sign-on" in person.open("/"))
+        wait_for("the console offers single sign-on", lambda: "single sign-on" in person.open("/"),
+                 every=0.1, ignoring=OSError)
         self.assertIn("Sign out", person.sign_on())
         self.assertIn("cat.jpg", person.open("/keys?prefix=/photos/"))
         if "SCOPES" in values:
@@ -151,13 +158,13 @@ class Setups(NetworkTest):
 
     def check(self, providers):
         registered = [(provider, *self.register(provider)) for provider in providers]
-        said = self.store.start("data")
+        output = self.store.start("data")
         for provider, issuer, values in registered:
             if provider.policy != "consoleAdmin":
                 self.create_policy(provider.policy)
             self.check_workload(provider, issuer, values)
             if provider.no_console:
-                self.assertIn(provider.no_console, said)
+                self.assertIn(provider.no_console, output)
             elif provider.callback:
                 self.check_console(provider, issuer, values)
 

@@ -2,7 +2,6 @@
 
 CLUSTER_ROUNDS sets the number of combinations that are drawn.
 """
-import json
 import os
 import pathlib
 import random
@@ -29,6 +28,7 @@ OPTIONS = {
     "wake-hours": ("master volume", ("1-2", "3-4", "")),
     "zone": ("volume", ("rack1", "rack2")),
 }
+# The same for options that `larder server` accepts only in files.
 OPTIONS_OF_FILES = {
     "cache": ("master", ("8M", "9M")),
     "cors": ("master", ("https://a.example", "https://b.example,https://c.example", "")),
@@ -45,7 +45,7 @@ VARIABLES = {"LARDER_CLIENT_KEYS": ("on", "off"), "LARDER_ENCRYPTED_DISKS": ("on
              "MINIO_SERVER_URL": ("https://three.example",)}
 
 
-def draw(rng):
+def draw_sources(rng):
     """Returns a list of NAME=VALUE for each source."""
     sources = {name: [] for name in ("arguments", "config", "master", "volume")}
     for name, (servers, values) in (OPTIONS | OPTIONS_OF_FILES).items():
@@ -58,7 +58,7 @@ def draw(rng):
     return sources
 
 
-def start(machine, arguments=(), config=(), master=(), volume=(), variables=()):
+def restart_with(machine, arguments=(), config=(), master=(), volume=(), variables=()):
     if machine.running():
         machine.stop()
     (machine / "server.conf").write_text("".join(line + "\n" for line in config))
@@ -79,11 +79,11 @@ def values_of(machine, server):
 
 
 def report(machine):
-    rows = machine.larder("config", "--json").splitlines()[0]  # Warnings about deleted lines may follow.
-    return {row["name"]: row for row in json.loads(rows)}
+    """Returns the rows of `larder config`, by their names."""
+    return {row["name"]: row for row in machine.run_larder("config", "--json").json()}
 
 
-def shown(machine, name):
+def value_and_origin(machine, name):
     row = report(machine)[name]
     return row["value"], row["origin"]
 
@@ -109,8 +109,8 @@ class SourcesTest(ServerTest):
         store = self.local_machine()
         store.env = ROOT  # MinIO's other variables apply only in a store that was created with these.
         for _ in range(int(os.environ.get("CLUSTER_ROUNDS") or 15)):
-            sources = draw(rng)
-            start(store, **sources)
+            sources = draw_sources(rng)
+            restart_with(store, **sources)
             rows = report(store)
             values = {server: values_of(store, server) for server in ("master", "volume")}
 
@@ -121,32 +121,32 @@ class SourcesTest(ServerTest):
 
     def test_minio_openid_is_on_by_its_variable(self):
         store = self.local_machine()
-        start(store)
-        self.assertEqual(shown(store, "minio-openid"), ("off", "default"))
+        restart_with(store)
+        self.assertEqual(value_and_origin(store, "minio-openid"), ("off", "default"))
 
-        start(store, variables=["LARDER_MINIO_OPENID=on"])
-        self.assertEqual(shown(store, "minio-openid"), ("on", "variable"))
+        restart_with(store, variables=["LARDER_MINIO_OPENID=on"])
+        self.assertEqual(value_and_origin(store, "minio-openid"), ("on", "variable"))
 
     def test_minio_openid_is_on_in_a_store_with_minios_variables(self):
         store = self.local_machine()
-        said = start(store, arguments=["no-minio-openid"], variables=ROOT)
-        self.assertEqual(shown(store, "minio-openid"), ("on", "default"))
-        self.assertEqual(ignored(said), ["minio-openid"])
+        output = restart_with(store, arguments=["no-minio-openid"], variables=ROOT)
+        self.assertEqual(value_and_origin(store, "minio-openid"), ("on", "default"))
+        self.assertEqual(ignored(output), ["minio-openid"])
 
     def test_encrypted_disks_is_on_by_a_line_for_the_volume_servers(self):
         store = self.local_machine()
-        said = start(store, config=["encrypted-disks=false"], volume=["encrypted-disks=true"])
+        output = restart_with(store, config=["encrypted-disks=false"], volume=["encrypted-disks=true"])
         self.assertEqual(values_of(store, "volume")["encrypted-disks"], "true")
-        self.assertEqual(shown(store, "encrypted-disks"), ("on", "file"))
-        self.assertIn("server.conf:1: 'encrypted-disks' has no effect", said)
+        self.assertEqual(value_and_origin(store, "encrypted-disks"), ("on", "file"))
+        self.assertIn("server.conf:1: 'encrypted-disks' has no effect", output)
 
     def test_a_line_that_the_supervisor_overrides_gets_a_warning(self):
         store = self.local_machine()
-        said = start(store, master=["overwrite=false", "log-level=warn", "cache=8M"],
-                     volume=["zone=rack", "weight=1G"])
-        self.assertEqual(sorted(ignored(said)), ["overwrite", "weight", "zone"])
-        self.assertRegex(said, r"master-defaults.conf:\d+: 'overwrite' has no effect.* Move the line")
-        self.assertEqual(shown(store, "overwrite"), ("on", "default"))
+        output = restart_with(store, master=["overwrite=false", "log-level=warn", "cache=8M"],
+                              volume=["zone=rack", "weight=1G"])
+        self.assertEqual(sorted(ignored(output)), ["overwrite", "weight", "zone"])
+        self.assertRegex(output, r"master-defaults.conf:\d+: 'overwrite' has no effect.* Move the line")
+        self.assertEqual(value_and_origin(store, "overwrite"), ("on", "default"))
         self.assertEqual(values_of(store, "master")["overwrite"], "true")
         self.assertNotEqual(values_of(store, "volume")["zone"], "rack")
 

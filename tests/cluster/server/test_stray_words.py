@@ -1,19 +1,19 @@
-"""`larder server` does not turn the items of a list into disks."""
+"""`larder server` creates no disks from a list that was typed with spaces instead of commas."""
 from supervised import ServerTest
 
 
 class StrayWords(ServerTest):
     def test_refused(self):
         machine = self.local_machine()
-        for line, word in [("--machines store1 store2 store3 --secret secret data", "store2"),
-                           ("data --machines a, b, c", "b,"),
-                           ("--buckets uploads reports data", "reports"),
-                           ("--dir data -buck=uploads reports", "reports"),
-                           ("--name a.example b.example ./data", "b.example"),
-                           ("data --trusted-proxy 127.0.0.1 127.8.0.0/16", "127.8.0.0/16")]:
+        for line, stray_word in [("--machines store1 store2 store3 --secret secret data", "store2"),
+                                 ("data --machines a, b, c", "b,"),
+                                 ("--buckets uploads reports data", "reports"),
+                                 ("--dir data -buck=uploads reports", "reports"),
+                                 ("--name a.example b.example ./data", "b.example"),
+                                 ("data --trusted-proxy 127.0.0.1 127.8.0.0/16", "127.8.0.0/16")]:
             with self.subTest(line):
                 self.assert_refused(machine, [*line.split(), "--setup-only"],
-                                    f"'{word}' would become a new disk", 2)
+                                    f"'{stray_word}' would become a new disk", status=2)
 
     def test_accepted(self):
         machine = self.local_machine()

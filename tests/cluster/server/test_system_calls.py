@@ -3,28 +3,26 @@ import os
 import pathlib
 import re
 import shutil
-import subprocess
 import unittest
 
+from command_runner import run_command
 from harness import BIN, ROOT, SANITIZED
 from supervised import ServerTest, objects
+from waiting import wait_for
 
 LIBRARY_FUNCTIONS = {"gethostname", "syscall"}  # These are system calls only on other architectures.
-
-
-def output(*argv):
-    return subprocess.run(argv, check=True, capture_output=True, text=True).stdout
 
 
 @unittest.skipIf(SANITIZED, "runs in builds without a sanitizer, which would make system calls too")
 @unittest.skipUnless(shutil.which("systemd-analyze"), "needs systemd-analyze")
 class SystemCallTest(ServerTest):
     def setUp(self):
-        listing = re.sub(r"#.*", "", output("systemd-analyze", "syscall-filter"))
+        listing = re.sub(r"#.*", "", run_command("systemd-analyze", "syscall-filter").stdout)
         self.groups = {name: members.split()
                        for name, members in re.findall(r"(?m)^(@\S+)\n((?: .*\n)+)", listing)}
 
     def expand(self, names):
+        """Replaces the names of systemd's groups, such as @file-system, by their system calls."""
         return {call for name in names
                 for call in (self.expand(self.groups[name]) if "@" in name else [name])}
 
@@ -41,7 +39,8 @@ class SystemCallTest(ServerTest):
     def test_the_calls_that_the_servers_are_linked_with(self):
         """This finds calls that only another kernel or file system needs."""
         for part in "master", "volume":
-            imported = set(re.findall(r" U (\w+)", output("nm", "-D", f"{BIN}/larder-{part}")))
+            symbols = run_command("nm", "-D", f"{BIN}/larder-{part}").stdout
+            imported = set(re.findall(r" U (\w+)", symbols))
             calls = imported & self.expand(["@known"]) - LIBRARY_FUNCTIONS
             self.assertIn("fsync", calls)
             for source in (path for top in (part, "common") for path in pathlib.Path(ROOT, top).rglob("*.c")):
@@ -59,12 +58,14 @@ class SystemCallTest(ServerTest):
         store.prefix = []
 
         mirror = store.home / "security/credentials"
-        store.until("the access keys are stored", lambda: "#revision=" in mirror.read_text())
-        self.assert_readable(store, self.fill(store, {**objects(1), "/large": os.urandom(1 << 20)}))
+        wait_for("the access keys are stored", lambda: "#revision=" in mirror.read_text(), ignoring=OSError)
+        stored = self.fill(store, {**objects(1), "/large": os.urandom(1 << 20)})
+        self.assert_readable(store, stored)
         self.expect(store.request("DELETE", "/large"), 204)
-        store.larder("scrub", "--wait")
-        store.larder("reload", str(store.server.pid))
+        store.run_larder("scrub", "--wait")
+        store.run_larder("reload", store.server.pid)
 
+        # strace writes one file for each thread.
         threads = {part: os.listdir(f"/proc/{store.parts()[name]}/task")
                    for part, name in (("master", "master"), ("volume", "a"))}
         store.stop()

@@ -1,8 +1,8 @@
 """No error repeats a token or a secret that was given in place of a file's name."""
 import json
-import subprocess
 
-from supervised import LARDER, ServerTest
+from command_runner import run_larder
+from supervised import ServerTest
 
 
 class TokenArgument(ServerTest):
@@ -19,9 +19,7 @@ class TokenArgument(ServerTest):
         for command in "join", "server":
             for name, words in mistakes.items():
                 with self.subTest(command=command, mistake=name):
-                    done = subprocess.run([LARDER, command, *words, "b"], cwd=store.top, input="", text=True,
-                                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=120)
-                    self.assertNotIn(secret, done.stdout)
-                    self.assertNotIn(ca_key, done.stdout)
-                    self.assertIn("a file", done.stdout)
-                    self.assertEqual(done.returncode, 2)
+                    refusal = run_larder(command, *words, "b", cwd=store.top, exit_status=2)
+                    self.assertNotIn(secret, refusal.output)
+                    self.assertNotIn(ca_key, refusal.output)
+                    self.assertIn("a file", refusal.stderr)

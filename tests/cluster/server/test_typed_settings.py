@@ -6,38 +6,40 @@ class TypedSettings(ServerTest):
     def setUp(self):
         self.store = self.local_machine()
 
-    def config(self, *lines):
+    def write_config(self, *lines):
+        """Returns the options that name the file."""
         (self.store / "typed.conf").write_text("".join(line + "\n" for line in lines))
         return ["--config", "typed.conf"]
 
     def test_percentages_periods_and_rates(self):
-        self.store.start("data", *self.config("reserve = 0.5%", "scrub-days = 2w", "audit-days = 1y"))
+        self.store.start("data", *self.write_config("reserve = 0.5%", "scrub-days = 2w", "audit-days = 1y"))
 
         volume = self.store.volumes()[0]
         self.assertAlmostEqual((volume["free"] - volume["usable"]) / volume["total"], 0.005, delta=0.0003)
-        self.store.larder("verify", "--rate", "50MB/s")
-        self.store.larder("top", "--minutes", "1h")
+        self.store.run_larder("verify", "--rate", "50MB/s")
+        self.store.run_larder("top", "--minutes", "1h")
 
     def test_a_number_that_probably_lacks_its_unit(self):
         lines = "abandon-after = 7", "reserve = 5", "grace = 7", "erasure-pause = 0", "down-after = 7s"
-        said = self.store.run("data", "--setup-only", *self.config(*lines))
+        output = self.store.run("data", "--setup-only", *self.write_config(*lines))
 
-        self.assertRegex(said, "abandon-after: warning: '7' means 7 seconds.* 7d\n")
-        self.assertIn("'5' means 5 bytes", said)
-        self.assertEqual(said.count("Add a unit"), 2)
+        self.assertRegex(output, "abandon-after: warning: '7' means 7 seconds.* 7d\n")
+        self.assertIn("'5' means 5 bytes", output)
+        self.assertEqual(output.count("Add a unit"), 2)
 
     def test_a_tilde_creates_no_directory(self):
-        for args in self.config("dir = data, ~/store"), ["--dir=~/store"], ["~/store"]:
+        for args in self.write_config("dir = data, ~/store"), ["--dir=~/store"], ["~/store"]:
             self.assert_refused(self.store, args, "'~/store' begins with ~", status=2)
 
     def test_other_words_of_the_shell_create_no_directory(self):
         for path in "~ann/store", "$HOME/store", "${STATE}":
-            self.assert_refused(self.store, self.config("dir = " + path), "only a shell expands", status=2)
+            self.assert_refused(self.store, self.write_config("dir = " + path), "only a shell expands",
+                                status=2)
 
     def test_an_existing_store_below_a_tilde_still_opens(self):
         self.store.run("--setup-only", "./~/store")
         self.store.home = self.store / "~/store"
 
-        self.store.launch(*self.config("dir = ~/store"))
+        self.store.launch(*self.write_config("dir = ~/store"))
         self.store.await_output(f"'{self.store.home}' status\n")
-        self.store.larder("put", "kept", data=b"content")
+        self.store.run_larder("put", "kept", data=b"content")
