@@ -8,13 +8,13 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from corruption import spoil
-from harness import SLOW, fetch, free_port
+from harness import fetch, free_port
 from masters import MastersTest
 from s3 import S3Test, b64, endpoint_of, files_of, texts, with_endpoint
 from shards import ShardsTest, owner
 from timing import racing
 from tool_cases import BackupTest
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
 
 def tag_elements(tags):
@@ -36,12 +36,13 @@ class SettingsTest(S3Test):
             return response.status
         return dict(zip(texts(response, "TagSet/Tag/Key"), texts(response, "TagSet/Tag/Value")))
 
-    def wait_tags(self, expected, s3=None, bucket=None):
+    def wait_for_tags(self, expected, s3=None, bucket=None):
         """Until the settings are known, the master must refuse the request and not show others."""
         def known():
             tags = self.tags(s3, bucket)
-            return tags != 503 and [tags]
-        self.assertEqual(wait_for("the settings", known, within=10 * SLOW), [expected])
+            return tags != 503 and [tags]  # The list makes empty tags count as a result.
+
+        self.assertEqual(wait_for("the settings are known", known), [expected])
 
 
 class OneMaster(SettingsTest):
@@ -56,23 +57,26 @@ class OneMaster(SettingsTest):
 
         # An invalid document is refused and changes nothing.
         wrong_md5 = {"Content-MD5": b64(hashlib.md5(b"other").digest())}
-        for body, headers, code in (
-                (b"", None, "MalformedXML"), (b"<Tagging>", None, "MalformedXML"),
-                (b"<Other/>", None, "MalformedXML"), (b"<Tagging/>", None, "MalformedXML"),
-                (tagging({"": "v"}), None, "InvalidTag"), (tagging({"k" * 129: ""}), None, "InvalidTag"),
-                (tagging(dict.fromkeys(range(51), "v")), None, "InvalidTag"),
-                (tagging({"a": "1", "b": "2"}).replace(b">b<", b">a<"), None, "InvalidTag"),
-                (tagging({"a": "1"}) + b" " * 131072, None, "MaxMessageLengthExceeded"),
-                (tagging({"a": "1"}), wrong_md5, "BadDigest"),
-                (tagging({"a": "1"}), {"Content-MD5": "zz"}, "InvalidDigest"),
-                (tagging({"a": "1"}), {"x-amz-checksum-crc32": "AAAAAA=="}, "BadDigest")):
+        invalid = [(b"", None, "MalformedXML"),
+                   (b"<Tagging>", None, "MalformedXML"),
+                   (b"<Other/>", None, "MalformedXML"),
+                   (b"<Tagging/>", None, "MalformedXML"),
+                   (tagging({"": "v"}), None, "InvalidTag"),
+                   (tagging({"k" * 129: ""}), None, "InvalidTag"),
+                   (tagging(dict.fromkeys(range(51), "v")), None, "InvalidTag"),
+                   (tagging({"a": "1", "b": "2"}).replace(b">b<", b">a<"), None, "InvalidTag"),
+                   (tagging({"a": "1"}) + b" " * 131072, None, "MaxMessageLengthExceeded"),
+                   (tagging({"a": "1"}), wrong_md5, "BadDigest"),
+                   (tagging({"a": "1"}), {"Content-MD5": "zz"}, "InvalidDigest"),
+                   (tagging({"a": "1"}), {"x-amz-checksum-crc32": "AAAAAA=="}, "BadDigest")]
+        for body, headers, code in invalid:
             self.refused(self.s3.put(self.bucket, body, headers, tagging=""), 400, code)
         self.assertEqual(self.tags(), {"größe": "1"})
 
         self.refused(self.s3.put(self.bucket + "x", tagging({}), tagging=""), 404, "NoSuchBucket")
 
     def test_largest_tag_set(self):
-        tags = {"%02d" % i + "字" * 126: "字" * 256 for i in range(50)}
+        tags = {"%02d" % number + "字" * 126: "字" * 256 for number in range(50)}
         self.set_tags(tags)
         self.assertEqual(self.tags(), tags)
 
@@ -102,82 +106,85 @@ class OneMaster(SettingsTest):
         enabled = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
         url = self.cluster.master.url + "/admin/settings" + self.bucket
         with ThreadPoolExecutor(8) as pool:
-            changes = [pool.submit(self.set_tags, {"n": str(i)}) for i in range(16)]
+            changes = [pool.submit(self.set_tags, {"n": str(number)}) for number in range(16)]
             self.expect(fetch("PUT", url, json.dumps({"versioning": enabled}).encode()), 204)
             for change in changes:
                 change.result()
         self.assertEqual(texts(self.s3.get(self.bucket, versioning=""), "Status"), ["Enabled"])
         self.assertEqual(list(self.tags()), ["n"])
+
         for body in (b"{", b'{"unknown":"x"}', b'{"versioning":""}'):
             self.expect(fetch("PUT", url, body), 400)
 
 
 class Recovery(SettingsTest, BackupTest):
     def test_rebuild(self):
-        c = self.store(volumes=2)
+        cluster = self.store(volumes=2)
         self.set_tags({"a": "old"})
         self.set_tags({"a": "new"})
         lost = self.bucket + "-lost"
         self.ok(self.s3.put(lost, b""))
         self.set_tags({"b": "1"}, bucket=lost)
-        c.settle()
+        cluster.settle()
 
         # The rebuild reports the settings that it cannot read.
-        c.master.stop()
-        shutil.rmtree(c.path("index"))
+        cluster.master.stop()
+        shutil.rmtree(cluster.path("index"))
         stored = {}
-        for path in files_of(c, "/admin/s3/c" + self.bucket):
-            stored[path] = spoil(path, c.path("hidden%d" % len(stored)))
+        for path in files_of(cluster, "/admin/s3/c" + self.bucket):
+            stored[path] = spoil(path, cluster.path("hidden%d" % len(stored)))
         self.assertTrue(stored)
-        done = self.run_tool(c, 1, "rebuild", "--db", c.path("index"), "--replicas", "2", "--subvolumes", "2",
-                             "--volumes", ",".join(c.names()))
-        self.assertIn(b"/admin/s3/c%s: the bucket's settings cannot be read" % lost.encode(), done.stdout)
+        rebuild = cluster.run_larder("rebuild", "--db", cluster.path("index"), "--replicas", "2",
+                                     "--subvolumes", "2", "--volumes", ",".join(cluster.names()),
+                                     exit_status=1)
+        self.assertIn(f"/admin/s3/c{lost}: the bucket's settings cannot be read", rebuild.stdout)
 
         # A bucket whose settings are unreadable responds with 503, but other buckets work.
         for path in stored:
             os.remove(path)
         with racing():  # Requests must be refused from the first moment.
-            c.start_master()
+            cluster.start_master()
         self.assertEqual(self.tags(), 503)
         self.refused(self.s3.put(self.bucket + "/k", b"v"), 503, "ServiceUnavailable")
         self.ok(self.s3.put(self.bucket + "-other", b""))
         self.assertEqual(self.tags(bucket=lost), 503)
 
         # An administrator can give up the lost settings.
-        self.expect(fetch("DELETE", c.master.url + "/admin/stored/admin/s3/c" + lost), 200)
+        self.expect(fetch("DELETE", cluster.master.url + "/admin/stored/admin/s3/c" + lost), 200)
         self.assertEqual(self.tags(bucket=lost), 404)
 
         # When the files return, the newest settings apply and can be changed.
         for path, hidden in stored.items():
             shutil.move(hidden, path)
-        self.wait_tags({"a": "new"})
+        self.wait_for_tags({"a": "new"})
         self.set_tags({"a": "newer"})
 
     def test_restore(self):
-        c = self.store(volumes=2)
+        cluster = self.store(volumes=2)
         later = self.bucket + "-later"
         self.set_tags({"a": "old"})
-        backup, _ = self.backup(c)
+        backup, _ = self.backup(cluster)
         self.set_tags({"a": "new"})
         self.ok(self.s3.put(later, b""))
         self.set_tags({"b": "1"}, bucket=later)
-        self.lose_index(c)
-        self.start_restored(c, backup)
+
+        # The restored index refuses changes until the repair has found the newer settings.
+        self.lose_index(cluster)
+        self.start_restored(cluster, backup)
         self.refused(self.s3.put(self.bucket, tagging({"a": "x"}), tagging=""), 503, "ServiceUnavailable")
-        self.repair(c)
-        self.wait_tags({"a": "new"})
-        self.wait_tags({"b": "1"}, bucket=later)
+        self.repair(cluster)
+        self.wait_for_tags({"a": "new"})
+        self.wait_for_tags({"b": "1"}, bucket=later)
 
 
 class Sharded(SettingsTest, ShardsTest):
     def join(self, store):
         return store.join(["--s3", str(free_port())])
 
-    def rebuild(self, store, shard, other, status=0):
+    def lose_and_rebuild(self, store, shard, other, **options):
         store.lose_index(shard)
-        done = store.larder("rebuild", "--db", shard.argv[shard.argv.index("--db") + 1],
-                            "--join", other.url, master=False)
-        self.assertEqual(done.returncode, status, done)
+        return store.run_larder("rebuild", "--db", shard.option("--db"), "--join", other.url, master=False,
+                                **options)
 
     def assert_keeps_refusing(self, request):
         """Repeats the request for as long as several heartbeats take."""
@@ -203,7 +210,7 @@ class Sharded(SettingsTest, ShardsTest):
         self.ok(self.s3.put(key, b"v"))
 
         # The rebuilt shard responds with 503 while the shard that stores the settings is down.
-        self.rebuild(store, second, store.master)
+        self.lose_and_rebuild(store, second, store.master)
         store.master.stop()
         with racing():  # Requests must be refused from the first moment.
             second.start()
@@ -223,14 +230,14 @@ class Sharded(SettingsTest, ShardsTest):
         wait_for("the bucket's first, empty settings to be removed",
                  lambda: len(files_of(store, "/admin/s3/c" + bucket)) == 1)
 
-        self.rebuild(store, second, store.master)
+        self.lose_and_rebuild(store, second, store.master)
         store.master.stop()
         second.start()
 
         # The first shard cannot read the settings after its rebuild, so the second shard keeps refusing.
         [path] = files_of(store, "/admin/s3/c" + bucket)
         spoil(path, store.path("hidden"))
-        self.rebuild(store, store.master, second, status=1)
+        self.lose_and_rebuild(store, store.master, second, exit_status=1)
         os.remove(path)
         with racing():  # Requests must also be refused while the shards reconnect.
             store.master.start()
@@ -238,7 +245,7 @@ class Sharded(SettingsTest, ShardsTest):
 
         # The second shard gets the settings when their file returns.
         shutil.move(store.path("hidden"), path)
-        self.wait_tags({"a": "1"}, endpoint_of(second), bucket)
+        self.wait_for_tags({"a": "1"}, endpoint_of(second), bucket)
 
     def test_changes_reach_all_shards(self):
         store = self.new_store(**with_endpoint(volumes=1))
@@ -248,46 +255,50 @@ class Sharded(SettingsTest, ShardsTest):
             second = self.join(store)
         endpoints = [self.s3, endpoint_of(second)]
         self.assertEqual(self.tags(endpoints[1]), {"before": "join"})
+
+        # A change through either shard applies to both at once, whichever shard stores the settings.
         buckets = [self.bucket_at(shard, [1, 2]) for shard in (1, 2)]
         for bucket in buckets:
-            for i, s3 in enumerate(endpoints):
-                self.set_tags({"via": str(i)}, s3, bucket)
-                self.assertEqual([self.tags(each, bucket) for each in endpoints], [{"via": str(i)}] * 2)
+            for number, s3 in enumerate(endpoints):
+                self.set_tags({"via": str(number)}, s3, bucket)
+                self.assertEqual([self.tags(each, bucket) for each in endpoints], [{"via": str(number)}] * 2)
                 self.refused(s3.put(bucket, tagging({"": ""}), tagging=""), 400, "InvalidTag")
 
         # A copy that has reached only one shard, as after a crash, spreads with the heartbeats.
         value = json.dumps({"number": 1, "tagging": tagging({"late": "1"}).decode()})
         lonely = self.bucket + "-lonely"
         self.ok(self.s3.put(lonely, b""))
-        self.expect(fetch("PUT", second.url + "/admin/settings-copies",
-                          ("%s 0 %s\n%s 0 %s\n" % (lonely[1:], value, self.bucket[1:], value)).encode()), 204)
-        wait_for("the copy", lambda: self.tags(bucket=lonely) == {"late": "1"}, within=10 * SLOW)
+        copies = f"{lonely[1:]} 0 {value}\n{self.bucket[1:]} 0 {value}\n"
+        self.expect(fetch("PUT", second.url + "/admin/settings-copies", copies.encode()), 204)
+        wait_for("the copy has spread", lambda: self.tags(bucket=lonely) == {"late": "1"})
         self.assertEqual([self.tags(each) for each in endpoints], [{"before": "join"}] * 2)
 
+        # While a shard is down, the settings can be read but not changed.
         self.ok(self.s3.put(store.key_of(store.master, buckets[0] + "/k"), b"v"))
         second.stop()
-        wait_for("the shard to be down", lambda: "event=down" in store.master.log_text(), within=10 * SLOW)
+        wait_for_log(store.master, "event=down")
         self.refused(self.s3.put(buckets[0], tagging({"a": "1"}), tagging=""), 503, "ServiceUnavailable")
         self.assertEqual(self.tags(bucket=buckets[0]), {"via": "1"})
 
 
 class Followers(SettingsTest, MastersTest):
     def test_followers_have_each_change(self):
-        c = self.new_masters(masters=2, volumes=1)
-        for master in c.masters:
+        cluster = self.new_masters(masters=2, volumes=1)
+        for master in cluster.masters:
             master.stop()
             master.argv += ["--s3", str(free_port())]
-        c.start_master()
-        leader, follower = c.writer(), c.followers()[0]
+        cluster.start_master()
+        leader, follower = cluster.writer(), cluster.followers()[0]
         self.enter(leader)
 
         # Both masters have a change at once, whichever master received it.
-        for i, master in enumerate((leader, follower)):
-            self.set_tags({"n": str(i)}, endpoint_of(master))
-            self.assertEqual([self.tags(endpoint_of(each)) for each in c.masters], [{"n": str(i)}] * 2)
+        for number, master in enumerate((leader, follower)):
+            self.set_tags({"n": str(number)}, endpoint_of(master))
+            self.assertEqual([self.tags(endpoint_of(each)) for each in cluster.masters],
+                             [{"n": str(number)}] * 2)
 
         # A follower catches up on a change that it missed.
         follower.stop()
         self.set_tags({"n": "2"})
         follower.start()
-        self.wait_tags({"n": "2"}, endpoint_of(follower))
+        self.wait_for_tags({"n": "2"}, endpoint_of(follower))

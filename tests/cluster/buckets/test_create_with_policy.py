@@ -1,11 +1,9 @@
 """PUT /BUCKET?create-with-policy opens only the bucket that it creates. `larder server --buckets` uses it."""
 import hashlib
 import json
-import os
 import re
 import shutil
 import socket
-import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -18,9 +16,9 @@ from s3 import S3Test, endpoint_of, files_of, with_endpoint
 from s3_stores import ANN, READER, ROOT, credentials
 from shards import ShardsTest, owner
 from supervised import LARDER, ServerTest
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
-KEY = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=root-password"]
+ROOT_KEY = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=root-password"]
 EXISTS = 409, "BucketAlreadyOwnedByYou"
 PUBLIC_ACL = (b'<AccessControlPolicy><AccessControlList><Grant><Grantee xsi:type="Group" '
               b'xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance">'
@@ -40,6 +38,7 @@ def policy(bucket, prefix=""):
 
 
 def settings_number(store, bucket):
+    """Returns the highest serial number in the files of the bucket's settings, or 0 if there are none."""
     numbers = [0]
     for path in files_of(store, "/admin/s3/c" + bucket):
         with suppress(FileNotFoundError):  # An overwritten file is deleted in the background.
@@ -47,7 +46,7 @@ def settings_number(store, bucket):
     return max(numbers)
 
 
-def create(s3, bucket, prefix=""):
+def create_with_policy(s3, bucket, prefix=""):
     return s3.put(bucket, policy(bucket, prefix), create_with_policy="")
 
 
@@ -58,29 +57,32 @@ class CreationTest(S3Test):
     def delete_bucket(self, s3, bucket):
         self.expect(s3.delete(bucket), 204)
 
-    def check_life_of(self, s3, bucket):
+    def check_only_a_missing_bucket_is_opened(self, s3, bucket):
+        # The request can be repeated, but not after the policy was changed or removed.
         for _ in range(2):
-            self.ok(create(s3, bucket))
+            self.ok(create_with_policy(s3, bucket))
             self.assertEqual(self.ok(s3.get(bucket, policy="")).body, policy(bucket))
         self.expect(s3.put(bucket, policy(bucket, "a/"), policy=""), 204)
-        self.refused(create(s3, bucket), *EXISTS)
+        self.refused(create_with_policy(s3, bucket), *EXISTS)
         self.assertEqual(s3.get(bucket, policy="").body, policy(bucket, "a/"))
         self.expect(s3.delete(bucket, policy=""), 204)
-        self.refused(create(s3, bucket), *EXISTS)
+        self.refused(create_with_policy(s3, bucket), *EXISTS)
         self.assert_no_policy(s3, bucket)
 
         # A deleted bucket's settings keep their number.
         self.delete_bucket(s3, bucket)
-        self.ok(create(s3, bucket))
+        self.ok(create_with_policy(s3, bucket))
         self.delete_bucket(s3, bucket)
         self.ok(s3.put(bucket))
-        self.refused(create(s3, bucket), *EXISTS)
+        self.refused(create_with_policy(s3, bucket), *EXISTS)
         self.assert_no_policy(s3, bucket)
 
     def check_one_winner(self, endpoints, bucket):
+        def attempt(number):
+            return create_with_policy(endpoints[number % len(endpoints)], bucket, str(number)).status
+
         with ThreadPoolExecutor(6) as pool:
-            statuses = list(pool.map(
-                lambda i: create(endpoints[i % len(endpoints)], bucket, str(i)).status, range(6)))
+            statuses = list(pool.map(attempt, range(6)))
         self.assertEqual(sorted(statuses), [200] + [409] * 5)
         self.assertEqual(endpoints[0].get(bucket, policy="").body, policy(bucket, str(statuses.index(200))))
 
@@ -92,6 +94,7 @@ class CreationTest(S3Test):
             self.ok(self.s3.put(bucket))
             if setting == "acl":  # The first round has left settings.
                 self.assertTrue(settings_number(store, bucket))
+
             held = socket.create_connection(("127.0.0.1", port), 30 * SLOW)
             with held, held.makefile("rb") as reply:
                 held.sendall(f"PUT {bucket}?{setting} HTTP/1.1\r\nHost: 127.0.0.1\r\n"
@@ -103,6 +106,8 @@ class CreationTest(S3Test):
                 status = reply.readline()
             if deleted:  # The grant was never stored, so a crash cannot have left it behind.
                 self.assertEqual(settings_number(store, bucket), deleted)
+
+            # A native PUT creates the bucket again, without the late setting.
             self.expect(fetch("PUT", master.url + bucket + "/key", b"v", follow=True), 201)
             self.assert_private(bucket)
             self.assert_plain(bucket)
@@ -112,8 +117,8 @@ class CreationTest(S3Test):
 
     def check_leftovers(self, master, bucket):
         """A master has crashed after it stored settings for a deleted bucket."""
-        left = json.dumps({"policy": policy(bucket).decode()}).encode()
-        self.expect(fetch("PUT", master.url + "/admin/settings" + bucket, left), 204)
+        leftover = json.dumps({"policy": policy(bucket).decode()}).encode()
+        self.expect(fetch("PUT", master.url + "/admin/settings" + bucket, leftover), 204)
         self.ok(self.s3.put(bucket))
         self.assert_private(bucket)
 
@@ -123,9 +128,9 @@ class CreationTest(S3Test):
 
     def check_incomplete_deletion(self, store, bucket):
         """A master has crashed before the last step of a DeleteBucket that a PutBucketPolicy overlapped."""
-        left = json.dumps({"policy": policy(bucket).decode()}).encode()
+        leftover = json.dumps({"policy": policy(bucket).decode()}).encode()
         listed = f"<Name>{bucket[1:]}</Name>".encode()
-        self.expect(fetch("PUT", store.master.url + "/admin/settings" + bucket, left), 204)
+        self.expect(fetch("PUT", store.master.url + "/admin/settings" + bucket, leftover), 204)
         self.ok(self.s3.head(bucket))
         self.assertEqual(self.ok(self.s3.get("/")).body.count(listed), 1)
         self.refused(self.s3.put(bucket, OTHER_SETTINGS["versioning"], versioning=""), 404, "NoSuchBucket")
@@ -151,21 +156,37 @@ class CreationTest(S3Test):
         def etag():
             return self.ok(self.s3.get(bucket, policy="")).headers["etag"]
 
+        # The bucket has no policy at first.
         self.ok(self.s3.put(bucket))
-        self.assertEqual([put("a", "If-Match", "*"), delete("If-Match", "*"), delete("If-None-Match", "*"),
-                          put("a", "If-None-Match", "*"), put("b", "If-None-Match", "*"),
-                          delete("If-None-Match", "*")], [412, 412, 204, 204, 412, 412])
+        self.assertEqual(put("a", "If-Match", "*"), 412)
+        self.assertEqual(delete("If-Match", "*"), 412)
+        self.assertEqual(delete("If-None-Match", "*"), 204)
+        self.assertEqual(put("a", "If-None-Match", "*"), 204)
+
+        # Now it has one, whose ETag is its MD5.
+        self.assertEqual(put("b", "If-None-Match", "*"), 412)
+        self.assertEqual(delete("If-None-Match", "*"), 412)
         first = etag()
         self.assertEqual(first, f'"{hashlib.md5(policy(bucket, "a")).hexdigest()}"')
+
+        def replace_first(number):
+            return put(str(number), "If-Match", first, endpoints[number % len(endpoints)])
+
+        def replace_any(number):
+            return endpoints[number % len(endpoints)].put(bucket, policy(bucket, str(number)),
+                                                          policy="").status
+
         with ThreadPoolExecutor(6) as pool:
-            statuses = list(pool.map(
-                lambda i: put(str(i), "If-Match", first, endpoints[i % len(endpoints)]), range(6)))
+            # Of several requests with the same condition, exactly one succeeds.
+            statuses = list(pool.map(replace_first, range(6)))
             self.assertEqual(sorted(statuses), [204] + [412] * 5)
             self.assertEqual(self.s3.get(bucket, policy="").body, policy(bucket, str(statuses.index(204))))
+
             # Requests without a condition all succeed, although they overtake each other.
-            self.assertEqual(list(pool.map(lambda i: endpoints[i % len(endpoints)].put(
-                bucket, policy(bucket, str(i)), policy="").status, range(12))), [204] * 12)
-        self.assertEqual([delete("If-Match", first), delete("If-Match", etag())], [412, 204])
+            self.assertEqual(list(pool.map(replace_any, range(12))), [204] * 12)
+
+        self.assertEqual(delete("If-Match", first), 412)
+        self.assertEqual(delete("If-Match", etag()), 204)
         self.assert_no_policy(self.s3, bucket)
 
     def check_removals_overtake(self, store, bucket):
@@ -207,7 +228,7 @@ class OneMaster(CreationTest):
                 self.ok(self.s3.put("/photos"))
                 self.assert_plain("/photos")
                 change = pool.submit(self.s3.put, "/photos", body, **{setting: ""})
-                time.sleep(turn / 4000)
+                time.sleep(turn / 4000)  # Each turn tries another overlap.
                 self.expect(self.s3.delete("/photos"), 204)
                 self.expect(change.result(), 200, 404)
 
@@ -217,7 +238,7 @@ class OneMaster(CreationTest):
         with ThreadPoolExecutor() as pool:
             for turn in range(40):
                 deletion = pool.submit(self.s3.delete, "/photos")
-                time.sleep(turn / 20000)
+                time.sleep(turn / 20000)  # Each turn tries another overlap.
                 created = self.expect(self.s3.request("PUT", "/photos", b"", lock), 200, 404, 409).status
                 self.expect(deletion.result(), 204, 404)
                 if created == 200 and self.s3.head("/photos").status == 200:
@@ -225,11 +246,11 @@ class OneMaster(CreationTest):
                 self.expect(self.s3.delete("/photos"), 204, 404)
 
     def test_a_repeated_deletion_removes_all_leftovers(self):
-        c = self.store(volumes=1)
+        store = self.store(volumes=1)
         for setting, body in OTHER_SETTINGS.items():
             body = body.decode().replace("<Rule>", "<Rule><ID>a</ID>")
-            left = json.dumps({setting: body}).encode()
-            self.expect(fetch("PUT", c.master.url + "/admin/settings/photos", left), 204)
+            leftover = json.dumps({setting: body}).encode()
+            self.expect(fetch("PUT", store.master.url + "/admin/settings/photos", leftover), 204)
             self.expect(self.s3.delete("/photos"), 204 if setting == "lifecycle" else 404)
             self.ok(self.s3.put("/photos"))
             self.assert_plain("/photos")
@@ -249,40 +270,42 @@ class OneMaster(CreationTest):
         self.check_removals_overtake(self.store(volumes=1), "/photos")
 
     def test_only_a_missing_bucket_gets_the_policy(self):
-        c = self.store(volumes=1)
-        self.check_life_of(self.s3, "/photos")
+        store = self.store(volumes=1)
+        self.check_only_a_missing_bucket_is_opened(self.s3, "/photos")
         self.check_one_winner([self.s3], "/contested")
-        self.expect(fetch("PUT", c.master.url + "/native/key", b"v", follow=True), 201)
-        self.refused(create(self.s3, "/native"), *EXISTS)
+        self.expect(fetch("PUT", store.master.url + "/native/key", b"v", follow=True), 201)
+        self.refused(create_with_policy(self.s3, "/native"), *EXISTS)
         self.assert_no_policy(self.s3, "/native")
 
     def test_both_permissions_are_needed(self):
         secret = Secret().options
-        c = self.store("--credentials", file_with("%s %s keys\n" % ROOT), *secret,
-                       volume_options=secret, account=ROOT, volumes=1)
+        store = self.store("--credentials", file_with("%s %s keys\n" % ROOT), *secret,
+                           volume_options=secret, account=ROOT, volumes=1)
 
-        def key(*args, text):
-            subprocess.run([LARDER, "key", *args, "-m", c.master.url], input=text, text=True, check=True,
-                           capture_output=True, timeout=120 * SLOW,
-                           env={**os.environ, "LARDER_ACCESS_KEY": ROOT[0], "LARDER_SECRET_KEY": ROOT[1]})
+        def run_key(*args, **options):
+            root_key = {"LARDER_ACCESS_KEY": ROOT[0], "LARDER_SECRET_KEY": ROOT[1]}
+            return store.run_larder("key", *args, variables=root_key, **options)
 
         for name, actions, status in (("creator", ["s3:CreateBucket"], 403),
                                       ("opener", ["s3:PutBucketPolicy"], 403),
                                       ("both", ["s3:CreateBucket", "s3:PutBucketPolicy"], 200)):
-            key("policy", "set", name, "-", text=json.dumps({"Version": "2012-10-17", "Statement": [
-                {"Effect": "Allow", "Action": actions, "Resource": "arn:aws:s3:::*"}]}))
-            key("add", name, "--import-secret", "-", "--policy", name, text=ANN[1])
-            self.expect(create(endpoint_of(c.master, account=(name, ANN[1])), "/photos"), status)
+            statement = {"Effect": "Allow", "Action": actions, "Resource": "arn:aws:s3:::*"}
+            run_key("policy", "set", name, "-",
+                    data=json.dumps({"Version": "2012-10-17", "Statement": [statement]}))
+            run_key("add", name, "--import-secret", "-", "--policy", name, data=ANN[1])
+            self.expect(create_with_policy(endpoint_of(store.master, account=(name, ANN[1])), "/photos"),
+                        status)
             self.expect(self.s3.head("/photos"), 200 if status == 200 else 404)
 
     def test_a_refused_request_creates_nothing(self):
-        c = self.store(*credentials(self), account=ROOT, volumes=1)
+        store = self.store(*credentials(self), account=ROOT, volumes=1)
         for account in ANN, READER, None:
-            self.refused(create(endpoint_of(c.master, account=account), "/home"), 403, "AccessDenied")
+            self.refused(create_with_policy(endpoint_of(store.master, account=account), "/home"), 403,
+                         "AccessDenied")
         for body in b"", b"{", policy("/other"):
             self.refused(self.s3.put("/home", body, create_with_policy=""), 400, "MalformedPolicy")
         self.expect(self.s3.head("/home"), 404)
-        self.refused(create(self.s3, "/a_b"), 400, "InvalidBucketName")
+        self.refused(create_with_policy(self.s3, "/a_b"), 400, "InvalidBucketName")
 
 
 class Sharded(CreationTest, ShardsTest):
@@ -295,7 +318,7 @@ class Sharded(CreationTest, ShardsTest):
             names = (name for name in map("/new-{}".format, range(999))
                      if owner("/admin/s3/c" + name, [1, 2]) == shard)
             for s3 in endpoints:
-                self.check_life_of(s3, next(names))
+                self.check_only_a_missing_bucket_is_opened(s3, next(names))
             self.check_late_grants(store, next(names))
             self.check_incomplete_deletion(store, next(names))
             self.check_conditions(endpoints, next(names))
@@ -310,11 +333,12 @@ class Sharded(CreationTest, ShardsTest):
             self.assertEqual(json.loads(response.body)["code"], "PreconditionFailed")
             self.assertNotEqual(self.ok(self.s3.get(bucket, policy="")).body, policy(bucket))
 
+        # No bucket is created while a shard is down.
         second.stop()
-        wait_for("the shard to be down", lambda: "event=down" in store.master.log_text(), within=10 * SLOW)
-        self.expect(create(self.s3, "/later"), 503)
+        wait_for_log(store.master, "event=down")
+        self.expect(create_with_policy(self.s3, "/later"), 503)
         second.start()
-        wait_for("the bucket to be created", lambda: create(self.s3, "/later").status == 200)
+        wait_for("the bucket to be created", lambda: create_with_policy(self.s3, "/later").status == 200)
 
     def test_a_shard_of_1_3_0_still_stores_policies(self):
         store = self.new_store(**with_endpoint(volumes=1))
@@ -359,32 +383,34 @@ class Followers(CreationTest, MastersTest):
         self.expect(response, 204)
 
     def test_a_follower_passes_the_request_on(self):
-        c = self.new_masters(masters=2, volumes=1)
-        for master in c.masters:
+        store = self.new_masters(masters=2, volumes=1)
+        for master in store.masters:
             master.stop()
             master.argv += ["--s3", str(free_port())]
-        c.start_master()
-        self.enter(c.writer())
-        follower = c.followers()[0]
-        self.check_life_of(endpoint_of(follower), "/photos")
+        store.start_master()
+        self.enter(store.writer())
+        follower = store.followers()[0]
+        self.check_only_a_missing_bucket_is_opened(endpoint_of(follower), "/photos")
         self.ok(fetch("PUT", follower.url + "/admin/buckets/logs?create-with-policy", policy("/logs"),
                       follow=True))
         self.assertEqual(self.s3.get("/logs", policy="").body, policy("/logs"))
 
 
 class Supervisor(ServerTest):
-    def await_private(self, store, reason):
+    def assert_starts_private(self, store, reason):
         store.await_output("its permission is not applied, because " + reason)
         store.await_banner()
-        store.until("the start is complete", lambda: not (store / "a/pending").exists())
+        wait_for("the start is complete", lambda: not (store / "a/pending").exists())
         self.expect(store.s3().request("HEAD", "/photos"), 200)
         self.expect(fetch("GET", store.settings["s3"] + "/photos"), 403)
 
     def test_a_retry_does_not_open_the_bucket(self):
         def folders():
             return set((model / "a/volume").glob("[0-9a-f][0-9a-f]/[0-9a-f][0-9a-f]"))
+
+        # Another store shows in which folder the bucket's settings will be.
         model, store = self.local_machine(), self.local_machine()
-        model.start("a", env=KEY)
+        model.start("a", env=ROOT_KEY)
         self.expect(model.s3().request("PUT", "/photos"), 200)
         before = folders()
         self.expect(model.s3().request("PUT", "/photos", policy("/photos"), policy=""), 204)
@@ -392,21 +418,21 @@ class Supervisor(ServerTest):
         model.stop()
 
         # A file in place of the folder of the bucket's settings keeps the policy from being stored.
-        store.start("a", env=KEY)
+        store.start("a", env=ROOT_KEY)
         store.stop()
         obstacle = store / folder.relative_to(model.top)
         obstacle.parent.mkdir(exist_ok=True)
         obstacle.touch()
-        store.launch("a", env=[*KEY, "LARDER_BUCKETS=photos:public"])
-        self.await_private(store, "an earlier attempt has failed")
+        store.launch("a", env=[*ROOT_KEY, "LARDER_BUCKETS=photos:public"])
+        self.assert_starts_private(store, "an earlier attempt has failed")
 
     def test_a_master_of_1_3_0_leaves_the_bucket_private(self):
         earlier, store = build_release("bcd1197c"), self.local_machine()
         store.program = earlier + "/larder"  # A new store would give the old master --client-keys.
-        store.env = KEY
+        store.env = ROOT_KEY
         store.run("a", "--setup-only")
         store.program = shutil.copy(LARDER, store.root)
         for name in "larder-master", "larder-volume":
             (store.root / name).symlink_to(f"{earlier}/{name}")
-        store.launch("a", env=[*KEY, "LARDER_BUCKETS=photos:public"])
-        self.await_private(store, "a master is too old")
+        store.launch("a", env=[*ROOT_KEY, "LARDER_BUCKETS=photos:public"])
+        self.assert_starts_private(store, "a master is too old")

@@ -1,14 +1,12 @@
 """S3 confirms encryption only while every volume declares that its disks are encrypted."""
-import os
-from unittest import mock
 
-from harness import SLOW, fetch
+from harness import fetch
 from s3 import text
 from s3_stores import ROOT, ShardedS3Test, basic, credentials
 from sessions import Session, ask, policy, statement
 from waiting import wait_for
 
-HEADER = "x-amz-server-side-encryption"
+ENCRYPTION_HEADER = "x-amz-server-side-encryption"
 METHOD = ("<ApplyServerSideEncryptionByDefault><SSEAlgorithm>%s</SSEAlgorithm>%s"
           "</ApplyServerSideEncryptionByDefault>")
 AES = METHOD % ("AES256", "")
@@ -22,19 +20,21 @@ class Encryption(ShardedS3Test):
 
     def confirmations(self, key):
         """Returns the values of the header in the responses to all requests about an object's data."""
-        asked = {HEADER: "AES256"}
+        asked = {ENCRYPTION_HEADER: "AES256"}
         created = self.s3.post(key, None, asked, uploads="")
         upload = text(self.ok(created), "UploadId")
         responses = [created, self.s3.put(key, b"v", uploadId=upload, partNumber=1),
                      self.s3.complete(key, upload, [b"v"]), self.s3.put(key, b"v", asked),
                      self.s3.put(key, b"v"), self.s3.copy(key, key + "2", asked), self.s3.get(key),
                      self.s3.head(key)]
-        return {self.ok(response).headers.get(HEADER) for response in responses}
+        return {self.ok(response).headers.get(ENCRYPTION_HEADER) for response in responses}
 
     def test_confirmed_only_while_all_disks_are_encrypted(self):
-        c = self.store(volumes=2, volume_options=["--encrypted-disks"])
+        store = self.store(volumes=2, volume_options=["--encrypted-disks"])
         self.refused(self.s3.get(self.bucket, encryption=""), 404, NOT_FOUND)
-        wait_for("the volumes' reports", lambda: self.configure(AES).status == 200, within=10 * SLOW)
+        wait_for("the volumes have declared their encryption", lambda: self.configure(AES).status == 200)
+
+        # A rule for AES256 is stored with its options. KMS and malformed rules are refused.
         self.ok(self.configure(METHOD % ("AES256", "<KMSMasterKeyID/>") +
                                "<BucketKeyEnabled>true</BucketKeyEnabled>"
                                "<BlockedEncryptionTypes><EncryptionType>SSE-C</EncryptionType>"
@@ -45,21 +45,26 @@ class Encryption(ShardedS3Test):
                      AES + "<BucketKeyEnabled>maybe</BucketKeyEnabled>"):
             self.refused(self.configure(rule), 400, "MalformedXML")
         stored = self.ok(self.s3.get(self.bucket, encryption=""))
-        self.assertEqual([text(stored, "Rule/" + path) for path in (
-            "ApplyServerSideEncryptionByDefault/SSEAlgorithm", "BucketKeyEnabled",
-            "BlockedEncryptionTypes/EncryptionType")], ["AES256", "true", "SSE-C"])
+        self.assertEqual(text(stored, "Rule/ApplyServerSideEncryptionByDefault/SSEAlgorithm"), "AES256")
+        self.assertEqual(text(stored, "Rule/BucketKeyEnabled"), "true")
+        self.assertEqual(text(stored, "Rule/BlockedEncryptionTypes/EncryptionType"), "SSE-C")
+
+        # Every response confirms the encryption.
         self.assertEqual(self.confirmations(self.bucket + "/k"), {"AES256"})
-        self.refused(self.s3.put(self.bucket + "/k", b"v", {HEADER: "aws:kms"}), 501, "NotImplemented")
+        self.refused(self.s3.put(self.bucket + "/k", b"v", {ENCRYPTION_HEADER: "aws:kms"}), 501,
+                     "NotImplemented")
+
+        # The rule can be deleted and set again.
         self.expect(self.s3.delete(self.bucket, encryption=""), 204)
         self.refused(self.s3.get(self.bucket, encryption=""), 404, NOT_FOUND)
         self.ok(self.configure(AES))
 
-        c.volumes[1].stop()
-        c.volumes[1].argv.remove("--encrypted-disks")
-        c.volumes[1].start()
-        wait_for("the volume's report",
-                 lambda: self.s3.get(self.bucket, encryption="").status == 404, within=10 * SLOW)
-        c.settle()
+        # As soon as one volume lacks the option, nothing is confirmed any more.
+        store.volumes[1].stop()
+        store.volumes[1].argv.remove("--encrypted-disks")
+        store.volumes[1].start()
+        wait_for("the volume's report", lambda: self.s3.get(self.bucket, encryption="").status == 404)
+        store.settle()
         refusal = self.configure(AES)
         self.refused(refusal, 501, "NotImplemented")
         self.assertIn("--encrypted-disks", text(refusal, "Message"))
@@ -69,14 +74,13 @@ class Encryption(ShardedS3Test):
     def test_a_forwarded_write_is_confirmed(self):
         self.sharded(2, volume_options=["--encrypted-disks"])
         key = next(self.keys_at(2, [1, 2]))
-        wait_for("the confirmations",
-                 lambda: self.confirmations(key) == {"AES256"}, within=10 * SLOW, every=0.1)
+        wait_for("the confirmations", lambda: self.confirmations(key) == {"AES256"}, every=0.1)
 
 
 class Policies(ShardedS3Test):
     def rule(self, effect, operator, value, **more):
         return statement("s3:PutObject", f"arn:aws:s3:::{self.bucket[1:]}/*", effect,
-                         Condition={operator: {"s3:" + HEADER: value}}, **more)
+                         Condition={operator: {"s3:" + ENCRYPTION_HEADER: value}}, **more)
 
     def deny(self, operator, value):
         return self.s3.put(self.bucket, policy(self.rule("Deny", operator, value, Principal="*")).encode(),
@@ -99,32 +103,45 @@ class Policies(ShardedS3Test):
             self.has(key, b"part")
 
     def test_accepted_only_with_encrypted_disks_but_always_enforced(self):
-        c = self.store(*credentials(self), account=ROOT, volumes=1, volume_options=["--encrypted-disks"])
-        key, asking, silent = self.bucket + "/k", [{HEADER: "AES256"}, {HEADER: "aes256"}], [{}, {HEADER: ""}]
+        store = self.store(*credentials(self), account=ROOT, volumes=1, volume_options=["--encrypted-disks"])
+        key = self.bucket + "/k"
+        asking = [{ENCRYPTION_HEADER: "AES256"}, {ENCRYPTION_HEADER: "aes256"}]
+        silent = [{}, {ENCRYPTION_HEADER: ""}]
         self.ok(self.s3.put(self.bucket + "/source", b"v"))
         narrow = policy(self.rule("Allow", "StringEquals", "AES256"), statement("s3:GetObject", "*"))
-        wait_for("the volume's report", lambda: ask(self.s3, Policy=narrow).status == 200, within=10 * SLOW)
+        wait_for("the volume's report", lambda: ask(self.s3, Policy=narrow).status == 200)
         session = Session.of(self.s3, Policy=narrow)
+
+        # A policy can deny the uploads that ask for encryption, or those that do not.
         self.expect(self.deny("StringEquals", "AES256"), 204)
         self.expect_uploads(self.s3, key, silent, asking)
         for condition in ("StringNotEquals", "AES256"), ("Null", "true"):
             self.expect(self.deny(*condition), 204)
             self.expect_uploads(self.s3, key, asking, silent)
-        self.assertIn(HEADER, text(self.s3.put(key, b"v"), "Message"))
+        self.assertIn(ENCRYPTION_HEADER, text(self.s3.put(key, b"v"), "Message"))
+
+        # Neither an incomplete part upload nor the native API gets around it.
         for query in ({"partNumber": 1}, {"partNumber": 1, "uploadId": ""}, {"uploadId": ""}):
             self.expect(self.s3.put(key, b"v", **query), 400, 404)
-        native = self.expect(fetch("PUT", c.master.url + key + "2", b"v", {**basic(ROOT), **asking[0]}), 403)
+        native = self.expect(fetch("PUT", store.master.url + key + "2", b"v",
+                                   {**basic(ROOT), **asking[0]}), 403)
         self.assertIn(b"through S3", native.body)
 
-        c.master.stop()
-        c.volumes[0].stop()
-        c.volumes[0].argv.remove("--encrypted-disks")
-        c.volumes[0].start()
-        c.start_master()
+        # Without encrypted disks, a new policy with this condition is refused.
+        store.master.stop()
+        store.volumes[0].stop()
+        store.volumes[0].argv.remove("--encrypted-disks")
+        store.volumes[0].start()
+        store.start_master()
         for refusal in self.deny("StringNotEquals", "AES256"), ask(self.s3, Policy=narrow):
-            self.assertRegex(self.expect(refusal, 501).body.decode(), HEADER + ".*--encrypted-disks")
-        with mock.patch.dict(os.environ, LARDER_ACCESS_KEY=ROOT[0], LARDER_SECRET_KEY=ROOT[1]):
-            self.assertIn(b"--encrypted-disks", c.larder("bucket", self.bucket[1:], "--public", "on").stderr)
+            self.assertRegex(self.expect(refusal, 501).body.decode(),
+                             ENCRYPTION_HEADER + ".*--encrypted-disks")
+        root_key = {"LARDER_ACCESS_KEY": ROOT[0], "LARDER_SECRET_KEY": ROOT[1]}
+        refusal = store.run_larder("bucket", self.bucket[1:], "--public", "on", variables=root_key,
+                                   exit_status=1)
+        self.assertIn("--encrypted-disks", refusal.stderr)
+
+        # The existing bucket policy and session policy are still enforced.
         self.expect(self.deny("Null", "true"), 204)  # This one is not new.
         self.expect_uploads(self.s3, key, asking, silent)
         self.expect(self.s3.delete(self.bucket, policy=""), 204)

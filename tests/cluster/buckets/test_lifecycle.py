@@ -1,5 +1,6 @@
 """The job that carries out lifecycle rules. Dates in the past and short days make things expire at once."""
 import os
+import re
 import shutil
 
 from harness import free_port
@@ -8,12 +9,12 @@ from masters import MastersTest
 from s3 import endpoint_of, files_of, texts, with_endpoint
 from shards import ShardsTest
 from tool_cases import BackupTest
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
 
 class OneMaster(LifecycleTest):
     def test_filters_and_uploads(self):
-        c = self.store(*SHORT_DAY, volumes=1)
+        store = self.store(*SHORT_DAY, volumes=1)
         for name in ("age/1", "date/1", "future/1", "off/1", "old/1", "tag/plain", "tag/later"):
             self.put(name)
         for name in ("tag/first", "tag/removed"):
@@ -38,7 +39,7 @@ class OneMaster(LifecycleTest):
 
         # Only the objects and uploads that match an enabled rule, and are old enough, are removed.
         self.wait_listed(["future/1", "off/1", "old/1", "size/2", "size/4", "tag/plain", "tag/removed"])
-        wait_for("the parts to be deleted", lambda: not files_of(c, "/admin/s3/p%s/up/" % self.bucket))
+        wait_for("the parts to be deleted", lambda: not files_of(store, "/admin/s3/p%s/up/" % self.bucket))
         self.assertEqual(texts(self.s3.get(self.bucket, uploads=""), "Upload/UploadId"),
                          [uploads["age/u"], uploads["old/u"]])
 
@@ -47,7 +48,7 @@ class OneMaster(LifecycleTest):
         wait_for("a later pass", lambda: self.s3.head(self.bucket + "/age/2").status == 404)
 
     def test_versions_and_locks(self):
-        c = self.store(*SHORT_DAY, volumes=1)
+        store = self.store(*SHORT_DAY, volumes=1)
         self.bucket += "-locked"
         self.ok(self.s3.put(self.bucket, b"", {"x-amz-bucket-object-lock-enabled": "true"}))
         self.put("all")
@@ -68,45 +69,47 @@ class OneMaster(LifecycleTest):
         # A version on hold, the newest versions and the delete markers that still hide a version remain.
         self.wait_listed([held, *kept[:1:-1], hidden], "Version/VersionId")
         self.wait_listed(["held", "marker/needed"], "DeleteMarker/Key")
-        self.wait_log(c.master, "expired=0 noncurrent=0 markers=0 uploads=0 locked=1 protected=0 failed=0")
+        wait_for_log(store.master, "expired=0 noncurrent=0 markers=0 uploads=0 locked=1 protected=0 failed=0")
 
 
 class Recovery(LifecycleTest, BackupTest):
     def test_rebuild(self):
-        c = self.store(volumes=1)
+        store = self.store(volumes=1)
         for name in ("a-lost", "b-tagged"):
             self.put(name, headers=TAGGED)
         self.put("c-plain")
         self.set_rules(rule(days(1), terms=TAG))
 
-        c.master.stop()
-        shutil.rmtree(c.path("index"))
-        [path] = files_of(c, self.bucket + "/a-lost")
+        store.master.stop()
+        shutil.rmtree(store.path("index"))
+        [path] = files_of(store, self.bucket + "/a-lost")
         os.truncate(path, 0)  # The rebuild then records no metadata for it.
-        self.run_tool(c, 1, "rebuild", "--db", c.path("index"), "--replicas", "1", "--subvolumes", "2",
-                      "--volumes", ",".join(c.names()))
+        store.run_larder("rebuild", "--db", store.path("index"), "--replicas", "1", "--subvolumes", "2",
+                         "--volumes", ",".join(store.names()), exit_status=1)
         os.remove(path)
 
         # After the rebuild, the rule still finds the tagged object. The object with unknown tags counts as a
         # failure.
-        c.master.argv += SHORT_DAY
-        c.start_master()
-        self.wait_log(c.master, "expired=1 .* failed=1")
+        store.master.argv += SHORT_DAY
+        store.start_master()
+        wait_for_log(store.master, re.compile("expired=1 .* failed=1"))
         self.assertEqual([self.s3.head(self.bucket + name).status for name in ("/b-tagged", "/c-plain")],
                          [404, 200])
 
     def test_restored_rules_are_not_used(self):
-        c = self.store(volumes=1)
+        store = self.store(volumes=1)
         self.put("kept")
         self.put("other")
         self.set_rules(rule(days(1), "kept"))
-        backup, _ = self.backup(c)
+        backup, _ = self.backup(store)
         self.set_rules(rule(days(1), "other"))
-        self.lose_index(c)
-        c.master.argv += SHORT_DAY
-        self.start_restored(c, backup)
-        self.repair(c)
-        self.wait_log(c.master, "expired=1 ")
+
+        # The backup's rule would delete "kept", but only the newer rule is applied.
+        self.lose_index(store)
+        store.master.argv += SHORT_DAY
+        self.start_restored(store, backup)
+        self.repair(store)
+        wait_for_log(store.master, "expired=1 ")
         self.assertEqual(self.listed(), ["kept"])
 
 
@@ -116,23 +119,23 @@ class Sharded(LifecycleTest, ShardsTest):
         self.enter(store.master)
         store.join([])
         self.set_rules(rule(days(99999) + abort(99999)), rule(days(2) + abort(1), "short/"))
-        for i in range(8):
+        for number in range(8):
             self.assertIn("x-amz-expiration",
-                          self.ok(self.s3.put("%s/long/%d" % (self.bucket, i), b"v")).headers)
-            self.put("short/%d" % i)
-            self.ok(self.s3.post("%s/short/%d" % (self.bucket, i), uploads=""))
-        self.wait_listed(["long/%d" % i for i in range(8)])
+                          self.ok(self.s3.put("%s/long/%d" % (self.bucket, number), b"v")).headers)
+            self.put("short/%d" % number)
+            self.ok(self.s3.post("%s/short/%d" % (self.bucket, number), uploads=""))
+        self.wait_listed(["long/%d" % number for number in range(8)])
         wait_for("the uploads to end", lambda: not texts(self.s3.get(self.bucket, uploads=""), "Upload/Key"))
 
 
 class Clustered(LifecycleTest, MastersTest):
     def test_only_the_leader_works(self):
-        c = self.new_masters(masters=2, volumes=1)
-        for master in c.masters:
+        store = self.new_masters(masters=2, volumes=1)
+        for master in store.masters:
             master.stop()
             master.argv += ["--s3", str(free_port())]
-        c.start_master()
-        leader, follower = c.writer(), c.followers()[0]
+        store.start_master()
+        leader, follower = store.writer(), store.followers()[0]
         self.enter(follower)
         self.put("k")
         self.set_rules(rule(PAST, "k"), rule(days(1) + abort(1)))
@@ -142,6 +145,6 @@ class Clustered(LifecycleTest, MastersTest):
         self.assertIn("x-amz-abort-date", self.ok(self.s3.post(self.bucket + "/new", uploads="")).headers)
 
         # Only the leader deletes the expired object.
-        self.wait_log(leader, "expired=1 ")
+        wait_for_log(leader, "expired=1 ")
         self.expect(endpoint_of(follower).head(self.bucket + "/k"), 404)
         self.assertNotIn("expired=", follower.log_text())

@@ -29,14 +29,15 @@ class QuotaTest(S3Test):
         response = self.expect(fetch("GET", url, None, basic("root:root-secret")), 200, 503)
         return json.loads(response.body)["quotas"].get(self.bucket[1:]) if response.status == 200 else None
 
-    def wait_usage(self, master, expected):
+    def wait_for_usage(self, master, expected):
         wait_for("a usage of %s" % expected, lambda: self.usage(master) == expected)
 
-    def limit(self, master, size, used=0):
+    def set_quota(self, master, size, used=0):
+        """Sets the quota, and waits until the master has counted `used` bytes."""
         self.ok(self.s3.put(self.bucket, quota(size), quota=""))
-        self.wait_usage(master, used)
+        self.wait_for_usage(master, used)
 
-    def full(self, response):
+    def assert_over_quota(self, response):
         self.refused(response, 403, "QuotaExceeded")
 
 
@@ -67,9 +68,10 @@ class Enforcement(QuotaTest):
         self.refused(self.s3.get(self.bucket, quota=""), 404, "NoSuchQuotaConfiguration")
 
     def test_every_way_of_adding_bytes_is_refused(self):
-        c, new = self.cluster, self.bucket + "/new"
+        cluster = self.cluster
+        new = self.bucket + "/new"
         self.ok(self.s3.put(self.object_key, b"x" * 60))
-        self.limit(self.master, 100, used=60)
+        self.set_quota(self.master, 100, used=60)
         upload = self.upload(new)
 
         # Only 40 bytes are left, so both APIs refuse 41.
@@ -78,21 +80,22 @@ class Enforcement(QuotaTest):
                         lambda: self.s3.copy(self.object_key, new, uploadId=upload, partNumber=1),
                         lambda: self.s3.post(self.bucket, FORM % (b"x" * 41),
                                              {"Content-Type": "multipart/form-data; boundary=B"})):
-            self.full(request())
-        for response in (c.put(new, b"x" * 41), c.request("PUT", new, b"", query="from=" + self.object_key),
-                         c.curl(new, "-T", "-", data=b"x" * 41)):
+            self.assert_over_quota(request())
+        for response in (cluster.put(new, b"x" * 41),
+                         cluster.request("PUT", new, b"", query="from=" + self.object_key),
+                         cluster.curl(new, "-T", "-", data=b"x" * 41)):
             self.assertRegex(self.expect(response, 403).body.decode(),
                              "quota of the bucket '%s', which is 100 bytes.*holds 60 bytes.*Delete"
                              % self.bucket[1:])
 
         # The refusal comes before the body is sent.
         with self.s3.begin("PUT", new, b"x" * 41, {"Expect": "100-continue"}) as connection:
-            self.full(connection.answer())
+            self.assert_over_quota(connection.answer())
         self.assertIn("alone is larger", text(self.s3.put(new, b"x" * 101), "Message"))
 
         # Nothing was stored, and an object that fits exactly is accepted.
-        self.assertEqual(c.list(self.bucket + "/")["keys"], [self.object_key])
-        self.expect(c.curl(new, "-T", "-", data=b"x" * 40), 201)
+        self.assertEqual(cluster.list(self.bucket + "/")["keys"], [self.object_key])
+        self.expect(cluster.curl(new, "-T", "-", data=b"x" * 40), 201)
         self.assertEqual(self.usage(self.master), 100)
 
         # The quota does not affect other buckets.
@@ -102,11 +105,11 @@ class Enforcement(QuotaTest):
     def test_only_growth_is_refused_above_the_quota(self):
         for name in "abc":
             self.ok(self.s3.put(self.bucket + "/" + name, b"x" * 50))
-        self.limit(self.master, 100, used=150)
+        self.set_quota(self.master, 100, used=150)
 
         # A new object and a larger replacement are refused.
-        self.full(self.s3.put(self.object_key, b"x"))
-        self.full(self.s3.put(self.bucket + "/a", b"x" * 51))
+        self.assert_over_quota(self.s3.put(self.object_key, b"x"))
+        self.assert_over_quota(self.s3.put(self.bucket + "/a", b"x" * 51))
 
         # Changes that add no bytes are accepted. An unlinked object still counts.
         for _ in range(5):
@@ -122,25 +125,26 @@ class Enforcement(QuotaTest):
         self.soon(lambda: self.cluster.delete(self.bucket + "/c"), 204)
         self.ok(self.s3.post(self.bucket, delete_document(["a", "empty"]), delete=""))
         self.ok(self.s3.put(self.object_key, b"x" * 50))
-        self.full(self.s3.put(self.bucket + "/more", b"x"))
+        self.assert_over_quota(self.s3.put(self.bucket + "/more", b"x"))
 
         # Removing the quota lifts the limit.
         self.expect(self.s3.delete(self.bucket, quota=""), 204)
         self.ok(self.s3.put(self.bucket + "/more", b"x"))
 
     def test_concurrent_uploads_share_the_quota(self):
-        self.limit(self.master, 1 << 20)
+        self.set_quota(self.master, 1 << 20)
         with tempfile.TemporaryDirectory() as folder:
             for number in range(30):
                 pathlib.Path(folder, str(number)).write_bytes(b"x" * 400000)
-            done = self.cluster.larder("put", "-r", folder, self.bucket + "/")
-        self.assertEqual(done.returncode, 1, done)
-        self.assertIn(b"would exceed the quota", done.stderr)
+            upload = self.cluster.run_larder("put", "-r", folder, self.bucket + "/", exit_status=1)
+        self.assertIn("would exceed the quota", upload.stderr)
+
+        # Two of the files fit, and the refused ones have left no reservation.
         self.assertEqual(self.usage(self.master), 800000)
         self.ok(self.s3.put(self.object_key, b"x" * ((1 << 20) - 800000)))
 
     def test_failed_and_stalled_uploads_release_their_space(self):
-        self.limit(self.master, 100)
+        self.set_quota(self.master, 100)
         body, expect = b"x" * 100, {"Expect": "100-continue"}
         self.expect(self.s3.put(self.object_key, body, {"Content-MD5": "A" * 22 + "=="}), 400)
         self.expect(self.s3.put(self.object_key, body, {"If-Match": '"other"'}), 404, 412)
@@ -157,13 +161,13 @@ class Enforcement(QuotaTest):
         self.ok(self.s3.put(self.object_key, b"x" * 10))
         self.ok(self.s3.put(self.bucket, VERSIONING % b"Enabled", versioning=""))
         self.ok(self.s3.put(self.object_key, b"x" * 30))
-        self.limit(self.master, 100, used=40)
+        self.set_quota(self.master, 100, used=40)
 
         # Neither a new version nor a delete marker frees any space, and the message says what does.
         version = self.ok(self.s3.put(self.object_key, b"x" * 60)).headers["x-amz-version-id"]
-        self.full(self.s3.put(self.object_key, b"x"))
+        self.assert_over_quota(self.s3.put(self.object_key, b"x"))
         marker = self.expect(self.s3.delete(self.object_key), 204).headers["x-amz-version-id"]
-        self.full(self.s3.put(self.object_key, b"x"))
+        self.assert_over_quota(self.s3.put(self.object_key, b"x"))
         self.assertRegex(text(self.s3.put(self.object_key, b"x"), "Message"),
                          "'larder rm -r --old-versions %s/', or ask .* SIZE'" % self.bucket[1:])
 
@@ -174,7 +178,7 @@ class Enforcement(QuotaTest):
 
         # While versioning is suspended, a write replaces the null version, which therefore counts only once.
         self.ok(self.s3.put(self.bucket, VERSIONING % b"Suspended", versioning=""))
-        self.full(self.s3.put(self.object_key, b"x" * 71))
+        self.assert_over_quota(self.s3.put(self.object_key, b"x" * 71))
         for _ in range(2):
             self.ok(self.s3.put(self.object_key, b"x" * 70))
         self.assertEqual(self.usage(self.master), 100)
@@ -182,28 +186,36 @@ class Enforcement(QuotaTest):
     def test_parts_count_until_their_upload_ends(self):
         abandoned = self.upload(self.bucket + "/abandoned", [b"x" * 7])
         size = len(PART) + 10
-        self.limit(self.master, size, used=7)
+        self.set_quota(self.master, size, used=7)
+
+        # The parts fill the quota exactly. A part can be replaced, but nothing can be added.
         upload = self.upload(self.object_key, [PART, b"end"])
         self.ok(self.s3.put(self.object_key, b"END", uploadId=upload, partNumber=2))
-        self.full(self.s3.put(self.bucket + "/more", b"x"))
+        self.assert_over_quota(self.s3.put(self.bucket + "/more", b"x"))
+
+        # Completing the upload needs no space, and aborting the other one frees its bytes.
         self.ok(self.s3.complete(self.object_key, upload, [PART, b"END"]))
         self.expect(self.s3.delete(self.bucket + "/abandoned", uploadId=abandoned), 204)
-        self.wait_usage(self.master, size - 7)
+        self.wait_for_usage(self.master, size - 7)
         self.ok(self.s3.put(self.bucket + "/more", b"x" * 7))
 
     def test_metrics(self):
         self.ok(self.s3.put(self.object_key, b"x" * 60))
-        self.limit(self.master, 100, used=60)
-        self.full(self.s3.put(self.bucket + "/more", b"x" * 41))
+        self.set_quota(self.master, 100, used=60)
+        self.assert_over_quota(self.s3.put(self.bucket + "/more", b"x" * 41))
         self.expect(self.cluster.put('/a "b"\\/k', b"abc"), 201)
-        expected = {'larder_bucket_%s{bucket="%s"} %d' % sample for sample in (
-            ("bytes", self.bucket[1:], 60), ("objects", self.bucket[1:], 1),
-            ("quota_bytes", self.bucket[1:], 100),
-            ("quota_refusals_total", self.bucket[1:], 1), ("bytes", "a%20%22b%22%5C", 3))}
-        wait_for("the metrics", lambda: expected <= set(self.metrics().splitlines()), every=0.1)
+
+        name = self.bucket[1:]
+        expected = {f'larder_bucket_bytes{{bucket="{name}"}} 60',
+                    f'larder_bucket_objects{{bucket="{name}"}} 1',
+                    f'larder_bucket_quota_bytes{{bucket="{name}"}} 100',
+                    f'larder_bucket_quota_refusals_total{{bucket="{name}"}} 1',
+                    'larder_bucket_bytes{bucket="a%20%22b%22%5C"} 3'}
+        wait_for("the metrics have these lines",
+                 lambda: expected <= set(self.metrics().splitlines()), every=0.1)
 
     def test_metrics_prefer_quotas_and_then_large_buckets(self):
-        self.limit(self.master, 100)
+        self.set_quota(self.master, 100)
         self.expect(self.cluster.put("/zzz-large/k", b"x" * 1000), 201)
         for number in range(1001):
             self.expect(self.cluster.put("/many-%04d/k" % number, b"x"), 201)
@@ -211,6 +223,7 @@ class Enforcement(QuotaTest):
         def shown():
             names = re.findall(r'^larder_bucket_bytes\{bucket="(.*)"', self.metrics(), re.M)
             return len(names) >= 1000 and "zzz-large" in names and names
+
         names = wait_for("the metrics", shown, every=0.1)
         self.assertEqual((len(names), len(set(names))), (1000, 1000))
         self.assertIn(self.bucket[1:], names)
@@ -221,8 +234,8 @@ class Enforcement(QuotaTest):
 
 class Permissions(QuotaTest):
     def test_only_an_admin_of_the_whole_store_changes_a_quota(self):
-        c = self.store("--credentials", file_with(ACCOUNTS), account=ROOT, volumes=1)
-        self.limit(c.master, 100)
+        cluster = self.store("--credentials", file_with(ACCOUNTS), account=ROOT, volumes=1)
+        self.set_quota(cluster.master, 100)
         policy = {"Version": "2012-10-17", "Statement": [{
             "Effect": "Allow", "Principal": "*", "Action": "s3:*",
             "Resource": ["arn:aws:s3:::" + self.bucket[1:] + tail for tail in ("", "/*")]}]}
@@ -232,20 +245,20 @@ class Permissions(QuotaTest):
         # Even a policy that allows everything lets other clients only read the quota, and not delete the
         # bucket.
         for account in (OWNER, APP, None):
-            s3 = endpoint_of(c.master, account=account)
+            s3 = endpoint_of(cluster.master, account=account)
             self.assertEqual(text(self.ok(s3.get(self.bucket, quota="")), "Bytes"), "100")
             for response in (s3.put(self.bucket, quota(200), quota=""), s3.delete(self.bucket, quota=""),
                              s3.delete(self.bucket)):
                 self.refused(response, 403, "AccessDenied")
                 self.assertIn("admin permission for the whole store", text(response, "Message"))
-            self.full(s3.put(self.bucket + "/k", b"x" * 101))
+            self.assert_over_quota(s3.put(self.bucket + "/k", b"x" * 101))
         self.ok(self.s3.get(self.bucket + "/k", uploadId=upload))
-        self.expect(fetch("PUT", c.master.url + "/admin/settings" + self.bucket, b'{"quota":""}',
+        self.expect(fetch("PUT", cluster.master.url + "/admin/settings" + self.bucket, b'{"quota":""}',
                           basic("owner:owner-secret")), 403)
 
         # The bucket's owner cannot lock the administrator out with a policy.
         policy["Statement"][0].update(Effect="Deny", Action="s3:Get*")
-        owner = endpoint_of(c.master, account=OWNER)
+        owner = endpoint_of(cluster.master, account=OWNER)
         self.expect(owner.put(self.bucket, json.dumps(policy).encode(), policy=""), 204)
         self.ok(self.s3.put(self.bucket, quota(50), quota=""))
 
@@ -259,12 +272,12 @@ class Sharded(QuotaTest, ShardedS3Test):
     def test_the_shards_share_one_quota(self):
         store = self.sharded(1)
         keys = [next(self.keys_at(name, [1, 2])) for name in (1, 2)]
-        self.limit(store.master, 100)
+        self.set_quota(store.master, 100)
         for key in keys:
             self.ok(self.s3.put(key, b"x" * 50))
         second = store.join([])
         for master in (store.master, second):
-            self.wait_usage(master, 50)
+            self.wait_for_usage(master, 50)
 
         def grows():
             """An overwrite that passes too early is undone, so that the usage stays the same."""
@@ -272,6 +285,7 @@ class Sharded(QuotaTest, ShardedS3Test):
             if status == 200:
                 self.ok(self.s3.put(keys[1], b"x" * 50))
             return status == 200
+
         wait_for("the second shard to refuse", lambda: not grows(), every=0.1)
         self.expect(self.s3.delete(keys[0]), 204)
         wait_for("the second shard to accept", grows, every=0.1)
@@ -279,23 +293,24 @@ class Sharded(QuotaTest, ShardedS3Test):
 
 class Followers(QuotaTest, MastersTest):
     def test_a_new_leader_knows_the_usage(self):
-        c = self.new_masters(masters=2, etcds=1, volumes=1, start=False)
-        for master in c.masters:
+        cluster = self.new_masters(masters=2, etcds=1, volumes=1, start=False)
+        for master in cluster.masters:
             master.argv += ["--s3", str(free_port())]
-        c.volumes[0].start()
-        c.start_master()
-        leader, follower = c.writer(), c.followers()[0]
+        cluster.volumes[0].start()
+        cluster.start_master()
+        leader, follower = cluster.writer(), cluster.followers()[0]
         self.enter(leader)
 
         # The follower learns the usage.
-        self.limit(follower, 100)
+        self.set_quota(follower, 100)
         for size in (70, 90):
             self.ok(self.s3.put(self.bucket + "/k", b"x" * size))
-        self.wait_usage(follower, 90)
+        self.wait_for_usage(follower, 90)
 
         # It enforces the quota when it becomes the leader.
         leader.stop()
-        self.assertIs(c.writer(), follower)
-        self.full(self.patiently(lambda: endpoint_of(follower).put(self.bucket + "/more", b"x" * 11), 403))
+        self.assertIs(cluster.writer(), follower)
+        refusal = self.patiently(lambda: endpoint_of(follower).put(self.bucket + "/more", b"x" * 11), 403)
+        self.assert_over_quota(refusal)
         leader.start()
-        self.wait_usage(leader, 90)
+        self.wait_for_usage(leader, 90)

@@ -1,76 +1,79 @@
 """While a bucket has default encryption, no object reaches a new volume without --encrypted-disks."""
-from harness import SLOW, fetch, free_port
+from command_runner import ANY
+from harness import fetch, free_port
 from s3_stores import DEFAULT_ENCRYPTION, ShardedS3Test
-from tool_cases import ToolTest
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
-PLAIN = ["--no-encrypted-disks"]
+UNENCRYPTED = ["--no-encrypted-disks"]
 
 
-class Undeclared(ShardedS3Test, ToolTest):
+class Undeclared(ShardedS3Test):
     def encrypt_bucket(self):
         wait_for("the volumes' reports",
-                 lambda: self.s3.put(self.bucket, DEFAULT_ENCRYPTION, encryption="").status == 200,
-                 within=10 * SLOW)
+                 lambda: self.s3.put(self.bucket, DEFAULT_ENCRYPTION, encryption="").status == 200)
 
-    def assert_not_added(self, c, *args):
+    def assert_not_added(self, cluster, *args):
         self.assertIn(f"the bucket {self.bucket[1:]} has default encryption",
-                      self.run_tool(c, 1, "add-volume", *args).stderr.decode())
+                      cluster.run_larder("add-volume", *args, exit_status=1).stderr)
 
-    def await_status(self, c, text):
-        wait_for("the status", lambda: text in c.larder("status").stdout.decode(), within=10 * SLOW)
+    def wait_for_status(self, cluster, text):
+        wait_for(f"the status says {text!r}",
+                 lambda: text in cluster.run_larder("status", exit_status=ANY).stdout)
 
     def test_a_new_volume_is_refused(self):
-        c = self.store(volumes=1, volume_options=["--encrypted-disks"])
+        cluster = self.store(volumes=1, volume_options=["--encrypted-disks"])
         self.encrypt_bucket()
-        plain = c.new_volume(options=[*PLAIN, "--master", c.master.address])
-        wait_for("the refused registration",
-                 lambda: "has default encryption" in plain.log_text(), within=10 * SLOW)
-        self.assert_not_added(c, plain.address)
-        self.assert_not_added(c, f"127.0.0.1:{free_port()}")
-        member = c.new_volume()
-        self.run_tool(c, 0, "add-volume", member.address)
+        plain = cluster.new_volume(options=[*UNENCRYPTED, "--master", cluster.master.address])
+        wait_for_log(plain, "has default encryption")
+        self.assert_not_added(cluster, plain.address)
+        self.assert_not_added(cluster, f"127.0.0.1:{free_port()}")
+        member = cluster.new_volume()
+        cluster.run_larder("add-volume", member.address)
 
+        # A member that loses the option is reported, but stays in the store.
         member.stop()
-        member.argv += PLAIN
+        member.argv += UNENCRYPTED
         member.start()
-        self.await_status(c, "--encrypted-disks is missing on the volume " + member.address)
-        self.run_tool(c, 0, "add-volume", member.address)
-        self.run_tool(c, 0, "status")
-        self.assertNotIn(self.bucket[1:].encode(), fetch("GET", c.url + "/admin/ready").body)
+        self.wait_for_status(cluster, "--encrypted-disks is missing on the volume " + member.address)
+        cluster.run_larder("add-volume", member.address)
+        cluster.run_larder("status")
+        self.assertNotIn(self.bucket[1:].encode(), fetch("GET", cluster.url + "/admin/ready").body)
 
+        # Its replacement is refused until the bucket's default encryption is removed.
         member.stop()
-        member.argv += ["--dir", c.path("replacement")]
+        member.argv += ["--dir", cluster.path("replacement")]
         member.start()
-        self.assert_not_added(c, "--replace", member.address)
+        self.assert_not_added(cluster, "--replace", member.address)
         self.expect(self.s3.delete(self.bucket, encryption=""), 204)
-        self.run_tool(c, 0, "add-volume", "--replace", member.address)
+        cluster.run_larder("add-volume", "--replace", member.address)
 
     def test_a_listed_volume_stays_empty(self):
-        c = self.store(volumes=1, volume_options=["--encrypted-disks"])
+        cluster = self.store(volumes=1, volume_options=["--encrypted-disks"])
         self.encrypt_bucket()
-        c.master.stop()
-        plain, webdav = c.new_volume(options=PLAIN), c.new_volume(nginx=True)
-        c.master.argv += ["--volumes", ",".join(c.names())]
-        c.start_master()
+        cluster.master.stop()
+        plain, webdav = cluster.new_volume(options=UNENCRYPTED), cluster.new_volume(nginx=True)
+        cluster.master.argv += ["--volumes", ",".join(cluster.names())]
+        cluster.start_master()
         for volume in plain, webdav:
-            self.await_status(c, volume.address + ": this new volume is not used")
+            self.wait_for_status(cluster, volume.address + ": this new volume is not used")
+
         for number in range(20):
             self.ok(self.s3.put(f"{self.bucket}/{number}", b"v"))
-        c.larder("rebalance")
-        self.assertFalse(c.files(plain) or c.files(webdav))
+        cluster.run_larder("rebalance", exit_status=ANY)  # Only its effect on the files matters.
+        self.assertFalse(cluster.files(plain) or cluster.files(webdav))
 
-        self.run_tool(c, 0, "remove-volume", "--lost", "--yes", webdav.address)
+        # The volume is used once it declares its encryption.
+        cluster.run_larder("remove-volume", "--lost", "--yes", webdav.address)
         plain.stop()
         plain.argv.append("--encrypted-disks")
         plain.start()
-        c.settle()
-        self.run_tool(c, 0, "rebalance")
-        self.assertTrue(c.files(plain))
+        cluster.settle()
+        cluster.run_larder("rebalance")
+        self.assertTrue(cluster.files(plain))
 
     def test_with_shards(self):
         store = self.sharded(2, volume_options=["--encrypted-disks"])
         self.encrypt_bucket()
-        plain = store.new_volume(options=PLAIN)
+        plain = store.new_volume(options=UNENCRYPTED)
         for master in store.shards:
             self.assert_not_added(store, "--master", master.url, plain.address)
