@@ -1,8 +1,6 @@
 """A removed shard cannot know the current bucket policies, so it must not allow any request."""
 import json
-import os
 import unittest
-from unittest import mock
 
 from access import Secret
 from harness import curl, free_port
@@ -13,7 +11,7 @@ from shards import ShardsTest
 from timing import racing
 from waiting import wait_for
 
-ADMIN = ("-u", ":".join(ROOT))
+AS_ROOT = ("-u", ":".join(ROOT))
 
 
 class RemovedShard(S3Test, ShardsTest):
@@ -24,25 +22,27 @@ class RemovedShard(S3Test, ShardsTest):
         self.enter(store.master, account=ROOT)
         self.key = self.bucket + "/k"
         self.ok(self.s3.put(self.key, b"v"))
+
         statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:*",
                      "Resource": ["arn:aws:s3:::" + self.bucket[1:] + end for end in ("", "/*")]}
         self.expect(self.s3.put(self.bucket, json.dumps({"Statement": statement}).encode(), policy=""), 204)
         return store
 
-    def remove(self, store, masters):
+    def remove_second_shard(self, store, masters):
         for master in masters:
             wait_for("the object is public",
                      lambda master=master: curl("-L", master.url + self.key).status == 200)
-        with mock.patch.dict(os.environ, LARDER_ACCESS_KEY=ROOT[0], LARDER_SECRET_KEY=ROOT[1]):
-            with racing():  # A removed shard refuses requests.
-                done = store.larder("remove-shard", "2")
-        self.assertEqual(done.returncode, 0, done.stderr)
+
+        root_key = {"LARDER_ACCESS_KEY": ROOT[0], "LARDER_SECRET_KEY": ROOT[1]}
+        with racing():  # A removed shard refuses requests.
+            store.run_larder("remove-shard", "2", variables=root_key)
 
     def expect_refusals(self, master):
         """The policy is still public, so these requests would succeed at any other master."""
         url = master.url + self.key
-        for args in ((url,), (url + "?relay",), ("-X", "DELETE", url), ("-X", "PUT", "-d", "w", url + "2"),
-                     (master.url + self.bucket + "/?list",), (*ADMIN, url)):
+        curl_arguments = [[url], [url + "?relay"], ["-X", "DELETE", url], ["-X", "PUT", "-d", "w", url + "2"],
+                          [master.url + self.bucket + "/?list"], [*AS_ROOT, url]]
+        for args in curl_arguments:
             self.assertIn(b"shard 2 was removed", self.expect(curl("-L", *args), 503).body)
         for path in (self.bucket, self.key):
             self.expect(endpoint_of(master).get(path), 503)
@@ -50,12 +50,16 @@ class RemovedShard(S3Test, ShardsTest):
     def test_a_single_master(self):
         store = self.public_store()
         second = store.join([*self.options, "--s3", str(free_port())])
-        self.remove(store, [second])
+        self.remove_second_shard(store, [second])
         self.expect_refusals(second)
         wait_for("it is not ready", lambda: curl(second.url + "/admin/ready").status == 503)
+
+        # The remaining shard serves the object. The removed one keeps refusing after the policy is deleted.
         self.assertEqual(self.expect(curl("-L", store.url + self.key), 200).body, b"v")
         self.expect(self.s3.delete(self.bucket, policy=""), 204)
         self.expect(endpoint_of(second).put(self.key, b"w"), 503)
+
+        # It also refuses after a restart, with no other shard to ask.
         store.master.stop()
         second.stop()
         with racing():  # It must refuse requests from the first moment on.
@@ -70,7 +74,7 @@ class RemovedShard(S3Test, ShardsTest):
         group = [store.new_shard([*self.options, "--s3", str(free_port()), "--cluster", etcd.url]).start()
                  for _ in range(2)]
         store.wait_settled()
-        self.remove(store, group)
+        self.remove_second_shard(store, group)
         for master in group:
             self.expect_refusals(master)
 

@@ -1,6 +1,7 @@
 """Listings and watches cover the entire store from any master, also while shards join and leave."""
 import contextlib
 import http.client
+import itertools
 import json
 import re
 import threading
@@ -13,10 +14,9 @@ from harness import SLOW, fetch, md5, quote
 from masters import have_etcd
 from shards import Groups, ShardsTest
 from timing import races
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
-SMALL = dict(volumes=1, subvolumes=1)
-raw = urllib.parse.unquote_to_bytes
+ONE_DISK = dict(volumes=1, subvolumes=1)
 
 
 @contextlib.contextmanager
@@ -33,18 +33,19 @@ def meanwhile(*steps):
             yield
         finally:
             over.set()
-        for one in running:
-            one.result()
+        for future in running:
+            future.result()
 
 
-class Asking(ShardsTest):
+class ShardListTest(ShardsTest):
     def ask(self, master, method, target, body=None, status=200):
         """Retries after 409 and 503, because on a busy machine a batch may take longer than a request
         waits."""
-        answers = []
-        wait_for("an answer to " + target, lambda: answers.append(
-            fetch(method, master.url + target, body, follow=True)) or answers[-1].status not in (409, 503))
-        return self.expect(answers[-1], status)
+        def final_response():
+            response = fetch(method, master.url + target, body, follow=True)
+            return response.status not in (409, 503) and response
+
+        return self.expect(wait_for("a response to " + target, final_response), status)
 
     def fill(self, store, keys):
         with ThreadPoolExecutor(16) as pool:
@@ -54,7 +55,7 @@ class Asking(ShardsTest):
     def page(self, master, target):
         return json.loads(self.ask(master, "GET", target).body)
 
-    def streamed(self, master, target):
+    def streamed_keys(self, master, target):
         """Like ask(), this repeats a request after a 503. Once a stream has begun, only the log has that."""
         refusal = "event=incomplete status=503"
         while True:
@@ -62,10 +63,9 @@ class Asking(ShardsTest):
             try:
                 return self.page(master, target)["keys"]
             except ConnectionError:
-                wait_for("a 503 has ended the list",
-                         lambda n=before: master.log_text().count(refusal) > n, within=10 * SLOW)
+                wait_for_log(master, refusal, count=before + 1)
 
-    def paged(self, master, target, limit, *members):
+    def all_pages(self, master, target, limit, *members):
         """Returns the entries of all pages, and checks that every page except the last is full."""
         found, start = [], ""
         while True:
@@ -78,41 +78,51 @@ class Asking(ShardsTest):
             self.assertEqual(len(entries), limit)
 
 
-class Lists(Asking):
-    def test_they_are_what_one_master_gave(self):
-        store = self.new_store(**SMALL)
-        odd = [b"/o/%c%c+&" % (n, 256 - n) for n in range(1, 256, 3)] + [b"/" + b"\xff" * 1023]
-        self.fill(store, odd + [b"/d%02d/%d" % (n % 50, n) for n in range(200)])
-        for n in range(20):
-            self.ask(store.master, "UNLINK", "/d%02d/%d" % (n, n), status=204)
+class Lists(ShardListTest):
+    def test_shards_give_the_same_listings_as_one_master(self):
+        store = self.new_store(**ONE_DISK)
+        odd = [b"/o/%c%c+&" % (number, 256 - number) for number in range(1, 256, 3)] + [b"/" + b"\xff" * 1023]
+        self.fill(store, odd + [b"/d%02d/%d" % (number % 50, number) for number in range(200)])
+        for number in range(20):
+            self.ask(store.master, "UNLINK", "/d%02d/%d" % (number, number), status=204)
         long = "%FF" * 1000
+        targets = ["/?list", "/o/?list&limit=70", "/?unlinked", "/none?list", "/%61dmin/?list",
+                   "/?list&start=/d4", "/?list&start=/d4" + "!" * 3000, "/admin/keys?work",
+                   "/%s?list&sizes&start=/%s&delimiter=%s" % (long, long, "!" * 1000)]
 
         def lists(master):
-            return [self.ask(master, "GET", target).body for target in (
-                "/?list", "/o/?list&limit=70", "/?unlinked", "/none?list", "/%61dmin/?list",
-                "/?list&start=/d4", "/?list&start=/d4" + "!" * 3000, "/admin/keys?work",
-                "/%s?list&sizes&start=/%s&delimiter=%s" % (long, long, "!" * 1000))] + [
-                self.paged(master, "/d?list", 7, "keys"), self.paged(master, "/?unlinked", 1, "keys"),
-                self.paged(master, "/?list&sizes", 33, "values"),
-                self.paged(master, "/?list&sizes&delimiter=/", 40, "values", "folders"),
-                self.paged(master, "/admin/keys?", 50, "records")]
+            return {"single pages": [self.ask(master, "GET", target).body for target in targets],
+                    "prefix": self.all_pages(master, "/d?list", 7, "keys"),
+                    "unlinked": self.all_pages(master, "/?unlinked", 1, "keys"),
+                    "sizes": self.all_pages(master, "/?list&sizes", 33, "values"),
+                    "folders": self.all_pages(master, "/?list&sizes&delimiter=/", 40, "values", "folders"),
+                    "records": self.all_pages(master, "/admin/keys?", 50, "records")}
+
         before = lists(store.master)
-        self.assertEqual(before[-3][0]["md5"], md5(b"value"))
+        self.assertEqual(before["sizes"][0]["md5"], md5(b"value"))
+
+        # After two shards have joined, each master gives the same listings.
         store.join()
         store.join()
         for master in store.shards:
             self.assertEqual(lists(master), before)
+
+        # Each of the odd keys is in exactly one shard's own listing.
         for target, member in ("/admin/keys?own&restored", "records"), ("/?list&sizes&own", "values"):
-            parts = [raw(e["key"]) for master in store.shards for e in self.page(master, target)[member]]
-            self.assertEqual(sorted(key for key in parts if key[:2] != b"/d"), sorted(odd))
+            entries = [entry for master in store.shards for entry in self.page(master, target)[member]]
+            keys = [urllib.parse.unquote_to_bytes(entry["key"]) for entry in entries]
+            self.assertEqual(sorted(key for key in keys if not key.startswith(b"/d")), sorted(odd))
+
+        # A master whose shard has left still lists the whole store.
         store.remove(store.master)
         self.assertEqual(lists(store.master), before)
 
     @races
     def test_while_shards_come_and_go(self):
-        store = self.new_store(**SMALL)
-        keys = self.fill(store, ["/k%04d" % n for n in range(2500)])
-        turns, written = iter(range(10 ** 9)), threading.Event()
+        store = self.new_store(**ONE_DISK)
+        keys = self.fill(store, ["/k%04d" % number for number in range(2500)])
+        turns = itertools.count()
+        written = threading.Event()
 
         def write():
             key = "/w%d" % next(turns)
@@ -121,24 +131,32 @@ class Lists(Asking):
             self.ask(store.master, "DELETE", key, status=204)
             written.set()
 
-        def same(found):
+        def assert_complete(found):
             self.assertTrue(found == keys, set(found) ^ set(keys))
-        with meanwhile(write, lambda: same(self.streamed(store.master, "/k?list")),
-                       lambda: same(self.paged(store.master, "/k?list", 900, "keys")),
-                       lambda: same([v["key"]
-                                     for v in self.paged(store.master, "/k?list&sizes", 1000, "values")])):
+
+        def list_as_stream():
+            assert_complete(self.streamed_keys(store.master, "/k?list"))
+
+        def list_in_pages():
+            assert_complete(self.all_pages(store.master, "/k?list", 900, "keys"))
+
+        def list_with_sizes():
+            entries = self.all_pages(store.master, "/k?list&sizes", 1000, "values")
+            assert_complete([entry["key"] for entry in entries])
+
+        with meanwhile(write, list_as_stream, list_in_pages, list_with_sizes):
             second = store.join()
             store.join()
             store.remove(second)
             written.clear()
             # The write in progress may have been redirected to that shard.
-            self.assertTrue(written.wait(30 * SLOW))
+            wait_for("another write has finished", written.is_set)
             second.stop()
             store.remove(store.master)
             store.join()
 
     def test_a_shard_that_is_down_is_named(self):
-        store = self.new_store(shards=2, **SMALL)
+        store = self.new_store(shards=2, **ONE_DISK)
         second = store.shards[1]
         second.pause()
         try:
@@ -161,6 +179,7 @@ class Watch:
         self.id = self.block()["id"]
 
     def block(self):
+        """Reads up to the next empty line, and returns the fields by name."""
         lines = iter(lambda: self.answer.readline().decode().rstrip("\n"), "")
         return dict(line.split(": ", 1) for line in lines)
 
@@ -175,27 +194,29 @@ class Watch:
         return events
 
 
-class Watches(Asking):
+class Watches(ShardListTest):
     def new_store(self, *args, options=(), **more):
-        self.sizes = {"/k%d" % n: 0 for n in range(24)}
-        return super().new_store(*args, master_options=["--overwrite", *options], **SMALL, **more)
+        self.sizes = {"/k%d" % number: 0 for number in range(24)}
+        return super().new_store(*args, master_options=["--overwrite", *options], **ONE_DISK, **more)
 
-    def write(self, master):
+    def write_every_key(self, master):
         """The size of each object is the number of writes to its key."""
         for key in self.sizes:
             self.sizes[key] += 1
             self.ask(master, "PUT", key, b"x" * self.sizes[key], 201)
 
-    def assert_all(self, events):
+    def assert_has_every_write(self, events):
         for key, size in self.sizes.items():
-            self.assertEqual([e["size"] for e in events if e.get("key") == key], list(range(1, size + 1)))
+            sizes = [event["size"] for event in events if event.get("key") == key]
+            self.assertEqual(sizes, list(range(1, size + 1)))
 
     @races
     def test_while_shards_come_and_go(self):
         store = self.new_store()
-        watch, events = Watch(self, store.master, "/k?watch"), []
+        watch = Watch(self, store.master, "/k?watch")
+        events = []
 
-        with meanwhile(lambda: self.write(store.master)):
+        with meanwhile(lambda: self.write_every_key(store.master)):
             store.join()
             third = store.join()
             while not re.search(r"-3\.[1-9]", watch.id):  # The watch must meet the shard before it leaves.
@@ -205,7 +226,7 @@ class Watches(Asking):
             fourth = store.join()
 
         # The watch's ID follows the shards that remain.
-        self.write(fourth)
+        self.write_every_key(fourth)
         events += watch.take(sum(self.sizes.values()) - len(events))
         self.assertRegex(watch.id, r"^2\.\d+-4\.\d+$")
 
@@ -213,30 +234,31 @@ class Watches(Asking):
         store.master.stop()
         self.assertEqual(watch.take(1), [])
         self.ask(fourth, "PUT", "/other", b"x", 201)
-        self.write(fourth)
-        self.assert_all(events + Watch(self, fourth, "/k?watch&since=" + watch.id).take(len(self.sizes)))
+        self.write_every_key(fourth)
+        resumed = Watch(self, fourth, "/k?watch&since=" + watch.id)
+        self.assert_has_every_write(events + resumed.take(len(self.sizes)))
 
     def test_it_resumes_anywhere_in_the_order_of_each_key(self):
         store = self.new_store()
         first = since = Watch(self, store.master).id
         for _ in range(2):
-            self.write(store.master)
-            self.write(store.master)
+            self.write_every_key(store.master)
+            self.write_every_key(store.master)
             store.join()
-        self.write(store.master)
+        self.write_every_key(store.master)
 
         # The watch is resumed at another shard after every ten events.
         events = []
         for master in store.shards * 4:
             events += Watch(self, master, "/?watch&since=0", {"Last-Event-ID": since}).take(10)
             since = events[-1]["sequence"]
-        self.assert_all(events)
+        self.assert_has_every_write(events)
 
         # The commands see the whole store too.
-        line = store.larder("watch", "--since", events[-2]["sequence"], "-n", "1").stdout.decode()
+        line = store.run_larder("watch", "--since", events[-2]["sequence"], "-n", "1").stdout
         self.assertEqual(line.split()[1:3], ["overwrite", events[-1]["key"]])
-        self.assertEqual(len(store.larder("ls").stdout.split()), 24)
-        self.assertIn(b"24", store.larder("du").stdout)
+        self.assertEqual(len(store.run_larder("ls").stdout.split()), 24)
+        self.assertIn("24", store.run_larder("du").stdout)
 
         # A malformed ID gets 400, and an ID that does not fit the shards gets 410.
         self.ask(store.master, "GET", "/?watch&since=1.", status=400)
@@ -245,20 +267,23 @@ class Watches(Asking):
 
         # If a shard has left, the command suggests an ID that continues without it.
         store.remove(store.shards[2])
-        self.assertRegex(store.larder("watch", "--since", first).stderr, rb"--since 1\.\d+-2\.\d+-3\.left")
+        refusal = store.run_larder("watch", "--since", first, exit_status=1)
+        self.assertRegex(refusal.stderr, r"--since 1\.\d+-2\.\d+-3\.left")
 
     def test_events_that_are_lost_are_told_of(self):
         store = self.new_store(shards=2, options=["--max-watchers", "1"])
         second = store.shards[1]
         watch = Watch(self, store.master)
         self.expect(fetch("GET", store.url + "/?watch"), 503)
+
+        # A shard's crash ends the watch with the event "behind", from which a new watch can continue.
         second.kill()
         second.start()
         behind, = watch.take(2)
         self.assertEqual(behind["event"], "behind")
-        self.write(second)
+        self.write_every_key(second)
         self.ask(second, "GET", "/?list")
-        self.assert_all(Watch(self, second, "/?watch&since=" + behind["sequence"]).take(24))
+        self.assert_has_every_write(Watch(self, second, "/?watch&since=" + behind["sequence"]).take(24))
 
     def test_a_client_has_his_rights_and_no_more(self):
         secret, app = Secret(), basic("app:pw")
@@ -268,8 +293,8 @@ class Watches(Asking):
 
         # A watch and a listing cover the permitted prefix on both shards.
         watch = Watch(self, store.master, "/k?watch", app)
-        self.write(store.master)
-        self.assert_all(watch.take(24))
+        self.write_every_key(store.master)
+        self.assert_has_every_write(watch.take(24))
         for prefix, count in ("/k1", 11), ("/", 0):  # The parameter can only narrow the path.
             page = fetch("GET", f"{store.url}/k1?list&sizes&prefix={prefix}&hidden", None, app)
             self.assertEqual(len(json.loads(page.body)["values"]), count)
@@ -277,28 +302,32 @@ class Watches(Asking):
         # Clients cannot use the requests that shards send to each other.
         for target in "/admin/catalog?prefix=/&hidden", "/admin/events?prefix=/":
             self.expect(fetch("GET", store.url + target, None, basic("reader:pw")), 403)
+
         # Every account may list what anonymous users may list, so they must lose that permission first.
-        with open(accounts, "w") as f:
-            f.write("app pw read /k\n")
+        with open(accounts, "w") as file:
+            file.write("app pw read /k\n")
         wait_for("the master has reloaded its accounts",
-                 lambda: fetch("GET", store.url + "/?list").status == 401, within=10)
+                 lambda: fetch("GET", store.url + "/?list").status == 401)
         self.expect(fetch("GET", store.url + "/?list&own&rows&limit=9", None, app), 403)
 
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     def test_it_outlives_the_writer_of_a_group(self):
         store = self.new_store(Groups, masters=2, etcds=1)
-        follower = next(m for m in store.masters if not store.report(m)["writes"])
+        follower = next(master for master in store.masters if not store.report(master)["writes"])
         self.ask(follower, "GET", "/?list")
         watch = Watch(self, follower)
-        self.write(follower)
+        self.write_every_key(follower)
         group = store.join_group()
-        self.write(follower)
+        self.write_every_key(follower)
         events = watch.take(48)
-        next(m for m in group if store.report(m)["writes"]).stop()
+
+        # The leader of the second shard stops. Listings and the watch stay complete.
+        leader = next(master for master in group if store.report(master)["writes"])
+        leader.stop()
         for master in store.running_masters():
             self.assertEqual(self.page(master, "/?list")["keys"], sorted(self.sizes))
-        self.write(follower)
-        self.assert_all(events + watch.take(24))
+        self.write_every_key(follower)
+        self.assert_has_every_write(events + watch.take(24))
 
 
 if __name__ == "__main__":

@@ -8,49 +8,55 @@ from harness import SLOW, Cluster, curl, fetch, free_port
 from masters import have_etcd
 from shards import Groups, ShardsTest, owner
 from timing import racing, real_timeouts
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
-SMALL = dict(volumes=1, subvolumes=1)
-ODD = ["/ü /%41?", "/" + "ä" * 500, "/a\x01", "/a"]
+ONE_DISK = dict(volumes=1, subvolumes=1)
+ODD_KEYS = ["/ü /%41?", "/" + "ä" * 500, "/a\x01", "/a"]
 
 
-class Filled(ShardsTest):
+class MoveTest(ShardsTest):
     def fill(self, store, keys=None):
-        keys = keys or ["/k%03d" % n for n in range(60)] + ODD
+        keys = keys or ["/k%03d" % number for number in range(60)] + ODD_KEYS
         for key in keys:
             self.expect(store.put(key, key), 201)
         return keys
 
     def assert_served(self, store, keys, masters):
-        for n, key in enumerate(keys):
-            answer = self.expect(store.at(masters[n % len(masters)], "GET", key), 200)
+        for number, key in enumerate(keys):
+            answer = self.expect(store.at(masters[number % len(masters)], "GET", key), 200)
             self.assertEqual(answer.body, key.encode())
 
     def assert_spread(self, store, keys, masters):
         """`masters` maps the name of each shard to its master."""
         for name, master in masters.items():
-            self.assertEqual(set(store.own_keys(master)), {k for k in keys if owner(k, masters) == name})
+            self.assertEqual(set(store.own_keys(master)),
+                             {key for key in keys if owner(key, masters) == name})
         self.assert_served(store, keys, list(masters.values()))
 
 
-class Moves(Filled):
+class Moves(MoveTest):
     def test_records_move_and_values_stay(self):
         store = self.new_store(volumes=2, subvolumes=2)
         keys = self.fill(store)
         files = store.all_files()
+
         second = store.join()
         third = store.join(via=second)
         self.assert_spread(store, keys, {1: store.master, 2: second, 3: third})
+
+        # The first shard leaves. Its master has no keys, but still sends clients to them.
         store.remove(store.master)
         self.assertEqual(store.own_keys(store.master), [])
         self.assert_served(store, keys, [store.master])
+
+        # Another shard can join without it. No file has moved throughout.
         store.master.stop()
         fourth = store.join(via=third)
         self.assert_spread(store, keys, {2: second, 3: third, 4: fourth})
         self.assertEqual(store.all_files(), files)
 
     def test_a_wrong_master_costs_one_redirect(self):
-        store = self.new_store(shards=3, **SMALL)
+        store = self.new_store(shards=3, **ONE_DISK)
         key = store.key_of(store.shards[2])
         self.expect(curl("-L", "-X", "PUT", "-d", "value", store.url + key), 201)
         answer = self.expect(store.at(store.shards[1], "GET", key, follow=False), 307)
@@ -60,39 +66,43 @@ class Moves(Filled):
         self.expect(store.get(key), 404)
 
     def test_several_that_join_at_once_take_turns(self):
-        store = self.new_store(**SMALL)
+        store = self.new_store(**ONE_DISK)
         keys = self.fill(store)
         for server in [store.new_shard() for _ in range(3)]:
             with racing():  # The joins must overlap.
                 server.start()
         store.wait_settled()
-        self.assert_spread(store, keys, {store.map(s)["self"]: s for s in store.shards})
+        self.assert_spread(store, keys, {store.map(master)["self"]: master for master in store.shards})
 
     def test_work_and_metadata_move_along(self):
         store = self.new_store(volumes=3, subvolumes=1)
         store.volumes[2].kill()
-        key = next(k for k in map("/k{}".format, range(99)) if owner(k, [1, 2]) == 2)
+        key = next(key for key in map("/k{}".format, range(99)) if owner(key, [1, 2]) == 2)
         self.expect(store.put(key, "x", Content_Type="text/odd"), 201)
+
+        # The key moves while it lacks a replica, and its new shard repairs it.
         second = store.join()
         store.volumes[2].start()
         wait_for("the receiver makes the third copy", lambda: len(store.places_with(key)) == 3)
+
+        # The new shard has the content type without asking a volume.
         for volume in store.volumes:
             volume.kill()
         answer = store.at(second, "HEAD", key, query="relay")
         self.assertEqual(answer.headers.get("content-type"), "text/odd")
 
     def test_a_long_upload_holds_up_the_move_and_nobody_else(self):
-        store = self.new_store(**SMALL)
-        before, slow, behind = [k for k in map("/k{:02}".format, range(99)) if owner(k, [1, 2]) == 2][:3]
+        store = self.new_store(**ONE_DISK)
+        moving = [key for key in map("/k{:02}".format, range(99)) if owner(key, [1, 2]) == 2]
+        before, slow, behind = moving[:3]
         with socket.create_connection(("127.0.0.1", store.port), 30) as upload:
             upload.sendall(b"PUT %s HTTP/1.1\r\nHost: x\r\nContent-Length: 4\r\n\r\n/k" % slow.encode())
-            wait_for("the key is locked",
-                     lambda: store.admin("/admin/status")["queues"]["locked_keys"], within=10 * SLOW)
+            wait_for("the key is locked", lambda: store.admin("/admin/status")["queues"]["locked_keys"])
 
             # The move stops at the key that is being uploaded, but other keys can be written.
             with racing():  # The test acts during the move.
                 second = store.new_shard().start()
-            wait_for("the move has come to it", lambda: store.map(store.master)["given"] == slow)
+            wait_for("the move has reached the key", lambda: store.map(store.master)["given"] == slow)
             self.fill(store, [before, behind])
             self.assertEqual(store.own_keys(second), [before])
 
@@ -103,34 +113,40 @@ class Moves(Filled):
         self.assert_spread(store, [before, slow, behind], {1: store.master, 2: second})
 
 
-class Absences(Filled):
-    def test_a_shard_that_is_down_takes_only_its_keys_along(self):
-        store = self.new_store(shards=3, **SMALL)
+class Absences(MoveTest):
+    def test_a_shard_that_is_down_affects_only_its_own_keys(self):
+        store = self.new_store(shards=3, **ONE_DISK)
         first, second, third = store.shards
         gone, there = self.fill(store, [store.key_of(first), store.key_of(third)])
+
         first.kill()
-        wait_for("it is missed", lambda: store.at(second, "GET", gone, follow=False).status == 503)
+        wait_for("the other shard notices",
+                 lambda: store.at(second, "GET", gone, follow=False).status == 503)
         self.assertIn(first.address.encode(), store.at(second, "GET", gone).body)
         self.assertIn("some reads and writes", store.admin("/admin/status", second)["verdict"])
         self.expect(store.at(second, "DELETE", there), 204)
         self.expect(fetch("POST", second.url + "/admin/shards?remove", b"3"), 503)
+
         first.start()
         wait_for("it is back", lambda: store.at(second, "GET", gone).status == 200)
 
     def test_a_shard_comes_back_at_another_address(self):
-        store = self.new_store(shards=2, **SMALL)
+        store = self.new_store(shards=2, **ONE_DISK)
         key, = self.fill(store, [store.key_of(store.shards[1])])
         old, new = store.shards[1], store.new_shard()
         old.stop()
         shutil.move(old.dir, new.dir)
         new.start()
-        wait_for("it is found", lambda: store.at(
-            store.master, "GET", key, follow=False).headers.get("location") == new.url + key)
+
+        def redirect_target():
+            return store.at(store.master, "GET", key, follow=False).headers.get("location")
+
+        wait_for("the first shard redirects to the new address", lambda: redirect_target() == new.url + key)
         store.wait_ready(new)
         self.assert_served(store, [key], [store.master])
 
     def test_an_index_from_before_a_move_serves_nothing(self):
-        store = self.new_store(shards=2, **SMALL)
+        store = self.new_store(shards=2, **ONE_DISK)
         keys, second = self.fill(store), store.shards[1]
         store.catch_up()
         second.stop()
@@ -151,8 +167,8 @@ class Absences(Filled):
             self.assertIn(b"verify --repair", self.expect(store.at(second, "GET", key), 503).body)
 
 
-class Joining(Filled):
-    def assert_refused(self, server, *words):
+class Joining(MoveTest):
+    def assert_start_fails(self, server, *words):
         server.start(wait=False)
         self.assertEqual(server.process.wait(30 * SLOW), 1)
         server.process = None
@@ -180,7 +196,7 @@ class Joining(Filled):
         self.assertEqual(len(json.loads(store.at(second, "GET", key, query="record").body)["volumes"]), 2)
 
     def test_a_changed_setting_takes_one_restart(self):
-        store = self.new_store(shards=2, **SMALL)
+        store = self.new_store(shards=2, **ONE_DISK)
         for server in store.shards:
             server.stop()
         store.master.argv.append("--protect")
@@ -189,57 +205,69 @@ class Joining(Filled):
                 self.assertIn("--protect", store.report(server.start())["settings"])
 
     def test_a_join_without_keys_is_taken_back(self):
-        store = self.new_store(shards=2, **SMALL)
+        store = self.new_store(shards=2, **ONE_DISK)
         keys = self.fill(store)
+
+        # A third shard is admitted, but dies before it receives a key.
         store.volumes[0].stop()  # This keeps the new shard from becoming ready.
         third = store.new_shard().start()
         wait_for("it is let in", lambda: store.map(third)["self"])
         third.kill()
         store.volumes[0].start()
-        done = store.larder("remove-shard", third.url)
-        self.assertEqual(done.returncode, 0, done.stderr)
+
+        # It can be removed, and does not disturb a later join when it returns.
+        store.run_larder("remove-shard", third.url)
         third.start()
         fourth = store.join()
         self.assertFalse(store.report(third)["astray"])
         self.assert_spread(store, keys, {1: store.master, 2: store.shards[1], 4: fourth})
 
-    def test_who_cannot_join_ends_and_says_why(self):
-        store = self.new_store(shards=2, **SMALL)
-        self.assert_refused(store.new_shard(["--replicas", "3"]), "--replicas=1", "--replicas=3")
-        self.assert_refused(store.new_shard(via=store.volumes[0]), "check the port")
-        other = self.new_store(Cluster, **SMALL)
+    def test_a_master_that_cannot_join_exits_with_the_reason(self):
+        store = self.new_store(shards=2, **ONE_DISK)
+        self.assert_start_fails(store.new_shard(["--replicas", "3"]), "--replicas=1", "--replicas=3")
+        self.assert_start_fails(store.new_shard(via=store.volumes[0]), "check the port")
+
+        # The index belongs to another store.
+        other = self.new_store(Cluster, **ONE_DISK)
         self.fill(other, ["/own"])
         other.master.stop()
-        self.assert_refused(store.new_shard(["--db", other.path("index")]), "a different store")
+        self.assert_start_fails(store.new_shard(["--db", other.path("index")]), "a different store")
+
+        # A shard has lost its index.
         store.lose_index(store.shards[1])
-        self.assert_refused(store.shards[1], "larder rebuild")
+        self.assert_start_fails(store.shards[1], "larder rebuild")
         self.assertEqual(store.map(store.master)["last"], 2)
 
-    def test_who_cannot_be_reached_is_not_let_in(self):
-        store = self.new_store(**SMALL)
+    def test_an_unreachable_master_cannot_join(self):
+        store = self.new_store(**ONE_DISK)
         with racing():  # It can never join.
             second = store.new_shard(["--advertise", "127.0.0.1:%d" % free_port()]).start()
-        wait_for("it is told", lambda: "--advertise" in second.log_text())
+        wait_for_log(second, "--advertise")
         self.assertEqual(store.map(store.master)["number"], 0)
 
-    def test_requests_that_make_no_sense(self):
-        store = self.new_store(**SMALL)
-        for page, body, status in [("shards?remove", store.url, 409), ("shards?remove", "7", 404),
-                                   ("shards?join", store.url, 400), ("shards", "{}", 400),
+    def test_invalid_requests_are_refused(self):
+        store = self.new_store(**ONE_DISK)
+        for page, body, status in [("shards?remove", store.url, 409),  # the only shard
+                                   ("shards?remove", "7", 404),
+                                   ("shards?join", store.url, 400),
+                                   ("shards", "{}", 400),
                                    ("take", "x", 400)]:
             self.expect(fetch("POST", store.url + "/admin/" + page, body.encode()), status)
 
 
 @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
-class SeveralMasters(Filled):
+class SeveralMasters(MoveTest):
     @real_timeouts
     def test_a_shard_outlives_its_writer(self):
-        store = self.new_store(Groups, masters=2, etcds=1, **SMALL)
+        store = self.new_store(Groups, masters=2, etcds=1, **ONE_DISK)
         keys = self.fill(store)
         group = store.join_group()
         self.assert_served(store, keys, store.masters + group)
-        for writer in [m for m in store.masters + group if store.report(m)["writes"]]:
-            writer.kill()
+
+        # Both shards lose their leaders. Shards can still join and leave.
+        leaders = [master for master in store.masters + group if store.report(master)["writes"]]
+        for leader in leaders:
+            leader.kill()
         second, first = store.running_masters()
         third = store.join(via=second)
         self.assert_spread(store, keys, {1: first, 2: second, 3: third})

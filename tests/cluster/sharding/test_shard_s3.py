@@ -16,13 +16,19 @@ from waiting import wait_for
 
 
 class AtRest(ShardedS3Test):
+    def upload_recorded_by(self, shard, shards, key):
+        """Begins multipart uploads until the given shard has the record of one, and returns its ID."""
+        uploads = map(self.upload, itertools.repeat(key))
+        return next(upload for upload in uploads if owner(f"/admin/s3/u{key}\1{upload}", shards) == shard)
+
     def test_one_endpoint_for_all(self):
         store = self.sharded(3)
         self.use_all([1, 2, 3])
         self.wait_no_uploads(store)
 
     def test_credentials_and_a_domain(self):
-        folder, options = self.enterContext(tempfile.TemporaryDirectory()), []
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        options = []
         accounts = "%s %s admin\n%s %s read\n" % (*ROOT, *READER)
         for name, content in ("secret", "s" * 32), ("credentials", accounts):
             options += ["--" + name, os.path.join(folder, name)]
@@ -52,6 +58,7 @@ class AtRest(ShardedS3Test):
 
     def test_a_shard_that_is_down(self):
         store, names = self.sharded(3), [1, 2, 3]
+        # The third shard must have the bucket's marker. Each call of enter() creates another bucket.
         while owner("/admin/s3/b" + self.bucket, names) != 3:
             self.enter(store.master)
         keys = [next(self.keys_at(name, names)) for name in names]
@@ -59,8 +66,7 @@ class AtRest(ShardedS3Test):
             self.ok(self.s3.put(key, b"v"))
 
         # The third shard has the record of the upload.
-        upload = next(u for u in map(self.upload, itertools.repeat(keys[0]))
-                      if owner("/admin/s3/u%s\1%s" % (keys[0], u), names) == 3)
+        upload = self.upload_recorded_by(3, names, keys[0])
         for number in range(1, 21):
             self.ok(self.s3.put(keys[0], b"part", uploadId=upload, partNumber=number))
 
@@ -91,8 +97,7 @@ class AtRest(ShardedS3Test):
         wait_for("it writes", lambda: self.s3.put(next(self.keys_at(2, [1, 2])), b"v").status == 200)
 
         # The second shard records an upload after its index has been copied.
-        upload = next(u for u in map(self.upload, itertools.repeat(key))
-                      if owner("/admin/s3/u%s\1%s" % (key, u), [1, 2]) == 2)
+        upload = self.upload_recorded_by(2, [1, 2], key)
         for number in range(1, 21):
             self.ok(self.s3.put(key, b"part", uploadId=upload, partNumber=number))
 
@@ -110,9 +115,8 @@ class AtRest(ShardedS3Test):
         store = self.sharded(1)
         self.expect(store.put("/plain/key", "v"), 201)
         store.lose_index(store.master)
-        done = store.larder("rebuild", "--db", store.path("index"), "--volumes", store.volumes[0].address,
-                            "--replicas", "1", "--subvolumes", "2", master=False)
-        self.assertEqual(done.returncode, 0, done.stderr)
+        store.run_larder("rebuild", "--db", store.path("index"), "--volumes", store.volumes[0].address,
+                         "--replicas", "1", "--subvolumes", "2", master=False)
         store.start_master()
         store.join([])
         store.volumes[0].stop()
@@ -120,8 +124,8 @@ class AtRest(ShardedS3Test):
 
     def test_abandoned_uploads_expire(self):
         store = self.sharded(3, "--abandon-after", "2s")
-        for n in range(9):
-            key = "%s/%d" % (self.bucket, n)
+        for number in range(9):
+            key = "%s/%d" % (self.bucket, number)
             self.s3.put(key, b"part", uploadId=self.upload(key), partNumber=1)
         self.wait_no_uploads(store)
 
@@ -130,27 +134,37 @@ class AtRest(ShardedS3Test):
         key = next(self.keys_at(2, [1, 2]))
         self.ok(self.s3.put(key, b"v"))
         os.remove(files_of(store, key)[0])
-        wait_for("the copy is back", lambda: self.has(key, b"v") or len(files_of(store, key)) == 2)
+
+        def read_and_count_replicas():
+            self.has(key, b"v")
+            return len(files_of(store, key))
+
+        wait_for("the replica is back", lambda: read_and_count_replicas() == 2)
 
     def test_plain_copies_and_relayed_reads(self):
         store = self.sharded(3, "--cors", "https://app.example")
         first, second, third = map(store.key_of, store.shards)
         self.expect(store.put(second, "v", Content_Type="text/odd"), 201)
+
+        # A copy works across shards.
         self.expect(store.at(store.master, "PUT", third, b"", "from=" + first), 404)
         self.expect(store.at(store.master, "PUT", third, b"", "from=" + second), 201)
+
+        # The master relays another shard's object if the client asks for that, or is a browser.
         for query, headers in ("relay", None), ("", {"Origin": "https://app.example"}):
             answer = self.expect(store.at(store.master, "GET", third, None, query, headers, False), 200)
             self.assertEqual((answer.body, answer.headers["content-type"]), (b"v", "text/odd"))
         self.assertEqual(answer.headers["access-control-allow-origin"], "https://app.example")
+
+        # The commands move, copy and remove objects across shards.
         for command in ("mv", third, first), ("cp", first, third), ("rm", second), ("mv", third, second):
-            done = store.larder(*command)
-            self.assertEqual(done.returncode, 0, done.stderr)
+            store.run_larder(*command)
         self.assertEqual([store.get(key).status for key in (first, second, third)], [200, 200, 404])
 
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     def test_the_endpoint_of_a_master_that_does_not_write(self):
         store = self.new_store(Groups, masters=2, etcds=1, volumes=1, subvolumes=1)
-        follower = next(m for m in store.join_group() if not store.report(m)["writes"])
+        follower = next(master for master in store.join_group() if not store.report(master)["writes"])
         follower.stop()
         follower.argv += ["--s3", str(free_port())]
         follower.start()
@@ -164,10 +178,13 @@ class Moving(ShardedS3Test):
         store = self.sharded(1)
         key, parts = self.bucket + "/large", [PART, PART[::-1], PART + b"3", b"end"]
         upload = self.upload(key, parts[:1], FIELDS)
-        for number, change in enumerate(
-                [lambda: store.join([]), lambda: store.join([]), lambda: store.remove(store.master)], 2):
+
+        # The shards change before each further part.
+        changes = [lambda: store.join([]), lambda: store.join([]), lambda: store.remove(store.master)]
+        for number, change in enumerate(changes, 2):
             change()
             self.ok(self.s3.put(key, parts[number - 1], uploadId=upload, partNumber=number))
+
         self.assertEqual(texts(self.s3.get(key, uploadId=upload), "Part/ETag"), list(map(etag, parts)))
         self.assertEqual(text(self.s3.get(self.bucket, uploads=""), "Upload/UploadId"), upload)
         for _ in range(2):
@@ -206,11 +223,14 @@ class Moving(ShardedS3Test):
         self.has(key, b"again")
 
     def test_clients_see_no_errors(self):
-        store, over = self.sharded(1), threading.Event()
+        store = self.sharded(1)
+        over = threading.Event()
 
         def work(client):
-            for n in itertools.takewhile(lambda _: not over.is_set(), itertools.count()):
-                key, value = "%s/%d-%d" % (self.bucket, n % 20, client), b"%d" % n
+            for number in itertools.count():
+                if over.is_set():
+                    return
+                key, value = "%s/%d-%d" % (self.bucket, number % 20, client), b"%d" % number
                 if client % 2:
                     self.put_in_parts(key, [value])
                 else:

@@ -6,39 +6,41 @@ import json
 import os
 import pathlib
 import shutil
-import subprocess
 import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import SLOW, ClusterTest, fetch, free_port
-from layout import file_path
+from command_runner import ANY, run_command
+from harness import ClusterTest, fetch, free_port
+from layout import file_path, md5
 from shards import ShardsTest
 from timing import racing
 from waiting import wait_for
 
-STORE, OTHER = "a" * 32, "b" * 32
+STORE, OTHER_STORE = "a" * 32, "b" * 32
 
 
 def owner_files(volume, disk=""):
-    return sorted(os.path.basename(p) for p in glob.glob(
-        os.path.join(volume.dir, disk, ".larder", "owner*")) if not p.endswith(".new"))
+    paths = glob.glob(os.path.join(volume.dir, disk, ".larder", "owner*"))
+    return sorted(os.path.basename(path) for path in paths if not path.endswith(".new"))
 
 
-class Turn:
+class PlayedMaster:
     """Sends the requests that a master would send to a volume server within one epoch."""
 
     def __init__(self, volume, shard, store=STORE, host="127.0.0.1"):
         self.volume, self.store, self.host = volume, store, host
-        self.turn = os.urandom(16).hex() + " 1"
-        self.fields = {"Turn": self.turn, **({"Shard": shard} if shard else {})}
+        self.epoch = os.urandom(16).hex() + " 1"
+        self.fields = {"Turn": self.epoch, **({"Shard": shard} if shard else {})}
 
     def ask(self, method, path, body=None, **fields):
+        """Returns the status, and keeps the body. Each field becomes a header that begins with "Larder-"."""
+        headers = {"Larder-" + name.replace("_", "-"): value
+                   for name, value in (self.fields | fields).items()}
         connection = http.client.HTTPConnection(self.volume.address, timeout=60,
                                                 source_address=(self.host, 0))
         try:
-            connection.request(method, path, body, {
-                "Larder-" + k.replace("_", "-"): v for k, v in {**self.fields, **fields}.items()})
+            connection.request(method, path, body, headers)
             answer = connection.getresponse()
             self.body = answer.read()
             return answer.status
@@ -46,13 +48,13 @@ class Turn:
             connection.close()
 
     def claim(self, **fields):
-        return self.ask("POST", "/admin/owner", Owner="%s %s v:1 m:1" % (self.store, self.turn),
-                        **fields)
+        return self.ask("POST", "/admin/owner", Owner="%s %s v:1 m:1" % (self.store, self.epoch), **fields)
 
     def put(self, name="x", **fields):
         return self.ask("PUT", "/sv00/aa/bb/" + name, b"value", **fields)
 
-    def tell(self, text):
+    def send_shard_list(self, text):
+        """`text` has the number of the shard map, the last shard's name, and NAME=ADDRESS for each shard."""
         return self.ask("POST", "/admin/shards", self.store + " " + text)
 
     def health(self, **fields):
@@ -61,87 +63,105 @@ class Turn:
 
 
 class PlayedMastersTest(ClusterTest):
-    def volume(self, *options):
+    def lone_volume(self, *options):
         return self.new_cluster(volumes=0, start=False).new_volume(options=options)
 
     def owners(self, volume, *shards):
-        turns = [Turn(volume, shard) for shard in shards]
-        for turn in turns:
-            self.assertEqual(turn.claim(Empty=1), 200)
-            self.assertIn(turn.put(), (201, 204))
-        return turns
+        """Returns a played master for each shard, which has claimed the volume and written a file."""
+        masters = [PlayedMaster(volume, shard) for shard in shards]
+        for master in masters:
+            self.assertEqual(master.claim(Empty=1), 200)
+            self.assertIn(master.put(), (201, 204))
+        return masters
 
-    def test_each_shard_has_its_turn(self):
-        v = self.volume()
-        one, two = self.owners(v, 1, 2)
+    def test_each_shard_has_its_own_epoch(self):
+        volume = self.lone_volume()
+        one, two = self.owners(volume, 1, 2)
 
         # Each shard has its own owner file and term, and they survive a crash.
-        self.assertEqual(owner_files(v, "sv00"), ["owner", "owner.2"])
+        self.assertEqual(owner_files(volume, "sv00"), ["owner", "owner.2"])
         self.assertEqual([two.put(Term=900), one.put(Term=5), two.put(Term=1)], [204] * 3)
-        v.kill()
-        v.start()
+        volume.kill()
+        volume.start()
         health = two.health()
         self.assertEqual(health["shards"], [1, 2])
-        self.assertIn(two.turn, health["subvolumes"]["sv00"]["owner"])
+        self.assertIn(two.epoch, health["subvolumes"]["sv00"]["owner"])
 
         # A new claim for shard 2 succeeds only when the old owner is inactive, and does not affect shard 1.
-        again = Turn(v, 2)
+        again = PlayedMaster(volume, 2)
         self.assertEqual([again.claim(), again.put()], [409, 503])
-        wait_for("shard 2 is silent", lambda: one.put() == 204 and again.claim(Saw=two.turn) == 200)
+        wait_for("shard 2 is silent", lambda: one.put() == 204 and again.claim(Saw=two.epoch) == 200)
         self.assertEqual([two.ask("PUT", "/aa/bb/y", b"late"), one.put()], [503, 204])
 
         # The files stay protected until both owners have left.
-        for turn, status in ((one, 403), (two, 204)):
-            self.assertEqual(turn.ask("POST", "/admin/owner", Owner="gone"), 200)
-            self.expect(fetch("DELETE", v.url + "/sv00/aa/bb/x"), status)
+        for master, status in ((one, 403), (two, 204)):
+            self.assertEqual(master.ask("POST", "/admin/owner", Owner="gone"), 200)
+            self.expect(fetch("DELETE", volume.url + "/sv00/aa/bb/x"), status)
 
     def test_all_shards_of_one_store_get_a_fresh_disk(self):
-        v = self.volume()
-        turns = [Turn(v, shard, (STORE, OTHER)[shard % 2]) for shard in range(1, 7)]
+        volume = self.lone_volume()
+        masters = [PlayedMaster(volume, shard, (STORE, OTHER_STORE)[shard % 2]) for shard in range(1, 7)]
         with ThreadPoolExecutor(6) as pool:
-            self.assertIn(list(pool.map(lambda t: t.claim(Empty=1), turns)),
-                          ([200, 409] * 3, [409, 200] * 3))
+            statuses = list(pool.map(lambda master: master.claim(Empty=1), masters))
+        self.assertIn(statuses, ([200, 409] * 3, [409, 200] * 3))
 
     def test_another_store_takes_an_empty_disk_from_all(self):
-        v = self.volume()
-        two, _ = self.owners(v, 2, 3)
-        self.assertEqual(two.tell("4 3 2= 3="), 200)
-        other = Turn(v, None, OTHER)
+        volume = self.lone_volume()
+        two, _ = self.owners(volume, 2, 3)
+        self.assertEqual(two.send_shard_list("4 3 2= 3="), 200)
+
+        other = PlayedMaster(volume, None, OTHER_STORE)
         wait_for("values are in the way",
-                 lambda: other.claim(Saw=two.turn, Empty=1) == 409 and b"holds objects" in other.body)
-        os.remove(v.dir + "/sv00/aa/bb/x")
-        self.assertEqual(other.claim(Saw=two.turn, Empty=1), 200)
-        self.assertEqual(owner_files(v), ["owner"])
+                 lambda: other.claim(Saw=two.epoch, Empty=1) == 409 and b"holds objects" in other.body)
+
+        os.remove(volume.dir + "/sv00/aa/bb/x")
+        self.assertEqual(other.claim(Saw=two.epoch, Empty=1), 200)
+        self.assertEqual(owner_files(volume), ["owner"])
         self.assertNotIn("list", other.health())
 
-    def test_who_has_left_owns_nothing(self):
-        v = self.volume()
-        one, two = self.owners(v, 1, 2)
-        self.assertEqual([Turn(v, 3).tell("9 3 3="), two.tell("4 1 2="), two.tell("x" * 600000),
-                          Turn(v, "two").claim()], [409, 400, 413, 400])
-        self.assertEqual([two.tell("4 2 2="), two.tell("3 2 1= 2=")], [200, 409])
+    def test_a_shard_that_has_left_owns_nothing(self):
+        volume = self.lone_volume()
+        one, two = self.owners(volume, 1, 2)
+
+        # A list from a master that owns nothing is refused, and so are invalid requests.
+        self.assertEqual(PlayedMaster(volume, 3).send_shard_list("9 3 3="), 409)
+        self.assertEqual(two.send_shard_list("4 1 2="), 400)
+        self.assertEqual(two.send_shard_list("x" * 600000), 413)
+        self.assertEqual(PlayedMaster(volume, "two").claim(), 400)
+
+        # A list without shard 1 ends its ownership, and an older list does not bring it back.
+        self.assertEqual(two.send_shard_list("4 2 2="), 200)
+        self.assertEqual(two.send_shard_list("3 2 1= 2="), 409)
         self.assertEqual([one.put(), two.put()], [503, 204])
         wait_for("its lines are gone", lambda: two.health()["shards"] == [2])
-        v.kill()
-        v.start()
-        self.assertEqual([Turn(v, shard).claim() for shard in (None, 1, 3)], [409, 409, 200])
+
+        # After a crash, shard 1 is still refused, but a later shard may claim the volume.
+        volume.kill()
+        volume.start()
+        self.assertEqual([PlayedMaster(volume, shard).claim() for shard in (None, 1, 3)], [409, 409, 200])
 
     def test_a_known_master_makes_the_others_known(self):
-        first, second = ("127.0.0.%d:%d" % (i, free_port()) for i in (1, 2))
-        v = self.volume("--master", first)
-        (one,), two = self.owners(v, 1), Turn(v, 2, host="127.0.0.2")
+        first, second = ("127.0.0.%d:%d" % (number, free_port()) for number in (1, 2))
+        volume = self.lone_volume("--master", first)
+        (one,) = self.owners(volume, 1)
+        two = PlayedMaster(volume, 2, host="127.0.0.2")
         shards = "2 2 1=%s 2=%s" % (first, second)
         path = file_path("/x")
 
         def copy():
-            return two.ask("PUT", "/sv01" + path, Copy_From="%s %s/sv00%s" % (
-                "2063c1608d6e0baf80249c42e2be5804", v.url, path))
-        self.assertEqual([two.claim(), two.ask("PUT", "/sv00" + path, b"value"), two.tell(shards), copy()],
-                         [200, 201, 200, 403])
+            return two.ask("PUT", "/sv01" + path, Copy_From=f"{md5(b'value')} {volume.url}/sv00{path}")
+
+        # The second master cannot order a copy on the strength of its own list.
+        self.assertEqual(two.claim(), 200)
+        self.assertEqual(two.ask("PUT", "/sv00" + path, b"value"), 201)
+        self.assertEqual(two.send_shard_list(shards), 200)
+        self.assertEqual(copy(), 403)
+
+        # It can after the master in --master has sent the list, also after a crash.
         self.assertTrue(one.health()["tell"])
-        self.assertEqual([one.tell(shards), copy()], [200, 201])
-        v.kill()
-        v.start()
+        self.assertEqual([one.send_shard_list(shards), copy()], [200, 201])
+        volume.kill()
+        volume.start()
         self.assertEqual(copy(), 204)
         self.assertEqual(two.health(Master=":" + second.split(":")[1])["master"], second)
 
@@ -152,7 +172,10 @@ class PlayedMastersTest(ClusterTest):
         class Master(http.server.BaseHTTPRequestHandler):
             def do_POST(self):
                 body = self.rfile.read(int(self.headers["Content-Length"]))
-                status = 307 if self.path.count("?") < 3 else 503 if b"down" in body else 200
+                if self.path.count("?") < 3:  # Each redirect appends a question mark.
+                    status = 307
+                else:
+                    status = 503 if b"down" in body else 200
                 if status == 200:
                     taken.append(self.path.strip("?"))
                 self.send_response(status)
@@ -162,16 +185,20 @@ class PlayedMastersTest(ClusterTest):
 
             def log_message(self, *_):
                 pass
+
         master = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Master)
         threading.Thread(target=master.serve_forever, daemon=True).start()
         self.addCleanup(master.server_close)
         self.addCleanup(master.shutdown)
-        v = self.volume("--master", "127.0.0.1:%d" % free_port())
-        (two,) = self.owners(v, 2)
-        self.assertEqual(two.tell("4 2 2=127.0.0.1:%d" % master.server_port), 200)
-        for name in ["down%d" % i for i in range(10)] + ["up"]:
+
+        volume = self.lone_volume("--master", "127.0.0.1:%d" % free_port())
+        (two,) = self.owners(volume, 2)
+        self.assertEqual(two.send_shard_list("4 2 2=127.0.0.1:%d" % master.server_port), 200)
+
+        # Reading a truncated file causes a report. The master accepts only the last one.
+        for name in ["down%d" % number for number in range(10)] + ["up"]:
             self.assertEqual(two.put(name), 201)
-            os.truncate(v.dir + "/sv00/aa/bb/" + name, 1)
+            os.truncate(volume.dir + "/sv00/aa/bb/" + name, 1)
             two.ask("GET", "/sv00/aa/bb/" + name, Internal=1)
         wait_for("both are taken", lambda: sorted(taken) == ["/admin/add-volume", "/admin/damaged"])
 
@@ -179,138 +206,146 @@ class PlayedMastersTest(ClusterTest):
 class SharedVolumesTest(ShardsTest):
     nginx = False
 
-    def store(self, **options):
+    def sharded_store(self, **options):
         return self.new_store(nginx=self.nginx, **{"volumes": 1, "subvolumes": 2, **options})
 
-    def writes(self, c, server):
-        key = c.key_of(server, self.key("-"))
+    def write_through(self, store, server):
+        """Waits until the server's shard accepts a write, and returns the key."""
+        key = store.key_of(server, self.key("-"))
         wait_for(server.name + " writes", lambda: fetch("PUT", server.url + key, b"value").status == 201)
         return key
 
-    def says(self, c, server, text):
+    def wait_for_reason(self, store, server, text):
         wait_for("%s says %r" % (server.name, text),
-                 lambda: all(text in v["why"] for v in c.admin("/admin/volumes", server)["volumes"]))
+                 lambda: all(text in volume["why"]
+                             for volume in store.admin("/admin/volumes", server)["volumes"]))
 
-    def lists(self, volume, *names):
+    def wait_for_shard_list(self, volume, *names):
         def listed():
             try:
-                with open(volume.dir + "/.larder/shards") as f:
-                    return tuple(int(word.split("=")[0]) for word in f.read().split()[3:])
+                with open(volume.dir + "/.larder/shards") as file:
+                    return tuple(int(word.split("=")[0]) for word in file.read().split()[3:])
             except FileNotFoundError:
                 return ()
         wait_for("the volume lists %r" % (names,), lambda: listed() == names)
 
     def test_a_shard_restarts_and_leaves(self):
-        c = self.store(shards=2)
-        first, second = c.shards
-        self.writes(c, first)
-        self.writes(c, second)
+        store = self.sharded_store(shards=2)
+        first, second = store.shards
+        self.write_through(store, first)
+        self.write_through(store, second)
 
         # One shard's restart does not interrupt the other's writes.
         second.kill()
         with racing():  # The first shard must accept writes while the second claims the volume.
             second.start()
-        wait_for("it is ready again",
-                 lambda: self.expect(c.put(c.key_of(first, self.key("-")), "more"), 201)
-                 and fetch("GET", second.url + "/admin/ready").status == 200)
-        self.writes(c, second)
-        self.lists(c.volumes[0], 1, 2)
+
+        def write_and_check_readiness():
+            self.expect(store.put(store.key_of(first, self.key("-")), "more"), 201)
+            return fetch("GET", second.url + "/admin/ready").status == 200
+
+        wait_for("the second shard is ready again", write_and_check_readiness)
+        self.write_through(store, second)
+        self.wait_for_shard_list(store.volumes[0], 1, 2)
 
         # A shard that leaves disappears from the volume's list and from its owner files.
-        c.remove(second)
-        self.lists(c.volumes[0], 1)
-        wait_for("its owner is gone", lambda: owner_files(c.volumes[0]) == ["owner"])
+        store.remove(second)
+        self.wait_for_shard_list(store.volumes[0], 1)
+        wait_for("its owner is gone", lambda: owner_files(store.volumes[0]) == ["owner"])
 
     def test_older_copy_of_a_shard(self):
-        c = self.store(shards=2)
-        second = c.shards[1]
-        c.catch_up()
+        store = self.sharded_store(shards=2)
+        second = store.shards[1]
+        store.catch_up()
         second.stop()
-        shutil.copytree(second.dir, c.path("copy"))
-        c.client.close()
-        self.writes(c, second.start())
-        c.lose_index(second)
-        os.rename(c.path("copy"), second.dir)
+        shutil.copytree(second.dir, store.path("copy"))
+        store.client.close()
+        self.write_through(store, second.start())
+
+        store.lose_index(second)
+        os.rename(store.path("copy"), second.dir)
         with racing():  # The status stays partial until the index is repaired.
-            self.says(c, second.start(), "this index is older than")
-        self.writes(c, c.master)
+            self.wait_for_reason(store, second.start(), "this index is older than")
+        self.write_through(store, store.master)
 
     def test_index_from_before_the_shards(self):
         """The index is refused even if its own shard has left, and the other shard is stopped."""
-        c = self.store()
-        c.catch_up()
-        c.master.stop()
-        shutil.copytree(c.path("index"), c.path("copy"))
-        c.start_master()
+        store = self.sharded_store()
+        store.catch_up()
+        store.master.stop()
+        shutil.copytree(store.path("index"), store.path("copy"))
+        store.start_master()
 
-        second = c.join()
-        c.remove(c.master)
-        self.writes(c, second)
-        self.lists(c.volumes[0], 2)
+        second = store.join()
+        store.remove(store.master)
+        self.write_through(store, second)
+        self.wait_for_shard_list(store.volumes[0], 2)
         second.stop()
 
         # An empty index is told that the volume belongs to a store.
-        c.lose_index(c.master)
-        c.master.start()
-        self.says(c, c.master, "belongs to store")
+        store.lose_index(store.master)
+        store.master.start()
+        self.wait_for_reason(store, store.master, "belongs to store")
 
         # The old index refuses every request, and advises joining the store.
-        c.lose_index(c.master)
-        os.rename(c.path("copy"), c.path("index"))
-        c.master.start()
-        self.says(c, c.master, "--join URL")
-        wait_for("it serves no key", lambda: fetch("GET", c.url + "/x").status == 503)
+        store.lose_index(store.master)
+        os.rename(store.path("copy"), store.path("index"))
+        store.master.start()
+        self.wait_for_reason(store, store.master, "--join URL")
+        wait_for("it serves no key", lambda: fetch("GET", store.url + "/x").status == 503)
         for path in "/x", "/?list", "/?list&sizes":
-            self.assertIn(b"--join URL", self.expect(fetch("GET", c.url + path), 503).body)
-        self.expect(fetch("GET", c.url + "/x?relay"), 503)
-        self.assertIn(b"--join URL", self.expect(fetch("POST", c.url + "/admin/reconcile?begin"), 409).body)
-        self.assertIn("--join URL", c.admin("/admin/status")["problems"][0]["advice"])
-        self.expect(fetch("PUT", c.url + "/x", b"value"), 503)
+            self.assertIn(b"--join URL", self.expect(fetch("GET", store.url + path), 503).body)
+        self.expect(fetch("GET", store.url + "/x?relay"), 503)
+        self.assertIn(b"--join URL",
+                      self.expect(fetch("POST", store.url + "/admin/reconcile?begin"), 409).body)
+        self.assertIn("--join URL", store.admin("/admin/status")["problems"][0]["advice"])
+        self.expect(fetch("PUT", store.url + "/x", b"value"), 503)
 
         # The real shard is unaffected.
-        self.writes(c, second.start())
+        self.write_through(store, second.start())
 
     def test_removed_volume_has_no_owner(self):
-        c = self.store(shards=2, volumes=2, replicas=1)
-        leaves = c.volumes[0]
-        wait_for("both own it", lambda: owner_files(leaves) == ["owner", "owner.2"])
-        self.lists(leaves, 1, 2)
-        self.assertEqual(c.larder("drain", leaves.address).returncode, 0)
-        wait_for("it can be removed", lambda: c.larder("remove-volume", leaves.address).returncode == 0)
-        wait_for("it has no owner", lambda: not owner_files(leaves))
-        self.lists(leaves)
+        store = self.sharded_store(shards=2, volumes=2, replicas=1)
+        leaving = store.volumes[0]
+        wait_for("both own it", lambda: owner_files(leaving) == ["owner", "owner.2"])
+        self.wait_for_shard_list(leaving, 1, 2)
+
+        store.run_larder("drain", leaving.address)
+        wait_for("it can be removed",
+                 lambda: store.run_larder("remove-volume", leaving.address, exit_status=ANY).exit_status == 0)
+        wait_for("it has no owner", lambda: not owner_files(leaving))
+        self.wait_for_shard_list(leaving)
 
     def test_volume_comes_when_the_first_shard_has_left(self):
-        c = self.store(shards=2)
-        second = c.shards[1]
-        c.remove(c.master)
-        new = c.new_volume(nginx=self.nginx)
+        store = self.sharded_store(shards=2)
+        second = store.shards[1]
+        store.remove(store.master)
+        new = store.new_volume(nginx=self.nginx)
         self.expect(fetch("POST", second.url + "/admin/add-volume", new.url.encode()), 200)
-        self.lists(new, 2)
+        self.wait_for_shard_list(new, 2)
         self.assertEqual(owner_files(new), ["owner"] * self.nginx + ["owner.2"])
 
     def test_rebuilt_as_one_and_sharded_anew(self):
-        c = self.store(shards=2)
-        old, volume = c.shards[1], c.volumes[0]
-        keys = [self.writes(c, server) for server in c.shards]
-        self.lists(volume, 1, 2)
+        store = self.sharded_store(shards=2)
+        old, volume = store.shards[1], store.volumes[0]
+        keys = [self.write_through(store, server) for server in store.shards]
+        self.wait_for_shard_list(volume, 1, 2)
 
         # After a rebuild into one index, the former second shard owns nothing and is refused.
-        for server in c.shards:
+        for server in store.shards:
             server.stop()
-        shutil.rmtree(c.path("index"))
-        done = c.larder("rebuild", "--db", c.path("index"), "--volumes", volume.address,
-                        "--replicas", "1", "--subvolumes", "2", master=False)
-        self.assertEqual(done.returncode, 0, done.stderr)
-        c.start_master()
+        shutil.rmtree(store.path("index"))
+        store.run_larder("rebuild", "--db", store.path("index"), "--volumes", volume.address,
+                         "--replicas", "1", "--subvolumes", "2", master=False)
+        store.start_master()
         wait_for("it is the only owner", lambda: owner_files(volume) == ["owner"])
-        self.says(c, old.start(), "does not know this master as shard 2")
+        self.wait_for_reason(store, old.start(), "does not know this master as shard 2")
         old.stop()
 
         # A new shard can join, and all objects are intact.
-        keys.append(self.writes(c, c.join()))
+        keys.append(self.write_through(store, store.join()))
         for key in keys:
-            self.assertEqual(self.expect(fetch("GET", c.url + key), 200).body, b"value")
+            self.assertEqual(self.expect(fetch("GET", store.url + key), 200).body, b"value")
 
 
 @unittest.skipUnless(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"), "no nginx here")
@@ -319,30 +354,31 @@ class SharedPlainVolumesTest(SharedVolumesTest):
 
     def test_a_leaving_shard_deletes_its_owner_file_too(self):
         """Its last write may arrive after the other shard's deletion."""
-        c = self.store(start=False)
-        conf, log = (pathlib.Path(c.path("volume1.nginx", name)) for name in ("nginx.conf", "requests"))
+        store = self.sharded_store(start=False)
+        conf, log = (pathlib.Path(store.path("volume1.nginx", name)) for name in ("nginx.conf", "requests"))
         conf.write_text(conf.read_text().replace("access_log off", f"access_log {log}"))
-        c.volumes[0].start()
-        c.start_master()
-        second = c.join()
-        self.writes(c, second)
-        self.lists(c.volumes[0], 1, 2)
-        c.remove(second)
+        store.volumes[0].start()
+        store.start_master()
+        second = store.join()
+        self.write_through(store, second)
+        self.wait_for_shard_list(store.volumes[0], 1, 2)
+        store.remove(second)
         wait_for("both shards have deleted it",
                  lambda: log.read_text().count("DELETE /.larder/owner.2 ") >= 2)
-        wait_for("its owner is gone", lambda: owner_files(c.volumes[0]) == ["owner"])
+        wait_for("its owner is gone", lambda: owner_files(store.volumes[0]) == ["owner"])
 
     def test_no_join_where_only_the_first_owner_is_allowed(self):
-        c = self.store(start=False)
-        conf = pathlib.Path(c.path("volume1.nginx", "nginx.conf"))
+        store = self.sharded_store(start=False)
+        conf = pathlib.Path(store.path("volume1.nginx", "nginx.conf"))
         conf.write_text(conf.read_text().replace(
             "location / {", r"location ~ /\.(?!larder/owner$) { deny all; } location / {"))
-        c.volumes[0].start()
-        c.start_master()
-        done = subprocess.run(c.new_shard().argv, capture_output=True, text=True, timeout=20 * SLOW)
-        self.assertIn("all files in /.larder/", done.stderr)
-        self.assertEqual(c.map(c.master)["joins"], 0)
-        self.writes(c, c.master)
+        store.volumes[0].start()
+        store.start_master()
+
+        refusal = run_command(*store.new_shard().argv, exit_status=1)
+        self.assertIn("all files in /.larder/", refusal.stderr)
+        self.assertEqual(store.map(store.master)["joins"], 0)
+        self.write_through(store, store.master)
 
 
 if __name__ == "__main__":
