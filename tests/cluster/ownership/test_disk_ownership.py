@@ -61,7 +61,7 @@ class OwnersTest(ClusterTest):
         wait_for("an audit is over", lambda: admin_page(server, "status")["audit"]["rounds"] > rounds)
 
     def fill(self, cluster, count=20, name="v"):
-        values = {"/%s/%d" % (name, i): os.urandom(100) for i in range(count)}
+        values = {"/%s/%d" % (name, number): os.urandom(100) for number in range(count)}
         for key, value in values.items():
             self.expect(cluster.put(key, value), 201, 204)
         return values
@@ -266,7 +266,7 @@ class OwnersTest(ClusterTest):
         cluster = self.new_cluster(volumes=3, start=False)
 
         # Lay out the files and the index as minikeyvalue would have left them.
-        values = {b"/mkv/%d" % i: b"value %d" % i for i in range(20)}
+        values = {b"/mkv/%d" % number: b"value %d" % number for number in range(20)}
         records = {}
         for key, value in values.items():
             places = placement(key, cluster.names(), 10)
@@ -274,8 +274,8 @@ class OwnersTest(ClusterTest):
             for place in places:
                 path = cluster.volume_of(place).dir + "/" + place.partition("/")[2] + mkv_path(key)
                 os.makedirs(os.path.dirname(path), exist_ok=True)
-                with open(path, "wb") as f:
-                    f.write(value)
+                with open(path, "wb") as file:
+                    file.write(value)
         minikeyvalue.write_index(cluster.path("index"), records)
 
         # The first start finds only two of the three volumes.
@@ -323,7 +323,7 @@ class OwnersTest(ClusterTest):
         first, second = cluster.volumes
         for volume in cluster.volumes:
             volume.stop()
-        disk = next(d for d in sorted(os.listdir(first.dir)) if d.startswith("sv"))
+        disk = next(name for name in sorted(os.listdir(first.dir)) if name.startswith("sv"))
         shutil.rmtree(os.path.join(second.dir, disk), ignore_errors=True)
         records = os.path.join(second.dir, ".larder", "subvolumes", disk)
         if os.path.exists(records):

@@ -191,7 +191,7 @@ class RestoredIndexTest(BackupTest):
     def grown_store(self):
         """Returns a store that got a volume after its backup and then lost its index."""
         store = self.new_cluster(volumes=1, replicas=1)
-        self.keys = ["/k%02d" % i for i in range(20)]
+        self.keys = ["/k%02d" % number for number in range(20)]
         for key in self.keys:
             self.expect(store.put(key, key), 201)
         self.backup(store)

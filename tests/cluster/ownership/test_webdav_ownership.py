@@ -62,7 +62,7 @@ class PlainOwnersTest(ClusterTest):
         cluster.start_master()
 
     def fill(self, cluster, name, count=10):
-        values = {"/%s/%d" % (name, i): os.urandom(100) for i in range(count)}
+        values = {"/%s/%d" % (name, number): os.urandom(100) for number in range(count)}
         for key, value in values.items():
             self.expect(cluster.put(key, value), 201)
         return values
@@ -261,8 +261,8 @@ class PlainOwnersTest(ClusterTest):
         cluster.start_master()
 
         def requests_so_far():
-            with open(log) as f:
-                return sum(1 for _ in f)
+            with open(log) as file:
+                return sum(1 for _ in file)
 
         before, began = requests_so_far(), time.monotonic()
         time.sleep(4)

@@ -11,7 +11,7 @@ from waiting import wait_for
 class WrongIndexTest(ClusterTest):
     def advice(self, store):
         """Returns the line of `larder status` that says what to do."""
-        return store.run_larder("status", exit_status=1).output.splitlines()[1]
+        return store.run_larder("status", exit_status=1).stdout.splitlines()[1]
 
     def with_older_copy(self):
         """Returns a store with an outdated index, which has the deleted key /before, and lacks /after."""
@@ -72,8 +72,8 @@ class WrongIndexTest(ClusterTest):
         # Each of the 400 files on one volume has a tombstone on the other.
         stale, buried = store.volumes
         tombstone = {"Larder-Tombstone": "1"}
-        for i in range(400):
-            path = file_path("/%s/%d" % ("k" * 150, i))
+        for number in range(400):
+            path = file_path("/%s/%d" % ("k" * 150, number))
             self.expect(store.client.request("PUT", stale.url + path, b"x"), 201)
             self.expect(store.client.request("DELETE", buried.url + path, None, tombstone), 204)
 

@@ -26,7 +26,7 @@ class VolumeTest(ClusterTest):
         headers = {"Content-Type": "text/odd", "Cache-Control": "max-age=7", "Content-MD5": md5(b"one")}
         stored = batches.send(volume, [request("PUT", "/a/1", b"one", headers),
                                        request("PUT", "/a/2", large), request("PUT", "/a/3", b"")])
-        self.assertEqual([(r.status, r.headers["content-md5"]) for r in stored],
+        self.assertEqual([(response.status, response.headers["content-md5"]) for response in stored],
                          [(201, md5(b"one")), (201, md5(large)), (201, md5(b""))])
 
         # Reads in a batch get the same headers and bodies as single requests.
@@ -43,7 +43,7 @@ class VolumeTest(ClusterTest):
             volume.start()
 
         # Deletes in a batch remove only their own files.
-        deleted = batches.send(volume, [request("DELETE", f"/a/{n}") for n in (1, 2, 4)])
+        deleted = batches.send(volume, [request("DELETE", f"/a/{number}") for number in (1, 2, 4)])
         self.assertEqual(statuses(deleted), [204, 204, 404])
         self.assertEqual(self.store.files(volume), ["a/3"])
 
@@ -93,13 +93,19 @@ class VolumeTest(ClusterTest):
     def test_a_malformed_batch_changes_nothing(self):
         volume = self.new_volume()
         put = request("PUT", "/a", b"x")
-        for body, status in ((b"", 400), (frames([put])[:-1], 400), (frames([put]) + b"junk", 400),
-                             (frames([put] * 65), 400), (frames([put, bytes(32769)]), 400),
-                             (frames([put] + [bytes(32768)] * 8), 413)):
+        malformed = [(b"", 400),
+                     (frames([put])[:-1], 400),
+                     (frames([put]) + b"junk", 400),
+                     (frames([put] * 65), 400),  # too many requests
+                     (frames([put, bytes(32769)]), 400),  # a request that is too large
+                     (frames([put] + [bytes(32768)] * 8), 413)]  # a batch that is too large
+        for body, status in malformed:
             self.expect(fetch("POST", volume.url + "/admin/batch", body), status)
+
         with Raw(volume.port) as connection:
             connection.send(request("POST", "/admin/batch", None, {"Transfer-Encoding": "chunked"}))
             self.expect(connection.answer(), 411)
+
         self.assertEqual(self.expect(fetch("GET", volume.url + "/admin/batch"), 405).headers["allow"], "POST")
         self.assertEqual(self.store.files(volume), [])
 
@@ -110,6 +116,8 @@ class VolumeTest(ClusterTest):
         signed = request("PUT", "/a", b"x", secret.sign("PUT", "volume", "/a", {}))
         self.expect(fetch("POST", volume.url + "/admin/batch", frames([signed])), 403)
         self.assertEqual(self.store.files(volume), [])
+
+        # In a signed batch, a request fails if its signature is for another path, or is missing.
         found = batches.send(volume, [signed, signed.replace(b"/a", b"/b", 1), request("PUT", "/c", b"x")],
                              secret.sign("POST", volume.address, "/admin/batch", {}))
         self.assertEqual(statuses(found), [201, 403, 403])
@@ -120,6 +128,8 @@ class VolumeTest(ClusterTest):
         self.expect(store.put("/key", "data"), 201)
         volume = store.volumes[0]
         files = store.files(volume)
+
+        # Writes with an old epoch, without an epoch, or with a lower term than the last one are refused.
         stale = {"Larder-Turn": "1" * 32 + " 1"}
         found = batches.send(volume, [request("DELETE", "/" + files[0], None, stale),
                                       request("PUT", "/new", b"x", stale),
@@ -194,6 +204,7 @@ class MasterTest(ClusterTest):
             before = batched_requests(store.volumes)
             together(operation, keys)
             return batched_requests(store.volumes) > before
+
         wait_for("a batch is sent", some_are_batched)
 
     def test_puts_gets_and_deletes_travel_in_batches(self):
@@ -204,6 +215,7 @@ class MasterTest(ClusterTest):
         self.assert_batched(store, objects.get, prepare=objects.put)
         self.assert_batched(store, objects.delete, prepare=objects.put)
         objects.cycle()
+
         for key in store.list()["keys"]:
             response = self.expect(store.get(key), 200)  # This comes from the volume server itself.
             self.assertEqual((response.body, response.headers["content-type"],
@@ -246,8 +258,7 @@ class MasterTest(ClusterTest):
         store.new_volume(nginx=True)
         store.master = store.new_master()
         store.start_master()
-        done = store.larder("bench", "--op", "cycle", "--count", "600", "--clients", "32")
-        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        store.run_larder("bench", "--op", "cycle", "--count", "600", "--clients", "32")
         self.assertGreater(batched_requests(store.volumes[:1]), 0)
         self.assertNotIn("/admin/batch", store.volumes[1].log_text())
 

@@ -13,10 +13,10 @@ class ManyUploadsTest(ClusterTest):
 
     OPTIONS = {"volumes": 1, "volume_options": ["--reserve", "0", "--sync", "none"]}
 
-    def test_many_that_stand_still(self):
+    def test_many_stalled_uploads(self):
         volume = self.cluster.volumes[0]
         value = os.urandom(MIB)
-        paths = ["/sv00/%02x/00/eA==" % i for i in range(250)]
+        paths = ["/sv00/%02x/00/eA==" % number for number in range(250)]
         connections = [Raw(volume.port, 60) for _ in paths]
         for path, connection in zip(paths, connections):
             connection.send(b"PUT %s HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n%s"

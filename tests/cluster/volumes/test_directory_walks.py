@@ -10,31 +10,30 @@ OBEY_MODES = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"] if os.
 
 class DirectoryWalks(ClusterTest):
     def test_the_scrub_fails_if_a_directory_cannot_be_listed(self):
-        c = self.new_cluster(volumes=1, subvolumes=1, start=False)
-        volume = c.volumes[0]
+        store = self.new_cluster(volumes=1, subvolumes=1, start=False)
+        volume = store.volumes[0]
         volume.argv[:0] = OBEY_MODES
         volume.start()
-        c.start_master()
-        self.expect(c.put("/k", "v"), 201)
+        store.start_master()
+        self.expect(store.put("/k", "v"), 201)
 
         # The scrub fails while an object directory is unreadable.
         for name in ("lost+found", "00"):
             os.mkdir(os.path.join(volume.dir, name), 0)
             self.addCleanup(os.rmdir, os.path.join(volume.dir, name))
-        done = c.larder("scrub", "--wait")
-        self.assertEqual(done.returncode, 2, done)
-        self.assertIn(b"could not read some directories", done.stderr)
+        self.assertIn("could not read some directories",
+                      store.run_larder("scrub", "--wait", exit_status=2).stderr)
 
         # An unreadable lost+found does not matter.
         os.chmod(volume.dir + "/00", 0o755)
-        self.assertEqual(c.larder("scrub", "--wait", "--master-only").returncode, 0)
+        store.run_larder("scrub", "--wait", "--master-only")
 
     def test_a_key_with_hundreds_of_directories(self):
         key = "/ab" + "???" * 330 + "end"  # In base64, each "???" ends in a slash.
-        c = self.new_cluster(volumes=1, subvolumes=2)
-        self.expect(c.put(key, "v"), 201)
-        self.assertGreater(c.files(c.volumes[0])[0].count("/"), 330)
-        self.assertIn(b" 1 files checked", c.larder("scrub", "--wait", "--master-only").stdout)
+        store = self.new_cluster(volumes=1, subvolumes=2)
+        self.expect(store.put(key, "v"), 201)
+        self.assertGreater(store.files(store.volumes[0])[0].count("/"), 330)
+        self.assertIn(" 1 files checked", store.run_larder("scrub", "--wait", "--master-only").stdout)
 
 
 if __name__ == "__main__":

@@ -4,9 +4,9 @@ import glob
 import os
 import random
 import shutil
-import subprocess
 import tempfile
 
+from command_runner import ANY, run_command
 from corruption import flip_in_file
 from harness import SLOW, file_path, md5
 from timing import no_stalls
@@ -38,6 +38,7 @@ class EarlyJoinTest(VolumeTest):
             self.skipTest("early joins need 2 GiB of free space on a file system without reflinks")
 
     def put_part(self, number, data):
+        """Returns the part's MD5 and its path."""
         path = file_path("/admin/s3/p/bucket/%s\1%s/%05d" % (self._testMethodName, "0" * 32, number))
         self.expect(self.ask("PUT", path, body=data), 201, 204)
         return md5(data), path
@@ -47,55 +48,59 @@ class EarlyJoinTest(VolumeTest):
 
     def upload(self, count=3):
         """Uploads parts in reverse order. Returns them and a descriptor of the file that has joined them."""
-        parts = [self.put_part(i + 1, PARTS[i]) for i in reversed(range(count))][::-1]
+        parts = [self.put_part(index + 1, PARTS[index]) for index in reversed(range(count))]
+        parts.reverse()
+
+        joined_size = sum(map(len, PARTS[:count]))
         wait_for("the parts are joined",
-                 lambda: [os.path.getsize(name) for name in self.temporary_files()]
-                 == [sum(map(len, PARTS[:count]))])
+                 lambda: [os.path.getsize(name) for name in self.temporary_files()] == [joined_size])
         early = os.open(self.temporary_files()[0], os.O_RDONLY)
         self.addCleanup(os.close, early)
         return parts, early
 
-    def complete(self, parts, data, early, adopted):
+    def assert_joins(self, parts, data, early, adopted):
+        """Completes the upload. `adopted` says whether the result must be the file of the early join."""
         path = self.path("joined")
         self.expect(self.join(parts, path), 201)
         self.assertEqual(os.path.samestat(os.fstat(early), os.stat(self.volume.dir + path)), adopted)
         self.expect_content(path, b"".join(data))
         self.assertEqual(self.expect(self.compute(path), 200).headers["content-md5"], md5(b"".join(data)))
-        self.expect_dropped()
+        self.wait_until_dropped()
 
-    def expect_dropped(self, seconds=2):
-        wait_for("the temporary file is gone", lambda: not self.temporary_files(), within=seconds * SLOW)
+    def wait_until_dropped(self):
+        # The deadline is shorter than the 3 s after which an idle file would be dropped anyway.
+        wait_for("the temporary file is gone", lambda: not self.temporary_files(), within=2 * SLOW)
 
     def test_the_join_uses_the_file_and_leaves_the_parts(self):
         parts, early = self.upload()
         parts.append(self.put_part(4, PARTS[3]))
-        self.complete(parts, PARTS, early, adopted=True)
+        self.assert_joins(parts, PARTS, early, adopted=True)
         for (_, path), data in zip(parts, PARTS):
             self.expect_content(path, data)
 
     def test_the_join_continues_after_a_gap_in_the_numbers(self):
         parts, early = self.upload(2)
         parts += [self.put_part(5, PARTS[2]), self.put_part(9, PARTS[3])]
-        self.complete(parts, PARTS, early, adopted=True)
+        self.assert_joins(parts, PARTS, early, adopted=True)
 
     def test_a_skipped_part_is_left_out(self):
         parts, early = self.upload()
-        self.complete(parts[::2], PARTS[:3:2], early, adopted=False)
+        self.assert_joins(parts[::2], PARTS[:3:2], early, adopted=False)
 
     def test_an_unused_last_part_is_left_out(self):
         parts, early = self.upload()
-        self.complete(parts[:2], PARTS[:2], early, adopted=False)
+        self.assert_joins(parts[:2], PARTS[:2], early, adopted=False)
 
     def test_a_replaced_part_drops_the_file(self):
         parts, early = self.upload()
         parts[1] = self.put_part(2, PARTS[1][::-1])
-        self.expect_dropped()
-        self.complete(parts, [PARTS[0], PARTS[1][::-1], PARTS[2]], early, adopted=False)
+        self.wait_until_dropped()
+        self.assert_joins(parts, [PARTS[0], PARTS[1][::-1], PARTS[2]], early, adopted=False)
 
     def test_an_aborted_upload_drops_the_file(self):
         parts, _ = self.upload()
         self.expect(self.ask("DELETE", parts[1][1]), 204)
-        self.expect_dropped()
+        self.wait_until_dropped()
         self.expect(self.join(parts, self.path("joined")), 404)
 
     def test_a_corrupt_part_is_not_joined(self):
@@ -103,19 +108,19 @@ class EarlyJoinTest(VolumeTest):
         flip_in_file(self.volume.dir + second[1], MIB)
         first = self.put_part(1, PARTS[0])
         self.expect(self.join([first, second], self.path("joined")), 422)
-        self.expect_dropped()
+        self.wait_until_dropped()
         self.expect(self.ask("GET", self.path("joined")), 404)
 
     def test_an_idle_file_is_dropped(self):
         parts, early = self.upload()
-        self.expect_dropped(10)
-        self.complete(parts, PARTS[:3], early, adopted=False)
+        wait_for("the idle file is gone", lambda: not self.temporary_files())
+        self.assert_joins(parts, PARTS[:3], early, adopted=False)
 
     def test_a_kill_loses_nothing(self):
         parts, early = self.upload()
         self.volume.kill()
         self.volume.start()
-        self.complete(parts, PARTS[:3], early, adopted=False)
+        self.assert_joins(parts, PARTS[:3], early, adopted=False)
 
     def test_a_shutdown_removes_the_file(self):
         self.upload()
@@ -128,10 +133,10 @@ class EarlyJoinTest(VolumeTest):
         # The volume gets its own file system, because other tests change the free space of the shared one.
         disk = self.cluster.path("small")
         os.mkdir(disk)
-        if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=500m", "larder-test", disk],
-                          check=False).returncode:
+        mount = run_command("mount", "-t", "tmpfs", "-o", "size=500m", "larder-test", disk, exit_status=ANY)
+        if mount.exit_status != 0:
             self.skipTest("mounts are not allowed here")
-        self.addCleanup(subprocess.run, ["umount", "-l", disk], check=True)
+        self.addCleanup(run_command, "umount", "-l", disk)
         self.volume = self.cluster.new_volume(directory=disk, options=["--reserve", "1M"])
         self.addCleanup(self.volume.stop)
 

@@ -2,16 +2,16 @@
 import json
 import os
 import shutil
-import subprocess
 import tempfile
 import threading
 import time
 import unittest
 
 from block_devices import Disk, need_disks, works
+from command_runner import run_command
 from harness import SLOW, Raw, Server, fetch, free_port, server_command
 from http11 import temp_root
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
 CLIENTS = 80  # This is more than a volume server has threads for two disks.
 
@@ -45,13 +45,14 @@ class DisksTest(unittest.TestCase):
 
     def test_file_system_without_attributes(self):
         """Two subvolumes share the file system. Both report the problem, but it is logged only once."""
-        if os.getuid() != 0 or not works("unshare", "-m", "mount", "-t", "ramfs", "none", "/mnt"):
+        can_mount_ramfs = os.getuid() == 0 and works("unshare", "-m", "mount", "-t", "ramfs", "none", "/mnt")
+        if not can_mount_ramfs:
             raise unittest.SkipTest("needs mounts, which are not allowed here")
 
         # sv00 and sv01 are on ramfs, which has no extended attributes.
         plain = self.dir + "/plain"
         os.makedirs(plain)
-        subprocess.check_call(["mount", "-t", "ramfs", "none", plain])
+        run_command("mount", "-t", "ramfs", "none", plain)
         self.addCleanup(works, "umount", plain)
         for name in ("sv00", "sv01"):
             os.makedirs("%s/%s" % (plain, name))
@@ -60,12 +61,11 @@ class DisksTest(unittest.TestCase):
         self.addCleanup(self.volume.kill)
 
         self.assertEqual(self.put("/sv02/aa/bb/first"), 201)
-        wait_for("it is found", lambda: "sv02" in self.states(), within=10 * SLOW)
+        wait_for("the health report has sv02", lambda: "sv02" in self.states())
         answer = json.loads(fetch("GET", self.volume.url + "/admin/health").body)
         self.assertEqual({name: sub.get("attributes") for name, sub in answer["subvolumes"].items()},
                          {"": None, "sv00": False, "sv01": False, "sv02": None})
-        wait_for("it is logged",
-                 lambda: "has no extended attributes" in self.volume.log_text(), within=10 * SLOW)
+        wait_for_log(self.volume, "has no extended attributes")
         self.assertEqual(self.volume.log_text().count("has no extended attributes"), 1)
 
     def test_disks_that_hang(self):
@@ -73,28 +73,34 @@ class DisksTest(unittest.TestCase):
         disks = [self.new_disk(1, ("sv00", "sv01")), self.new_disk(2, ("sv02", "sv03"))]
         self.volume.start()
         self.addCleanup(self.volume.kill)
-        for n in range(5):
-            self.assertEqual(self.put("/sv%02d/aa/bb/first" % n), 201)
+        for number in range(5):
+            self.assertEqual(self.put("/sv%02d/aa/bb/first" % number), 201)
         time.sleep(2.5)  # After this, all that a disk check reads is in memory.
+
+        # Many uploads get stuck on the two hanging disks.
         results = []
         for disk in disks:
             disk.hang()
             self.addCleanup(disk.go_on)  # Otherwise, the volume server could not be killed.
 
-        def put(n):
-            results.append(self.put("/sv%02d/%02x/cc/%d" % (n % 4, n, n), 120))
-        threads = [threading.Thread(target=put, args=(n,)) for n in range(CLIENTS)]
+        def put(number):
+            results.append(self.put("/sv%02d/%02x/cc/%d" % (number % 4, number, number), 120))
+        threads = [threading.Thread(target=put, args=(number,)) for number in range(CLIENTS)]
         for thread in threads:
             thread.start()
         time.sleep(1)
-        for n in range(20):
-            self.assertEqual(self.put("/sv04/aa/bb/%d" % n), 201)
+
+        # The fifth subvolume keeps working, and the health report names the other four.
+        for number in range(20):
+            self.assertEqual(self.put("/sv04/aa/bb/%d" % number), 201)
             self.assertEqual(self.states()["sv04"], "up")
         wait_for("the health says which disks hang", lambda: self.states() == {
             "": "up", "sv00": "missing", "sv01": "missing", "sv02": "missing", "sv03": "missing",
             "sv04": "up"})
         self.assertEqual(self.put("/sv01/aa/bb/late"), 503)
         self.assertEqual(self.put("/sv04/aa/bb/late"), 201)
+
+        # Every stuck upload gets a response when the disks recover.
         for disk in disks:
             disk.go_on()
         for thread in threads:
@@ -129,15 +135,15 @@ class DisksTest(unittest.TestCase):
         # The upload that had already begun succeeds when the disk recovers.
         disk.go_on()
         self.assertEqual(upload.answer().status, 201)
-        wait_for("the log tells of it", lambda: "event=hung" in self.volume.log_text())
+        wait_for_log(self.volume, "event=hung")
 
     def test_start_while_a_disk_hangs(self):
         need_disks()
         disk = self.new_disk(1, ("sv00", "sv01"))
         self.volume.start()
         self.addCleanup(self.volume.kill)
-        for n in range(3):
-            self.assertEqual(self.put("/sv%02d/aa/bb/first" % n), 201)
+        for number in range(3):
+            self.assertEqual(self.put("/sv%02d/aa/bb/first" % number), 201)
 
         # The server starts although two subvolumes hang, and serves the third.
         self.volume.stop()

@@ -22,9 +22,9 @@ class HugeUploadTest(ClusterTest):
             for upload, path in zip(uploads, paths):
                 upload.send(b"PUT %s HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n"
                             % (path.encode(), len(data)))
-            for at in range(0, len(data), MIB):
+            for offset in range(0, len(data), MIB):
                 for upload in uploads:
-                    upload.send(data[at:at + MIB])
+                    upload.send(data[offset:offset + MIB])
             for upload in uploads:
                 self.expect(upload.answer(), 201)
 

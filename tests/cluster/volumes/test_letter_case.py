@@ -1,15 +1,15 @@
 """Disks that ignore the case of letters. The tests mount exFAT through FUSE, which needs root."""
 import os
 import shutil
-import subprocess
 import tempfile
 import unittest
 
 from block_devices import can_mount, works
-from harness import SLOW, ClusterTest, fetch, file_path
-from waiting import wait_for
+from command_runner import run_command
+from harness import ClusterTest, fetch, file_path
+from waiting import wait_for, wait_for_log
 
-FIRST, SECOND = "/bkt/012885G", "/bkt/012885a"
+FIRST, SECOND = "/bkt/012885G", "/bkt/012885a"  # The paths of their files differ only in case.
 REASON = "ignores the case of letters"
 
 
@@ -19,6 +19,7 @@ class LetterCase(ClusterTest):
     def setUp(self):
         super().setUp()
         self.assertEqual(file_path(FIRST).lower(), file_path(SECOND).lower())
+
         folder = tempfile.mkdtemp()
         self.addCleanup(shutil.rmtree, folder)
         self.exfat, image = folder + "/disk", folder + "/image"
@@ -26,7 +27,7 @@ class LetterCase(ClusterTest):
         with open(image, "wb") as file:
             file.truncate(64 << 20)
         self.assertTrue(works("mkfs.exfat", image))
-        device = subprocess.check_output(["losetup", "-f", "--show", image], text=True).strip()
+        device = run_command("losetup", "-f", "--show", image).stdout.strip()
         self.addCleanup(works, "losetup", "-d", device)
         self.assertTrue(works("mount.exfat-fuse", device, self.exfat))
         self.addCleanup(works, "umount", "-l", self.exfat)
@@ -34,9 +35,7 @@ class LetterCase(ClusterTest):
     def test_a_new_directory_is_refused(self):
         volume = self.new_cluster(volumes=0, start=False).new_volume(start=False, directory=self.exfat)
         for _ in range(2):
-            done = subprocess.run(volume.argv, capture_output=True, text=True, timeout=20 * SLOW)
-            self.assertEqual(done.returncode, 1)
-            self.assertIn(REASON, done.stderr)
+            self.assertIn(REASON, run_command(*volume.argv, exit_status=1).stderr)
 
     def test_a_new_disk_is_refused(self):
         volume = self.new_cluster(volumes=0, start=False).new_volume()
@@ -44,30 +43,33 @@ class LetterCase(ClusterTest):
         self.expect(fetch("PUT", volume.url + "/sv00" + file_path(FIRST), b"first"), 503)
         wait_for("the disk is missing",
                  lambda: b'"missing"' in fetch("GET", volume.url + "/admin/health").body)
-        wait_for("the log says why", lambda: REASON in volume.log_text())
+        wait_for_log(volume, REASON)
         self.assertEqual(os.listdir(self.exfat), [".larder"])
 
     def test_an_existing_store_keeps_its_keys_apart(self):
-        c = self.new_cluster(volumes=1, subvolumes=1)
-        volume = c.volumes[0]
-        self.expect(c.put(FIRST, "first"), 201)
-        c.master.stop()
+        store = self.new_cluster(volumes=1, subvolumes=1)
+        volume = store.volumes[0]
+        self.expect(store.put(FIRST, "first"), 201)
+
+        # The volume's directory moves to exFAT.
+        store.master.stop()
         volume.stop()
-        subprocess.check_call(["cp", "-r", volume.dir + "/.", self.exfat])
+        run_command("cp", "-r", volume.dir + "/.", self.exfat)
         shutil.rmtree(volume.dir)
         os.symlink(self.exfat, volume.dir)
         volume.start()
-        c.client.close()
-        c.start_master()
-        self.soon(lambda: c.put("/other", "other"), 201)
+        store.client.close()
+        store.start_master()
+        self.soon(lambda: store.put("/other", "other"), 201)
 
-        self.assertGreaterEqual(c.put(SECOND, "second").status, 400)
-        self.expect(c.get(SECOND), 404)
-        c.wait_idle()  # The master has removed what the failed PUT may have left.
-        self.assertEqual(self.expect(c.get(FIRST), 200).body, b"first")
-        self.expect(c.delete(FIRST), 204)
-        self.soon(lambda: c.put(SECOND, "second"), 201)
-        self.assertEqual(self.expect(c.get(SECOND), 200).body, b"second")
+        # The second key cannot be written while the first exists, and does not harm it.
+        self.assertGreaterEqual(store.put(SECOND, "second").status, 400)
+        self.expect(store.get(SECOND), 404)
+        store.wait_idle()  # The master has removed what the failed PUT may have left.
+        self.assertEqual(self.expect(store.get(FIRST), 200).body, b"first")
+        self.expect(store.delete(FIRST), 204)
+        self.soon(lambda: store.put(SECOND, "second"), 201)
+        self.assertEqual(self.expect(store.get(SECOND), 200).body, b"second")
 
     def test_existing_files_are_found_only_by_their_exact_names(self):
         files = {"/3e/7f/Name": "/3e/7f/nAME", "/3e/7f/Dir/name": "/3e/7f/dIR/name"}
@@ -82,8 +84,8 @@ class LetterCase(ClusterTest):
             url = volume.url + disk
             for path, other in files.items():
                 self.expect(fetch("PUT", url + path, path.encode()), 201 if disk else 204)
-                for method, status in (("GET", 404), ("HEAD", 404), ("DELETE", 404), ("UNLINK", 404)):
-                    self.expect(fetch(method, url + other), status)
+                for method in "GET", "HEAD", "DELETE", "UNLINK":
+                    self.expect(fetch(method, url + other), 404)
                 self.expect(fetch("PUT", url + other, b"other"), 409)
                 self.assertEqual(self.expect(fetch("GET", url + path), 200).body, path.encode())
 

@@ -1,9 +1,9 @@
 """A disk that is put back from an older copy of itself is noticed and refilled; a crash is not."""
 import shutil
-import subprocess
 import unittest
 
 import replicas
+from command_runner import run_command
 from harness import ClusterTest
 from timing import racing
 from waiting import wait_for
@@ -16,7 +16,7 @@ class OlderCopyTest(ClusterTest):
         self.objects = replicas.fill(self.cluster, 40)
 
     def copy(self, disk):
-        subprocess.run(["cp", "-a", self.volume.dir + disk, self.cluster.path("copy")], check=True)
+        run_command("cp", "-a", self.volume.dir + disk, self.cluster.path("copy"))
 
     def put_back(self, disk):
         shutil.rmtree(self.volume.dir + disk)
@@ -25,10 +25,10 @@ class OlderCopyTest(ClusterTest):
 
     def restart_and_write(self):
         self.volume.start()
-        for n in range(20):
-            key = "/later/%d" % n
+        for number in range(20):
+            key = "/later/%d" % number
             self.objects[key] = key.encode()
-            self.soon(lambda k=key: self.cluster.put(k, k), 201)
+            self.soon(lambda key=key: self.cluster.put(key, key), 201)
         self.cluster.wait_idle()
         replicas.wait_recorded(self.cluster, [self.cluster.master])
 
@@ -37,10 +37,12 @@ class OlderCopyTest(ClusterTest):
         self.volume.stop()
         self.copy("/sv01")
         self.restart_and_write()
+
         self.volume.kill()
         self.put_back("/sv01")
         self.volume.start()
         wait_for("the disk is refilled", lambda: not replicas.short(self.cluster, self.objects), every=0.1)
+
         log = self.cluster.master.log_text()
         self.assertIn("disk=sv01 event=disk-replaced", log)
         self.assertEqual(log.count("event=disk-replaced"), 1)
@@ -50,13 +52,14 @@ class OlderCopyTest(ClusterTest):
         self.volume.stop()
         self.copy("")
         self.restart_and_write()
+
         self.cluster.master.stop()
         self.volume.stop()
         self.put_back("")
         self.volume.start()
         with racing():  # The command must wait for the repair itself.
             self.cluster.start_master()
-        self.assertEqual(self.cluster.larder("repair", "--wait").returncode, 0)
+        self.cluster.run_larder("repair", "--wait")
         replicas.confirm(self.cluster, self.objects)
 
     def test_writes_raise_the_stamp_and_a_crash_is_no_rollback(self):
@@ -64,6 +67,7 @@ class OlderCopyTest(ClusterTest):
         before = replicas.stamps(self.volume)
         self.assertEqual(self.cluster.put("/one-more", "data").status, 201)
         wait_for("a stamp rises", lambda: replicas.stamps(self.volume) != before)
+
         self.volume.kill()
         self.restart_and_write()
         self.assertNotIn("event=disk-replaced", self.cluster.master.log_text())
@@ -71,29 +75,29 @@ class OlderCopyTest(ClusterTest):
 
 class DeletedKeysTest(ClusterTest):
     def test_their_files_are_removed_without_a_command(self):
-        c = self.new_cluster(volumes=3, subvolumes=1, master_options=["--orphan-after", "1ms"])
-        volume = c.volumes[0]
-        objects = replicas.fill(c, 10)
-        c.catch_up()
+        cluster = self.new_cluster(volumes=3, subvolumes=1, master_options=["--orphan-after", "1ms"])
+        volume = cluster.volumes[0]
+        objects = replicas.fill(cluster, 10)
+        cluster.catch_up()
         volume.stop()
-        subprocess.run(["cp", "-a", volume.dir, c.path("copy")], check=True)
+        run_command("cp", "-a", volume.dir, cluster.path("copy"))
         volume.start()
-        c.settle()
+        cluster.settle()
 
         # After the copy was made, all objects are deleted and a new one is written.
         for key in objects:
-            self.soon(lambda key=key: c.delete(key), 204)
-        self.soon(lambda: c.put("/later", "value"), 201)
-        c.wait_idle()
-        replicas.wait_recorded(c, [c.master])
+            self.soon(lambda key=key: cluster.delete(key), 204)
+        self.soon(lambda: cluster.put("/later", "value"), 201)
+        cluster.wait_idle()
+        replicas.wait_recorded(cluster, [cluster.master])
 
         # The old copy returns with the files of the deleted objects.
         volume.stop()
         shutil.rmtree(volume.dir)
-        shutil.move(c.path("copy"), volume.dir)
-        self.assertEqual(len(c.files(volume)), len(objects))
+        shutil.move(cluster.path("copy"), volume.dir)
+        self.assertEqual(len(cluster.files(volume)), len(objects))
         volume.start()
-        wait_for("only the later object is left", lambda: len(c.files(volume)) == 1, every=0.1)
+        wait_for("only the later object is left", lambda: len(cluster.files(volume)) == 1, every=0.1)
 
 
 if __name__ == "__main__":

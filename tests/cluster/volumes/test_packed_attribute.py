@@ -12,7 +12,8 @@ INFO = "user.larder.info"
 
 class PackedAttribute(RebuildTest):
     def test_copies_moves_and_restored_attributes(self):
-        c, objects = self.store(volumes=1), {}
+        store = self.store(volumes=1)
+        objects = {}
         for size in (5, 100000):  # The target fetches a large object directly from the source.
             value = b"x" * size
             headers = {"content-type": "text/odd",
@@ -20,22 +21,22 @@ class PackedAttribute(RebuildTest):
             kept, lost, copy = ("%s/%s-%d" % (self.bucket, name, size) for name in ("kept", "lost", "copy"))
             self.ok(self.s3.put(kept, value, headers))
             self.ok(self.s3.put(lost, value, headers))
-            os.removexattr(*files_of(c, lost), INFO)
+            os.removexattr(*files_of(store, lost), INFO)
             self.ok(self.s3.copy(kept, copy))
             objects.update(dict.fromkeys((kept, lost, copy), (value, headers)))
 
         # The scrub restores the lost attributes, a drain moves the files, and the index is rebuilt from them.
-        self.run_tool(c, 0, "scrub", "--wait")
-        volume = c.new_volume()
-        self.run_tool(c, 0, "add-volume", c.names()[-1])
-        wait_state(c, volume, "up")
-        self.run_tool(c, 0, "drain", c.names()[0])
-        wait_for("the old replicas are gone", lambda: not c.files(c.volumes[0]))
-        self.rebuild(c)
+        store.run_larder("scrub", "--wait")
+        volume = store.new_volume()
+        store.run_larder("add-volume", store.names()[-1])
+        wait_state(store, volume, "up")
+        store.run_larder("drain", store.names()[0])
+        wait_for("the old replicas are gone", lambda: not store.files(store.volumes[0]))
+        self.rebuild(store)
 
         for key, (value, headers) in objects.items():
             with self.subTest(key):
-                self.assertEqual(os.listxattr(*files_of(c, key)), [INFO])
+                self.assertEqual(os.listxattr(*files_of(store, key)), [INFO])
                 response = self.ok(self.s3.get(key, {"x-amz-checksum-mode": "ENABLED"}))
                 self.assertEqual(response.body, value)
                 self.assertLessEqual(headers.items(), response.headers.items())

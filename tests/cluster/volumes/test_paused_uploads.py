@@ -29,16 +29,22 @@ class PausedUploads(S3Test):
     def test_the_client_disconnects(self):
         connection = self.pause()
         leaving = self.cluster.volumes[0].address
-        self.assertEqual(self.cluster.larder("drain", leaving).returncode, 0)
-        wait_for("the refusal names the upload", lambda: b"If an upload has paused" in self.expect(
-            fetch("POST", self.cluster.url + "/admin/remove-volume", leaving.encode()), 409).body)
+        self.cluster.run_larder("drain", leaving)
+
+        def refusal():
+            response = fetch("POST", self.cluster.url + "/admin/remove-volume", leaving.encode())
+            return self.expect(response, 409).body
+
+        wait_for("the refusal names the upload", lambda: b"If an upload has paused" in refusal())
+
         connection.close()
         self.cluster.wait_idle()
-        done = self.cluster.larder("remove-volume", leaving)
-        self.assertEqual(done.returncode, 0, done)
+        self.cluster.run_larder("remove-volume", leaving)
 
     def test_the_client_continues_and_then_disconnects(self):
-        self.pause().send(HALF[1:]).close()
+        connection = self.pause()
+        connection.send(HALF[1:])  # This is all but the last byte.
+        connection.close()
         self.cluster.wait_idle()
 
     def test_the_condition_fails_after_the_pause(self):

@@ -1,12 +1,12 @@
 """No request fails while volume servers are restarted in turn, and a whole store stops at once."""
 import itertools
-import subprocess
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 from access import Secret
 from certificates import Authority
+from command_runner import ANY, run_command
 from harness import ClusterTest
 from timing import has_speed_limit, no_stalls, racing, speed_limit
 
@@ -21,28 +21,30 @@ class PlannedStops(ClusterTest):
         self.trust = ()
 
     def curl(self, urls, *options, output=""):
+        """Records the duration of each request, and each failure."""
         options += self.trust
-        done = subprocess.run(["curl", "-q", "-sL", "--noproxy", "*", "-m", "60", *options, urls, "-w",
-                               "%{stderr}%{exitcode} %{http_code} %{time_total}\n"],
-                              capture_output=True, text=True, check=False)
-        for code, status, seconds in map(str.split, done.stderr.splitlines()):
+        finished = run_command("curl", "-q", "-sL", "--noproxy", "*", "-m", "60", *options, urls,
+                               "-w", "%{stderr}%{exitcode} %{http_code} %{time_total}\n", exit_status=ANY)
+        for code, status, seconds in map(str.split, finished.stderr.splitlines()):
             self.waits.append(float(seconds))
             if code != "0" or status not in ("200", "201"):
                 self.failures.append((urls, options, code, status))
-        if done.stdout != output:
-            self.failures.append((urls, done.stdout))
+        if finished.stdout != output:
+            self.failures.append((urls, finished.stdout))
 
-    def use(self, prefix):
-        for number in itertools.takewhile(lambda _: not self.is_done.wait(0.02), itertools.count()):
+    def write_and_read(self, prefix):
+        for number in itertools.count():
+            if self.is_done.wait(0.02):
+                return
             self.curl(f"{prefix}/{number}/[1-10]", "-X", "PUT", "-d", str(number))
             for older in number, number // 2:
                 self.curl(f"{prefix}/{older}/[1-10]", output=str(older) * 10)
 
-    def restart_in_turn(self, c):
+    def restart_in_turn(self, store):
         with ThreadPoolExecutor() as pool, racing():
-            clients = [pool.submit(self.use, f"{c.url}/{name}") for name in "ab"]
+            clients = [pool.submit(self.write_and_read, f"{store.url}/{name}") for name in "ab"]
             try:
-                for volume in c.volumes:
+                for volume in store.volumes:
                     start = time.monotonic()
                     volume.stop()
                     speed_limit("stop of a volume, in seconds", time.monotonic() - start, 1.1)
@@ -71,21 +73,21 @@ class PlannedStops(ClusterTest):
 
     @has_speed_limit
     def test_the_volumes_do_not_wait_for_a_master_that_stops_too(self):
-        c = self.new_cluster(volumes=3)
+        store = self.new_cluster(volumes=3)
 
         start = time.monotonic()
-        for server in *c.volumes, c.master:
+        for server in *store.volumes, store.master:
             server.ask_to_end()
-        for volume in c.volumes:
+        for volume in store.volumes:
             volume.stop()
 
         speed_limit("stop of all volumes, in seconds", time.monotonic() - start, 0.3)
-        self.assertEqual(c.check(), [])
+        self.assertEqual(store.check(), [])
 
     def test_a_closed_port_means_down(self):
-        c = self.new_cluster(volumes=3)
+        store = self.new_cluster(volumes=3)
 
-        c.volumes[0].stop()
-        c.catch_up()
+        store.volumes[0].stop()
+        store.catch_up()
 
-        self.assertIn(f"volume={c.volumes[0].address} from=up to=down", c.master.log_text())
+        self.assertIn(f"volume={store.volumes[0].address} from=up to=down", store.master.log_text())

@@ -11,7 +11,7 @@ class SmallDrainTest(ClusterTest):
     def test_a_bad_source_is_noticed(self):
         store = self.new_cluster(volumes=3, replicas=2, subvolumes=1, master_options=["--grace", "1h"])
         draining, *others = store.volumes
-        objects = {"/small/%d" % n: os.urandom(100) for n in range(40)}
+        objects = {"/small/%d" % number: os.urandom(100) for number in range(40)}
         for key, content in objects.items():
             self.expect(store.put(key, content), 201)
 
@@ -19,15 +19,16 @@ class SmallDrainTest(ClusterTest):
             return [store.volume_of(place) for place in store.places_with(key)]
 
         def content_on(volume, key):
-            with open(volume.dir + file_path(key, 0), "rb") as f:
-                return f.read()
+            with open(volume.dir + file_path(key, 0), "rb") as file:
+                return file.read()
 
+        # Of the replicas that the drain would copy from, one is missing and one is corrupt.
         moving = [key for key in objects if draining in holders(key)]
-        source = {key: next(v for v in holders(key) if v is not draining) for key in moving}
+        source = {key: next(holder for holder in holders(key) if holder is not draining) for key in moving}
         missing, corrupt = moving[:2]
         os.unlink(source[missing].dir + file_path(missing, 0))
-        with open(source[corrupt].dir + file_path(corrupt, 0), "r+b") as f:
-            f.write(bytes(100))
+        with open(source[corrupt].dir + file_path(corrupt, 0), "r+b") as file:
+            file.write(bytes(100))
 
         self.expect(fetch("POST", store.url + "/admin/drain", draining.url.encode()), 200)
         wait_for("the volume is drained",
@@ -36,9 +37,10 @@ class SmallDrainTest(ClusterTest):
             for volume in others:
                 if key != corrupt or volume is not source[key]:  # That one is left to the scrub.
                     self.assertEqual(content_on(volume, key), objects[key], key)
+
         # Restore the file, because the harness verifies the store at the end.
-        with open(source[corrupt].dir + file_path(corrupt, 0), "r+b") as f:
-            f.write(objects[corrupt])
+        with open(source[corrupt].dir + file_path(corrupt, 0), "r+b") as file:
+            file.write(objects[corrupt])
 
 
 if __name__ == "__main__":

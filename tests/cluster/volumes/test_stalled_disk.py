@@ -6,15 +6,16 @@ import subprocess
 import time
 import unittest
 
-from harness import SLOW, ClusterTest, fetch, placement, poll
+from command_runner import ANY
+from harness import SLOW, ClusterTest, fetch, placement
 from timing import has_speed_limit, real_timeouts, speed_limit
 from waiting import wait_for
 
 
 def is_traced(pid):
     for thread in os.listdir("/proc/%d/task" % pid):
-        with open("/proc/%d/task/%s/status" % (pid, thread)) as f:
-            if "TracerPid:\t0\n" in f.read():
+        with open("/proc/%d/task/%s/status" % (pid, thread)) as file:
+            if "TracerPid:\t0\n" in file.read():
                 return False
     return True
 
@@ -32,7 +33,7 @@ class StalledTest(ClusterTest):
             strace.kill()
             strace.wait()
         self.addCleanup(end)
-        wait_for("strace has attached", lambda: strace.poll() is not None or is_traced(volume.pid), within=20)
+        wait_for("strace has attached", lambda: strace.poll() is not None or is_traced(volume.pid))
         if strace.poll() is not None:
             self.skipTest("needs ptrace, which is not allowed here")
         return end
@@ -40,90 +41,98 @@ class StalledTest(ClusterTest):
     @has_speed_limit
     @real_timeouts
     def test_one_volume_hangs_and_another_is_busy(self):
-        c = self.new_cluster(volumes=4, subvolumes=2)
-        hung, busy = c.volumes[:2]
-        for n in range(20):
-            self.expect(c.put("/before/%d" % n, "x"), 201)
-        keys = (key for key in ("/key/%d" % n for n in range(10000))
-                if {hung.address, busy.address} <= set(placement(key, c.names(), 1)[:3]))
+        store = self.new_cluster(volumes=4, subvolumes=2)
+        hung, busy = store.volumes[:2]
+        for number in range(20):
+            self.expect(store.put("/before/%d" % number, "x"), 201)
+        candidates = ("/key/%d" % number for number in range(10000))
+        keys_on_both = (key for key in candidates
+                        if {hung.address, busy.address} <= set(placement(key, store.names(), 1)[:3]))
 
         def put(key):
-            return fetch("PUT", c.key_url(key), b"x", timeout=30 * SLOW).status
+            return fetch("PUT", store.key_url(key), b"x", timeout=30 * SLOW).status
 
         def states():
-            return {v["name"]: v["state"] for v in c.admin("/admin/volumes")["volumes"]}
+            return {volume["name"]: volume["state"] for volume in store.admin("/admin/volumes")["volumes"]}
 
         def is_named():
-            self.assertNotIn(busy.address, c.admin("/admin/status")["verdict"])
-            return hung.address in c.admin("/admin/status")["verdict"]
+            self.assertNotIn(busy.address, store.admin("/admin/status")["verdict"])
+            return hung.address in store.admin("/admin/status")["verdict"]
+
         resume = self.delay_syncs(hung, 120)
         self.delay_syncs(busy, 0.8)
         with concurrent.futures.ThreadPoolExecutor(16) as pool:
             writes = []
 
             def write_until_named():
-                writes.append(pool.submit(put, next(keys)))
+                writes.append(pool.submit(put, next(keys_on_both)))
                 return is_named()
+
             try:
+                # The stall must be noticed long before the writes time out, or the delayed sync ends.
                 wait_for("status names the volume", write_until_named, within=10 * SLOW, every=0.5)
                 self.assertEqual({write.result() for write in writes}, {201})
-                status = c.larder("status")
-                self.assertEqual(status.returncode, 1)
                 self.assertIn("stalled because syncs do not complete (%s)" % hung.address,
-                              status.stdout.decode())
-                key, began = next(keys), time.monotonic()
+                              store.run_larder("status", exit_status=1).stdout)
+
+                # A new object avoids the stalled volume, but not the slow one.
+                key, began = next(keys_on_both), time.monotonic()
                 self.assertEqual(put(key), 201)
                 speed_limit("seconds for a PUT beside a stalled disk", time.monotonic() - began, 15)
-                self.assertEqual({c.volume_of(place) for place in c.places_with(key)}, set(c.volumes[1:]))
+                self.assertEqual({store.volume_of(place) for place in store.places_with(key)},
+                                 set(store.volumes[1:]))
                 self.assertEqual(states()[busy.address], "up")
-                self.assertNotIn("to=down", c.master.log_text(), "both servers responded throughout")
+                self.assertNotIn("to=down", store.master.log_text(), "both servers responded throughout")
             finally:
                 resume()
-        wait_for("the volume is used again", lambda: states()[hung.address] == "up", within=20, every=0.1)
+        wait_for("the volume is used again", lambda: states()[hung.address] == "up", every=0.1)
 
     def test_the_only_volume_hangs(self):
-        c = self.new_cluster(volumes=1, replicas=1)
-        self.expect(c.put("/before", "x"), 201)
-        resume = self.delay_syncs(c.volumes[0], 600)
+        store = self.new_cluster(volumes=1, replicas=1)
+        self.expect(store.put("/before", "x"), 201)
+        resume = self.delay_syncs(store.volumes[0], 600)
 
         def stalled_seconds():
-            disks = c.admin("/admin/health", c.volumes[0])["subvolumes"].values()
+            disks = store.admin("/admin/health", store.volumes[0])["subvolumes"].values()
             return max(disk.get("stalled_ms", 0) for disk in disks) / 1000
+
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
             try:
-                pool.submit(fetch, "PUT", c.key_url("/first"), b"x", timeout=120 * SLOW)
-                poll("the master is not ready", 60 * SLOW, every=0.2,
-                     condition=lambda: c.request("GET", "/admin/ready").status == 503)
+                pool.submit(fetch, "PUT", store.key_url("/first"), b"x", timeout=120 * SLOW)
+                wait_for("the master is not ready",
+                         lambda: store.request("GET", "/admin/ready").status == 503, every=0.2)
+
                 # The owner file is due within 5 s. If a disk check waited for that sync, the disk would
                 # count as missing 10 s later.
                 wait_for("the stall has lasted long enough", lambda: stalled_seconds() > 18, every=0.2)
-                refusal = self.expect(c.put("/second", "x"), 503).body.decode()
+                refusal = self.expect(store.put("/second", "x"), 503).body.decode()
                 self.assertIn("stalled because syncs do not complete", refusal)
-                self.assertEqual(self.expect(c.get("/before"), 200).body, b"x")
+                self.assertEqual(self.expect(store.get("/before"), 200).body, b"x")
             finally:
                 resume()
-        poll("writes are accepted again", 60 * SLOW, every=0.1,
-             condition=lambda: c.put("/after", "x").status == 201)
+        wait_for("writes are accepted again", lambda: store.put("/after", "x").status == 201, every=0.1)
 
     def test_a_server_that_dies_during_a_stall_is_only_shown_as_down(self):
-        c = self.new_cluster(volumes=1, replicas=1, subvolumes=2)
-        self.expect(c.put("/before", "x"), 201)
-        resume = self.delay_syncs(c.volumes[0], 600)
+        store = self.new_cluster(volumes=1, replicas=1, subvolumes=2)
+        self.expect(store.put("/before", "x"), 201)
+        resume = self.delay_syncs(store.volumes[0], 600)
 
         def status():
-            return c.larder("status").stdout.decode()
+            return store.run_larder("status", exit_status=ANY).stdout
+
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
             try:
-                pool.submit(fetch, "PUT", c.key_url("/first"), b"x", timeout=120 * SLOW)
+                pool.submit(fetch, "PUT", store.key_url("/first"), b"x", timeout=120 * SLOW)
                 wait_for("the disk is stalled", lambda: "stalled" in status(), every=0.5)
-                c.volumes[0].asked = True
-                c.volumes[0].process.kill()
+                # The server cannot end before strace releases it, so this does not wait for it.
+                store.volumes[0].asked = True
+                store.volumes[0].process.kill()
             finally:
                 resume()
-            c.volumes[0].kill()
+            store.volumes[0].kill()
         wait_for("the volume is down", lambda: "1 volume is down" in status(), every=0.2)
         self.assertNotRegex(status(), "stalled|slow|read-only")
-        self.assertNotIn('"stalled"', fetch("GET", c.url + "/admin/volumes").body.decode())
+        self.assertNotIn('"stalled"', fetch("GET", store.url + "/admin/volumes").body.decode())
 
 
 if __name__ == "__main__":

@@ -5,7 +5,6 @@ import resource
 import shutil
 import signal
 import socket
-import subprocess
 import tempfile
 import unittest
 from contextlib import contextmanager
@@ -15,30 +14,31 @@ import http11
 import timing
 from access import Secret
 from certificates import Authority
+from command_runner import run_command
 from harness import BIN, SLOW, ClusterTest, Raw, fetch, file_path
 from supervised import ServerTest
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
 MIB = 1 << 20
 LARGE = os.urandom(3 * MIB)
 NOBODY = 65534
-KEY = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=root-password"]
+ROOT_KEY = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=root-password"]
 needs_root = unittest.skipIf(os.getuid(), "only root can act as another user")
 
 
-def ss(*arguments):
-    return subprocess.run(["ss", "-Hn", *arguments], check=True, capture_output=True, text=True).stdout
+def list_sockets(*arguments):
+    return run_command("ss", "-Hn", *arguments).stdout
 
 
 def tcp_bytes(volume):
     """Returns the bytes that have passed through the open TCP connections of a volume server."""
-    listing = ss("-ti", "sport", "=", f":{volume.port}")
+    listing = list_sockets("-ti", "sport", "=", f":{volume.port}")
     return sum(map(int, re.findall(r"bytes_(?:received|acked):(\d+)", listing)))
 
 
-def accepted(directory):
+def accepted_connections(directory):
     """Returns the name, the unread bytes and the unsent bytes of each accepted connection."""
-    rows = map(str.split, ss("-x", "state", "established").splitlines())
+    rows = map(str.split, list_sockets("-x", "state", "established").splitlines())
     return [(row[3], int(row[1]), int(row[2])) for row in rows if row[3].startswith(f"{directory}/")]
 
 
@@ -51,7 +51,7 @@ def as_nobody():
         os.seteuid(0)
 
 
-class Local(Raw):
+class UnixConnection(Raw):
     def __init__(self, path):
         self.sock, self.buffer = socket.socket(socket.AF_UNIX), b""
         self.sock.settimeout(30 * SLOW)
@@ -65,6 +65,7 @@ class SocketTest(ClusterTest):
         cls.secret, cls.tls = Secret(), Authority().options()
 
     def start(self, volumes=1, master=(), volume=(), subdirectory="", sockets=True):
+        """Starts a store whose sockets are in self.dir. `master` and `volume` are further options."""
         top = Path(tempfile.mkdtemp(prefix="larder-test.", dir="/dev/shm"))
         self.addCleanup(shutil.rmtree, top, ignore_errors=True)
         self.dir = top / subdirectory
@@ -74,6 +75,7 @@ class SocketTest(ClusterTest):
             self.store = self.new_cluster(volumes=volumes, subvolumes=1, start=False,
                                           master_options=[*options, "--relay", *master],
                                           volume_options=[*options, "--threads=1", *volume])
+
         for server in self.store.servers():
             http11.SIGNERS[server.port] = self.secret.sign
         for server in self.store.volumes:
@@ -116,21 +118,24 @@ class Routes(SocketTest):
         self.assertEqual(self.round_trip(), "unix")
         before = tcp_bytes(self.volume)
         wait_for("a health check arrives over TCP", lambda: tcp_bytes(self.volume) > before)
+
         for _ in range(20):
             self.expect(self.store.put(self.key(), b"x"), 201)
-        self.assertIn(len(accepted(self.dir)), range(1, 20), "connections are not reused")
+        self.assertIn(len(accepted_connections(self.dir)), range(1, 20), "connections are not reused")
+
         self.volume.stop()
         self.assertEqual(list(self.dir.iterdir()), [])
 
     def test_every_event_loop_gets_connections(self):
         self.start(volume=["--threads=2"])
+        names = set()
 
         def uses_both():
             self.restart_master()
             self.expect(self.store.put(self.key(), b"x"), 201)
-            names.update(name for name, _, _ in accepted(self.dir))
+            names.update(name for name, _, _ in accepted_connections(self.dir))
             return len(names) == 2
-        names = set()
+
         wait_for("both sockets have been used", uses_both)
 
     def test_a_repair_pulls_through_the_socket(self):
@@ -138,28 +143,34 @@ class Routes(SocketTest):
         self.expect(self.store.put("/pulled", LARGE), 201)
         source, target = self.store.volumes
         (file,) = self.store.files(target)
+
         Path(target.dir, file).unlink()
         self.expect(self.store.request("REBALANCE", "/pulled"), 204)
         self.assertEqual(Path(target.dir, file).read_bytes(), LARGE)
         self.assertLess(tcp_bytes(source), MIB)
+
+        # With the master stopped, the remaining connection to the source is the target's.
         self.store.master.stop()
-        self.assertIn(str(self.path), [name for name, _, _ in accepted(self.dir)])
+        self.assertIn(str(self.path), [name for name, _, _ in accepted_connections(self.dir)])
 
     def test_a_missing_or_stale_socket_falls_back(self):
         self.start()
         self.replace_socket().close()
         self.restart_master()
         self.assertEqual(self.round_trip(), "tcp")
+
+        # A restart replaces the stale socket.
         self.volume.kill()
         self.volume.start()
         self.assertEqual(self.round_trip(), "unix")
+
         self.path.unlink()
         self.assertEqual(self.round_trip(), "tcp")
 
     def test_a_full_backlog_falls_back(self):
         self.start()
         self.replace_socket().listen(0)
-        self.enterContext(Local(self.path))
+        self.enterContext(UnixConnection(self.path))
         self.restart_master()
         self.assertEqual(self.round_trip(), "tcp")
 
@@ -180,7 +191,7 @@ class Routes(SocketTest):
             self.assertEqual(reader.head()[0], 200)
             while len(reader.buffer) < len(body) // 2:
                 held = wait_for("the volume server waits for the reader",
-                                lambda: max(unsent for _, _, unsent in accepted(self.dir)))
+                                lambda: max(unsent for _, _, unsent in accepted_connections(self.dir)))
                 self.assertLess(held, 512 * 1024)
                 self.assertTrue(reader._fill(len(reader.buffer) + 3 * MIB))
 
@@ -191,14 +202,13 @@ class Routes(SocketTest):
 class Guards(SocketTest):
     def test_the_option_requires_the_secret(self):
         for program, option in ("larder-master", "--db"), ("larder-volume", "--dir"):
-            done = subprocess.run([f"{BIN}/{program}", option, "/dev/null/none", "--socket-dir=/dev/shm"],
-                                  capture_output=True, text=True, timeout=60)
-            self.assertEqual(done.returncode, 2)
-            self.assertIn("--socket-dir requires --secret", done.stderr)
+            refusal = run_command(f"{BIN}/{program}", option, "/dev/null/none", "--socket-dir=/dev/shm",
+                                  exit_status=2)
+            self.assertIn("--socket-dir requires --secret", refusal.stderr)
 
     def test_requests_must_be_signed(self):
         self.start()
-        with Local(self.path) as client:
+        with UnixConnection(self.path) as client:
             client.send(b"PUT /aa/bb/YQ== HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\nx")
             self.expect(client.answer(), 403)
 
@@ -207,8 +217,8 @@ class Guards(SocketTest):
         self.store.master.stop()
         unfinished = self.signed(self.volume, "GET", file_path("/absent"))[:-2]
         for _ in range(4):
-            self.enterContext(Local(self.path)).send(unfinished)
-        with Local(self.path) as client:
+            self.enterContext(UnixConnection(self.path)).send(unfinished)
+        with UnixConnection(self.path) as client:
             self.expect(client.send(unfinished + b"\r\n").answer(), 503)
         self.expect(fetch("GET", self.volume.url + file_path("/absent")), 503)
 
@@ -217,9 +227,9 @@ class Guards(SocketTest):
         self.store.master.stop()
         limits = resource.prlimit(self.volume.pid, resource.RLIMIT_NOFILE)
         resource.prlimit(self.volume.pid, resource.RLIMIT_NOFILE, (3, limits[1]))
-        with Local(self.path) as client:
+        with UnixConnection(self.path) as client:
             client.send(self.signed(self.volume, "GET", "/admin/metrics"))
-            wait_for("accepting fails", lambda: "cannot accept connections" in self.volume.log_text())
+            wait_for_log(self.volume, "cannot accept connections")
             resource.prlimit(self.volume.pid, resource.RLIMIT_NOFILE, limits)
             self.expect(client.answer(), 200)
 
@@ -227,7 +237,7 @@ class Guards(SocketTest):
         self.start()
         self.store.master.stop()
         request = self.signed(self.volume, "PUT", file_path("/last"), LARGE)
-        with Local(self.path) as client:
+        with UnixConnection(self.path) as client:
             client.send(request[:-1])
             self.volume.ask_to_end()
             wait_for("the socket is removed", lambda: not self.path.exists())
@@ -238,6 +248,8 @@ class Guards(SocketTest):
         self.dir.chmod(0o777)
         self.restart_master()
         self.assertEqual(self.round_trip(), "tcp")
+
+        # The volume server does not create a socket there either.
         self.volume.kill()
         self.path.unlink()
         self.volume.start()
@@ -252,6 +264,8 @@ class Guards(SocketTest):
         os.utime(link, (0, 0), follow_symlinks=False)
         if not (link.exists() and link.lstat().st_atime):
             self.skipTest("needs a /dev/shm that records access times")
+
+        # The link's access time shows whether the master has followed it.
         os.utime(link, (0, 0), follow_symlinks=False)
         self.restart_master()
         self.assertEqual(self.round_trip(), "tcp")
@@ -264,8 +278,8 @@ class Guards(SocketTest):
         self.path.chmod(0o777)
         request = self.signed(self.volume, "GET", "/admin/health")
         with as_nobody():
-            stranger = Local(self.path)
-        with stranger, Local(self.path) as owner:
+            stranger = UnixConnection(self.path)
+        with stranger, UnixConnection(self.path) as owner:
             self.assertIsNone(stranger.send(request).answer())
             self.expect(owner.send(request).answer(), 200)
 
@@ -300,9 +314,9 @@ class AbandonedWrites(SocketTest):
         self.start()
         self.store.master.stop()
         self.volume.pause()
-        with Local(self.path) as gone:
+        with UnixConnection(self.path) as gone:
             gone.send(self.signed(self.volume, "PUT", file_path("/abandoned"), b"x"))
-        with Local(self.path) as waiting:
+        with UnixConnection(self.path) as waiting:
             waiting.send(self.signed(self.volume, "PUT", file_path("/awaited"), b"x"))
             self.volume.resume()
             self.expect(waiting.answer(), 201)
@@ -316,6 +330,7 @@ class AbandonedWrites(SocketTest):
         self.expect(self.store.put("/kept", b"x"), 201)
         self.store.wait_idle()
         kept = self.store.files(self.volume)
+
         self.volume.pause()
         master = self.store.master
         with Raw(master.port, 120 * SLOW, tls=True) as client:
@@ -323,6 +338,7 @@ class AbandonedWrites(SocketTest):
             wait_for("the write is in the volume server's socket", lambda: unread() > 5000)
             self.assertGreaterEqual(client.answer().status, 500)
         self.assertTrue(self.store.work_left())
+
         self.volume.resume()
         self.store.wait_idle()
         self.expect(self.store.get("/abandoned"), 404)
@@ -331,12 +347,14 @@ class AbandonedWrites(SocketTest):
 
     def test_a_write_on_an_open_socket_is_cleaned_up(self):
         self.start(master=self.ONE_LOOP)
-        self.check_cleanup(lambda: max(unread for _, unread, _ in accepted(self.dir)))
+        self.check_cleanup(lambda: max(unread for _, unread, _ in accepted_connections(self.dir)))
 
     def test_a_write_on_an_open_tcp_connection_is_cleaned_up_alike(self):
         def unread():
-            rows = ss("-t", "state", "established", "sport", "=", f":{self.volume.port}").splitlines()
+            rows = list_sockets("-t", "state", "established", "sport", "=",
+                                f":{self.volume.port}").splitlines()
             return max(int(row.split()[0]) for row in rows)
+
         self.start(master=self.ONE_LOOP, sockets=False)
         self.check_cleanup(unread)
 
@@ -349,16 +367,17 @@ class Supervisor(ServerTest):
 
     def test_each_store_has_a_private_directory_until_it_stops(self):
         first, second = self.local_machine(), self.local_machine()
-        first.start("a", "b", env=KEY)
-        second.start("a", "b", env=KEY)
+        first.start("a", "b", env=ROOT_KEY)
+        second.start("a", "b", env=ROOT_KEY)
         own, other = self.directory_of(first), self.directory_of(second)
         self.assertNotEqual(own, other)
         self.assertEqual(own.stat().st_mode & 0o777, 0o700)
         self.expect(first.request("PUT", "/photos/a", LARGE), 201)
-        self.assertEqual(len({name.rpartition(".")[0] for name, _, _ in accepted(own)}), 2)
+        self.assertEqual(len({name.rpartition(".")[0] for name, _, _ in accepted_connections(own)}), 2)
 
+        # A start after a kill removes the old directory, and leaves that of the other store alone.
         first.stop(signal.SIGKILL)
-        first.start("a", "b", env=KEY)
+        first.start("a", "b", env=ROOT_KEY)
         self.assertFalse(own.exists())
         self.assertTrue(list(other.iterdir()))
         second.stop()

@@ -12,9 +12,9 @@ NOBODY = 65534
 @unittest.skipUnless(os.getuid() == 0 and shutil.which("setpriv"), "needs another user")
 class UnreadableTest(ClusterTest):
     def test_listed_as_unreadable(self):
-        c = self.new_cluster(volumes=0, start=False)
-        volume = c.new_volume(start=False)
-        for folder in (c.dir, os.path.dirname(c.dir)):
+        store = self.new_cluster(volumes=0, start=False)
+        volume = store.new_volume(start=False)
+        for folder in (store.dir, os.path.dirname(store.dir)):
             os.chmod(folder, os.stat(folder).st_mode | 0o055)
         os.makedirs(volume.dir)
         os.chown(volume.dir, NOBODY, NOBODY)

@@ -8,33 +8,33 @@ from harness import ClusterTest
 
 @unittest.skipUnless(os.getuid() == 0 and shutil.which("setpriv"), "needs root and setpriv")
 class UnreadableTest(ClusterTest):
-    def test_a_rebuild_goes_on(self):
-        c = self.new_cluster(volumes=1, start=False)
-        volume = c.volumes[0]
+    def test_a_rebuild_reports_the_file_and_keeps_its_key(self):
+        store = self.new_cluster(volumes=1, start=False)
+        volume = store.volumes[0]
         # The server runs as root, but without the capability to read every file.
         volume.argv = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"] + volume.argv
         volume.start()
-        c.start_master()
-        for i in range(5):
-            self.expect(c.put("/k%d" % i, "value"), 201)
+        store.start_master()
+        for number in range(5):
+            self.expect(store.put("/k%d" % number, "value"), 201)
 
         # One replica gets another owner. "L2sz" is "/k3" in base64.
-        c.master.stop()
-        (path,) = [p for p in c.files(volume) if os.path.basename(p) == "L2sz"]
+        store.master.stop()
+        (path,) = [name for name in store.files(volume) if os.path.basename(name) == "L2sz"]
         os.chmod(os.path.join(volume.dir, path), 0o600)
         os.chown(os.path.join(volume.dir, path), 65534, 65534)
 
         # The rebuild names the file and fails.
-        done = c.larder("rebuild", "--db", c.path("index"), "--volumes", volume.address)
-        self.assertEqual(done.returncode, 1)  # This does not count as a success.
-        self.assertIn(b"unreadable", done.stdout)
-        self.assertIn(path.encode() + b" cannot be read", done.stderr)
+        rebuild = store.run_larder("rebuild", "--db", store.path("index"), "--volumes", volume.address,
+                                   exit_status=1)
+        self.assertIn("unreadable", rebuild.stdout)
+        self.assertIn(path + " cannot be read", rebuild.stderr)
 
         # It keeps the key nevertheless, so correcting the owner is enough.
-        c.start_master()
-        self.assertEqual(c.list("/")["keys"], ["/k%d" % i for i in range(5)])
+        store.start_master()
+        self.assertEqual(store.list("/")["keys"], ["/k%d" % number for number in range(5)])
         os.chown(os.path.join(volume.dir, path), 0, 0)
-        self.assertEqual([c.get("/k%d" % i).body for i in range(5)], [b"value"] * 5)
+        self.assertEqual([store.get("/k%d" % number).body for number in range(5)], [b"value"] * 5)
 
 
 if __name__ == "__main__":

@@ -2,15 +2,15 @@
 a very long health report."""
 import os
 import shutil
-import subprocess
 import unittest
 
-from harness import SANITIZED, SLOW, ClusterTest, fetch
+from command_runner import run_command, run_larder
+from harness import SANITIZED, ClusterTest, fetch
 from timing import real_timeouts
 from waiting import wait_for
 
 # "late-N.test" resolves to this machine, but only after a delay.
-LATE = r"""
+SLOW_RESOLVER = r"""
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <netdb.h>
@@ -39,74 +39,70 @@ class VolumeTest(ClusterTest):
         for nginx in (False, True):
             if nginx and not (shutil.which("nginx") or os.path.exists("/usr/sbin/nginx")):
                 continue
-            c = self.new_cluster(volumes=1, nginx=nginx)
-            volume = c.volumes[0]
+            store = self.new_cluster(volumes=1, nginx=nginx)
+            volume = store.volumes[0]
 
             # A command that is pointed at a volume says so, and stores nothing there.
             for command in (["put", "/k", "-"], ["rm", "/k"], ["status"]):
-                done = c.larder(command[0], "-m", volume.url, *command[1:],
-                                data=b"value" if command[0] == "put" else None)
-                self.assertEqual(done.returncode, 2, done.stderr)
-                self.assertIn(volume.url.encode(), done.stderr)
-                self.assertIn(b"not a larder master" if nginx else b"that is a volume", done.stderr)
-            self.assertEqual(c.files(volume), [])
+                refusal = store.run_larder(command[0], "-m", volume.url, *command[1:], exit_status=2,
+                                           data=b"value" if command[0] == "put" else None)
+                self.assertIn(volume.url, refusal.stderr)
+                self.assertIn("not a larder master" if nginx else "that is a volume", refusal.stderr)
+            self.assertEqual(store.files(volume), [])
 
             # A volume in a list of masters is skipped.
-            done = c.larder("put", "-m", volume.url + "," + c.url, "/k", "-", data=b"value")
-            self.assertEqual((done.returncode, done.stderr), (0, b""))
-            self.assertEqual(c.get("/k").body, b"value")
+            upload = store.run_larder("put", "-m", volume.url + "," + store.url, "/k", "-", data=b"value")
+            self.assertEqual(upload.stderr, "")
+            self.assertEqual(store.get("/k").body, b"value")
 
     def test_many_subvolumes(self):
         """The volume's health report is longer than 64 KiB."""
-        c = self.new_cluster(volumes=1, subvolumes=1500, start=False)
-        for i in range(1500):
-            os.makedirs(c.path("volume1", "sv%02X" % i))
-        c.volumes[0].start(wait=False)
-        c.volumes[0].wait_ready(120)
-        c.start_master()
+        store = self.new_cluster(volumes=1, subvolumes=1500, start=False)
+        for number in range(1500):
+            os.makedirs(store.path("volume1", "sv%02X" % number))
+        store.volumes[0].start(wait=False)
+        store.volumes[0].wait_ready(120)
+        store.start_master()
         wait_for("the volume is up",
-                 lambda: [v["state"] for v in c.admin("/admin/volumes")["volumes"]] == ["up"])
-        self.expect(c.put("/k", "value"), 201)
-        self.assertEqual(c.get("/k").body, b"value")
+                 lambda: [volume["state"] for volume in store.admin("/admin/volumes")["volumes"]] == ["up"])
+        self.expect(store.put("/k", "value"), 201)
+        self.assertEqual(store.get("/k").body, b"value")
 
 
 @unittest.skipIf(SANITIZED, "runs in builds without a sanitizer, which would conflict with LD_PRELOAD")
 class NameTest(ClusterTest):
-    def preload(self, c):
-        source, library = c.path("late.c"), c.path("late.so")
-        with open(source, "w") as f:
-            f.write(LATE)
-        subprocess.run([*os.environ.get("CC", "cc").split(), "-shared", "-fPIC", "-o", library, source,
-                        "-ldl"],
-                       check=True)
+    def preload(self, store):
+        """Builds the slow resolver, and returns the prefix for a command that uses it."""
+        source, library = store.path("late.c"), store.path("late.so")
+        with open(source, "w") as file:
+            file.write(SLOW_RESOLVER)
+        run_command(*os.environ.get("CC", "cc").split(), "-shared", "-fPIC", "-o", library, source, "-ldl")
         return ["env", "LD_PRELOAD=" + library]
 
     @real_timeouts
     def test_names_that_are_resolved_late(self):
         """The lookup takes longer than --voltimeout, which is one second, but the volume is still reached."""
-        c = self.new_cluster(volumes=2, start=False, replicas=2)
-        names = ["late-%d.test:%d" % (i, v.port) for i, v in enumerate(c.volumes)]
-        c.master = c.new_master(volumes=names)
-        c.master.argv = self.preload(c) + c.master.argv
-        for volume in c.volumes:
+        store = self.new_cluster(volumes=2, start=False, replicas=2)
+        names = ["late-%d.test:%d" % (number, v.port) for number, v in enumerate(store.volumes)]
+        store.master = store.new_master(volumes=names)
+        store.master.argv = self.preload(store) + store.master.argv
+        for volume in store.volumes:
             volume.start()
-        for i in range(2):  # The second time, the index already has the volumes.
-            c.start_master()
-            self.expect(fetch("PUT", c.key_url("/%d" % i), b"value"), 201)
-            c.master.stop()
-        self.assertEqual([len(c.files(v)) for v in c.volumes], [2, 2])
+        for number in range(2):  # The second time, the index already has the volumes.
+            store.start_master()
+            self.expect(fetch("PUT", store.key_url("/%d" % number), b"value"), 201)
+            store.master.stop()
+        self.assertEqual([len(store.files(volume)) for volume in store.volumes], [2, 2])
 
     def test_the_tool_says_what_is_wrong_with_a_name(self):
-        c = self.new_cluster(volumes=1)
-        tool = self.preload(c) + [os.path.join(os.path.dirname(c.master.argv[0]), "larder")]
-        done = subprocess.run(tool + ["status", "-m", "none.test:3000"], stderr=subprocess.PIPE,
-                              timeout=60 * SLOW)
-        self.assertEqual(done.returncode, 1)
-        self.assertIn(b"http://none.test:3000: no connection (Name or service not known)", done.stderr)
-        late = "late-1.test:%d" % c.port
-        done = subprocess.run(tool + ["status", "-m", late], stdout=subprocess.DEVNULL,
-                              stderr=subprocess.PIPE, timeout=60 * SLOW)
-        self.assertEqual((done.returncode, done.stderr), (0, b""))
+        store = self.new_cluster(volumes=1)
+        prefix = self.preload(store)
+
+        unknown = run_larder("status", "-m", "none.test:3000", prefix=prefix, exit_status=1)
+        self.assertIn("http://none.test:3000: no connection (Name or service not known)", unknown.stderr)
+
+        late = run_larder("status", "-m", f"late-1.test:{store.port}", prefix=prefix)
+        self.assertEqual(late.stderr, "")
 
 
 if __name__ == "__main__":

@@ -1,4 +1,5 @@
-"""A deposit becomes an object only if it is intact, and the owner of its disk adopts it."""
+"""A deposit is an upload that a volume server holds in a temporary file. It becomes an object only if it is
+intact, and the master that owns the disk adopts it."""
 import os
 
 from depositing import count, temporary_files
@@ -13,7 +14,9 @@ class Deposits(VolumeTest):
     OPTIONS = {"volumes": 1, "subvolumes": 1}
 
     def setUp(self):
-        (self.volume,), self.file, self.name = self.cluster.volumes, self.path("k"), os.urandom(16).hex()
+        (self.volume,) = self.cluster.volumes
+        self.file = self.path("k")
+        self.name = os.urandom(16).hex()
 
     def epoch(self):
         owner = self.cluster.admin("/admin/health?owners", self.volume)["subvolumes"][""]["owner"]
@@ -27,7 +30,7 @@ class Deposits(VolumeTest):
         return self.ask("POST", disk + self.file,
                         {"Larder-Adopt": self.name, "Larder-Turn": self.epoch(), **(headers or {})}, b"")
 
-    def nothing_is_left(self):
+    def assert_nothing_is_left(self):
         self.expect(self.adopt(), 404)
         self.expect(self.ask("GET", self.file), 404)
         wait_for("no temporary file is left", lambda: not temporary_files([self.volume]))
@@ -36,8 +39,12 @@ class Deposits(VolumeTest):
     def test_adoption(self):
         self.assertEqual(self.expect(self.deposit(), 200).headers["content-md5"], md5(BODY))
         self.expect(self.ask("GET", self.file), 404)
+
+        # An adoption needs the right name and the right disk.
         self.expect(self.adopt({"Larder-Adopt": "0" * 32}), 404)
         self.expect(self.adopt(disk="/sv01"), 404)
+
+        # It happens once, sets the headers and the time, and cannot be discarded afterwards.
         fields = {"content-type": "text/odd", "x-amz-meta-a": "b"}
         self.expect(self.adopt({**fields, "Larder-Time": "1500000000000"}), 201)
         self.expect(self.adopt(), 404)
@@ -51,6 +58,7 @@ class Deposits(VolumeTest):
         self.expect(self.deposit(), 200)
         self.cluster.master.stop()
         self.cluster.start_master()
+
         self.expect(self.adopt({"Larder-Turn": old}), 503)
         self.expect(self.ask("GET", self.file), 404)
         self.expect(self.adopt(), 201)
@@ -59,19 +67,19 @@ class Deposits(VolumeTest):
     def test_corruption_on_the_way(self):
         self.expect(self.deposit(b"rot" + BODY[3:] + trailer(BODY)), 200)
         self.expect(self.adopt(), 422)
-        self.nothing_is_left()
+        self.assert_nothing_is_left()
 
     def test_malformed_deposits(self):
         self.expect(self.deposit(BODY + b"0" * 72), 422)
         self.expect(self.ask("POST", self.file, {"Larder-Deposit": self.name}, BODY), 400)
         for name in self.name[1:], self.name + "0", "G" * 32:
             self.expect(self.deposit(name=name), 400)
-        self.nothing_is_left()
+        self.assert_nothing_is_left()
 
     def test_discarding(self):
         self.expect(self.deposit(), 200)
         self.expect(self.ask("POST", self.file, {"Larder-Discard": self.name}), 202)
-        self.nothing_is_left()
+        self.assert_nothing_is_left()
 
     def test_restarts(self):
         for end in self.volume.stop, self.volume.kill:
@@ -79,4 +87,4 @@ class Deposits(VolumeTest):
             self.assertTrue(temporary_files([self.volume]))
             end()
             self.volume.start()
-            self.nothing_is_left()
+            self.assert_nothing_is_left()

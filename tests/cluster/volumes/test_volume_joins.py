@@ -27,47 +27,51 @@ class CopyTest(SharedVolumeTest):
             data = DATA[:size]
             source = self.put("source%d" % size, data)
             for disk, checksum in (("", md5(data)), ("/sv01", "-")):
-                to = disk + self.path("copy%d" % size)
-                response = self.expect(self.copy(source, checksum, to), 201)
+                target = disk + self.path("copy%d" % size)
+                response = self.expect(self.copy(source, checksum, target), 201)
                 self.assertEqual(response.headers["content-md5"], md5(data))
-                headers = self.expect_content(to, data).headers
+                headers = self.expect_content(target, data).headers
                 self.assertEqual([headers.get(name) for name in ("content-type", "x-amz-meta-to",
                                                                  "x-amz-meta-from", "content-md5")],
                                  ["text/plain", "copy", None, md5(data)])
-                self.assertEqual(os.stat(self.volume.dir + to).st_nlink, 1)
+                self.assertEqual(os.stat(self.volume.dir + target).st_nlink, 1)
 
         # None of the copies made the server compute checksums again.
         self.assertEqual(self.recomputations(), before)
 
     def test_ranges_from_this_and_another_server(self):
         for data in (DATA, DATA[:BLOCK + 9]):
-            path, to, last = self.put("source%d" % len(data), data), self.path("copy"), len(data) - 1
+            path = self.put("source%d" % len(data), data)
+            target = self.path("copy")
+            last = len(data) - 1
             for source in (path, self.volume.url + path):
                 for first, end in ((0, 0), (0, last), (1, last), (BLOCK, last - 1), (last, last)):
-                    response = self.copy(source, md5(data), to, Range="%d-%d" % (first, end),
+                    response = self.copy(source, md5(data), target, Range="%d-%d" % (first, end),
                                          Headers="request")
                     self.expect(response, 201, 204)
                     self.assertEqual(response.headers["content-md5"], md5(data[first:end + 1]))
-                    self.expect_content(to, data[first:end + 1])
+                    self.expect_content(target, data[first:end + 1])
+
+                # Invalid ranges and a wrong MD5 are refused.
                 for text, status in (("0-%d" % len(data), 416), ("9999999-9999999", 416), ("2-1", 400),
                                      ("5", 400), ("-5", 400), ("1-2-3", 400)):
-                    self.expect(self.copy(source, md5(data), to, Range=text, Headers="request"), status)
-                self.expect(self.copy(source, md5(b"other"), to, Range="1-2", Headers="request"), 422)
+                    self.expect(self.copy(source, md5(data), target, Range=text, Headers="request"), status)
+                self.expect(self.copy(source, md5(b"other"), target, Range="1-2", Headers="request"), 422)
 
     def test_another_key_on_another_server(self):
-        url, to = self.volume.url + self.put("source", DATA), self.path("copy")
-        self.expect(self.copy(url, md5(DATA), to), 400)
-        self.expect(self.copy(url, md5(b"other"), to, Headers="request"), 422)
-        self.expect(self.copy(url, md5(DATA), to, Headers="request"), 201)
-        headers = self.expect_content(to, DATA).headers
+        url, target = self.volume.url + self.put("source", DATA), self.path("copy")
+        self.expect(self.copy(url, md5(DATA), target), 400)
+        self.expect(self.copy(url, md5(b"other"), target, Headers="request"), 422)
+        self.expect(self.copy(url, md5(DATA), target, Headers="request"), 201)
+        headers = self.expect_content(target, DATA).headers
         self.assertEqual((headers["x-amz-meta-to"], headers.get("x-amz-meta-from")), ("copy", None))
 
     def test_a_missing_or_different_source(self):
-        to = self.path("copy")
-        self.expect(self.copy(self.path("none"), md5(DATA), to), 404)
-        self.expect(self.copy(self.put("source", b"text"), md5(DATA), to), 422)
-        self.expect(self.copy("/.larder/id", "-", to), 400)
-        self.expect(self.ask("HEAD", to), 404)
+        target = self.path("copy")
+        self.expect(self.copy(self.path("none"), md5(DATA), target), 404)
+        self.expect(self.copy(self.put("source", b"text"), md5(DATA), target), 422)
+        self.expect(self.copy("/.larder/id", "-", target), 400)
+        self.expect(self.ask("HEAD", target), 404)
 
     def test_a_source_without_checksums(self):
         source = self.put("source", DATA)
@@ -78,14 +82,14 @@ class CopyTest(SharedVolumeTest):
 
     def test_corruption_never_looks_intact(self):
         for name, data in (("small", DATA[:999]), ("large", DATA), ("old", DATA)):
-            source, to = self.put(name, data), self.path(name + "-copy")
+            source, target = self.put(name, data), self.path(name + "-copy")
             if name == "old":
                 self.forget_checksums()
             flip_in_file(self.volume.dir + source, 500)
             # A file system that shares blocks makes the copy without reading the source.
-            if self.expect(self.copy(source, md5(data), to), 422, 201).status == 422:
+            if self.expect(self.copy(source, md5(data), target), 422, 201).status == 422:
                 self.expect_quarantine(source)
-            self.expect(self.ask("GET", to), 404)
+            self.expect(self.ask("GET", target), 404)
 
 
 class LateMd5Test(SharedVolumeTest):
@@ -117,8 +121,8 @@ class LateMd5Test(SharedVolumeTest):
         self.assertEqual(self.recomputations(), before)
 
         # The parts are unchanged.
-        for i, data in enumerate(PARTS):
-            self.expect_content(self.path("part%d" % i), data)
+        for number, data in enumerate(PARTS):
+            self.expect_content(self.path("part%d" % number), data)
 
     def test_the_md5_of_another_replica_is_stored_without_hashing(self):
         path, digest = self.pending()
@@ -135,13 +139,13 @@ class LateMd5Test(SharedVolumeTest):
         self.expect(self.compute(self.path("none")), 404)
 
     def test_joins_that_have_an_md5_at_once(self):
-        parts, to = self.put_parts(), self.path("joined")
-        digest = self.expect(self.join(parts, to), 201).headers["larder-digest"]
+        parts, target = self.put_parts(), self.path("joined")
+        digest = self.expect(self.join(parts, target), 201).headers["larder-digest"]
         for chosen, later, data in ((parts[:1], True, PARTS[0]), (parts[2:] * 2, True, PARTS[2] * 2),
                                     (parts, False, DATA)):
-            headers = self.expect(self.join(chosen, to, later), 204).headers
+            headers = self.expect(self.join(chosen, target, later), 204).headers
             self.assertEqual(headers["content-md5"], md5(data))
-            self.expect_content(to, data)
+            self.expect_content(target, data)
         self.assertEqual(headers["larder-digest"], digest)
 
     def test_a_copy_of_a_pending_object_has_an_md5(self):

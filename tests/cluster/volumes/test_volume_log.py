@@ -10,13 +10,18 @@ import subprocess
 import tempfile
 import threading
 import unittest
+from pathlib import Path
 
 from harness import SLOW, fetch, free_port, server_command
 from http11 import temp_root
 from waiting import wait_for
 
-LIMIT = 4096  # The server's file size limit in bytes. Each larger PUT fails, and is logged.
-NAME = "n" * 200  # This makes the log lines long.
+FILE_SIZE_LIMIT = 4096  # The server's file size limit in bytes. Each larger PUT fails, and is logged.
+LONG_NAME = "n" * 200  # This makes the log lines long.
+
+
+def failures_in(log):
+    return Path(log).read_text().count("File too large")
 
 
 class LogTest(unittest.TestCase):
@@ -29,49 +34,52 @@ class LogTest(unittest.TestCase):
         volume = subprocess.Popen(
             server_command("larder-volume", "--port", str(port), "--dir", self.dir + "/v"),
             stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=stderr,
-            preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (LIMIT, LIMIT)))
+            preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (FILE_SIZE_LIMIT, FILE_SIZE_LIMIT)))
         self.addCleanup(volume.wait)
         self.addCleanup(volume.kill)
         self.url = "http://127.0.0.1:%d" % port
 
-        def answers():
-            try:
-                return fetch("GET", self.url + "/admin/health", timeout=5).status == 200
-            except OSError:
-                self.assertIsNone(volume.poll())
-                return False
-        wait_for("the volume answers", answers)
+        def responds():
+            self.assertIsNone(volume.poll())
+            return fetch("GET", self.url + "/admin/health", timeout=5).status == 200
+
+        wait_for("the volume responds", responds, ignoring=OSError)
         return volume
 
     def fail_puts(self, count):
         """Sends PUTs that fail, each of which adds a line to the log."""
         for i in range(count):
-            answer = fetch("PUT", "%s/aa/bb/%s%06d" % (self.url, NAME, i), b"x" * 2 * LIMIT,
+            answer = fetch("PUT", "%s/aa/bb/%s%06d" % (self.url, LONG_NAME, i), b"x" * 2 * FILE_SIZE_LIMIT,
                            timeout=20 * SLOW)
             self.assertEqual(answer.status, 413)
 
-    def lines_lost(self, volume, reader):
+    def assert_lost_lines_are_counted(self, volume, reader):
         """Logs far more than a pipe or a terminal holds while nobody reads, and then reads the log."""
         count = 1500
         self.fail_puts(count)
         self.assertEqual(fetch("PUT", self.url + "/aa/bb/good", b"x").status, 201)
-        got = []
+        chunks = []
 
         def read():
             try:
                 while data := os.read(reader, 65536):
-                    got.append(data)
+                    chunks.append(data)
             except OSError:  # Reading a terminal fails once its other side is closed.
                 pass
+
+        def text():
+            return b"".join(chunks).decode().replace("\r\n", "\n")
+
         thread = threading.Thread(target=read)
         thread.start()
-        text = lambda: b"".join(got).decode().replace("\r\n", "\n")
-        wait_for("the count is said", lambda: "lines_lost=" in text(), within=10 * SLOW)
+        wait_for("the log reports lost lines", lambda: "lines_lost=" in text())
         self.fail_puts(1)
         volume.terminate()
         self.assertEqual(volume.wait(20 * SLOW), 0)
         thread.join(20 * SLOW)
-        lost = sum(int(n) for n in re.findall(r"lines_lost=(\d+)", text()))
+
+        # Each failure was either logged or counted as lost.
+        lost = sum(map(int, re.findall(r"lines_lost=(\d+)", text())))
         self.assertGreater(lost, 0)
         self.assertEqual(text().count("File too large") + lost, count + 1)
         self.assertIn("signal=15", text().splitlines()[-1])
@@ -80,7 +88,7 @@ class LogTest(unittest.TestCase):
         reader, writer = os.pipe()
         volume = self.start(writer)
         os.close(writer)
-        self.lines_lost(volume, reader)
+        self.assert_lost_lines_are_counted(volume, reader)
         os.close(reader)
 
     def test_terminal_that_nobody_reads(self):
@@ -89,7 +97,7 @@ class LogTest(unittest.TestCase):
         # Other programs share the terminal, so the server must not change its flags.
         self.assertFalse(fcntl.fcntl(terminal, fcntl.F_GETFL) & os.O_NONBLOCK)
         os.close(terminal)
-        self.lines_lost(volume, reader)
+        self.assert_lost_lines_are_counted(volume, reader)
         os.close(reader)
 
     def test_it_ends_though_nobody_reads(self):
@@ -106,24 +114,24 @@ class LogTest(unittest.TestCase):
         with open(log, "ab") as stderr:
             volume = self.start(stderr)
         self.fail_puts(1)
-        wait_for("it is logged", lambda: "File too large" in open(log).read(), within=10 * SLOW)
+        wait_for("the failure is logged", lambda: failures_in(log))
 
         # After the log has been renamed, SIGHUP makes the server write to a new file.
         os.rename(log, log + ".1")
         volume.send_signal(signal.SIGHUP)
-        wait_for("the file is there again", lambda: os.path.exists(log), within=10 * SLOW)
+        wait_for("the file is there again", lambda: os.path.exists(log))
         self.fail_puts(1)
-        wait_for("it is logged there", lambda: "File too large" in open(log).read(), within=10 * SLOW)
-        self.assertEqual(open(log + ".1").read().count("File too large"), 1)
+        wait_for("the failure is in the new file", lambda: failures_in(log))
+        self.assertEqual(failures_in(log + ".1"), 1)
 
         # If the new log file cannot be opened, the server continues with the old file.
         os.rename(log, log + ".2")
         os.mkdir(log)
         volume.send_signal(signal.SIGHUP)
-        wait_for("it says so", lambda: "again" in open(log + ".2").read(), within=10 * SLOW)
+        wait_for("the server reports that it cannot reopen the log",
+                 lambda: "again" in Path(log + ".2").read_text())
         self.fail_puts(1)
-        wait_for("and goes on",
-                 lambda: open(log + ".2").read().count("File too large") == 2, within=10 * SLOW)
+        wait_for("the failure is in the old file", lambda: failures_in(log + ".2") == 2)
 
         volume.terminate()
         self.assertEqual(volume.wait(20 * SLOW), 0)

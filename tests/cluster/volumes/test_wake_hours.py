@@ -2,15 +2,15 @@
 with disks that sleep."""
 import os
 import pathlib
-import subprocess
 import tempfile
 import time
 
 from clocks import DAY, Clock
+from command_runner import ANY, run_command
 from console import Console
 from harness import BIN, ClusterTest
 from supervised import ServerTest
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
 MIB = 1 << 20
 INSIDE, OUTSIDE = 1200, 0  # Shifts of the clock, which are too small for the master to distrust it.
@@ -22,111 +22,123 @@ def hours(start=900, end=2700):
                                       for seconds in (start, end))
 
 
-def problems(c):
-    return [problem["problem"] + ". " + problem["advice"] for problem in c.admin("/admin/status")["problems"]]
+def problems(store):
+    return [problem["problem"] + ". " + problem["advice"]
+            for problem in store.admin("/admin/status")["problems"]]
 
 
 class Hours(ClusterTest):
-    def store(self, *master_options):
+    def store_with_wake_hours(self, *master_options):
         """Only the volume server has the option."""
         self.clock = Clock(self.enterContext(tempfile.TemporaryDirectory()) + "/clock")
-        c = self.new_cluster(volumes=1, subvolumes=1, start=False, master_options=master_options,
-                             volume_options=["--scrub-days=30", hours()])
-        self.clock.govern(*c.servers())
-        c.volumes[0].start()
-        c.start_master()
-        self.scrub = lambda: c.admin("/admin/scrub", c.volumes[0])
-        return c
+        store = self.new_cluster(volumes=1, subvolumes=1, start=False, master_options=master_options,
+                                 volume_options=["--scrub-days=30", hours()])
+        self.clock.govern(*store.servers())
+        store.volumes[0].start()
+        store.start_master()
+        self.scrub_report = lambda: store.admin("/admin/scrub", store.volumes[0])
+        return store
 
     def test_a_drain_in_the_console_wakes_the_disks(self):
         def read_age():
-            return c.admin("/admin/volumes")["volumes"][0]["read_age_ms"] / 1000
+            return store.admin("/admin/volumes")["volumes"][0]["read_age_ms"] / 1000
 
-        c = self.store()
-        with Console(c) as console:
+        store = self.store_with_wake_hours()
+        with Console(store) as console:
             wait_for("the disk rests", lambda: read_age() > 3, every=0.5)
             began = time.monotonic()
-            self.expect(console.post("/drain", volume=c.volumes[0].address), 303)
+            self.expect(console.post("/drain", volume=store.volumes[0].address), 303)
             self.assertLess(read_age(), time.monotonic() - began + 1)
 
     def test_the_scrub_stops_within_a_file_and_continues_there(self):
-        c = self.store()
+        store = self.store_with_wake_hours()
         size = 16 * MIB
 
         def bytes_read():
-            return int(pathlib.Path(f"/proc/{c.volumes[0].pid}/io").read_text().split()[1])
+            return int(pathlib.Path(f"/proc/{store.volumes[0].pid}/io").read_text().split()[1])
 
         def has_paused():
             before = bytes_read()
             time.sleep(3)
             return bytes_read() - before < MIB // 4
 
-        self.expect(c.put("/large", os.urandom(size)), 201)
-        self.assertEqual(self.scrub()["bytes"], 0)
+        self.expect(store.put("/large", os.urandom(size)), 201)
+        self.assertEqual(self.scrub_report()["bytes"], 0)
+
+        # The scrub begins inside the hours, and pauses within the file when they end.
         start = bytes_read()
         self.clock.shift(INSIDE)
         wait_for("a part has been read", lambda: bytes_read() > start + 4 * MIB)
         self.clock.shift(OUTSIDE)
         wait_for("the scrub pauses", has_paused)
-        self.assertEqual((self.scrub()["running"], self.scrub()["values"], problems(c)), (True, 0, []))
+        self.assertEqual((self.scrub_report()["running"], self.scrub_report()["values"], problems(store)),
+                         (True, 0, []))
+
+        # It continues where it has paused, and does not read the file again.
         self.clock.shift(INSIDE)
-        wait_for("the scrub finishes", lambda: self.scrub()["finished"])
-        self.assertEqual(self.scrub()["bytes"], size)
+        wait_for("the scrub finishes", lambda: self.scrub_report()["finished"])
+        self.assertEqual(self.scrub_report()["bytes"], size)
         self.assertLess(bytes_read() - start, size + 3 * MIB)
 
     def test_the_audit_follows_the_hours_of_the_volumes(self):
-        c = self.store("--audit-days=30")
+        store = self.store_with_wake_hours("--audit-days=30")
         for number in range(100):
-            self.expect(c.put(f"/{number}", b"content"), 201)
+            self.expect(store.put(f"/{number}", b"content"), 201)
 
         def audit():
-            return c.admin("/admin/status")["audit"]
+            return store.admin("/admin/status")["audit"]
 
         self.clock.shift(INSIDE)
         wait_for("the audit begins", lambda: audit()["keys"], every=0.2)
         self.clock.shift(OUTSIDE)
-        wait_for("the audit pauses", lambda: "audit event=interrupted" in c.master.log_text())
-        self.assertEqual((audit()["running"], audit()["skipped"], problems(c)), (True, 0, []))
-        self.assertRegex(c.larder("status").stdout.decode(), "audit +paused until the wake hours")
+        wait_for_log(store.master, "audit event=interrupted")
+        self.assertEqual((audit()["running"], audit()["skipped"], problems(store)), (True, 0, []))
+        self.assertRegex(store.run_larder("status").stdout, "audit +paused until the wake hours")
+
         self.clock.shift(INSIDE)
-        wait_for("the audit continues", lambda: "audit event=resumed" in c.master.log_text(), every=1)
+        wait_for_log(store.master, "audit event=resumed")
         wait_for("each key has been checked once", lambda: audit()["keys"] == 100, every=0.2)
 
     def test_a_request_runs_at_once_and_a_late_scrub_is_reported(self):
-        c = self.store()
-        self.expect(c.put("/object", b"content"), 201)
-        self.assertEqual(c.larder("scrub", "--wait").returncode, 0)
-        self.assertEqual((self.scrub()["values"], c.admin("/admin/status")["audit"]["keys"]), (1, 1))
+        store = self.store_with_wake_hours()
+        self.expect(store.put("/object", b"content"), 201)
+        store.run_larder("scrub", "--wait")
+        self.assertEqual((self.scrub_report()["values"], store.admin("/admin/status")["audit"]["keys"]),
+                         (1, 1))
+
+        # The scrub counts as behind only after it has missed a whole round.
         self.clock.shift(31 * DAY)
-        self.assertNotIn("behind", self.scrub())
+        self.assertNotIn("behind", self.scrub_report())
         self.clock.shift(61 * DAY)  # As if the machine had been off during its hours.
-        wait_for("the status says what to do", lambda: any(
-            "too few for the scrub" in text and "--scrub-days" in text for text in problems(c)))
+        wait_for("the status says what to do",
+                 lambda: any("too few for the scrub" in text and "--scrub-days" in text
+                             for text in problems(store)))
 
     def test_a_scrub_that_never_reads_is_reported_after_restarts(self):
-        c = self.store()
-        self.expect(c.put("/object", b"content"), 201)
-        self.assertRegex(c.larder("status").stdout.decode(), r"wake hours +[\d:]+-[\d:]+ .*may sleep")
+        store = self.store_with_wake_hours()
+        self.expect(store.put("/object", b"content"), 201)
+        self.assertRegex(store.run_larder("status").stdout, r"wake hours +[\d:]+-[\d:]+ .*may sleep")
+
         for days, behind in ((0, False), (29, False), (31, True)):
-            c.volumes[0].stop()
+            store.volumes[0].stop()
             self.clock.shift(days * DAY)
-            c.volumes[0].start()
-            wait_for("the round waits", lambda: self.scrub()["running"])
-            self.assertEqual("behind" in self.scrub(), behind)
+            store.volumes[0].start()
+            wait_for("the round waits", lambda: self.scrub_report()["running"])
+            self.assertEqual("behind" in self.scrub_report(), behind)
 
     def test_the_hours_of_a_volume_that_is_down_do_not_count(self):
-        c = self.new_cluster(volumes=2, subvolumes=1, start=False, volume_options=["--wake-hours=2-6"])
-        c.volumes[0].start()
-        c.volumes[1].argv.append("--wake-hours=off")
-        c.volumes[1].start()
-        c.start_master()
-        self.assertEqual(c.admin("/admin/status")["audit"]["wake_minutes"], 240)
-        c.volumes[0].stop()
-        wait_for("the hours end", lambda: "wake_minutes" not in c.admin("/admin/status")["audit"])
+        store = self.new_cluster(volumes=2, subvolumes=1, start=False, volume_options=["--wake-hours=2-6"])
+        store.volumes[0].start()
+        store.volumes[1].argv.append("--wake-hours=off")
+        store.volumes[1].start()
+        store.start_master()
+        self.assertEqual(store.admin("/admin/status")["audit"]["wake_minutes"], 240)
+        store.volumes[0].stop()
+        wait_for("the hours end", lambda: "wake_minutes" not in store.admin("/admin/status")["audit"])
 
     def test_different_hours_are_reported(self):
-        c = self.store(hours(7200, 9000))
-        self.assertRegex("".join(problems(c)), "differ.*Give all servers the same --wake-hours")
+        store = self.store_with_wake_hours(hours(7200, 9000))
+        self.assertRegex("".join(problems(store)), "differ.*Give all servers the same --wake-hours")
 
 
 class Option(ServerTest):
@@ -147,13 +159,13 @@ class Option(ServerTest):
         machine = self.local_machine()
         (machine / "volume.conf").write_text("wake-hours = 2-6\n")
         machine.start("--volume-config", "volume.conf", "a")
-        machine.until("the hours are shown", lambda: "02:00-06:00" in machine.larder("status", status=None))
+        wait_for("the hours are shown",
+                 lambda: "02:00-06:00" in machine.run_larder("status", exit_status=ANY).stdout, every=0.1)
 
     def test_invalid_hours_are_refused_before_anything_is_created(self):
         machine = self.local_machine()
         self.assert_refused(machine, ["--wake-hours", "2", "-", "6", "a"], "leave out spaces", status=2)
         for program, option in (("larder-master", "--db"), ("larder-volume", "--dir")):
-            done = subprocess.run([f"{BIN}/{program}", option, machine / "a", "--wake-hours", "2am-6am"],
-                                  capture_output=True, text=True, timeout=60)
-            self.assertEqual(done.returncode, 2)
-            self.assertIn("24-hour clock", done.stderr)
+            refusal = run_command(f"{BIN}/{program}", option, machine / "a", "--wake-hours", "2am-6am",
+                                  exit_status=2)
+            self.assertIn("24-hour clock", refusal.stderr)
