@@ -64,11 +64,6 @@ class LateTest(S3Test):
             self.assertEqual((answer.headers["etag"], etag(answer.body)), (etag(WHOLE), etag(WHOLE)))
         self.has(key, WHOLE, {"etag": joined_etag(PARTS)})
 
-    def tool(self, cluster, *args):
-        result = cluster.larder(*args)
-        self.assertEqual(result.returncode, 0, result)
-        return result.stdout.decode()
-
 
 class EventTest(LateTest):
     def stored_md5s(self, cluster, key):

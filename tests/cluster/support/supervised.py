@@ -7,7 +7,6 @@ import pathlib
 import re
 import shutil
 import signal
-import subprocess
 import sys
 import tempfile
 
@@ -260,17 +259,6 @@ class Machine:
         if finished.exit_status == 0 and settling.follows(args):
             self.catch_up()
         return finished
-
-    def larder(self, *args, status=0, data=b""):
-        """Runs a command with --store, and returns its output. A `status` of None accepts any."""
-        done = subprocess.run([*self.prefix, LARDER, "--store", self.home, *args], input=data,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                              timeout=60 * SLOW * patience())
-        text = done.stdout.decode()
-        assert status in (None, done.returncode) and not COMPLAINTS.search(text), done
-        if done.returncode == 0 and settling.follows(args):
-            self.catch_up()
-        return text
 
     def account(self):
         """Returns the first access key and its secret key, or None if the store is open."""

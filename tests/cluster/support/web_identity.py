@@ -4,12 +4,11 @@ import hashlib
 import hmac
 import json
 import os
-import subprocess
 from urllib.parse import parse_qsl, urlencode, urlsplit
 
 from access import Secret, file_with
 from command_runner import run_larder
-from harness import BIN, SLOW, fetch
+from harness import fetch
 from issuer import Issuer, assume, b64url, exchange
 from mc_admin import HEADER, TAG, gcm
 from s3 import S3Test, b64, endpoint_of, text, with_endpoint
@@ -64,11 +63,6 @@ class WebIdentityTest(S3Test):
         self.master = self.cluster.master = self.cluster.new_master(
             ["--s3", str(self.s3.port), *self.security, *oidc_options])
         self.cluster.start_master()
-
-    def larder(self, *args, data="", programs=BIN):
-        return subprocess.run([programs + "/larder", *args, "-m", self.master.url], capture_output=True,
-                              input=data, text=True, timeout=120 * SLOW,
-                              env={**os.environ, "LARDER_ACCESS_KEY": ROOT[0], "LARDER_SECRET_KEY": ROOT[1]})
 
     def key(self, *args, **options):
         """Runs `larder key` as the root user, and returns its standard output."""

@@ -52,7 +52,7 @@ class ConversionDisksTest(CodedSpaceTest):
 
         self.leave_free(cluster, 5 << 20, *cluster.volumes)  # A tenth of each disk is more than 5 MiB.
         self.restart_with(cluster, "--erasure", "off")
-        self.assertIn("less than a tenth", self.run_tool(cluster, 1, "rebalance").stderr.decode())
+        self.assertIn("less than a tenth", cluster.run_larder("rebalance", exit_status=1).stderr)
         for key in keys:
             self.assertEqual(labels_in_record(cluster, key), labels_of("2+1"))
             self.reads(cluster, key, content(key))

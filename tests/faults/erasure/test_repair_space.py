@@ -18,7 +18,7 @@ class RepairSpaceTest(CodedSpaceTest):
         volume.argv += ["--master", cluster.url, "--base", "http://" + volume.address]
         volume.start()
         wait_state(cluster, volume, "foreign")
-        self.run_tool(cluster, 0, "add-volume", "--replace", volume.address)
+        cluster.run_larder("add-volume", "--replace", volume.address)
 
     def test_a_disk_of_the_same_size_gets_all_fragments_back(self):
         cluster = self.small_store(16 * MIB)
@@ -34,9 +34,9 @@ class RepairSpaceTest(CodedSpaceTest):
         cluster = self.small_store(16 * MIB)
         self.put_coded(cluster, "/coded")
         spare = cluster.new_volume()
-        self.run_tool(cluster, 0, "add-volume", spare.address)
+        cluster.run_larder("add-volume", spare.address)
         self.leave_free(cluster, 15 * MIB, spare)
-        self.run_tool(cluster, 0, "drain", cluster.volumes[0].address)
+        cluster.run_larder("drain", cluster.volumes[0].address)
         cluster.request("REBALANCE", "/coded")
         self.assertEqual(cluster.files(spare), [])
         self.assertGreater(free_space(spare), 14.5 * MIB)

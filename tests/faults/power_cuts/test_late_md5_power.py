@@ -36,7 +36,7 @@ class MasterPowerTest(EventTest):
         cluster.start_master()
         self.assertNotIn("md5_pending", self.work(cluster, key))
         self.assertEqual(cluster.record(key)["md5"], MD5)
-        self.tool(cluster, "verify", "--deep")
+        cluster.run_larder("verify", "--deep")
 
 
 if __name__ == "__main__":
