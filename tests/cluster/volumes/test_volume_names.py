@@ -136,6 +136,18 @@ class NamesTest(ClusterTest):
         self.assertEqual(self.volumes(), ["up", "up"])
         self.assertIn("25 keys", cluster.run_larder("verify", "--deep").stdout)
 
+    def test_retire_does_not_clear_the_disks_while_another_volume_is_offline(self):
+        cluster = self.start(volumes=3, replicas=2)
+        leaving, offline = cluster.new_volume(), cluster.volumes[0]
+        cluster.run_larder("add-volume", f"localhost:{leaving.port}")
+        offline.kill()
+        wait_for("it is down", lambda: "down" in self.volumes())
+
+        retired = cluster.run_larder("retire", "localhost")
+        self.assertIn(f"because the volume {offline.address} is down", retired.stderr)
+        self.assertNotIn("--without", retired.output)
+        self.assertIn("Do not erase the disks of localhost yet", retired.stdout)
+
     def test_an_offline_volume_is_no_destination(self):
         cluster = self.start(volumes=3, replicas=2)
         cluster.volumes[2].kill()

@@ -648,6 +648,22 @@ static bool remove_drained(struct change *change, const char *name)
     return false;
 }
 
+/* Returns false, with a message, if the master reports a volume whose files cannot be listed. */
+static bool can_list_all(const struct change *change)
+{
+    SCOPED_VOLUME_LIST volumes = {0};
+    (void)!wait_fetch_volumes(change->client, &volumes); /* The listing reports such a failure. */
+    for (size_t i = 0; i < volumes.count; i++) {
+        const struct listed_volume *volume = &volumes.items[i];
+        if (volume_readable(volume->now.state))
+            continue;
+        output_error("the files cannot be compared with the index, because the volume %s is %s",
+                     volume->name, volume->now.state_text);
+        return false;
+    }
+    return true;
+}
+
 /* Returns whether the drain has left nothing that the store may need. A drain moves neither what is
  * left of a lost object, nor a file that the index does not list, which may be an only copy. */
 static bool has_moved_all(struct change *change)
@@ -655,7 +671,7 @@ static bool has_moved_all(struct change *change)
     struct leftovers left = {0};
     for (size_t i = 0; i < change->choice.count; i++)
         add_leftovers(change, change->choice.items[i].name, &left);
-    if (left.remnants)
+    if (left.remnants || !can_list_all(change))
         return false;
 
     output_note("Checking that the index lists every file.");
