@@ -33,21 +33,28 @@ EXCUSED = [
     ("unlink", "versions old-versions yes"),
     ("repair", "master-only volumes-only"),
     ("stat rebalance scrub repair ok-to-stop", "without"),
-    ("token", "allow-loss"),
+    ("init secrets take-over token", "allow-loss"),
+    ("add-volume drain remove-volume", "deep scratch without"),
+    ("restore", "forget"),
     ("offsite", "allow-empty"),
     ("verify recover", "volumes"),
-    # The command skips unavailable volumes itself.
-    ("recover", "without"),
+    # The command deals with unavailable volumes itself.
+    ("recover retire", "without"),
+    # The command runs the code of `server` or `verify`, and chooses these options itself.
+    ("rebuild restore", "replace token"),
+    ("restore", "without"),
+    ("retire", "deep scratch"),
     # The literal is a part of another command's line.
     ("undo", "create versioning"),
     ("import", "group import-secret policy status"),
     ("recover", "deep"),
+    ("rebuild restore", "sole-master"),
     # The message is about a setting of the store.
     ("status", "audit-days encrypted-disks webhooks"),
     ("share", "s3-url"),
     ("ok-to-stop", "min-replicas"),
     ("console import", "oidc-policies oidc-redirect-uri oidc-scopes oidc-subject trusted-proxy"),
-    ("disk token join", "machines"),
+    ("disk init join rebuild restore secrets take-over token", "machines"),
 ]
 
 

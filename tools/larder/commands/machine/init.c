@@ -411,7 +411,7 @@ static const char summary[] =
 int init_run(int argc, char **argv)
 {
     struct init_options details = {0};
-    struct job_options o = {.details = &details};
+    struct job_options o = {.details = &details, .lacks_allow_loss = true};
     const struct option_spec options[] = {
         {"advertise", 0, OPTION_TEXT, (void *)&details.advertise, 0, 0, NULL, "HOST",
          "name at which clients and other machines reach this machine (default: its host name if "

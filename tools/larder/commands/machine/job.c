@@ -214,8 +214,8 @@ static bool check_lifetime(struct job *job, const char *path, bool is_new)
     enum lifetime lifetime = service_lifetime_of(&job->service, path);
     if (lifetime == PATH_IS_AT_RISK) {
         private_tmp_warn(path);
-        if (!job->count)
-            return false; /* `larder token` has no --allow-loss. */
+        if (!job->count || job->options.lacks_allow_loss)
+            return false; /* The command has no --allow-loss. */
 
         /* The answer applies only to this directory. */
         bool allows_any_loss = job->options.allow_loss;

@@ -34,6 +34,7 @@
 
 struct job_options {
     bool dry_run, allow_loss, allow_shared, yes;
+    bool lacks_allow_loss;   /* The command takes directories, but has no --allow-loss. */
     unsigned replicas;       /* The --replicas of `larder disk remove`, or 0. */
     char *listen;            /* The --listen of `larder token`, or NULL. */
     const struct buf *token; /* The token that `larder join` has read, or NULL. */

@@ -34,9 +34,6 @@ struct new_index_options {
 /* The summary of a rebuild ends with this if something is lost. */
 #define NEW_INDEX_INCOMPLETE "The rebuild could not recover everything; see the counts above.\n"
 
-#define NEW_INDEX_NOT_WITH_DB                                                                      \
-    "--dry-run, --yes, --allow-loss, --take-over and --forget cannot be used with --db"
-
 /* Returns whether any option was given. None of them applies with --db. */
 bool new_index_has_options(const struct new_index_options *options) MUST_CHECK;
 /* Returns the exit status. Call it from the handler of arguments_run(). */

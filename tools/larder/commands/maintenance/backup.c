@@ -656,7 +656,9 @@ static int restore_all(void *arg, char *const *args, int count UNUSED)
     struct restore_options *options = arg;
     const char *file = args[0], *db = options->db;
     if (db ? new_index_has_options(&options->server) : options->shard) {
-        output_error("restore: %s", db ? NEW_INDEX_NOT_WITH_DB : "--shard requires --db DIR");
+        output_error("restore: %s",
+                     db ? "--dry-run, --yes, --allow-loss and --take-over cannot be used with --db"
+                        : "--shard requires --db DIR");
         return EXIT_TROUBLE;
     }
 

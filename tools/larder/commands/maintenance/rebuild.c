@@ -541,7 +541,7 @@ static bool check_usage(const struct rebuild *rebuild, int arguments)
         why = "--db DIR is required with these options; DIR is the index directory of a separate "
               "master. For 'larder server', leave them out, and name any lost disk in --forget";
     else if (rebuild->db && new_index_has_options(&rebuild->server))
-        why = NEW_INDEX_NOT_WITH_DB;
+        why = "--dry-run, --yes, --allow-loss, --take-over and --forget cannot be used with --db";
     else if (arguments)
         why = "there are too many arguments. Separate the items of a list with commas. To name a "
               "store, use --store DIR";
