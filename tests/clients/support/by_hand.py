@@ -29,8 +29,9 @@ def prepare(hosts):
     """Installs the package on machines with two disks, and lists all three machines in server.conf."""
     return "".join(on(host, f"""
         {INSTALL}
+        sed -i '/^voltimeout /!d' {CONF} # Only the harness's generous timeout stays.
         printf '%s\\n' 'machines = store1,store2,store3' 'secret = /etc/larder/secret' \\
-            'secrets-dir = /var/lib/larder/secrets' 'dir = /mnt/disk1/larder,/mnt/disk2/larder' >{CONF}""")
+            'secrets-dir = /var/lib/larder/secrets' 'dir = /mnt/disk1/larder,/mnt/disk2/larder' >>{CONF}""")
                    for host in hosts)
 
 
