@@ -289,7 +289,7 @@ class SetUpTest(ClusterTest):
                           ("me pw read s3://a/", "without s3://"),
                           ("me pw read /a/*.jpg", "'*'"),
                           ('me "pw" read', "without quotes")):
-            refusal = run_command(*cluster.master.argv, "--credentials", file_with(line), exit_status=2)
+            refusal = run_command(*cluster.master.argv, "--credentials", file_with(line), exit_status=1)
             self.assertIn(why, refusal.stderr)
 
     def test_other_and_missing_secrets_are_named(self):
