@@ -1,4 +1,14 @@
-"""`larder follow` keeps a second store equal to the first, with the real rclone."""
+"""`larder follow` keeps a second store equal to the first, with the real rclone.
+
+The rclone remote store: is `self.source`, and copy: is `self.target`. put() writes to the source's bucket
+photos. churn(N) writes six objects from churn/N on, and deletes the first. All have the same size and time,
+so only their bytes reveal an overwrite.
+
+The follower is the process of `larder follow`. It copies the keys that a *watch*, the master's stream of
+changes, reports. It makes a *comparison* of both stores at its start, and if it may have missed a change. The
+follower's *stamp* is a file whose time says up to when the copy has every change. Exit status 2 means a usage
+error or an empty source.
+"""
 import os
 import pathlib
 import time
@@ -23,6 +33,7 @@ class FollowTest(FollowCase):
         follower.wait_for_stamp()
         self.churn(1)
         self.expect_equal(follower)
+        # Only the start has needed a comparison.
         self.assertEqual(follower.comparisons(), 1)
 
         # The follower is killed.
@@ -53,7 +64,7 @@ class FollowTest(FollowCase):
         self.churn(7)
         self.expect_equal(follower)
 
-        # A new, empty store takes the place of the old one.
+        # A new, empty store takes the place of the old one. The follower exits instead of erasing the copy.
         before = self.contents(self.target)
         self.source.lose_index(self.source.master)
         self.source.master = self.source.new_master(volumes=[self.source.new_volume().address])
@@ -64,6 +75,8 @@ class FollowTest(FollowCase):
             self.assertEqual(follower.exit_status(), 2, follower.log())
             self.assertIn("--allow-empty", follower.log())
         self.assertEqual(self.contents(self.target), before)
+        # This pair of paths has never been copied, so the follower has no record of the replaced store, and
+        # --allow-empty applies.
         follower = self.follow("--allow-empty", "store:photos", "copy:photos")
         follower.wait_for_stamp()
         self.assertEqual(self.contents(self.target), {})
@@ -79,6 +92,7 @@ class FollowTest(FollowCase):
         newest = self.ok(self.s3.put("/photos/undone", b"later")).headers["x-amz-version-id"]
         follower = self.follow("store:", "copy:")
         follower.wait_for_stamp()
+        # The copy gets odd names, the version that a deletion uncovers, and the deletion of a bucket.
         names = [*ODD_NAMES, " blanks ", "\u00e9", "line", "break", "return", "a/b"]
         for name in names:
             self.put(name)
@@ -87,12 +101,14 @@ class FollowTest(FollowCase):
         self.expect(self.s3.delete("/brief"), 204)
         self.expect_equal(follower)
 
-        # Neither writing nor deleting these may affect a/b.
+        # rclone cannot address the first five keys, and neither writing nor deleting them may affect a/b.
+        # The last three are in no bucket: they lack a bucket's name, or it has a space, or is too long.
         impossible = ["/photos/" + name for name in ("a//b", "/a/b", "a/b/", "a/./b", "x/../a/b")]
         impossible += ["/outside", "/my files/a", "/" + "x" * 64 + "/a"]
         for key in impossible[-3:]:
             self.expect(self.source.put(key, b"wrong"), 201)
         self.catch_up(follower)
+        # These keys keep the stamp from advancing, so the test waits for the log instead.
         for key in impossible[:-3]:
             self.expect(self.source.put(key, b"wrong"), 201)
         follower.wait("the keys are logged", lambda: all(
@@ -102,6 +118,7 @@ class FollowTest(FollowCase):
             self.expect(self.source.delete(key), 204)
         self.expect_equal(follower)
 
+        # Only a comparison can copy these names. Deleting the others must spare the first.
         for name in ENCODED_NAMES:
             self.put(name)
         self.expect_equal(follower)
@@ -111,8 +128,9 @@ class FollowTest(FollowCase):
         self.expect_equal(follower)
         follower.stop()
 
-    def test_a_folder_and_a_target_that_fails(self):
+    def test_the_copy_of_a_folder_catches_up_after_an_outage_of_the_target(self):
         self.start_stores()
+        # Only the last key is inside the folder churn/.
         for name in "churn", "churning", "churn/0":
             self.put(name)
         follower = self.follow("store:photos/churn", "copy:backup/here/")
@@ -163,6 +181,7 @@ class FollowTest(FollowCase):
         follower.stop()
 
     def test_the_events_of_another_store_delete_nothing(self):
+        """The follower watches the wrong master, which reports a deletion of a key that the source has."""
         self.start_stores()
         self.put("kept")
         copy = self.home / "files"
@@ -181,7 +200,8 @@ class FollowTest(FollowCase):
         follower = self.follow("store:", "copy:")
         follower.wait_for_stamp()
 
-        # The follower catches up after it has missed events.
+        # The follower catches up after it has missed events. The restart ends its watch, and 120 keys of
+        # 800 bytes overflow the 64 KiB of changes that the master keeps for a watch that resumes.
         with follower.paused():
             self.source.master.stop()
             self.source.start_master()
@@ -191,7 +211,7 @@ class FollowTest(FollowCase):
         self.expect_equal(follower)
         self.assertIn("event=missed", follower.log())
 
-        # It follows the changes while a shard joins.
+        # It follows the changes while a shard joins, which is a master that takes a part of the keys.
         with racing():  # The next changes happen while keys move.
             self.source.new_shard(options=[]).start()
         self.churn(2)
@@ -207,7 +227,7 @@ class FollowTest(FollowCase):
         follower.stop()
 
     @real_timeouts
-    def test_failover(self):
+    def test_the_copy_continues_after_a_failover_and_an_outage_of_etcd(self):
         if not have_etcd():
             self.skipTest("needs etcd 3.4 or later")
         self.source = self.new_store(Groups, masters=2, etcds=1, volumes=1, start=False,
@@ -219,6 +239,7 @@ class FollowTest(FollowCase):
         self.target = self.new_cluster(**with_endpoint(volumes=1))
         self.home = pathlib.Path(self.target.dir)
         leader, (survivor,) = self.source.writer(), self.source.followers()
+        # The inherited helpers must use the master that will survive.
         self.source.master, self.source.url, self.s3 = survivor, survivor.url, endpoint_of(survivor)
         self.ok(self.s3.put("/photos"))
         self.churn(0)
@@ -240,7 +261,9 @@ class FollowTest(FollowCase):
         follower.stop()
 
     def test_refusals(self):
+        """Each mistake in a command line ends the command with its own status and message."""
         self.start_stores()
+        # The command needs a master. In this test, PATH=self.home hides the real rclone.
         follower = self.follow("store:", "copy:", LARDER_MASTER="", PATH=str(self.home))
         self.assertEqual(follower.exit_status(), 2, follower.log())
         self.assertIn("-m URL or LARDER_MASTER", follower.log())
@@ -261,7 +284,7 @@ class FollowTest(FollowCase):
             self.assertEqual(follower.exit_status(), 2, follower.log())
             self.assertIn(message, follower.log())
 
-        # A missing rclone and an old rclone each get their own message.
+        # A missing rclone and an old rclone each get their own message. The first round installs the old one.
         for message in "cannot run rclone; install", "rclone 1.53 is too old":
             follower = self.follow("store:", "copy:", PATH=str(self.home))
             self.assertEqual(follower.exit_status(), 1)

@@ -1,4 +1,14 @@
-"""Trouble at the source of `larder follow` never erases the copy, and never leaves its stamp fresh."""
+"""Trouble at the source of `larder follow` never erases the copy, and never leaves its stamp fresh.
+
+The rclone remote store: is `self.source`, and copy: is `self.target`. put() writes to the source's bucket
+photos. The follower's *stamp* is a file whose time says up to when the copy has every change.
+
+The follower saves the source's *history* in ~/.local/state/larder. That record proves that the source still
+descends from the store that was copied. If the history is unknown, or has a *break* because the source was
+replaced, restored or rolled back, the follower *withholds* deletions and overwrites, and only adds objects.
+--allow-deletions N permits up to N deletions and all overwrites, once. If the source is empty, the follower
+exits with 2.
+"""
 import contextlib
 import json
 import os
@@ -12,9 +22,13 @@ from kinds import OLD_MS, import_claim
 from s3 import endpoint_of
 from waiting import wait_for
 
+RELEASE_1_1, RELEASE_1_3 = "48906a19", "bcd1197c"  # These are commits.
+SAME_MTIME = 1700000000  # This is the time in the header SAME_TIME.
+
 
 class DisasterTest(FollowCase):
     def start_copy(self, count, **variables):
+        """Starts both stores, writes `count` objects as old/N, and returns a follower that has them all."""
         self.start_stores()
         for number in range(count):
             self.put(f"old/{number}")
@@ -30,12 +44,14 @@ class DisasterTest(FollowCase):
         return len(self.target.list("/photos/" + prefix)["keys"])
 
     def expect_no_stamp(self, follower, message, since=1):
-        """Waits for the message, and for the end of the comparison that logs it."""
+        """Waits for the end of the comparison that logs the message, and checks that the stamp is older
+        than `since`. By default, there must be no stamp at all."""
         follower.wait(message, lambda: follower.stamped() >= since or
                       "event=compar" in follower.log().partition(message)[2])
         self.assertLess(follower.stamped(), since, follower.log())
 
     def expect_copying(self, follower, name):
+        """Writes a new object, and waits for its copy."""
         self.put(name)
         follower.wait("the new object is copied", lambda: self.count_copies(name))
 
@@ -49,7 +65,7 @@ class DisasterTest(FollowCase):
     def downgrade(self):
         """Restarts the source's master from a release that keeps no history."""
         self.source.master.stop()
-        self.source.master.argv = from_release(build_release("48906a19"), self.source.master.argv)
+        self.source.master.argv = from_release(build_release(RELEASE_1_1), self.source.master.argv)
         self.source.start_master()
 
     def test_a_wiped_source(self):
@@ -67,6 +83,7 @@ class DisasterTest(FollowCase):
             for number in range(30):  # The new store passes the watch's position.
                 self.expect(self.source.put(f"/photos/new/{number}", b"x"), 201)
             self.put("old/0")
+        # The advice counts old/1 and old/2, which only the copy has.
         self.expect_no_stamp(follower, "--allow-deletions 2", moment)
         self.assertEqual(self.count_copies("new/"), 30)
         follower.kill()
@@ -89,6 +106,7 @@ class DisasterTest(FollowCase):
         before = self.contents(self.target)
         self.replace_with_empty_store()
         follower = self.follow("--allow-empty", "store:", "copy:")
+        # --allow-empty does not apply to a replaced store.
         self.assertEqual(follower.exit_status(), 2, follower.log())
         self.expect(self.source.put("/photos/old/0", b"replaced"), 201)
         follower = self.follow("store:", "copy:")
@@ -114,6 +132,7 @@ class DisasterTest(FollowCase):
         # These are the commands of the manual.
         names, sides = self.source.path("list"), ("--no-unicode-normalization", "copy:", "store:")
         follower.run_rclone("copy", "--metadata", "--ignore-existing", *sides)
+        # The check fails because old/0 differs, and writes that name to the file `names`.
         follower.run_rclone("check", "--download", "--differ", names, *sides, exit_status=FAILURE)
         follower.run_rclone("copy", "--metadata", "--ignore-times", "--files-from-raw", names, *sides)
         follower.wait_for_stamp()
@@ -121,6 +140,7 @@ class DisasterTest(FollowCase):
         follower.stop()
 
     def test_unseen_deletions_need_a_history_or_permission(self):
+        # The stopped follower does not see these deletions, but the unbroken history vouches for them.
         self.start_copy(120).stop()
         self.delete(range(110))
         self.source.master.kill()
@@ -144,12 +164,13 @@ class DisasterTest(FollowCase):
         follower.stop()
 
     def test_the_history_that_an_earlier_release_has_saved(self):
-        self.start_copy(3, programs=build_release("bcd1197c")).stop()
+        self.start_copy(3, programs=build_release(RELEASE_1_3)).stop()
         self.delete([0, 1])
         self.copy_once("store:", "copy:")
         self.assertEqual(self.count_copies(), 1)
 
     def expect_one_withheld(self, **options):
+        """Runs a new follower, and checks that it withholds one deletion and leaves the copy unchanged."""
         before = self.contents(self.target)
         follower = self.follow("store:", "copy:", **options)
         self.expect_no_stamp(follower, "deletions_withheld objects=1 ")
@@ -171,7 +192,7 @@ class DisasterTest(FollowCase):
 
         # Copy later changes, and then return to the snapshot.
         self.put("old/0")
-        self.catch_up(follower)
+        self.catch_up(follower)  # This writes churn/last, which the snapshot lacks.
         follower.stop()
         for server, directory in zip(servers, directories, strict=True):
             server.stop()
@@ -184,6 +205,7 @@ class DisasterTest(FollowCase):
     def test_a_snapshot_may_include_the_remembered_history(self):
         """A reboot alone casts no doubt. With a restart of the master, it looks like a rollback of both."""
         def reboot():
+            """Makes the saved history look like that of an earlier boot."""
             (state,) = (self.home / ".local/state/larder").iterdir()
             state.write_text(json.dumps({**json.loads(state.read_text()), "boot": "earlier"}))
 
@@ -203,6 +225,7 @@ class DisasterTest(FollowCase):
         shutil.rmtree(self.home / ".local/state/larder")
 
     def wait_for_next_second(self):
+        """Separates the times of two objects, which the follower compares in seconds."""
         moment = int(time.time()) + 1.1
         wait_for("the next second begins", lambda: time.time() > moment)
 
@@ -212,11 +235,13 @@ class DisasterTest(FollowCase):
         follower.stop()
 
     def expect_refusal(self, message, *args):
+        """Runs a new follower with these arguments, and checks that it logs the message and sets no stamp."""
         follower = self.follow(*args)
         self.expect_no_stamp(follower, message)
         follower.stop()
 
     def test_without_a_history_only_a_stale_copy_is_overwritten(self):
+        """A copy counts as stale if it was stored after the source began, and before the source's object."""
         self.start_stores()
         targets, file = ["copy:", f"{self.home}/copy"], self.home / "copy/photos/a"
         for value in b"1", b"2":
@@ -230,18 +255,20 @@ class DisasterTest(FollowCase):
         # The copies have a later version, as after a rollback.
         self.ok(endpoint_of(self.target.master).put("/photos/a", b"3", SAME_TIME))
         file.write_bytes(b"3")
-        os.utime(file, (1700000000, 1700000000))
+        os.utime(file, (SAME_MTIME, SAME_MTIME))
         for target in targets:
             self.expect_refusal("overwrites_withheld", "store:", target)
 
         self.forget_history()
         self.wait_for_next_second()
         self.replace_with_empty_store()
+        # The copy is older than the whole source, as after a replacement.
         self.expect(self.source.put("/photos/a", b"4"), 201)
         self.expect_refusal("overwrites_withheld", "store:", "copy:")
         self.assertEqual([self.target.get("/photos/a").body, file.read_bytes()], [b"3"] * 2)
 
     def test_imported_objects_do_not_make_a_new_store_look_old(self):
+        """If the import's time of 2020 counted as the store's beginning, the copy of `a` would seem stale."""
         self.start_stores()
         self.put("a", b"1")
         self.copy_once("store:", "copy:")
@@ -262,6 +289,7 @@ class DisasterTest(FollowCase):
         self.copy_once("--allow-deletions", "1", "store:", "copy:")
         self.replace_with_empty_store()
         self.expect(self.source.put("/photos/third", b"3"), 201)
+        # The value 1 is used up, so the follower advises 2, although only one deletion is due.
         self.expect_refusal("--allow-deletions 2", "--allow-deletions", "1", "store:", "copy:")
         self.assertEqual(self.count_copies("second"), 1)
         self.copy_once("--allow-deletions", "2", "store:", "copy:")
@@ -287,6 +315,7 @@ class DisasterTest(FollowCase):
     def test_a_running_rclone_cannot_read_a_replaced_source(self):
         self.start_stores()
         script, held, done = self.home / "rclone", self.home / "held", self.home / "done"
+        # This rclone pauses before an overwrite until the test removes ~/held, and creates ~/done at its end.
         script.write_text('#!/bin/bash\nif [[ "$*" = *--ignore-times* ]]; then\n'
                           'trap "touch ~/done" EXIT; touch ~/held\n'
                           'while [ -e ~/held ]; do sleep 0.1; done; fi\n'
@@ -306,7 +335,8 @@ class DisasterTest(FollowCase):
         follower.stop()
 
     def interrupt_overwrite(self, target, **variables):
-        """Kills the command during one slow download, and the source during the next."""
+        """Kills the follower during one slow download, and the source during the next. The old copy must
+        survive both. A `target` of None stands for a plain directory."""
         self.start_stores()
         copy, name = self.home / 'the "copy"', "d/a"
         target = target or str(copy)
@@ -317,6 +347,7 @@ class DisasterTest(FollowCase):
             return self.follow("store:photos", target, **variables, **more)
 
         def partial():
+            """Returns the downloads in progress, which are the only files above 1000 bytes."""
             with contextlib.suppress(FileNotFoundError):
                 return {(file, file.stat().st_mtime) for file in copy.rglob("*")
                         if file.is_file() and file.stat().st_size > 1000}
@@ -355,6 +386,8 @@ class DisasterTest(FollowCase):
                                  RCLONE_CONFIG_VAULT_PASSWORD=password)
 
     def test_an_interrupted_rename_is_finished_without_the_source(self):
+        """An overwrite downloads to the staging folder, deletes the old file, and renames the new file. So
+        a staged file is complete if the copy lacks it, and is discarded otherwise."""
         self.start_stores()
         self.source.master.stop()
         copy = self.home / "copy"
@@ -373,6 +406,7 @@ class DisasterTest(FollowCase):
         for name in names:
             self.put(name, b"old")
         self.copy_once("store:photos", str(copy))
+        # The two new names cannot be copied: one is too long for a file, and one is in the staging folder.
         for name in *names, "x" * 300, ".larder-follow-staging/stray":
             self.put(name, b"newer")
         script.write_text(f'#!/bin/bash\n{shutil.which("rclone")} "$@" || exit\n'
@@ -386,8 +420,10 @@ class DisasterTest(FollowCase):
                          ["old", "newer", "newer"], follower.log())
 
     def test_a_download_can_depend_on_the_epoch_of_every_shard(self):
+        """An epoch is one run of a master on its index. The follower's rclone sends Larder-If-Epoch, so
+        that it cannot read a replaced store. The header must name the epochs of both shards."""
         self.start_stores()
-        self.source.join(options=[])
+        self.source.join(options=[])  # This adds a second shard.
         self.put("a")
         lineage = json.loads(self.source.request("GET", "/", query="list&lineage").body)["lineage"]
         first, second = (shard["epoch"] for shard in lineage)
@@ -408,10 +444,11 @@ class DisasterTest(FollowCase):
         follower.stop()
         self.assertEqual((self.home / "copy/photos/a").read_bytes(), b"original")
 
-    def test_reconciled_shards(self):
-        """A takeover also keeps the index's ID and epochs, and ends with a reconciliation."""
+    def test_a_reconciliation_of_the_shards_breaks_the_history(self):
+        """A reconciliation updates the index from the disks. It stands for a takeover here, which also
+        keeps the index's ID and epochs, and ends with a reconciliation."""
         self.start_stores()
-        self.source.join(options=[])
+        self.source.join(options=[])  # This adds a second shard.
         for number in range(2):
             self.put(f"old/{number}")
         follower = self.follow("store:", "copy:")
@@ -428,6 +465,7 @@ class DisasterTest(FollowCase):
         self.expect_one_withheld(masters=other)
 
     def test_an_older_master(self):
+        """Without a history from the master, the follower makes only the deletions that it has seen."""
         follower = self.start_copy(3)
         self.downgrade()
         self.catch_up(follower)
@@ -439,6 +477,7 @@ class DisasterTest(FollowCase):
         self.expect_one_withheld()
 
     def test_a_restored_index(self):
+        """The restored index lacks `newer` until a repair, so not even --allow-deletions deletes its copy."""
         follower = self.start_copy(3)
         self.source.run_larder("backup", self.source.path("backup"))
         self.expect_copying(follower, "newer")

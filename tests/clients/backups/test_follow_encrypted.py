@@ -1,4 +1,11 @@
-"""`larder follow` copies encrypted objects without their keys, and rclone restores them."""
+"""`larder follow` copies encrypted objects without their keys, and rclone restores them.
+
+The rclone remote store: is `self.source`, and copy: is `self.target`. put() writes to the source's bucket
+photos. keyed() returns the headers with a client's encryption key (SSE-C). The access key in BACKUP has the
+permission `ciphertext`, so it reads such objects as they are stored. A copy can be restored only with its
+user metadata. VAULT defines vault:, an rclone crypt remote in the target. The follower's *stamp* is a file
+whose time says up to when the copy has every change.
+"""
 import hashlib
 import os
 import shutil
@@ -37,11 +44,13 @@ class EncryptedTest(FollowCase):
         objects = {"/photos/empty": b"", "/photos/single": os.urandom(70000)}
         for path, plain in objects.items():
             md5 = b64(hashlib.md5(plain).digest())
+            # rclone stores this MD5 with its uploads, and compares its downloads with it.
             self.ok(self.s3.put(path, plain, {**keyed(), "x-amz-meta-md5chksum": md5}))
         joined = objects["/photos/joined"] = os.urandom(6000000)
         self.put_multipart("/photos/joined", [joined[:5500000], joined[5500000:]])
 
         # A new store is filled from each kind of copy. Its objects need the encryption key, as before.
+        # With the cutoff of 1M, rclone restores the large object as a multipart upload.
         for target, cutoff in ("vault:", "200M"), ("copy:plain", "1M"):
             job = self.follow_once(target, **BACKUP, **VAULT)
             new = endpoint_of(self.new_cluster(**with_endpoint(*self.options, volumes=1)).master)
@@ -51,11 +60,14 @@ class EncryptedTest(FollowCase):
             for path, plain in objects.items():
                 self.assertTrue(self.ok(new.get(path, keyed())).body == plain, path)
                 self.expect(new.get(path), 400)
+            # This range crosses the border between the two original parts.
             got = new.get("/photos/joined", {**keyed(), "Range": "bytes=5499990-5500009"})
             self.assertEqual(got.body, joined[5499990:5500010])
+            # A restore drops the MD5 that rclone has computed from the ciphertext.
             self.assertNotIn("x-amz-meta-md5chksum", got.headers)
 
     def test_a_new_key_reaches_the_copy(self):
+        """Each object is rewritten with the same text and time, so that only its encryption key changes."""
         flat, local, key = ["a", "tab\there"], self.home / "local", self.home / "key"
         key.write_bytes(OTHER_KEY)
         for target, names in (f"{local}/", flat), ("vault:", [*flat, "a/b"]):
@@ -68,7 +80,7 @@ class EncryptedTest(FollowCase):
         run_larder("decrypt", key, local / "photos/a", "-o", plain, umask=0o022)
         self.assertEqual((plain.read_bytes(), plain.stat().st_mode & 0o777), (b"text", 0o600))
 
-    def test_the_marker_of_a_folder(self):
+    def test_the_encrypted_marker_of_a_folder_becomes_no_file(self):
         for name, value in ("a/", b""), ("a/b", b"text"), ("empty/", b""):
             self.ok(self.s3.put("/photos/" + name, value, keyed()))
         local = self.home / "local"
@@ -77,10 +89,12 @@ class EncryptedTest(FollowCase):
 
     def test_the_stamp_ages_without_the_permission(self):
         self.put("plain")
+        # Without BACKUP, the follower is anonymous, and lacks the permission `ciphertext`.
         service = self.follow("store:", "copy:copy")
         service.wait_for_stamp()
         self.put("a", fields=keyed())
         service.wait_for_log("permission 'ciphertext'")
+        # Only the first comparison, which preceded the encrypted object, has succeeded.
         self.assertEqual(service.log().count("event=compared"), 1)
 
     def test_a_target_that_drops_metadata(self):

@@ -1,4 +1,8 @@
-"""`larder follow --once` keeps the guards of the service, and exits with 0 only for a complete copy."""
+"""`larder follow --once` keeps the guards of the service, and exits with 0 only for a complete copy.
+
+The rclone remote store: is `self.source`, and copy: is `self.target`. put() writes to the source's bucket
+photos. The follower's *stamp* is a file whose time says up to when the copy has every change.
+"""
 import os
 import shutil
 import time
@@ -40,6 +44,7 @@ class OnceTest(FollowCase):
         self.put("c")
         self.expect(self.s3.delete("/photos/b"), 204)
         self.assertEqual(self.follow_once().count("event=comparing"), 1)
+        # rclone cannot address a name with an empty component.
         self.put("no//path")
         self.assertRegex(self.follow_once(exit_status=1), "(?s)key=/photos/no//path.*the copy is incomplete")
 
@@ -63,13 +68,14 @@ class OnceTest(FollowCase):
         self.assertEqual(self.contents(self.target), {**before, "photos/new": b"new"})
         self.follow_once("--allow-deletions", "1")
 
-    def test_failures(self):
+    def test_a_run_tries_three_comparisons_and_fails_if_none_succeeds(self):
         always_fails = self.path_with("exit 1")
         self.assertEqual(self.follow_once(exit_status=1, PATH=always_fails).count("event=comparing"), 3)
 
         stops_the_run = self.path_with("kill $PPID; exec sleep 60")
         self.assertIn("was stopped", self.follow_once(exit_status=1, PATH=stops_the_run))
 
+        # mkdir succeeds only the first time.
         fails_once = self.path_with("mkdir ~/x && exit 1")
         self.assertEqual(self.follow_once(PATH=fails_once).count("event=comparing"), 2)
 

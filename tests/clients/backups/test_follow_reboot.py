@@ -2,6 +2,11 @@
 
 The source may have returned to a snapshot, so the follower neither overwrites nor deletes the copies of
 those keys. The tests call this state "the doubt".
+
+The rclone remote store: is `self.source`, and copy: is `self.target`. put() writes to the source's bucket
+photos. The follower's *stamp* is a file whose time says up to when the copy has every change. During the
+doubt, each comparison of the two stores logs "comparison_failed". The event "compared" means that the doubt
+has ended. The name "d\\t" is *encoded*: rclone spells it differently, so only a comparison can copy it.
 """
 import json
 import os
@@ -13,13 +18,14 @@ from s3 import endpoint_of
 
 class RebootTest(FollowCase):
     def setUp(self):
-        """The copy of "newer" is ahead of the source, as it would be after a rollback."""
+        """Causes the doubt, with "gone" and "newer" as the two keys that differ, as after a rollback."""
         self.start_stores()
         for name in "gone", "newer", "a", "b", "c", "d\t":
             self.put(name, b"first")
         follower = self.follow("store:", "copy:")
         follower.wait_for_stamp()
         follower.stop()
+        # This file is the follower's record of the source. Another boot ID in it simulates the reboot.
         (self.state,) = (self.home / ".local/state/larder").iterdir()
         self.state.write_text(json.dumps({**json.loads(self.state.read_text()), "boot": "earlier"}))
         self.delete("gone")
@@ -34,6 +40,7 @@ class RebootTest(FollowCase):
         return self.contents(self.target, "/photos/")
 
     def start_follower(self, **variables):
+        """Returns a follower whose first comparison has failed because of the doubt."""
         follower = self.follow("store:", "copy:", **variables)
         follower.wait_for_log("event=comparison_failed")
         return follower
@@ -55,12 +62,14 @@ class RebootTest(FollowCase):
         return f"{script.parent}:{os.environ['PATH']}"
 
     def delete_after_the_listing(self, follower, name):
+        """Deletes the object while the rclone of holding_path() waits, and then lets that rclone continue."""
         follower.wait("the source is listed", (self.home / "held").exists)
         self.delete(name)
         (self.home / "hold").unlink()
 
     def expect_copies(self, follower, expected):
-        """Changes are made in order, so a later object shows that all earlier ones had their turn."""
+        """Checks the copies, and that there is no stamp. It first writes two marks and waits for them,
+        because changes are copied in order."""
         for value in b"1", b"2":
             name = f"mark/{len(self.copies())}"
             self.put(name, value)
@@ -89,6 +98,7 @@ class RebootTest(FollowCase):
         follower.stop()
 
     def expect_kept(self, follower, name):
+        """Checks that the doubt outlasts a comparison, and that the copy is unchanged. Stops the follower."""
         self.await_comparison(follower)
         self.assertNotIn("event=compared", follower.log())
         self.assertEqual(self.copies().get(name), b"first", follower.log())
@@ -109,6 +119,7 @@ class RebootTest(FollowCase):
         return follower
 
     def restore(self, follower):
+        """Copies the two withheld keys back to the source."""
         follower.run_rclone("copy", "--metadata", "--ignore-times", "--include", "{gone,newer}",
                             "copy:photos", "store:photos")
 
@@ -129,6 +140,7 @@ class RebootTest(FollowCase):
 
     def test_the_last_withheld_key_is_deleted_just_after_a_restart(self):
         self.start_follower().stop()
+        # Without the copy of "gone", only "newer" is withheld.
         self.expect(endpoint_of(self.target.master).delete("/photos/gone"), 204)
         (self.home / "hold").touch()
         follower = self.follow("store:", "copy:", PATH=self.holding_path())
@@ -151,6 +163,7 @@ class RebootTest(FollowCase):
 
     def test_the_last_withheld_key_is_deleted_during_a_comparison(self):
         follower = self.start_follower(PATH=self.holding_path())
+        # Without the copy of "gone", only "newer" is withheld.
         self.expect(endpoint_of(self.target.master).delete("/photos/gone"), 204)
         (self.home / "hold").touch()
         self.delete_after_the_listing(follower, "newer")
@@ -178,6 +191,7 @@ class RebootTest(FollowCase):
         follower.stop()
 
     def expect_only_additions(self, follower):
+        """Checks that even keys that did not differ are now neither overwritten nor deleted."""
         before = self.copies()
         self.put("a", b"second")
         self.delete("b")
@@ -185,10 +199,12 @@ class RebootTest(FollowCase):
         follower.stop()
 
     def test_a_break_ends_all_deletions(self):
+        """--adopt updates the index from the disks, so the follower treats the source as restored."""
         follower = self.start_follower()
         self.source.run_larder("verify", "--repair", "--adopt")
         self.expect_only_additions(follower)
 
     def test_a_first_run_erases_nothing(self):
+        """Without its record of the source, the follower withholds every key."""
         self.state.unlink()
         self.expect_only_additions(self.start_follower())

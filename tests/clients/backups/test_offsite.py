@@ -1,4 +1,9 @@
-"""A copy that was set up by hand, with the commands in the manual of release 1.5.0."""
+"""A copy that was set up by hand, with the commands in the manual of release 1.5.0, restores a damaged store.
+
+The package's units copy the store `source` to the store `offsite`, through the rclone crypt remote vault:.
+The bucket there keeps versions, so rclone can read it as it was at TIME. The remote new: is the store that a
+restore writes to. Words in capitals in the commands are placeholders, whose values are in `self.values`.
+"""
 import gzip
 import os
 import pathlib
@@ -54,11 +59,13 @@ class OffsiteTest(ServerTest):
         run_command("tools/package/install.sh", "install", cwd=ROOT, env=env)
         for unit in self.home.glob("package/usr/lib/systemd/system/larder-offsite*"):
             (self.home / unit.name).write_text(self.localize(unit.read_text()))
+        # systemd-analyze names a unit only if it has a complaint.
         self.assertNotIn("offsite",
                          self.run_lines(["cd; systemd-analyze --man=no verify ./larder-offsite*"]).output)
         (self.home / "offsite.env").write_text(self.localize(SETTINGS))
 
     def start_service(self, name):
+        """Runs the unit's ExecStart with the unit's environment, but without systemd."""
         unit = (self.home / f"{name}.service").read_text().replace("\\\n", " ")
         unit = dict(re.findall(r"(?m)^(\w+)=(.*)", unit))
         file = pathlib.Path(unit["EnvironmentFile"].lstrip("-"))
@@ -78,6 +85,7 @@ class OffsiteTest(ServerTest):
         return run_command("bash", "-ec", script, env=env, **options)
 
     def create_key(self, lines, machine, url, secret):
+        """Runs lines that add an access key, and sets the placeholders named by `url` and `secret`."""
         self.values[secret] = re.search(r"Secret key: +(\S+)", self.run_lines(lines, machine).output)[1]
         self.values[url] = machine.settings["s3"]
 
@@ -150,30 +158,34 @@ class OffsiteTest(ServerTest):
             found = new.s3().request("HEAD", key).headers
             self.assertEqual({name: found.get(name.lower()) for name in headers_of(key)}, headers_of(key))
 
+        # Without a chosen time, the same commands add the current objects, and delete nothing.
         self.run_lines(restore)
         self.assertEqual(self.contents(new), {**OBJECTS, **self.contents(source)})
         self.bring_back(new)
         self.take_over(source)
 
     def take_over(self, machine):
-        """The history continues, so a deletion since the last copy is not withheld."""
+        """`larder offsite setup` adopts the copy. It keeps the record that proves that the source is the
+        same store, so it may copy a deletion that happened since the last run."""
         self.expect(machine.s3().request("DELETE", "/files/by-day"), 204)
         setup = "LARDER_CONFIG_DIR=/etc/larder larder offsite setup vault: --nightly"
         self.assertIn("add --take-over", self.run_lines([setup], machine, exit_status=FAILURE).output)
         self.assertIn("0 objects copied, 1 deleted", self.run_lines([setup + " --take-over"], machine).output)
 
+        # The unit no longer needs the access key that was made by hand.
         self.run_lines(["larder key remove reader", "echo x | larder put files/by-day"], machine)
         job = self.start_service("larder-offsite-nightly")
         self.assertEqual(job.exit_status(), 0, job.log())
         self.assertEqual(self.run_lines(["rclone cat vault:files/by-day"]).output, "x\n")
 
     def allow_writing(self, machine):
+        """Points the remote new: at the machine, with an access key that may write."""
         add_key = ["larder key add restorer --permissions read,write,ciphertext"]
         self.create_key(add_key, machine, "NEW_URL", "RESTORER_SECRET")
         self.run_lines([REMOTE % ("new", "NEW_URL", "restorer", "RESTORER_SECRET"), "rclone lsd new:"])
 
     def restore_folder(self, machine, service):
-        """The deletion has reached the copy. The folder's neighbour must stay deleted."""
+        """Deletes a folder, and restores it from the copy as of TIME. Its neighbour must stay deleted."""
         s3 = machine.s3()
         self.expect(s3.request("DELETE", "/photos/2030-drafts"), 204)
         before = self.contents(machine)
@@ -190,6 +202,7 @@ class OffsiteTest(ServerTest):
         self.assertIn(" 2 matching files", said)
         self.assertEqual(self.contents(machine), before)
         self.assertEqual(s3.request("HEAD", "/photos/2030/large").headers["x-amz-meta-owner"], "Ann")
+        # A second restore keeps an object that has been written since.
         self.expect(s3.request("PUT", "/photos/2030/large", b"newer"), 200)
         self.run_lines(choose_time + copy)
         self.assertEqual(self.contents(machine), {**before, "/photos/2030/large": b"newer"})
@@ -204,7 +217,7 @@ class OffsiteTest(ServerTest):
         self.assertIn(EQUAL, self.run_lines(check).output)
 
     def bring_back(self, machine):
-        """The store loses one object, and has an outdated form of another."""
+        """Deletes one object and makes another outdated, and then restores both from the copy."""
         before, s3 = self.contents(machine), machine.s3()
         self.expect(s3.request("DELETE", "/photos/2030/large"), 204)
         self.expect(s3.request("PUT", "/files/last", b"outdated"), 200)

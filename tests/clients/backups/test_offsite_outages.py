@@ -1,4 +1,8 @@
-"""Neither an outage at 03:00 nor the loss of a machine costs a backup, or hides a missed one."""
+"""Neither an outage at 03:00 nor the loss of a machine costs a backup, or hides a missed one.
+
+`Host` is a machine that makes a copy, and has only a home directory. It reaches a store on another machine
+with the output of `larder offsite token`.
+"""
 import base64
 import json
 import pathlib
@@ -34,7 +38,7 @@ def console_of(machine):
 
 
 def zone_in_which_it_is(seconds_of_day):
-    """Returns a value for TZ."""
+    """Returns a value for TZ with which the real time is now this many seconds after midnight."""
     behind = (int(time.time()) - seconds_of_day) % DAY
     return time.strftime("TEST+%H:%M:%S", time.gmtime(behind))
 
@@ -60,6 +64,7 @@ class Night(ServerTest):
         host.env["LARDER_STORE"] = str(store.home)
         host.larder("offsite", "setup", target, "--nightly")
 
+        # The time zone makes the real time 03:03, and each shift counts from the real time.
         clock = Clock(str(host.home / "clock"))
         clock.shift(-13 * MINUTE)  # It is 02:50.
         env = host.env | clock.environment() | {"TZ": zone_in_which_it_is(3 * HOUR + 3 * MINUTE)}
@@ -73,7 +78,7 @@ class Night(ServerTest):
 
         store.start("a", env=ROOT_KEY)
         self.assertEqual(copied(target), objects(2))
-        clock.shift(12 * MINUTE)  # It is 03:15.
+        clock.shift(12 * MINUTE)  # It is 03:15, and a failed night is retried after 15 minutes.
         self.await_attempt(service, "The copy is complete", count=2)
         service.stop()
         self.assertEqual(copied(target), stored)
@@ -88,6 +93,7 @@ class LostLeader(FailoverTest):
         return host
 
     def report_missed_night(self, machine, token):
+        """Reports a last success 31 hours ago. A nightly copy is overdue after 30 hours."""
         fields = json.loads(base64.b64decode(token.partition(":")[2]))
         url = f"{machine.url}/admin/offsite?name=usb&schedule=nightly&age={31 * HOUR}"
         self.expect(fetch("PUT", url, b"", basic(f"{fields['access_key']}:{fields['secret_key']}")), 200)
@@ -102,6 +108,7 @@ class LostLeader(FailoverTest):
         await_status(lambda: machine.run_larder("status", exit_status=ANY).stdout, text)
 
     def test_the_other_machines_warn_and_serve_the_copies(self):
+        # start_cluster() and assert_serves() write objects, and record them in `self.stored`.
         machines = self.start_cluster()
         address = status(machines[0])["cluster"]["writer"]
         leader, *others = sorted(machines, key=lambda machine: not machine.url.endswith(address))
@@ -138,4 +145,5 @@ class LostLeader(FailoverTest):
             self.assertIn("The copy is complete", output)
             self.assertNotIn("will not show", output)
             self.await_status(others[0], "second (continuous) last succeeded")
+            # The token also names the machine that is down.
             self.assertIn(leader.url.encode(), base64.b64decode(token.partition(":")[2]))

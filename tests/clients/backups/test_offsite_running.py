@@ -1,4 +1,10 @@
-"""A copy keeps running through routine administration and an upgrade, and a failure shows at once."""
+"""A copy keeps running through routine administration and an upgrade, and a failure shows at once.
+
+`larder offsite setup` configures a continuous copy to the directory `self.target`, or with --nightly a daily
+one. A *night* is one run of a nightly copy, and also the state of that run, which the target can keep. The
+copy's *history*, in ~/.local/state/larder, proves that the store is still the one that was copied. Without
+that proof, the copy withholds deletions.
+"""
 import base64
 import json
 import os
@@ -12,7 +18,7 @@ from offsite_drill import Host, needs_rclone, new_directory
 from supervised import LARDER, Endpoint, ServerTest, objects
 from tcp_relay import TcpRelay
 
-EARLIER = "dd3da6e7"
+EARLIER = "dd3da6e7"  # This is a commit of release 1.6.0.
 ROOT_KEY = ["LARDER_ROOT_USER=owner", "LARDER_ROOT_PASSWORD=for-this-test"]
 NIGHT = r"(?m)^  (\d{4}-\S+Z)$"  # This is how `larder offsite status` lists a night that it has kept.
 
@@ -94,6 +100,7 @@ class CopyTest(ServerTest):
         return [s3.request(method, key).status for method in ("GET", "PUT", "DELETE")]
 
     def rotate_all(self):
+        """Replaces the secret keys of the store's access keys, and returns the output."""
         return self.host.larder("key", "rotate-all", self.host.home / "keys", "--store", self.store.home)
 
 
@@ -105,6 +112,7 @@ class Credentials(CopyTest):
         site.larder("offsite", "setup", site.home / "copy", "--nightly", "--name", "far",
                     data=self.store.run_larder("offsite", "token").stdout)
 
+        # The copy on the store's own machine gets a new secret key for the same read-only access key.
         self.assertRegex(self.rotate_all(), r"copies are locked out.*: far\.")
         self.assert_night_follows()
         self.assertEqual(self.saved_key()[0], leaked[0])
@@ -160,6 +168,7 @@ class Credentials(CopyTest):
 
 class Addresses(CopyTest):
     def test_neither_a_copy_nor_a_restore_needs_the_proxy(self):
+        """--s3-url announces the address of a proxy, on which nothing listens."""
         self.start_store("--s3-url", f"https://localhost:{free_port()}")
         self.set_up_copy("--nightly")
 
@@ -170,6 +179,7 @@ class Addresses(CopyTest):
     def test_the_proxy_is_used_if_the_direct_address_leads_to_another_store(self):
         """The stores have no TLS, so that a relay can replace the address."""
         self.start_store(tls=False)
+        # A test machine's S3 endpoint is ten ports above its master.
         proxy = self.enterContext(TcpRelay(self.store.port + 10, self.store.host))
         self.store.restart("a", "--s3-url", proxy.url)
 
@@ -188,6 +198,7 @@ class Status(CopyTest):
         self.start_store()
         self.assertNotIn("event=", self.set_up_copy("--nightly", "--name", "usb"))
 
+        # A missing directory looks like a disk that is not mounted.
         self.target.rename(self.target.with_name("away"))
         self.run_night(exit_status=1)
         self.target.with_name("away").rename(self.target)
@@ -248,8 +259,10 @@ class Status(CopyTest):
 
     def test_only_keep_changes_the_period(self):
         self.start_store()
+        # A number without a unit does not mean days.
         self.assertIn("less than a day", self.set_up_copy("--keep", "30", exit_status=2))
         self.assertIn("each night for 90 days", self.set_up_copy("--nightly", "--keep", "90d"))
+        # A later setup without --keep leaves the period unchanged.
         self.assertIn("each night for 90 days", self.set_up_copy("--nightly"))
 
     def test_a_mistake_in_the_configuration_is_located(self):
@@ -283,6 +296,8 @@ class Export(CopyTest):
 
 
 class TwoDisks(CopyTest):
+    """Two USB disks take turns at the mount point that holds the target."""
+
     def new_disk(self):
         disk = new_directory(self)
         if not works("mount", "-t", "tmpfs", "usb", disk):
@@ -299,7 +314,10 @@ class TwoDisks(CopyTest):
         run_command("mount", "--bind", disk, self.target.parent)
 
     def reboot(self):
-        """Restarts the store, and makes the saved boot IDs those of an earlier boot."""
+        """Restarts the store, and makes the saved boot IDs those of an earlier boot.
+
+        A disk's seal repeats the history, and proves that the disk is unchanged since its last night.
+        """
         with open("/proc/sys/kernel/random/boot_id") as file:
             boot, earlier = file.read().strip(), os.urandom(8).hex()
         histories = (self.host.home / ".local/state/larder").glob("follow-*")

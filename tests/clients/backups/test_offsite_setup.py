@@ -1,4 +1,10 @@
-"""`larder offsite` sets up, runs and removes a copy, and no mistake makes it delete anything."""
+"""`larder offsite` sets up, runs and removes a copy, and no mistake makes it delete anything.
+
+The copy is the directory `self.target`. Its *marker*, @larder/copy.json, names the store that was copied. The
+copy's *history*, in ~/.local/state/larder, proves that the store is still that one. Without that proof, the
+copy withholds deletions. A *token* has the store's addresses, its CA and an access key, for a copy at another
+site.
+"""
 import base64
 import json
 import os
@@ -25,6 +31,7 @@ class Site:
     """The machine that makes the copy. In its shell, `ssh store1` reaches the store `self.source`."""
 
     def start_store(self, stored):
+        """Starts a store with these objects, and returns its machine."""
         machine = self.local_machine()
         machine.start("a", env=ROOT_KEY)
         self.fill(machine, stored)
@@ -76,6 +83,7 @@ class Setup(Site, ServerTest):
         self.prepare(self.start_store(objects(3)))
 
     def test_a_nightly_copy_from_setup_to_removal(self):
+        # This key is in no bucket, so the copy cannot include it.
         self.fill(self.source, {"/greeting": b"hello"})
         setup = "AWS_CA_BUNDLE=/dev/null larder offsite setup ./copy --nightly --name usb"
         said = self.run_at_site(setup).output
@@ -98,8 +106,12 @@ class Setup(Site, ServerTest):
         self.assertEqual(self.copied(), objects(2))
 
     def reboot(self):
+        """Restarts the store, and makes the saved boot IDs those of an earlier boot.
+
+        The target's seal repeats the history. If the two match, no snapshot has hidden a later copy.
+        """
         self.source.stop()
-        # The unit would not retry after exit status 2.
+        # While the store is down, a run must exit with 1. The unit would not retry after exit status 2.
         self.run_at_site("larder offsite run --once", exit_status=1)
         boot = json.loads(self.history.read_text())["boot"]
         for file in self.history, self.target / "@larder/seal":
@@ -125,6 +137,7 @@ class Setup(Site, ServerTest):
         self.assertEqual(self.copied(), objects(2))
 
     def test_an_incomplete_copy_has_the_deny_that_protects_its_objects(self):
+        """The run is killed before it copies any object, and must have saved the new policy by then."""
         self.run_at_site("larder offsite setup ./copy --nightly")
         deny = {"Effect": "Deny", "Principal": {"AWS": "app"}, "Action": "s3:GetObject",
                 "Resource": "arn:aws:s3:::photos/*"}
@@ -163,6 +176,7 @@ class Setup(Site, ServerTest):
         self.assertEqual(self.copied(), objects(3))
 
     def test_objects_that_a_directory_cannot_hold_are_named_last(self):
+        # The first name is below the file `0`, the second has an empty component, and the third is too long.
         self.fill(self.source, {"/photos/" + name: b"x" for name in ("0/child", "a//b", "y" * 300)})
         said = self.run_at_site("larder offsite setup ./copy", exit_status=1).output
         self.assertRegex(said, "(?s)logged as 'skipped'.*TARGET cannot hold.*not copied: /photos/y")
@@ -172,6 +186,7 @@ class Setup(Site, ServerTest):
                          "(?s)TARGET cannot hold.*copied: /photos/y")
 
     def test_no_client_can_plant_a_setuid_file(self):
+        """rclone would apply the metadata `mode` to the file. In Go, 0o60000000 means setuid and setgid."""
         for content in b"new", b"replaced":
             self.expect(self.source.s3().put("/photos/sh", content, {"x-amz-meta-mode": "60000755"}), 200)
             self.run_at_site("larder offsite setup ./copy --nightly")
@@ -208,6 +223,7 @@ class Setup(Site, ServerTest):
         self.assert_refused_at_site("larder offsite setup ./copy --take-over",
                                     "other files than the store's buckets")
         self.assert_refused_at_site(f"larder offsite setup {self.source.home}/copy", "inside the store")
+        # The folder .larder marks a directory as a volume of a store.
         self.run_at_site(f"mkdir volume; cp -r {self.source.home}/volume/.larder volume")
         self.assert_refused_at_site("larder offsite setup ./volume/copy", "inside the store")
 
@@ -215,6 +231,7 @@ class Setup(Site, ServerTest):
         self.run_at_site("mkdir -p exfat/@larder; ln -s @larder exfat/@LARDER")
         self.assert_refused_at_site("larder offsite setup ./exfat", "upper from lower case")
 
+        # This remote is the source itself.
         self.run_at_site(f"rclone config create same s3 provider=Other endpoint={self.source.settings['s3']} "
                          "access_key_id=owner secret_access_key=for-this-test")
         self.assert_refused_at_site("larder offsite setup same:photos/copy", "inside the store")
@@ -225,11 +242,13 @@ class Setup(Site, ServerTest):
         self.run_at_site("larder offsite setup ./copy --nightly")
         self.assert_refused_at_site("larder offsite setup ./other", "already copies to another TARGET")
 
+        # A missing directory looks like a disk that is not mounted.
         self.target.rename(self.home / "unmounted")
         for action in "run --once", "setup ./copy", "status":
             self.assert_refused_at_site("larder offsite " + action, "not mounted")
         (self.home / "unmounted").rename(self.target)
 
+        # Another store may not use the copy, whether that store is empty or has objects.
         other = self.start_store({})
         self.assert_refused_at_site("larder offsite setup ./copy --take-over", "run 'larder offsite restore",
                                     store=other)
@@ -270,12 +289,14 @@ class Setup(Site, ServerTest):
         self.run_at_site("env -u LARDER_STORE larder offsite run --once")
 
         before = second.run_larder("ls", "--versions", "copy/").stdout
+        # A setup with a wrong passphrase writes nothing to the second site.
         wrong = "export RCLONE_CONFIG_VAULT_PASSWORD=$(rclone obscure wrong) LARDER_CONFIG_DIR=$HOME/new\n"
         self.assertIn("passphrase is wrong",
                       self.run_at_site(wrong + setup, exit_status=1, store=second).output)
         self.assertEqual(second.run_larder("ls", "--versions", "copy/").stdout, before)
 
         self.source.stop()
+        # A new, empty store is restored from the copy, and then takes the copy over.
         self.source = self.start_store({})
         _, restore, _, take_over = map("\n".join, procedures.steps(PAGE, "Replace a lost store"))
         self.run_at_site(restore, store=second)
@@ -286,6 +307,7 @@ class Setup(Site, ServerTest):
 class ThreeMachines(Site, FailoverTest):
     def test_the_copy_uses_a_machine_that_is_up(self):
         """The store has TLS, and only the token supplies its CA."""
+        # start_cluster() and assert_serves() write objects, and record them in `self.stored`.
         first, second, _ = self.start_cluster()
         self.prepare(first)
         self.run_at_site("ssh store1 larder offsite token | larder offsite setup ./copy")
