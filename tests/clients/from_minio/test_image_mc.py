@@ -1,4 +1,8 @@
-"""The images' mc runs MinIO's client, and keeps the command lines of release 1.4.0 working."""
+"""The images' mc runs MinIO's client, and keeps the command lines of release 1.4.0 working.
+
+That mc is the wrapper tools/package/mc.sh, which calls the real client as minio-client. The variable
+MC_HOST_NAME defines the alias NAME for one command.
+"""
 import concurrent.futures
 import itertools
 import json
@@ -34,6 +38,7 @@ class McTest(ServerTest):
         (self.home / "minio-client").symlink_to(self.real)
 
     def start(self, env=KEY):
+        """Starts larder, and gives mc the alias `store`. The second variable in `env` has the password."""
         self.store.start("a", env=env)
         self.url = self.store.settings["s3"]
         self.mc(shlex.join(["alias", "set", "store", self.url + "/", "app", env[1].partition("=")[2]]))
@@ -60,6 +65,7 @@ class CommandTest(McTest):
 
         # Buckets are made with the options of release 1.4.0.
         self.mc("mb --region eu-west-1 store/one store/two/")
+        # One bucket exists, so the command fails, but it still makes the other.
         self.assertIn("already own", self.mc("mb store/one store/three", exit_status=1).output)
         self.mc("--quiet -p mb --with-versioning store/one")
         self.mc("mb --with-lock store/locked")
@@ -73,10 +79,16 @@ class CommandTest(McTest):
         self.assertIn("HTTP/1.1 200", self.mc("ls store --debug").output)
 
         # Wrong commands fail, and make no bucket.
-        for command in (f"alias set bad {self.url} app wrong-secret", "ls bad", "mb bad/four",
-                        "mb store/admin", "mb store", "anonymous set download store/absent",
-                        "mb -p --with-lock store/three", "mb nobody/four", "mb store//one", "mb store/one//",
-                        "admin info --json nobody", "policy none store/one"):
+        for command in (f"alias set bad {self.url} app wrong-secret",
+                        "ls bad", "mb bad/four",  # The alias was not saved.
+                        "mb store/admin",  # That name is reserved.
+                        "mb store",
+                        "anonymous set download store/absent",
+                        "mb -p --with-lock store/three",  # The bucket exists without object lock.
+                        "mb nobody/four",  # This alias has no access key.
+                        "mb store//one", "mb store/one//",  # The bucket exists.
+                        "admin info --json nobody",
+                        "policy none store/one"):  # This form is obsolete.
             self.mc(command, exit_status=1, extra_env=["MC_HOST_nobody=" + self.url])
         self.assertEqual(self.buckets(), ["locked", "one", "three", "two"])
 
@@ -84,6 +96,7 @@ class CommandTest(McTest):
         self.assertIn("offline", self.mc("ping store -c 1", exit_status=1).output)
 
     def test_a_start_script_does_not_reopen_a_bucket(self):
+        """Each script opens its bucket only if it is new. The test closes it, and runs the script again."""
         self.start()
         scripts = {"one": "mc mb store/one && mc anonymous set download store/one",
                    "two": "mc ls store/two || { mc mb store/two; mc policy set download store/two; }"}
@@ -162,6 +175,7 @@ class AliasTest(McTest):
         listed = [json.loads(line) for line in self.mc("--json alias list").output.splitlines()]
         self.assertEqual([(alias["alias"], alias["URL"]) for alias in listed],
                          [("local", "http://localhost:9000")])
+        # The wrapper itself refuses the commands that would contact MinIO's servers.
         (self.home / "minio-client").unlink()
         for command in "update", "--json license register local", "support diag local":
             self.assertIn("turned off", self.mc(command, exit_status=1).output)
@@ -171,6 +185,7 @@ class AliasTest(McTest):
         folder = self.home / f"mc-{os.geteuid()}"
         for path, mode in (folder, 0o700), (folder / "config.json", 0o600):
             self.assertEqual(path.stat().st_mode & 0o777, mode)
+        # The wrapper falls back to that folder only if it cannot use the given directory.
         self.assertIn("the aliases are in", self.mc("-C /proc/absent ls store").output)
         self.mc("--config-dir other ls store", exit_status=1)
 
@@ -178,12 +193,14 @@ class AliasTest(McTest):
         self.start(["MINIO_ROOT_USER=app", 'MINIO_ROOT_PASSWORD=a"&\\:'])
         self.mc(f"alias set store {self.url} app wrong", exit_status=1)
         self.mc("mb store/one")
+        # Release 1.4.0 kept each alias in a file. The first run converts it, and the second uses the result.
         (self.home / "kept").mkdir()
         (self.home / "kept/my-store.alias").write_text(f'{self.url}\napp:a"&\\:\n')
         for _ in range(2):
             self.assertIn(" one/\n", self.mc("ls my-store", extra_env=["MC_CONFIG_DIR=kept"]).output)
 
     def test_a_missing_alias_does_not_stand_for_the_stores_directory(self):
+        """The real client treats an unknown alias as a local directory, which here is the store's data."""
         self.store.run("a", "--setup-only")
         (self.home / "store").symlink_to(self.store / "a")
         before = set((self.store / "a").rglob("*"))
@@ -192,6 +209,7 @@ class AliasTest(McTest):
         self.assertEqual(set((self.store / "a").rglob("*")), before)
 
     def test_tls(self):
+        """A command succeeds only with the store's CA or with --insecure."""
         self.store.start("a", "--tls", env=KEY)
         command = shlex.join(["alias", "set", "store", self.store.settings["s3"], "app", PASSWORD])
         self.mc(command, exit_status=1)
@@ -214,6 +232,7 @@ class AdminTest(McTest):
                 ("limited", "limited-secret")]
 
         def outcome(mc, url, command):
+            """Returns the command's exit status, and the statuses that each of `keys` then gets."""
             signed = url.replace("//", f"//{ROOT_USER}:{ROOT_PASSWORD}@")
             env = [f"HOME={self.home}", "MC_HOST_store=" + signed]
             status = self.mc(command, env, program=mc, data=document, exit_status=ANY).exit_status

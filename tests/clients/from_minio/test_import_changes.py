@@ -1,4 +1,9 @@
-"""After seeded random changes to a real MinIO, one `larder import` catches up."""
+"""After seeded random changes to a real MinIO, one `larder import` catches up.
+
+`self.source` is MinIO, and `self.s3` is larder. give() sends a PUT to MinIO. run_import() checks the exit
+status, and its other keywords are counts that the import's summary must show. `pick` chooses a random item.
+Set SEED and ROUNDS to try other changes.
+"""
 
 import json
 import os
@@ -37,6 +42,7 @@ class Changes(ImportTest):
         self.minio = Minio(self, MINIO_NOTIFY_WEBHOOK_ENABLE_app="on",
                            MINIO_NOTIFY_WEBHOOK_ENDPOINT_app="http://127.0.0.1:%d" % receiver.port,
                            MINIO_KMS_SECRET_KEY="test:" + "A" * 43 + "=")
+        # `quotas` records the quotas that the test has set in MinIO with mc.
         self.source, self.quotas = self.minio.s3, {}
         self.master_url = self.store(*credentials(self), "--webhooks", targets_file(app=Receiver(self)),
                                      volume_options=["--encrypted-disks"], account=ROOT, volumes=1).url
@@ -49,6 +55,7 @@ class Changes(ImportTest):
         self.assertLess(self.source.put(path, body, headers, **query).status, 500)
 
     def change_object(self, pick):
+        """Makes one random change to an object in MinIO. A choice that is repeated is more likely."""
         bucket = pick(BUCKETS + ("/vault",))
         key, word = bucket + "/" + pick(NAMES), pick(["x", "y", "a longer text"])
         body = b"" if key.endswith("/") else word.encode()
@@ -85,6 +92,7 @@ class Changes(ImportTest):
         pick(changes)()
 
     def change_setting(self, pick):
+        """Sets or removes one random setting of a bucket in MinIO."""
         bucket, number = pick(BUCKETS), pick(range(2, 90))
         name = pick([*SETTINGS, "policy", "quota"])
         removes = pick([True, False]) and any(self.read(self.source, bucket)[name])
@@ -149,6 +157,7 @@ class Changes(ImportTest):
             self.assertEqual([self.versions(bucket) for bucket in BUCKETS], before)
 
     def test_a_verbatim_deny_does_not_lock_the_import_out(self):
+        """larder's bucket already has an untranslated copy of a policy that denies everything to everyone."""
         deny = statement("Deny", "*", Principal="*", Resource=["arn:aws:s3:::plain", "arn:aws:s3:::plain/*"])
         document = json.dumps(policy(deny)).encode()
         self.give("/plain/key", b"x")
@@ -161,6 +170,7 @@ class Changes(ImportTest):
         self.expect(S3(self.s3.port).get("/plain/key"), 403)
 
     def test_versions_on_several_pages(self):
+        """A page has 1000 versions, and the locked one comes last. 26 of the 1032 versions are current."""
         self.give("/vault/z z", b"locked", LOCK)
         with ThreadPoolExecutor(4) as pool:
             list(pool.map(lambda n: self.give(f"/vault/k +%{n % 25}", b"x"), range(1030)))

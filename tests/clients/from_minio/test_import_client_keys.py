@@ -1,4 +1,9 @@
-"""`larder import` recognizes the objects that a real MinIO has encrypted with a client's key."""
+"""`larder import` recognizes the objects that a real MinIO has encrypted with a client's key.
+
+`self.source` is MinIO, and `self.s3` is larder. give() sends a PUT to MinIO. run_import() checks the exit
+status, and its other keywords are counts that the import's summary must show. Only the plain object can be
+copied.
+"""
 import os
 import pathlib
 from unittest import mock

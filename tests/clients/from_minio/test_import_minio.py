@@ -1,4 +1,14 @@
-"""`larder import` from a real MinIO, and the procedure in larder-migration(7)."""
+"""`larder import` from a real MinIO, and the procedure in larder-migration(7).
+
+`self.source` is MinIO, and `self.s3` is larder. give() sends a PUT to MinIO. run_import() checks the exit
+status, and its other keywords are counts that the import's summary must show. assert_arrived() compares
+objects in both stores.
+
+A key is *hidden* if MinIO serves it but does not list it, as happens to a/b if `a` is an object or a delete
+marker. The import finds such keys with a *search*, which asks MinIO's admin call inspect-data for the files
+xl.meta. With --minio-data, it reads MinIO's drives instead. relay() returns the URL of a proxy that passes
+each of MinIO's responses through a function.
+"""
 
 import json
 import pathlib
@@ -39,9 +49,10 @@ class FromMinio(ImportTest):
         self.give("/photos")
 
     def start_import(self, *args, **how):
+        """Adds `self.drive_options` to every import, including those of run_import()."""
         return super().start_import(*self.drive_options, *args, **how)
 
-    def assert_in_doubt(self, drives, message, **counts):
+    def assert_import_fails(self, drives, message, **counts):
         """Checks that the import fails with the message, deletes nothing, and claims no success."""
         with mock.patch.object(self, "drive_options", ["--minio-data=" + drive for drive in drives]):
             output = self.run_import("--delete", status=1, deleted=0, **counts)
@@ -59,32 +70,36 @@ class FromMinio(ImportTest):
         self.check_hidden_objects()
 
     def test_a_search_that_fails_silently(self):
+        """The hidden name has a backslash, which the search's pattern for objects misses."""
         self.start()
         self.give("/vault", b"", WITH_LOCK)
         for key in "/vault/a/b\\", "/vault/a":
             self.give(key, b"x")
         self.expect(self.source.delete("/vault/a"), 204)
-        self.assert_in_doubt([], "--minio-data DIR", copied=0)
+        self.assert_import_fails([], "--minio-data DIR", copied=0)
         self.assertIn("may be locked", self.run_import(*self.minio.import_options, status=1, copied=1))
 
     def test_a_damaged_search(self):
         self.start()
         self.give("/photos/a/b", PART[:50000])
         self.give("/photos/a", b"x")
+        # The encrypted response has a header of 33 bytes, and fragments of 16 KiB with a tag of 16 bytes.
         one_fragment = 33 + 16400
         for damage in lambda body: body[:one_fragment], lambda body: body[:-1], lambda body: body[::-1]:
             url = self.relay(lambda line, body, damage=damage: damage(body) if "xl.meta" in line else body)
-            self.assert_in_doubt([], "incomplete or invalid", url=url)
+            self.assert_import_fails([], "incomplete or invalid", url=url)
 
     def test_a_large_bucket_is_not_searched(self):
         def never_end(line, body):
+            """Sets IsTruncated in each list of versions. The space keeps the length unchanged."""
             lines.append(line)
             return body.replace(b">false<", b">true <") if "versions=" in line else body
 
         self.start()
         self.give("/vault", b"", WITH_LOCK)
         lines = []
-        self.assert_in_doubt([], "too large", url=self.relay(never_end))
+        self.assert_import_fails([], "too large", url=self.relay(never_end))
+        # inspect-data calls the bucket `volume`, so no search was sent for it.
         self.assertNotIn("volume=vault", "".join(lines))
 
     def test_a_key_that_may_not_search(self):
@@ -96,7 +111,7 @@ class FromMinio(ImportTest):
         self.minio.mc("admin", "policy", "attach", "store", "readwrite", "--user", "plain")
         self.source.account = "plain", "secret-of-plain"
         for message in "admin:InspectData", "MinIO does not list":
-            self.assert_in_doubt([], message)
+            self.assert_import_fails([], message)
         self.assert_arrived("/photos/a/b")
 
     def test_two_erasure_sets_and_an_offline_drive(self):
@@ -107,11 +122,14 @@ class FromMinio(ImportTest):
             self.give(key, b"x")
         drive = pathlib.Path(self.minio.drives[0])
         drive.rename(drive.with_name("removed"))
+        # A file in place of its directory keeps the drive offline.
         drive.touch()
         self.run_import(copied=len(keys))
         self.assert_arrived(*keys)
 
     def check_hidden_objects(self):
+        """Hides keys below the objects named `a`, and checks that imports copy, update and delete them."""
+        # These names have characters that are special in the search's patterns.
         patterns = "x[", "x[1]", "**", "x?", "x\\y", "x\\y/z\\z/z"
         keys = ["/photos/a/" + name for name in (*ODD_KEYS, *patterns, "b/c/d", "b", "c/xl.meta")]
         for key in keys:
@@ -142,29 +160,31 @@ class FromMinio(ImportTest):
         drives, keys = self.minio.drives, ["/photos/a/b", "/photos/a/c", "/photos/a"]
         for key in keys:
             self.give(key, b"x")
+        # The first drive lacks one hidden object, and has the remains of an object that does not exist.
         shutil.rmtree(drives[0] + keys[0])
         shutil.copytree(drives[0] + keys[1], drives[0] + "/photos/a/leftover")
         self.assertIn("skipped /photos/a/leftover", self.run_import(copied=3, unchanged=0))
         self.assert_arrived(*keys)
         self.assertIn("skipped /photos/a/leftover", self.run_import(*self.minio.import_options, unchanged=3))
-        self.assert_in_doubt(drives[:2] * 2, "all of its drives")
+        # These are four directories, but only two of the four drives.
+        self.assert_import_fails(drives[:2] * 2, "all of its drives")
 
     def test_wrong_drives(self):
         self.start()
         self.give("/photos/a", b"x")
         other = pathlib.Path(self.minio.dir, "other")
         (other / ".minio.sys").mkdir(parents=True)
-        self.assert_in_doubt([str(other)], "directories of 'minio server'")
+        self.assert_import_fails([str(other)], "directories of 'minio server'")
         valid = pathlib.Path(self.minio.drives[0], ".minio.sys/format.json").read_text()
         for content, message in (
-            (valid[:-1], "format is unknown"),
-            (" " * 2**20 + valid, "format is unknown"),
+            (valid[:-1], "format is unknown"),  # The file is cut short.
+            (" " * 2**20 + valid, "format is unknown"),  # The file is too large.
             (valid, "lacks the bucket photos"),
         ):
             (other / ".minio.sys/format.json").write_text(content)
-            self.assert_in_doubt([str(other)], message)
+            self.assert_import_fails([str(other)], message)
         (other / "photos").mkdir()
-        self.assert_in_doubt([str(other)], "the source has /photos/a, but")
+        self.assert_import_fails([str(other)], "the source has /photos/a, but")
 
     def test_objects_and_settings(self):
         receiver, old_receiver = Receiver(self), Receiver(self)
@@ -234,6 +254,7 @@ class FromMinio(ImportTest):
         output = self.run_import("--delete", copied=1, updated=1, unchanged=len(keys) - 1, deleted=0)
         self.assertEqual(re.findall(r"(?:photos|vault): .*", output), omitted)
         self.assert_arrived("/photos/dog", "/photos/dog/small", "/vault/free")
+        # The imported webhook reports only the two writes of this test, and none of the import's.
         self.ok(self.s3.put("/photos/dog", b"ours"))
         self.assertEqual(
             sorted((event.key, event.object["size"]) for event in receiver.wait(2)),
@@ -241,6 +262,7 @@ class FromMinio(ImportTest):
         )
 
     def test_refusals(self):
+        """The import refuses MinIO itself as its target, and an access key that cannot read the locks."""
         self.start()
         self.give("/vault", b"", WITH_LOCK)
         self.give("/vault/locked", b"x", LOCK)
@@ -249,6 +271,7 @@ class FromMinio(ImportTest):
                               "Action": ["s3:List*", "s3:GetBucket*", "s3:GetObject"]})
         self.minio.mc("admin", "policy", "create", "store", "partial", access.file_with(policy))
         self.minio.mc("admin", "policy", "attach", "store", "partial", "--user", ROOT[0])
+        # This is another name for MinIO's own address.
         alias = "http://localhost:%d" % self.source.port
         self.assertIn("is the source", self.run_import("--endpoint", alias, status=1))
         self.source = S3(self.source.port, ROOT)
@@ -271,6 +294,7 @@ class FromMinio(ImportTest):
             process = self.start_import("--jobs", "1")
             wait_for("more objects arrive", lambda enough=enough: arrived() >= enough, every=0.001)
             (victim or process).kill()
+            # If a server was killed, this ends the import.
             process.send_signal(signal.SIGINT)
             self.finish(process)
             if victim:

@@ -1,4 +1,9 @@
-"""Old objects of a real MinIO keep their times and ETags on three machines with TLS."""
+"""Old objects of a real MinIO keep their times and ETags on three machines with TLS.
+
+The test builds one shell script for simulated machines. on(HOST, ...) runs commands on a machine, `await`
+repeats a command until it succeeds, and `says PATTERN` checks its output. old_objects.py fills MinIO with
+backdated objects, and its `compare` fails if a client sees any difference between the two stores.
+"""
 import pathlib
 import shutil
 
@@ -53,6 +58,7 @@ class ThreeMachines(JobsTest):
             await 'larder rebalance; larder stat old/parts | grep fragment'""")
 
         lose_index = f"systemctl stop larder-server; rm -r {DISK}/index"
+        # Every machine loses its index, so the times and ETags must come from the objects' files.
         rebuild = ("".join(on(host, lose_index) for host in HOSTS)
                    + "".join(on(host, "systemctl start larder-server") for host in HOSTS)
                    + on("store1", "await larder rebuild --yes --take-over; await larder verify"))

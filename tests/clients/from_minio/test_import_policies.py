@@ -1,4 +1,12 @@
-"""`larder import --bucket-policies-only` corrects what 1.3.0 copied from a real MinIO, and nothing else."""
+"""`larder import --bucket-policies-only` corrects what 1.3.0 copied from a real MinIO, and nothing else.
+
+Release 1.3.0 copied bucket policies verbatim, although some mean something else in larder. The import now
+translates them. It replaces a policy that is still the verbatim copy, and keeps any other unless it gets
+--replace-settings.
+
+`self.source` is MinIO, and `self.s3` is larder. give() sends a PUT to MinIO. run_import() checks the exit
+status, and its other keywords are counts that the import's summary must show.
+"""
 
 import json
 
@@ -39,9 +47,11 @@ class Policies(ImportTest):
             self.give("/" + name, document(*statements), policy="")
 
     def import_earlier(self):
+        """Imports everything with release 1.3.0."""
         self.run_import(*self.minio.import_options, programs=build_release("bcd1197c"))
 
     def policy_of(self, bucket):
+        """Returns the text of the bucket's policy in larder, or False if it has none."""
         response = self.s3.get(bucket, policy="")
         return response.status == 200 and response.body
 
@@ -80,6 +90,7 @@ class Policies(ImportTest):
         for name in "own", "plain":
             self.give_bucket(name)
         self.import_earlier()
+        # The verbatim policies are wrong in larder: one reveals a private version, and one locks out root.
         version = texts(self.s3.get("/site", versions="", prefix="private"), "Version/VersionId")[0]
         self.ok(self.anonymous.get("/site/private", versionId=version))
         self.expect(self.s3.get("/locked/key"), 403)
@@ -111,6 +122,7 @@ class Policies(ImportTest):
         self.expect(self.anonymous.get("/site/private", versionId=version), 403)
         self.ok(self.anonymous.get("/site/key"))
         self.ok(self.s3.get("/locked/key"))
+        # The translation has dropped the only statement, which names a user.
         self.assertFalse(self.policy_of("/named"))
         for name in kept:
             self.assertEqual(self.policy_of(name), before[name])
@@ -125,6 +137,7 @@ class Policies(ImportTest):
         self.ok(self.s3.get("/own", tagging=""))
 
     def test_the_advice_about_addresses(self):
+        """The import leaves out an Allow that depends on aws:SourceIp, and prints a command that adds it."""
         local = {"IpAddress": {"aws:SourceIp": ["127.0.0.0/8"]}}
         self.give_bucket("lan", for_all("Allow", "GetObject", "lan/*", Condition=local))
         self.import_earlier()
@@ -177,6 +190,7 @@ class Policies(ImportTest):
                             b"</BlockPublicPolicy></PublicAccessBlockConfiguration>", publicAccessBlock=""))
         self.ok(self.s3.put("/ours"))
         self.expect(self.s3.put("/ours", document(for_all("Deny", "DeleteObject", "ours/*")), policy=""), 204)
+        # larder refuses the new policy of the first bucket, and the source lacks the second bucket.
         for name in "blocked", "ours":
             before = self.policy_of("/" + name)
             self.run_import(POLICIES_ONLY, REPLACE, name, status=1, replaced=0, errors=1)

@@ -1,4 +1,8 @@
-"""After a move from a real MinIO, programs that compare times and ETags do what they did before."""
+"""After a move from a real MinIO, programs that compare times and ETags do what they did before.
+
+old_objects.fill() stores the backdated OBJECTS in MinIO, and old_objects.differences() lists the times, ETags
+and other facts that differ between two stores.
+"""
 import os
 import re
 import shutil
@@ -83,8 +87,10 @@ class Moved(ClientTest):
         self.minio.mc("mb", "--with-versioning", "store/rules")
         for options in ["--expire-days", "30"], ["--expire-days", "9", "--expire-all-object-versions"]:
             self.minio.mc("ilm", "rule", "add", "--prefix", options[1], *options, "store/rules")
+        # Only MinIO has the second kind of rule, so the import copies only the first.
         plain, special = self.source.get_bucket_lifecycle_configuration(Bucket="rules")["Rules"]
 
+        # A second import names the rule again, and does not mistake the missing rule for a changed setting.
         for _ in range(2):
             output = self.import_from_minio("rules").stdout
             self.assertIn(f"rules: the lifecycle rule '{special['ID']}'", output)

@@ -141,11 +141,13 @@ class Client(S3):
         return response
 
     def prepare(self, *request, **query):
+        """Sends a request that only sets the scene, and must succeed."""
         response = self.request(*request, **query)
         assert response.status == 200, (request, response)
         return response
 
     def name_bucket(self):
+        """Chooses an unused name for the bucket of the next requests."""
         self.bucket = f"bucket-{next(self.numbers)}"
 
     def fill_new_bucket(self):
@@ -167,6 +169,7 @@ class Client(S3):
         return query, f"<{name}><Part><PartNumber>1</PartNumber><ETag>{etag}</ETag></Part></{name}>".encode()
 
     def call(self, operation, headers):
+        """Sends a valid request for one of botocore's operations, with these further headers."""
         name, required = operation.name, operation.input_shape.required_members
         if name in ("CreateBucket", "DeleteBucket"):
             self.name_bucket()
@@ -184,6 +187,7 @@ class Client(S3):
         if "ObjectAttributes" in required:
             headers = headers | HEADERS["object-attributes"]
 
+        # The checksum of a copy or of a completed upload covers the object, and not the request's body.
         checked = b"value" if "CopySource" in required or name == "CompleteMultipartUpload" else body
         crc = b64(zlib.crc32(checked).to_bytes(4, "big"))
         headers = {header: value.format(bucket=self.bucket, crc=crc) for header, value in headers.items()}
@@ -204,6 +208,7 @@ class KnownHeaders(ClientTest):
 
     def connect_to_larder(self):
         client = self.connect(int(self.cluster.s3_address.rpartition(":")[2]), (KEY, SECRET))
+        # Wait until the store accepts objects with a client's encryption key.
         client.prepare("PUT", "/probe")
         wait_for("the store accepts keys", lambda: client.put("/probe/k", b"", keyed()).status == 200)
         return client

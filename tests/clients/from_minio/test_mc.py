@@ -1,4 +1,8 @@
-"""An init script with the real mc has the same results on larder as on a real MinIO."""
+"""An init script with the real mc has the same results on larder as on a real MinIO.
+
+Both stores run the scripts INIT (twice), CHANGES and REMOVALS. Some lines fail on purpose, and must then fail
+on both stores.
+"""
 import json
 import pathlib
 import tempfile
@@ -112,7 +116,11 @@ class Store:
                     client.get(key), client.put(key, b"v"), client.get(bucket), client.delete(key))]
 
     def act_as_other_releases(self):
-        """A FIPS build uses PBKDF2, and an old mc has `policy set`. The spaces fill the first fragment."""
+        """Sends the requests of other releases of mc, and adds the users idle and writer in that way.
+
+        A FIPS build encrypts with PBKDF2, an old mc has `policy set`, and the last request uses version 4 of
+        the admin API. The spaces fill the first encrypted fragment, which has 16 KiB.
+        """
         body = b" " * 20000 + json.dumps({"secretKey": SECRET, "status": "enabled"}).encode()
         self.seen["other releases"] = [response.status for response in (
             call(self.root, "PUT", "add-user", encrypt(ROOT_PASSWORD, body), accessKey="idle"),
@@ -141,6 +149,8 @@ class InitScript(ServerTest):
             expected, seen = pool.map(Store.observe, (minio, larder))
         self.assertEqual({case: {"MinIO": expected[case], "larder": seen[case]}
                           for case in expected if expected[case] != seen[case]}, {})
+        # These samples show that the stores do not just fail alike. 426 refuses version 4 of the API. A
+        # user's four statuses are those of a GET, a PUT, a listing and a DELETE.
         self.assertEqual(seen["other releases"], [200, 200, 200, 426])
         self.assertEqual(seen["second", "app", "/uploads/kept/k"], [200, 200, 200, 403])
         self.assertEqual(seen["second", "thumbs", "/uploads/k"], [200, 403, 403, 403])

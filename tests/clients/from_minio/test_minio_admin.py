@@ -33,6 +33,7 @@ class AdminClients(ServerTest):
             return run_command("mc", "admin", *line.split(), env=mc_environment(self, home, url), **options)
 
     def observe(self, url):
+        """Creates users, groups and policies in one store. Returns its admin client, and what it reports."""
         admin = MinioAdmin(endpoint=url.partition("://")[2], secure=False,
                            credentials=StaticProvider(ROOT_USER, ROOT_PASSWORD))
         admin.user_add("app", SECRET)
@@ -59,6 +60,7 @@ class AdminClients(ServerTest):
         for line in LISTINGS:
             seen += sorted(self.mc_admin(url, line + " --json").stdout.splitlines())
         seen = [essentials(json.loads(text)) for text in seen]
+        # The order of a user's policies does not matter.
         seen[0]["app"]["policyName"] = sorted(seen[0]["app"]["policyName"].split(","))
         self.assertEqual(json.loads(admin.info())["mode"], "online")
         self.assertIn("Uptime", self.mc_admin(url, "info store").stdout)

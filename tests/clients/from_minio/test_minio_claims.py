@@ -1,6 +1,10 @@
 """Random policies with claims give the same verdicts on a real MinIO, and on larder after an import.
 
 Both stores get the same variables and the same tokens. RIGHTS_SEEDS chooses other setups.
+
+A *claim* is a field of an OpenID token, which a policy can use as in ${jwt:email}. The claim `roles` names
+the token's policy. A *verdict* says whether a request was allowed. larder must never allow more than MinIO,
+and may refuse more only where the manual and the import say so.
 """
 import collections
 import json
@@ -60,6 +64,7 @@ def draw_policy(rng):
 
 
 def draw_claims(rng, oddness):
+    """`oddness` is the probability that a claim is missing, has a wrong type, or is another odd name."""
     claims = {name: rng.choice(ODD_NAMES if rng.random() < oddness else NAMES) for name in CLAIMS}
     groups = rng.sample(GROUPS, rng.randint(1, 3))
     if rng.random() < oddness:
@@ -95,7 +100,8 @@ class Claims(ImportsUsers, ServerTest):
         self.enterContext(mock.patch.dict(os.environ, LARDER_TLS_CA=self.master.settings["tls-ca"]))
 
     def verdicts(self, url, token):
-        """Without a token, the requests come from an ordinary user."""
+        """Exchanges the token for a session, and returns whether each request is allowed. Without a token,
+        the requests come from an ordinary user."""
         account, headers = ("ann", SECRET), {}
         if token:
             body = urlencode({"Action": "AssumeRoleWithWebIdentity", "Version": "2011-06-15",
@@ -116,6 +122,7 @@ class Claims(ImportsUsers, ServerTest):
         for path in "/home", *(f"/home/{folder}/a" for folder in FOLDERS):
             self.expect(self.source.put(path, b""), 200)
         cases = []
+        # Seed 0 stands for the fixed policy HOME. Each policy is tried with four tokens.
         for seed in 0, *seeds("1-16"):
             rng = random.Random(seed)
             document = json.dumps(draw_policy(rng) if seed else HOME)
@@ -128,6 +135,7 @@ class Claims(ImportsUsers, ServerTest):
 
         manual = pathlib.Path(ROOT, "tools/manual/larder-minio-policies.7.md").read_text()
         counts, faults = collections.Counter(), []
+        # The last case has no claims, so the user ann sends its requests.
         for document, claims in *cases, (json.dumps(HOME), {}):
             token, row = claims and self.issuer.token(**claims), intended_difference(document, claims)
             on_minio, on_larder = (self.verdicts(url, token)

@@ -1,6 +1,12 @@
 """Random policies give the same verdicts on a real MinIO, and on larder after an import.
 
 To try other setups, set RIGHTS_SEEDS to a range such as 100-150.
+
+A *verdict* says whether a request was allowed. Each seed N has the bucket seedN with a bucket policy, and the
+user user-seedN with a policy of its own. Three *senders* try each request: an anonymous client, that user and
+root. larder must never allow more than MinIO. It may refuse more only if the import has *named* the
+difference in its output; see INTENDED. In the lists of random choices, an item that is repeated is more
+likely.
 """
 
 import collections
@@ -120,6 +126,7 @@ def delete_one(s3, bucket, name, more=""):
 
 
 def is_locked(bucket):
+    """The buckets of odd seeds have object lock."""
     return bucket[-1] in "13579"
 
 
@@ -138,6 +145,7 @@ def send_requests(s3, bucket, versions):
         yield f"delete in {folder}", s3.delete(new)
     key, new = bucket + "/private/a", bucket + "/open/new"
     yield "get presigned", s3.get(key, expires=60)
+    # A client can learn that an object is missing from a 404, or from either listing.
     missing = s3.get(bucket + "/open/missing")
     listings = s3.get(bucket), s3.get(bucket, prefix="open/missing")
     listing = min(listings, key=lambda response: response.status)
@@ -169,7 +177,7 @@ def send_requests(s3, bucket, versions):
 
 
 def send_without_sharing(*args):
-    """Omits the last two of send_requests(), so that several senders can take turns."""
+    """Omits the last two of send_requests(), which make things public, so that senders can take turns."""
     for name, response in send_requests(*args):
         yield name, response
         if name == "get bucket ACL":
@@ -259,6 +267,7 @@ class Rights(ImportsUsers, ClusterTest):
         return self.import_on_minio(parts)
 
     def import_on_minio(self, parts):
+        """Loads users, groups and their policies into MinIO, and returns the path of MinIO's export."""
         content = io.BytesIO()
         with zipfile.ZipFile(content, "w") as archive:
             for name, part in parts.items():
@@ -267,6 +276,7 @@ class Rights(ImportsUsers, ClusterTest):
         return file_with(self.expect(self.source.get(ADMIN + "export-iam"), 200).body)
 
     def verdicts(self, root, bucket, send=send_requests, clients=None):
+        """Returns whether each "SENDER: REQUEST" is allowed by the store of which `root` is a client."""
         keys = [f"/{bucket}/{folder}/a" for folder in ("open", "private")]
         versions = {key: self.expect(root.head(key), 200).headers.get("x-amz-version-id", "null")
                     for key in keys}
@@ -280,6 +290,7 @@ class Rights(ImportsUsers, ClusterTest):
         return verdicts
 
     def is_named(self, request, bucket, output, policy=None):
+        """Returns whether the import's output announces that larder refuses this request."""
         if request.startswith("user") and re.search(f"'user-{bucket}'.* was not imported", output):
             return True
         subject = {"anonymous": bucket, "user": f"the policy '{policy or 'of-' + bucket}'"}
@@ -299,6 +310,7 @@ class Rights(ImportsUsers, ClusterTest):
         export = self.add_users(setups)
 
         # A dry run names the same differences as the import, and the import can be repeated.
+        # The import exits with 1 if a user's policy tests aws:groups, a key that larder lacks.
         status = int(any("aws:groups" in policies["user"] for policies in setups.values()))
         planned = self.run_import(export, "--trust-source-ip", "--dry-run", status=status)
         output = self.run_import(export, "--trust-source-ip", status=status)
@@ -321,6 +333,7 @@ class Rights(ImportsUsers, ClusterTest):
                     faults.append(f"{bucket}: {wrong}\n{policy}")
 
         self.assertEqual(len(faults), 0, "\n" + "\n".join(faults))
+        # There are three senders and two verdicts, but root is never refused.
         self.assertEqual(len(agreed), 5, "everyone but the root key must be both allowed and refused")
 
     def draw_groups(self, seed, parts):
@@ -350,6 +363,8 @@ class Rights(ImportsUsers, ClusterTest):
         return policies
 
     def verdicts_of_member(self, root, bucket):
+        """The senders are the user, its service accounts `job` and `narrow`, and a session if it gets one.
+        Only `narrow` has a policy of its own."""
         clients = {kind: S3(root.port, (f"{kind}-{bucket}", SECRET)) for kind in ("user", "job", "narrow")}
         issued = ask(clients["user"], Version="2011-06-15")
         if issued.status == 200:

@@ -16,6 +16,7 @@ class Spaces(ImportsUsers, ClusterTest):
                       "--secret-key", FIRST)
 
     def assert_secret(self, port, names, valid):
+        """Checks that only `valid` works, and neither a truncated nor a URL-encoded form of FIRST."""
         for name in names:
             for secret in FIRST, SECOND, "open", FIRST.replace(" ", "%20"):
                 self.expect(S3(port, (name, secret)).get("/"), 200 if secret == valid else 403)
@@ -29,6 +30,7 @@ class Spaces(ImportsUsers, ClusterTest):
 
         self.add_accounts("store", "ann", "of-ann")
         self.minio.mc("admin", "cluster", "iam", "export", "store")
+        # The import itself signs with a secret key that has spaces, and can be repeated.
         self.minio.mc("admin", "user", "add", "store", "importer", FIRST)
         self.minio.mc("admin", "policy", "attach", "store", "consoleAdmin", "--user", "importer")
         self.source = S3(self.source.port, ("importer", FIRST))

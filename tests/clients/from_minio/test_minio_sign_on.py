@@ -1,4 +1,10 @@
-"""MinIO and larder get the same OpenID variables, tokens and STS requests, and must grant the same."""
+"""MinIO and larder get the same OpenID variables, tokens and STS requests, and must grant the same.
+
+A test issuer signs the OpenID tokens, and each store exchanges them for sessions. A *verdict* is the list of
+buckets that the session can read. The verdicts must be equal, except for the cases that ONLY_MINIO,
+ONLY_LARDER and IGNORED_ROLES name. A provider gets its policies either from a claim in the token, or from a
+role that the request names. In a token, None removes a claim.
+"""
 import datetime
 import pathlib
 import time
@@ -67,6 +73,7 @@ def token_forms(issuer):
 
 def request_forms(issuer):
     return {
+        # The shortest valid duration is 900 seconds, and the longest is a year.
         **{f"duration {seconds!r}": {"DurationSeconds": seconds}
            for seconds in (-1, 0, 899, 900, 12 * HOUR, DAY, 7 * DAY, 365 * DAY, 365 * DAY + 1, "soon", "")},
         "own role": {"RoleArn": role_arn(issuer.client_id)}, "unknown role": {"RoleArn": role_arn("another")},
@@ -83,6 +90,7 @@ class Comparison(NetworkTest):
         self.variables, self.differences = {}, {}
 
     def provider(self, client, suffix="", issuer=None, **variables):
+        """Adds a provider to the variables for start(), and returns its issuer, which is new by default."""
         if not issuer:
             issuer = Issuer(path="/realms/" + client, tls=False)
             self.addCleanup(issuer.close)
@@ -95,6 +103,7 @@ class Comparison(NetworkTest):
         minio, store = Minio(self, **self.variables), self.machine()
         variables = {"MINIO_ROOT_USER": ROOT_USER, "MINIO_ROOT_PASSWORD": ROOT_PASSWORD, **self.variables}
         store.start("data", env=list(map("=".join, variables.items())))
+        # The test has its own network namespace, so larder can use its default S3 port.
         self.ports = minio.port, 9000
         for bucket in BUCKETS:
             pathlib.Path(minio.dir, "policy").write_text(only(bucket))
@@ -137,7 +146,7 @@ class Comparison(NetworkTest):
             self.compare(case, issuer.token(**claims), **parameters | changes)
 
     def check_minio_py(self, kind, issuer, claims, **options):
-        """minio-py asks for a session as long as the token's life, which larder shortens."""
+        """minio-py asks for a session as long as the token's life of 24 hours. larder grants at most 12."""
         grant = {"access_token": issuer.token(**claims, exp=int(time.time()) + DAY), "expires_in": DAY}
         for port, hours in zip(self.ports, (24, 12)):
             key = kind(jwt_provider_func=lambda: grant, sts_endpoint=f"http://127.0.0.1:{port}",
@@ -164,6 +173,7 @@ class Comparison(NetworkTest):
     def test_a_role(self):
         issuer, role = self.provider("files", ROLE_POLICY="red,green"), role_arn("files")
         self.start()
+        # The role's policies count, and the claim does not.
         self.compare_forms(issuer, {"policy": "blue"}, RoleArn=role)
         self.check_minio_py(WebIdentityProvider, issuer, {}, role_arn=role)
         for arn in role, None:

@@ -72,15 +72,18 @@ class Users(ImportsUsers, ClusterTest):
         names = self.create_accounts()
 
         output = self.run_import(self.export())
+        # The test's four policies are new. A second import adds nothing in any of its four summary lines.
         self.assertIn("Policies: 4 added, 4 already present", output)
         self.assertEqual(self.run_import(self.export()).count(": 0 added"), 4)
         self.assert_same_rights(names)
+        # The comparison includes both allowed and denied requests.
         self.assertEqual(set(statuses(self.source.port, "ann").values()), {200, 204, 403})
 
         # A disabled group and a policy that larder cannot enforce are reported.
         self.admin("group disable", "former")
         self.admin("policy create", "odd", file_with(json.dumps(UNENFORCEABLE)))
         self.admin("policy attach", "odd", "--user", "gus")
+        # Remove both users from larder, so that the next import adds them again.
         for name in ("fay", "gus"):
             self.accounts(action="remove", access_key=name)
         output = self.run_import(self.export(), status=1)
