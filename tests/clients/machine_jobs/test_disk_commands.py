@@ -1,6 +1,23 @@
 """`larder disk` on the service of one machine: the usual cases and mistakes, and kills at each step.
 
-support/jobs.py explains the shell functions, such as `says`, `refuses` and `plug`.
+A new machine has the disks store1-disk1 and so on, at /mnt/disk1 and so on. Their volumes get the ports from
+3001 on, and the first disk also has the index. A *job* is one such command, which the same command finishes
+after an interruption.
+
+on(HOST, ...) runs shell commands on a simulated machine, and the test fails at the first that fails. VERIFY
+checks the objects of `fill`, and runs `larder verify --deep`. The scripts use these functions (see
+support/jobs.py):
+
+    fill, intact                     store 30 objects, and check that they are unchanged
+    plug IMAGE MOUNT                 mounts a disk in place of any other; a new IMAGE is an empty disk
+    expect STATUS PATTERN COMMAND    checks the command's exit status and output
+    says PATTERN COMMAND             expects the status 0 and this output
+    harmless STATUS PATTERN COMMAND  expects this status and output, and an unchanged machine
+    refuses PATTERN COMMAND          expects the status 1, this output, and an unchanged machine
+    answers TEXT COMMAND             types TEXT on the command's terminal
+    await COMMAND                    repeats the command until it succeeds
+    killed POINT COMMAND             kills it at a call of systemctl ('before stop') or a line of output
+    signalled POINT COMMAND          sends it a hangup and Ctrl-C at a call of systemctl
 """
 from jobs import CONF, KEEP_OLD_DISK, VERIFY, JobsTest
 from simulated_machines import on
@@ -60,6 +77,7 @@ class Basics(JobsTest):
                 {VERIFY}"""))
 
     def test_a_disk_with_a_file_that_the_index_lacks_must_be_kept(self):
+        """A volume names an object's file after the base64 of its key."""
         self.run_isolated(
             self.new_store("store1", disks=2),
             on("store1", f"""
@@ -357,6 +375,7 @@ class Interruptions(JobsTest):
                 {VERIFY}"""))
 
     def test_fewer_replicas_are_called_off(self):
+        """The test takes the service's lock, so that the job cannot get past its drain."""
         self.run_isolated(
             self.new_store("store1", disks=2),
             on("store1", f"""

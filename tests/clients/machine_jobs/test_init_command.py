@@ -1,12 +1,24 @@
 """`larder init` and `larder config set`. test_first_steps and test_production follow their pages.
 
-support/jobs.py explains the shell functions, such as `says`, `refuses` and `plug`.
+on(HOST, ...) runs shell commands on a simulated machine, and the test fails at the first that fails. The
+scripts use these functions (see support/jobs.py):
+
+    fill, intact                     store 30 objects, and check that they are unchanged
+    plug IMAGE MOUNT                 mounts a disk in place of any other; a new IMAGE is an empty disk
+    expect STATUS PATTERN COMMAND    checks the command's exit status and output
+    says PATTERN COMMAND             expects the status 0 and this output
+    harmless STATUS PATTERN COMMAND  expects this status and output, and an unchanged machine
+    refuses PATTERN COMMAND          expects the status 1, this output, and an unchanged machine
+    answers TEXT COMMAND             types TEXT on the command's terminal
+    await COMMAND                    repeats the command until it succeeds
+    killed POINT COMMAND             kills it at a call of systemctl ('before stop') or a line of output
 """
 from jobs import CONF, HAS_FAILOVER, JobsTest
 from simulated_machines import on
 
 DIRS = "/mnt/disk1/larder /mnt/disk2/larder"
 READY = "'Done: the store is ready'"
+# This fails unless the S3 endpoint is on this port, and accepts the user with the root password.
 SIGN_IN = ("curl -fsS --cacert /mnt/disk1/larder/security/ca.pem "
            '-u "{user}:$(cat /etc/larder/root-password)" https://store1:{port}/')
 
@@ -46,6 +58,7 @@ class Init(JobsTest):
                 says 'my own password' cat /etc/larder/root-password"""))
 
     def test_it_never_replaces_a_store(self):
+        """The file has-store on the system disk records that the machine has had a store."""
         self.run_isolated(
             self.new_machine("store1", disks=2),
             on("store1", f"""
@@ -169,6 +182,7 @@ class ConfigSet(JobsTest):
                 {SIGN_IN.format(user="owner", port=9000)}"""))
 
     def test_three_machines(self):
+        """The command says which machines a setting affects, and refuses what this one cannot change."""
         join = f"ssh store1 larder token | larder join {DIRS}"
         self.run_isolated(
             self.filled_store(),
@@ -184,7 +198,7 @@ class ConfigSet(JobsTest):
                 says 'other machines adopt it' larder config set cors https://app.example"""),
             on("store1", "await 'larder config cors | grep app.example'; await intact"))
 
-    def test_failover_gets_no_line(self):
+    def test_failover_is_turned_off_and_on_without_a_line_in_server_conf(self):
         join = f"ssh store1 larder token | larder join {DIRS}"
         self.run_isolated(
             self.filled_store(),

@@ -1,6 +1,22 @@
 """`larder token`, `larder join` and `larder disk` on the services of several machines.
 
-support/jobs.py explains the shell functions, such as `says`, `refuses` and `plug`.
+`larder token` prints what a new machine needs to join the store. Failover begins with the third machine.
+storeN has the address 192.0.2.N, and unplug() takes a machine away. An interrupted command leaves a comment
+with the word Unfinished in server.conf.
+
+on(HOST, ...) runs shell commands on a simulated machine, and the test fails at the first that fails. VERIFY
+checks the objects of `fill`, and runs `larder verify --deep`. The scripts use these functions (see
+support/jobs.py):
+
+    fill, intact                     store 30 objects, and check that they are unchanged
+    plug IMAGE MOUNT                 mounts a disk in place of any other; a new IMAGE is an empty disk
+    expect STATUS PATTERN COMMAND    checks the command's exit status and output
+    says PATTERN COMMAND             expects the status 0 and this output
+    harmless STATUS PATTERN COMMAND  expects this status and output, and an unchanged machine
+    refuses PATTERN COMMAND          expects the status 1, this output, and an unchanged machine
+    answers TEXT COMMAND             types TEXT on the command's terminal
+    await COMMAND                    repeats the command until it succeeds
+    killed POINT COMMAND             kills it at a call of systemctl ('before stop') or a line of output
 """
 import by_hand
 from jobs import AWAIT_FAILOVER, CONF, HAS_FAILOVER, KEEP_OLD_DISK, VERIFY, JobsTest
@@ -8,6 +24,7 @@ from simulated_machines import HOSTS, START, STOP, on
 from timing import real_timeouts
 
 ONE_DISK, TWO_DISKS = "/mnt/disk1/larder", "/mnt/disk1/larder /mnt/disk2/larder"
+# This makes store1 the sole master, and updates its index without the disks of the other two machines.
 TAKE_OVER = on("store1", f"""
     {STOP}; {by_hand.set_up("--sole-master")}; {START}
     await larder verify --repair --without store2,store3""")
@@ -164,6 +181,7 @@ class Grown(JobsTest):
             on("store5", "intact"))
 
     def test_a_member_needs_no_directories(self):
+        """A machine that has joined can repeat `larder join` without arguments, even if a disk is missing."""
         self.run_isolated(
             self.first_machine(),
             self.new_machine("store2", disks=2),
@@ -192,6 +210,7 @@ class Grown(JobsTest):
                     larder join --dry-run {ONE_DISK} <token"""))
 
     def test_a_retired_machine_with_a_file_that_the_index_lacks_must_be_kept(self):
+        """A volume names an object's file after the base64 of its key."""
         self.run_isolated(
             self.first_machine("replicas=1"),
             self.joined_machine("store2"),
@@ -245,6 +264,7 @@ class Grown(JobsTest):
 
     @real_timeouts
     def test_no_new_disk_has_the_port_of_an_old_disk(self):
+        """The old store1 keeps only its second volume, on port 3002. The new store1 has only port 3001."""
         self.run_isolated(
             self.new_store("store1", disks=2),
             on("store1", """
@@ -324,7 +344,7 @@ class Founded(JobsTest):
                 + on("store1", f"{AWAIT_FAILOVER}; fill"))
 
     @real_timeouts
-    def test_every_job_with_a_code(self):
+    def test_every_job_with_erasure_coding(self):
         self.run_isolated(
             self.founded_store("erasure=4+2"),
 
@@ -364,6 +384,7 @@ class Founded(JobsTest):
 
     @real_timeouts
     def test_two_wiped_machines_are_refilled(self):
+        """store2 must get a replica of all 30 objects, although store3 is still missing."""
         join = f"larder join --yes {TWO_DISKS} < <(ssh store1 larder token)"
         self.run_isolated(
             self.founded_store(""),

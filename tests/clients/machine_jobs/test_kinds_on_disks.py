@@ -1,6 +1,12 @@
 """Every kind of object survives each job of `larder disk` unchanged; see test_kinds_and_paths.py.
 
-support/jobs.py explains the shell functions, such as `says`, `refuses` and `plug`.
+kinds_on_machine.py stores every kind of object with `fill`, and its `check` fails if any has changed.
+
+on(HOST, ...) runs shell commands on a simulated machine, and the test fails at the first that fails. The
+scripts use these functions (see support/jobs.py):
+
+    plug IMAGE MOUNT                 mounts a disk in place of any other; a new IMAGE is an empty disk
+    says PATTERN COMMAND             expects the status 0 and this output
 """
 import pathlib
 import shutil

@@ -1,6 +1,23 @@
 """`larder rebuild` and `larder restore` replace the index of the package's service.
 
-support/jobs.py explains the shell functions, such as `says`, `refuses` and `plug`.
+The index maps keys to their files, and is a LevelDB on the first disk. A rebuild makes it from the disks, and
+a restore from a backup. After either, the offsite copy withholds deletions, so those tests pass --no-deletion
+to run_night.
+
+on(HOST, ...) runs shell commands on a simulated machine, and the test fails at the first that fails. VERIFY
+checks the objects of `fill`, and runs `larder verify --deep`. The scripts use these functions (see
+support/jobs.py):
+
+    fill, intact                     store 30 objects, and check that they are unchanged
+    expect STATUS PATTERN COMMAND    checks the command's exit status and output
+    says PATTERN COMMAND             expects the status 0 and this output
+    harmless STATUS PATTERN COMMAND  expects this status and output, and an unchanged machine
+    refuses PATTERN COMMAND          expects the status 1, this output, and an unchanged machine
+    answers TEXT COMMAND             types TEXT on the command's terminal
+    await COMMAND                    repeats the command until it succeeds
+    killed POINT COMMAND             kills it at a call of systemctl ('before stop') or a line of output
+    signalled POINT COMMAND          sends it a hangup and Ctrl-C at a call of systemctl
+    set_up_copy, run_night           set up a nightly offsite copy, and check that it still works
 """
 import by_hand
 from jobs import AWAIT_FAILOVER, CONF, VERIFY, JobsTest
@@ -34,6 +51,7 @@ class OneMachine(JobsTest):
                 run_night --no-deletion"""))
 
     def test_a_rebuild_that_loses_an_object_fails(self):
+        """The test truncates the only file of /corrupt, whose name begins with the base64 of that key."""
         self.run_isolated(
             self.new_store("store1", disks=1),
             on("store1", f"""
@@ -115,7 +133,7 @@ class ThreeMachines(JobsTest):
         return (machines + by_hand.prepare(HOSTS) + by_hand.found_cluster()
                 + on("store1", f"{AWAIT_FAILOVER}; fill; set_up_copy; larder backup backup"))
 
-    def test_one_index_is_fetched(self):
+    def test_a_machine_fetches_its_index_from_the_others(self):
         self.run_isolated(
             self.three_machines(),
             on("store2", f"""
@@ -177,6 +195,7 @@ class ThreeMachines(JobsTest):
 
             # Each machine loses its index in another way.
             on("store3", CORRUPT_INDEX),
+            # The extra restart makes LevelDB write its log to a table, which the script then corrupts.
             on("store2", f"""
                 {STOP}
                 {START}

@@ -2,7 +2,22 @@
 
 Each test types the command that the journal or the status advises.
 
-support/jobs.py explains the shell functions, such as `says`, `refuses` and `plug`.
+The store refuses a volume that it has given up or replaced, or that has writes which the store has lost. The
+advised command renames the volume to volume.old-N, creates a new one, and recovers objects from the old one.
+
+on(HOST, ...) runs shell commands on a simulated machine, and the test fails at the first that fails. VERIFY
+checks the objects of `fill`, and runs `larder verify --deep`. The scripts use these functions (see
+support/jobs.py):
+
+    fill, intact                     store 30 objects, and check that they are unchanged
+    plug IMAGE MOUNT                 mounts a disk in place of any other; a new IMAGE is an empty disk
+    expect STATUS PATTERN COMMAND    checks the command's exit status and output
+    says PATTERN COMMAND             expects the status 0 and this output
+    harmless STATUS PATTERN COMMAND  expects this status and output, and an unchanged machine
+    refuses PATTERN COMMAND          expects the status 1, this output, and an unchanged machine
+    answers TEXT COMMAND             types TEXT on the command's terminal
+    await COMMAND                    repeats the command until it succeeds
+    killed POINT COMMAND             kills it at a call of systemctl ('before stop') or a line of output
 """
 from jobs import CONF, HAS_FAILOVER, VERIFY, JobsTest
 from simulated_machines import START, STOP, on
@@ -73,9 +88,10 @@ class Refused(JobsTest):
                 says 'larder recover {DISK2}.*Do not erase' larder disk remove --yes {DISK2}"""))
 
     def kill_and_finish(self, command):
-        """The second run finds the volumes renamed, as after a kill just before the setup.
+        """Kills the command at several points, and checks that a last run finishes the job.
 
-        A later run cannot read an old volume, and must leave the job unfinished.
+        The second run finds the volumes renamed, as after a kill just before the setup. A later run cannot
+        read an old volume, and must leave the job unfinished.
         """
         self.run_isolated(
             self.given_up_machine(),

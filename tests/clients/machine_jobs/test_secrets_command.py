@@ -1,6 +1,23 @@
 """`larder secrets replace` refuses what is unsafe, survives being killed, and gives advice that works.
 
-support/jobs.py explains the shell functions, such as `says`, `refuses` and `plug`.
+The command replaces the cluster secret, the CA and the secret keys, and writes the new secret keys to the
+file that it is given. support/secrets.sh adds status_of, which prints the HTTP status of a request, and
+secret_key_of NAME FILE. begin_replacing starts the command in the background, join_as_advised runs the line
+that it prints for the other machines, and end_replacing PATTERN awaits its success.
+
+on(HOST, ...) runs shell commands on a simulated machine, and the test fails at the first that fails. VERIFY
+checks the objects of `fill`, and runs `larder verify --deep`. The scripts use these functions (see
+support/jobs.py):
+
+    fill, intact                     store 30 objects, and check that they are unchanged
+    expect STATUS PATTERN COMMAND    checks the command's exit status and output
+    says PATTERN COMMAND             expects the status 0 and this output
+    harmless STATUS PATTERN COMMAND  expects this status and output, and an unchanged machine
+    refuses PATTERN COMMAND          expects the status 1, this output, and an unchanged machine
+    answers TEXT COMMAND             types TEXT on the command's terminal
+    await COMMAND                    repeats the command until it succeeds
+    killed POINT COMMAND             kills it at a call of systemctl ('before stop') or a line of output
+    set_up_copy, run_night           set up a nightly offsite copy, and check that it still works
 """
 from jobs import AWAIT_FAILOVER, CONF, VERIFY
 from secret_jobs import DONE, SecretsTest
@@ -15,6 +32,8 @@ NO_WARNING = "larder status >status 2>&1; expect 1 '' grep -i secret status"
 KEEP_OLD_SECRETS = f"""
 cp {PASSWORD} $TOP/old-password; cp $CA $TOP/old-ca.pem; cp /mnt/disk1/larder/security/secret $TOP/old-secret
 larder token >$TOP/old-token"""
+# The new root password works, and the old password, cluster secret and CA do not. curl exits with 60 if it
+# does not trust the server's certificate.
 OLD_SECRETS_FAIL = """
 await 'status_of -u owner:$(secret_key_of owner $TOP/new-keys) https://$HOSTNAME:9000/objects/1 | grep 200'
 says 403 status_of -u owner:$(cat $TOP/old-password) https://$HOSTNAME:9000/objects/1

@@ -1,6 +1,21 @@
 """`larder take-over` on the package's service, and the commands that larder advises around it.
 
-support/jobs.py explains the shell functions, such as `says`, `refuses` and `plug`.
+If two of three machines are lost, the survivor has no quorum. A *takeover* makes it the sole master, so that
+the store accepts writes again. The offsite copy then withholds deletions, so run_night gets --no-deletion.
+
+on(HOST, ...) runs shell commands on a simulated machine, and the test fails at the first that fails. VERIFY
+checks the objects of `fill`, and runs `larder verify --deep`. The scripts use these functions (see
+support/jobs.py):
+
+    fill, intact                     store 30 objects, and check that they are unchanged
+    expect STATUS PATTERN COMMAND    checks the command's exit status and output
+    says PATTERN COMMAND             expects the status 0 and this output
+    harmless STATUS PATTERN COMMAND  expects this status and output, and an unchanged machine
+    refuses PATTERN COMMAND          expects the status 1, this output, and an unchanged machine
+    answers TEXT COMMAND             types TEXT on the command's terminal
+    await COMMAND                    repeats the command until it succeeds
+    killed POINT COMMAND             kills it at a call of systemctl ('before stop') or a line of output
+    set_up_copy, run_night           set up a nightly offsite copy, and check that it still works
 """
 from jobs import AWAIT_FAILOVER, CONF, HAS_FAILOVER, VERIFY, JobsTest
 from simulated_machines import HOSTS, START, STOP, on, runbook
@@ -9,6 +24,7 @@ from timing import real_timeouts
 DONE = "'Done: the store accepts writes'"
 WRITE = "echo $RANDOM | larder put written-$RANDOM"
 # status_says PATTERN waits until the status matches, and `advice VERB` prints the command that it quotes.
+# `cut_off N...` drops this machine's packets to each storeN, and `heal N...` undoes that.
 FUNCTIONS = """
 status() { larder status 2>&1 || true; }
 status_says() { await "status | grep -E '$1'"; }
@@ -189,7 +205,7 @@ class TakeOver(JobsTest):
             on("store3", join.format(HAS_FAILOVER)),
             on("store1", f"[[ $(status) != *takeover* ]]; {VERIFY}"))
 
-    def test_no_disk_is_skipped_on_request(self):
+    def test_with_all_disks_the_store_is_read_only_until_the_others_return(self):
         self.run_isolated(
             self.filled_store(disks=1),
             *(on(host, STOP) for host in HOSTS),

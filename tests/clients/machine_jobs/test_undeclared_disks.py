@@ -1,6 +1,13 @@
 """`larder disk` and `larder join` change nothing if the store would refuse the disks as unencrypted.
 
-support/jobs.py explains the shell functions, such as `says`, `refuses` and `plug`.
+A bucket with default encryption needs encrypted disks. The administrator *declares* that a machine's disks
+are encrypted with the line encrypted-disks in server.conf.
+
+on(HOST, ...) runs shell commands on a simulated machine, and the test fails at the first that fails. The
+scripts use these functions (see support/jobs.py):
+
+    says PATTERN COMMAND             expects the status 0 and this output
+    refuses PATTERN COMMAND          expects the status 1, this output, and an unchanged machine
 """
 from jobs import CONF, JobsTest
 from s3_stores import DEFAULT_ENCRYPTION

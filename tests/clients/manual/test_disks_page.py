@@ -1,12 +1,18 @@
 """Follows the procedures of larder-disks(7) and larder-failover(7) on simulated machines.
 
 That includes the steps of larder-by-hand(7). test_production.py follows the procedures that are not here.
+
+on(HOST, ...) runs shell commands on a machine, and the test fails at the first that fails. runbook(HOST,
+HEADING) runs the commands of a section of the manual, or of the listed steps. Its keywords replace text in
+those commands. set_up_copy sets up a nightly offsite copy, and run_night checks that it still works.
+STORE_FILES uploads a folder, and COMPARE_FILES checks it.
 """
 import by_hand
 from simulated_machines import COMPARE_FILES, HOSTS, START, STORE_FILES, SimulatedMachinesTest, on, runbook
 
 CONF = "/etc/larder/server.conf"
 GROW = "Grow from one machine to three"
+# This registers an offsite copy at another site. Growing the store must warn that it is locked out.
 ANNOUNCE_FAR_COPY = "curl -fsS -X PUT 'http://127.0.0.1:3000/admin/offsite?name=far&schedule=nightly'"
 
 
@@ -27,6 +33,7 @@ class DisksPageTest(SimulatedMachinesTest):
 
     def test_disks_and_machines_come_and_go(self):
         said = self.run_isolated(
+            # Each machine begins with only its first disk.
             self.three_machines(f"sed -i 's|,/mnt/disk2.*||' {CONF}"),
             on("store3", "set_up_copy"),
             by_hand.scrub("store1"),
@@ -75,6 +82,7 @@ class DisksPageTest(SimulatedMachinesTest):
             # Add, replace and remove a disk.
             self.mount_disk("store2", "/mnt/disk3"),
             follow("store2", "Add a disk", MOUNT="/mnt/disk3"),
+            # Step 2 unmounts the old disk, and step 4 fills the new one.
             follow("store2", "Replace a disk", [2], MOUNT="/mnt/disk1"),
             self.mount_disk("store2", "/mnt/disk1"),
             follow("store2", "Replace a disk", [4], MOUNT="/mnt/disk1"),

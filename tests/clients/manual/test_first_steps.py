@@ -1,4 +1,10 @@
-"""Follows larder-tutorial(7) in a clone, and the pages that set up one machine on a simulated one."""
+"""Follows larder-tutorial(7) in a clone, and the pages that set up one machine on a simulated one.
+
+run_isolated() runs shell scripts, and fails at the first command that fails. commands() extracts the commands
+of a page, and assert_shown() checks that the output which the page shows was printed. In the tutorial,
+`start` and `stop` stand for a second terminal that runs the store. set_up_copy sets up a nightly offsite
+copy, and run_night checks that it still works.
+"""
 import pathlib
 import re
 import shlex
@@ -85,6 +91,7 @@ class TutorialTest(CloneTest):
 
 class OneMachineTest(SimulatedMachinesTest):
     def follow(self, heading):
+        """Returns a script with the commands of a section of larder-one-machine(7)."""
         return self.blocks(section(ONE_MACHINE, heading), ["store1", "client"], typed=True)
 
     def test_the_package_alone(self):
@@ -104,10 +111,12 @@ class OneMachineTest(SimulatedMachinesTest):
     def test_every_step(self):
         ca = re.search(r"`(/\S+/ca\.pem)`", section(ONE_MACHINE, "Connect a client"))[1]
         own_certificate = self.follow("Use your own certificate")
+        # A renewal repeats only the section's first block, which installs the files.
         install_files = own_certificate[:own_certificate.index("\nssh ") + 1]
 
         said = self.run_isolated(
             AWS,
+            # This starts a second simulated machine, with the name client.
             "boot 5 client\n",
             self.boot(["store1"], ["/mnt/disk1", "/mnt/disk2", "/mnt/disk3"]),
             self.follow("Set up the store"),

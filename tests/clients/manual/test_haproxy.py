@@ -37,7 +37,7 @@ class HAProxyTest(ServerTest):
         self.proxy.start(wait=False)
         self.addCleanup(self.proxy.kill)
         self.await_status("/admin/ready", 200)
-        # HAProxy gives up a server after one failed check until the first one has succeeded.
+        # Until a server has passed its first check, one failed check is enough for HAProxy to give it up.
         wait_for_log(self.proxy, "Health check for server ready/store1 succeeded")
 
     def await_status(self, path, status):
@@ -73,6 +73,7 @@ class HAProxyTest(ServerTest):
             self.freeze("master")
             wait_for_log(self.proxy, "Health check for server ready/store1 failed")
             os.kill(self.store.parts()["master"], signal.SIGCONT)
+            # The check has taken 4900 to 9999 ms, so it has failed by its timeout.
             self.assertRegex(self.proxy.log_text(), r"ready/store1 failed.* duration: (49|[5-9]\d)\d\dms")
             request_health()
 
@@ -80,6 +81,7 @@ class HAProxyTest(ServerTest):
         wait_for_log(self.proxy, f":{port} [")
 
     def test_a_client_of_a_frozen_machine_is_disconnected(self):
+        """HAProxy must close the connection before the client's own timeout ends."""
         with wait_for("a client connects", self.connect, ignoring=OSError) as connection:
             self.freeze("master")
             with self.assertRaises(OSError) as raised:
@@ -89,6 +91,8 @@ class HAProxyTest(ServerTest):
             self.assertNotIsInstance(raised.exception, TimeoutError)
 
     def test_a_store_that_refuses_puts_stays_reachable(self):
+        """With its only volume frozen, the store is not ready. HAProxy then uses its second backend, so
+        the 503 comes from larder."""
         self.freeze("a")
         wait_for_log(self.proxy, "'ready' has no server")
         self.await_status("/admin/ready", 503)

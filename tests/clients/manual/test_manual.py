@@ -59,6 +59,7 @@ class TreeTest(unittest.TestCase):
         return run_command(self.top / "tools/internal" / name, *arguments, cwd=self.top, **options)
 
     def write(self, name, text):
+        """Writes a file of the manual. In its name and its text, @ stands for "larder-"."""
         (self.manual / name.replace("@", "larder-")).write_text(text.replace("@", "larder-"))
 
     def replace(self, name, old, new):
@@ -91,6 +92,7 @@ class CitationsTest(TreeTest):
         self.assertRegex(abbreviated(said), r"cited.txt:\d+: @volume\(8\) has no heading 'Disks'")
 
     def test_only_a_release_may_cite_a_former_page(self):
+        # cited.txt lists what released programs cite, and moved.txt knows the page below as a former one.
         for name, status in ("cited.txt", 0), ("other.txt", 1):
             self.write(name, "@runbooks(7)\n")
             self.run_internal("check-links.py", "tools/manual/" + name, exit_status=status)
@@ -153,16 +155,20 @@ class ManTest(TreeTest):
         script = (self.top / "tools/package/image-man.sh").read_text()
         script = script.replace("/usr/share/doc/larder", str(self.top))
         for page in self.top.glob("man/*/*"):
+            # A page that begins with .so only refers to another page.
             if not page.read_text().startswith(".so "):
                 text = run_command("sh", "-c", script, "man", page.name).stdout
                 self.assertTrue(text.startswith("# %s - " % page.stem), page.name)
                 # The image prints the pages of all sections together, as for "offsite".
+                # It must have as many tables of options as the pages for man, whose cells are in T{ and T}.
                 sections = "".join(path.read_text() for path in self.top.glob(f"man/*/{page.stem}.?"))
                 self.assertEqual(text.count("\n| Option | Meaning |"),
                                  sections.count("T{\nOption\nT}|T{\nMeaning\n"), page.name)
 
 
 class Page(html.parser.HTMLParser):
+    """Collects a page's anchors, its links, and the URLs that a browser loads with it."""
+
     def __init__(self, path):
         super().__init__()
         self.ids, self.links, self.loads = set(), [], []
