@@ -1,4 +1,13 @@
-"""Follows larder-production(7) and its runbooks on three simulated machines."""
+"""Follows larder-production(7) and its runbooks on three simulated machines.
+
+A test joins shell scripts into one, which fails at the first command that fails. on(HOST, COMMANDS) is a
+script for one machine, and $TOP is a directory that all machines share. runbook() and blocks() take their
+commands from the manual, and the module by_hand does the jobs of larder-by-hand(7). `boot N NAME` starts a
+machine without disks, and unplug() stops a machine and cuts its network.
+
+The shell function set_up_copy sets up a nightly offsite copy. run_night stores one object, deletes another
+unless it has --no-deletion, runs the copy, and checks that the copy has these changes.
+"""
 import re
 
 import by_hand
@@ -56,6 +65,7 @@ class ProductionTest(SimulatedMachinesTest):
         return "".join(self.blocks(section(PRODUCTION, f"Step {step}"), hosts, typed=True) for step in steps)
 
     def set_up_prometheus(self, host):
+        """Follows the section on `host`, with the new secret key and the example configuration for TLS."""
         text = section(METRICS, "Set up Prometheus").replace("# On monitor", f"# On {host}")
         text = text.replace("echo SECRET", f"{SECRET_KEY} $TOP/new-key")
         text = text.replace("promtool", "cp /etc/prometheus/prometheus{-secure,}.yml; promtool")
@@ -86,11 +96,14 @@ class ProductionTest(SimulatedMachinesTest):
             by_hand.replace_with_token("store1", "store3"),
             await_failover("store1"),
             on("store1", COMPARE_FILES)).stdout
+
+        # The token file that only root can read was enough for store3 to join.
         self.assertIn("root 600\nready\n", said)
         self.assertIn("\nsurvives: any two machines\n", said)
 
     def test_add_a_machine_and_replace_its_only_disk(self):
         said = self.run_isolated(
+            # Each machine uses only its first disk.
             *(self.install(host) + on(host, "sed -i 's|,/mnt/disk2.*||' /etc/larder/server.conf")
               for host in HOSTS),
             by_hand.found_cluster(),
@@ -103,6 +116,7 @@ class ProductionTest(SimulatedMachinesTest):
             by_hand.replace_only_disk(self, "store5"),
             await_failover("store5"),
             on("store5", COMPARE_FILES)).stdout
+        # The last status shows the volume of store5 as up.
         self.assertRegex(said.rpartition("\nready\n")[2], r"store5:3001\S* +up")
 
     def test_change_the_cluster_secret(self):
@@ -112,10 +126,12 @@ class ProductionTest(SimulatedMachinesTest):
             await_failover("store1"),
             on("store1", ADD_READER + "; set_up_copy"),
             *(on(host, "systemctl stop larder-server") for host in HOSTS),
+            # This creates a new cluster secret, and starts the existing store with it.
             by_hand.found_cluster(),
             await_failover("store2"),
             on("store2", "larder key list"),
             on("store1", "run_night")).stdout
+        # The access key from before the change still exists.
         self.assertRegex(said, r"\nreader +read")
 
     def test_from_the_package_to_a_new_disk_and_the_access_log(self):
@@ -139,7 +155,7 @@ class ProductionTest(SimulatedMachinesTest):
         self.assertRegex(said, r"(?s)>photos<.*\nready\n.*\nhello\n")
         self.assertRegex(said, rf'"access_key":"{user}".*"operation":"DeleteObject".*"status":204')
 
-    def test_larder_server(self):
+    def test_the_setup_and_the_runbooks_work_in_sequence(self):
         one_address = section(PRODUCTION, "Give the store one address") + section(PRODUCTION, "HAProxy")
         said = self.run_isolated(
             # Set up the store, a backup, monitoring and the proxies.
@@ -194,6 +210,7 @@ class ProductionTest(SimulatedMachinesTest):
             runbook("store3", "Remove a machine"),
             await_status("store1", "Failover needs a third machine"),
             on("store1", COMPARE_FILES),
+            # This cuts the proxy's network, so the last copy must work without the proxy.
             "ip link delete port$(cat $TOP/lb.pid)\n",
             on("store2", "run_night")).stdout
 
@@ -208,9 +225,13 @@ class ProductionTest(SimulatedMachinesTest):
         self.assertRegex(said, r"(?s)\nhello\n.*every replica was read; all is well\n"
                                r".*/var/backups/larder/index: \d+ keys.*SUCCESS: 1 rule files found")
         self.assertRegex(said, r"\nowner +admin,keys")
+        # `larder stat` has found one replica on each machine.
         self.assertCountEqual(re.findall(r"store(\d):300[12]\S* +there", said), "123")
+        # The request through nginx had no credentials, so the store refused it.
         self.assertIn("\nnginx: 403\n", said)
         self.assertRegex(said, r"\napp +read,write +/photos/\n")
         self.assertNotIn("store3", said.rpartition("\nready\n")[2])
+        # access_runbooks() prints 200 for a new access key, hello from a public bucket, and finally 403 for
+        # the removed access key and 200 for its successor.
         self.assertRegex(said, r"(?s)\n200\n.*hello\n.*403\n200\n")
         self.assertIn("\nhello through the proxy\n", said)

@@ -56,6 +56,7 @@ class Prometheus(ShardsTest):
         def write():
             self.expect(store.put(self.key(), b"value"), 201)
 
+        # An offsite copy reports to this URL. `age` is the number of seconds since its last success.
         report = store.url + "/admin/offsite?name=usb&schedule=nightly&age="
         self.expect(fetch("POST", report + "0"), 200)
         write()
@@ -72,11 +73,13 @@ class Prometheus(ShardsTest):
             for target in panel["targets"]:
                 query = target["expr"].replace("$store", "main").replace("$__rate_interval", "1m")
                 self.wait_for_series(query, write)
+        # This store has no shards and no certificates. Other tests below cover those metrics.
         for selector in re.findall(r"larder_(?!shard|\w*expiry)\w+(?:{.*?})?|up{.*?}", RULES):
             self.wait_for_series(selector)
-        # The machine may be full, or slow.
+        # Two alerts are tolerated, because the test machine may really be full or slow.
         self.wait_for_series('absent(ALERTS{alertname!~"LarderRoomLow|LarderReadsSlow"})')
 
+        # A nightly copy is overdue after 30 hours.
         self.expect(fetch("POST", report + str(31 * 3600)), 200)
         self.wait_for_alert(store, "The offsite copy usb is overdue")
         self.expect(fetch("POST", report.replace("age=", "failing")), 200)
@@ -95,7 +98,9 @@ class Prometheus(ShardsTest):
                     "eval_time": f"{minutes}m", "exp_samples": [
                         {"labels": f'{{alertname="{name}",target="hook"}}', "value": 1} for name in names]}
 
-        # The oldest event ages for 15 minutes, and seven events are dropped in minute 14.
+        # The oldest event ages for 15 minutes, and seven events are dropped in minute 14. LarderEventsLate
+        # fires once the age has been above 300 seconds for 5 minutes, and LarderEventsDropped fires for an
+        # hour after a drop.
         series = {"oldest_seconds": "0+60x15 0x90", "dropped_total": "0x13 7x90"}
         test = {"interval": "1m",
                 "input_series": [{"series": f'larder_webhook_{name}{{store="main",target="hook"}}',
@@ -117,6 +122,7 @@ class Prometheus(ShardsTest):
         for selector in re.findall(r"larder_shard\w+", RULES):
             self.wait_for_series(selector)
         store.volumes[0].kill()
+        # Each shard has lost one object, and the alert has the sum.
         self.wait_for_alert(store, "2 keys have no available replica")
 
     def test_credentials_and_tls(self):
@@ -138,7 +144,7 @@ class Prometheus(ShardsTest):
         self.expect(fetch("GET", store.url + "/admin/metrics"), 401)
         self.start_prometheus(store, "prometheus-secure.yml")
 
-        # The certificates are valid for two days.
+        # The certificates of both servers are valid for two days, and the alert's limit is 14 days.
         self.wait_for_series('count(ALERTS{alertname="LarderCertificateExpiring",alertstate="firing"}) == 2')
 
         # A corrupt CA file raises an alert for both servers.

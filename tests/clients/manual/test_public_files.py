@@ -1,8 +1,14 @@
-"""The nginx recipe of larder-one-machine(7) serves one bucket's files, and nothing else of the store."""
+"""The nginx recipe of larder-one-machine(7) serves one bucket's files, and nothing else of the store.
+
+The recipe publishes the bucket www, whose index.html says "Welcome". The tests run it on a simulated machine,
+and send each request of CASES from a second machine.
+"""
 from simulated_machines import SimulatedMachinesTest, on, section
 
 PAGE = "tools/manual/larder-one-machine.7.md"
 WELCOME = "200 <h1>Welcome</h1>"
+# nginx must serve the objects with "public", and never those with "secret". The bucket www2 is public too,
+# and its name begins like that of www.
 FILL = """
 larder bucket www2 --create --public on
 for key in private/a www2/a; do echo secret | larder put $key; done
@@ -44,6 +50,7 @@ CASES = {
     "/private/a": "404",
     "/www2/a": "404",
     "/admin/ready": "404",
+    # Appended to the bucket's name, this target would give /www2/a.
     "/ --request-target 2/a": "400",
     "/../private/a": "400",
     "/%2e%2e%2fprivate/a": "400",
@@ -59,6 +66,7 @@ CASES = {
 
 class PublicFilesTest(SimulatedMachinesTest):
     def assert_responses(self, setup, scheme):
+        """`setup` is a script that starts a store, and `scheme` says whether that store has TLS."""
         text = section(PAGE, "Serve public files under a domain")
         edit = f"sed -i s,https://127,{scheme}://127, /etc/nginx/conf.d/public-files.conf"
         said = self.run_isolated(

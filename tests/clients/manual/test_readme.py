@@ -1,4 +1,9 @@
-"""The README's commands, tools/start.sh, tools/demo.sh and tools/internal/check-links.py."""
+"""The README's commands, tools/start.sh, tools/demo.sh and tools/internal/check-links.py.
+
+The scripts run in a copy of the source, with a private network, and fail at the first command that fails.
+TERMINAL defines two shell functions: `start COMMAND` runs a store in the background with its output in
+store.log, and `stop` ends it. assert_shown() checks that the output which the README shows was printed.
+"""
 import os
 import pathlib
 import re
@@ -13,6 +18,7 @@ from command_runner import run_command
 from harness import ROOT
 from transcript import SECRET_KEY, TERMINAL, assert_shown, commands
 
+# Starts the demo, and runs the commands that it suggests after "Try".
 DEMO = TERMINAL + """
 start tools/demo.sh
 eval "$(sed -n '/^Try/,$s/^  //p' store.log)"
@@ -31,6 +37,7 @@ class ReadmeTest(CloneTest):
                         PATH="%s/prefix/bin:%s/bin:%s" % (self.home, VENV, self.env["PATH"]))
 
     def test_first_screen(self):
+        # The text before the first section fits a screen of 25 lines and 100 columns.
         self.assertLessEqual(sum(len(line) // 100 + 1 for line in self.first_screen.splitlines()), 25)
         self.assertIn("`make check`", self.first_screen)
         self.assertIn("`tools/test.sh`", self.first_screen)
@@ -58,6 +65,7 @@ class ReadmeTest(CloneTest):
         self.assertTrue(said.endswith("the volume is added\n"), said)
 
     def test_sections_for_one_machine(self):
+        # Only the sections "Use it" and GROW have commands.
         use, grow = self.scripts.values()
         # The reader presses Ctrl-C before each block.
         grow = re.sub(r"^(?=start .*disk4\n.*rebalance|rm )", "stop\n", grow, flags=re.M)
@@ -81,6 +89,7 @@ class ReadmeTest(CloneTest):
         self.assertRegex(said, r"\n/docs/LICENSE\n(?s:.*) LICENSE\n.* readme\n")
         assert_shown(said, self.sections[GROW])
         self.assertIn("/docs/LICENSE\n/docs/readme\n", said.partition("Rebuilding the index")[2])
+        # After the rebuild, the object has three replicas, and the volume of the fourth disk is up.
         self.assertRegex(said, r"(?s)( there, .*){3}\nready\n.*:3004 +up")
 
     def test_a_container_needs_no_root_access_key(self):
@@ -110,6 +119,9 @@ class ReadmeTest(CloneTest):
                 start tools/start.sh
                 curl -fsL localhost:3000/key
                 stop""").stdout
+
+        # A start from another directory used the same store, built nothing, and left only the test's own log
+        # there.
         self.assertTrue(said.endswith("kept"), said)
         self.assertNotIn("Building", said)
         self.assertEqual(os.listdir(self.home / "tmp"), ["store.log"])
@@ -124,6 +136,7 @@ class ReadmeTest(CloneTest):
                 "$start" --setup-only --dir=d
                 echo 'dir = e' >conf
                 "$start" --setup-only --config conf""")
+        # Each directory of a store gets a members.json.
         self.assertEqual(sorted(path.parent.name for path in self.home.rglob("members.json")),
                          ["-c", "a b", "d", "e"])
 
@@ -135,12 +148,13 @@ class ReadmeTest(CloneTest):
 
     def test_demo_has_the_ports_of_the_readme(self):
         use = self.scripts["Use it"]
+        # The console responds on port 3080, and nothing listens any more after the demo has stopped.
         said = self.run_isolated(DEMO + use + "curl -fs 127.0.0.1:3080; stop; ! ss -Hltn | grep .").stdout
         self.assertIn("127.0.0.1:3001,127.0.0.1:3002,127.0.0.1:3003", said)
         self.assertNotIn("is taken:", said)
         self.assertEqual(list((self.home / "tmp").iterdir()), [])
 
-    def test_demo_gives_way_where_ports_are_taken(self):
+    def test_a_second_demo_moves_to_free_ports(self):
         said = self.run_isolated(DEMO + "tools/demo.sh --once").stdout
         self.assertEqual(sorted(re.findall(r"Port (\d+) is taken: \w+ is on \d+", said)),
                          ["3000", "3001", "3002", "3003", "3080", "9000"])
@@ -167,6 +181,7 @@ class LinkCheckerTest(unittest.TestCase):
         return [line for line in lines if "check-links" not in line]
 
     def test_every_spelling_of_a_reference_to_a_section(self):
+        # Each text refers to one heading. WORD becomes "disk", which is right, and then "disc".
         for name, text in [("a.c", "/* See @a(7),\n * 'The master's\n * WORD'. */"),
                            ("a.c", 'f("see @"\n  "a(7), \'The mas" \\\n  "ter\'s WORD\'");'),
                            ("a.c", 'f("see \'The master\'s\\n"\n  "WORD\' in @a(7)");'),

@@ -1,6 +1,24 @@
 """Follows larder-secrets(7) on simulated machines, searches their raw disks, and tries leaked secrets.
 
-support/jobs.py explains the shell functions, such as `says`, `refuses` and `plug`.
+A test joins shell scripts into one, which fails at the first command that fails. on(HOST, COMMANDS) is a
+script for one machine, and $TOP is a directory that all machines share. The scripts use these functions, from
+the shell files in support/:
+
+    expect STATUS PATTERN COMMAND  checks the command's exit status and output
+    says, refuses                  expect the status 0, or the status 1 and an unchanged machine
+    await COMMAND                  repeats the command until it succeeds
+    plug IMAGE MOUNT               mounts the disk $TOP/IMAGE.img, which is empty if the name is new
+    fill, intact                   store 30 objects, and check that they are unchanged
+    set_up_copy, run_night         set up an offsite copy, and check that a run copies new changes
+    add_users, describe_users      add a policy and the access keys app, ann and job, and print them
+    copy_secrets NAME              copies the machine's secrets to $TOP/NAME, as a thief would
+    derive_credentials NAME        adds sessions, a presigned URL and a certificate to that copy
+    try_credentials NAME           prints "works" or "refused" for each credential in that copy
+    begin_replacing                starts `larder secrets replace --yes` in the background
+    end_replacing PATTERN          waits until that command has succeeded, and checks its output
+
+$CA is the store's ca.pem, and $SECURITY is the folder with the machine's secrets. In the procedure LEAK, step
+2 runs `larder secrets replace` on one machine, and step 3 gives another machine the new secrets.
 """
 import base64
 import json
@@ -51,6 +69,7 @@ REFUSES_TO_START = ("expect 1 '' systemctl start larder-server\n"
                     "says 'missing or outdated' journalctl -u larder-server")
 SAME_USERS = "describe_users | diff - $TOP/users"
 READY = "await larder status; says ^ready larder status"
+# Waits until the store accepts uploads, although one machine is down.
 READY_WITHOUT_ONE = "await 'echo | larder put probe'"
 ONLY_THE_CA = ("ls /mnt/disk*/larder/security*/* | diff - <(printf '%s/ca.pem\\n' "
                "/mnt/disk1/larder/security /mnt/disk2/larder/security-copy)")
@@ -58,6 +77,7 @@ KEEP_OLD_SECRETS = """
 cd /mnt/disk1/larder
 cp "$(awk -F'"' '/^secret =/ {print $2}' client.conf)" ~/old-secret; cp $CA ~/old-ca.pem
 """
+# curl exits with 60 if it does not trust the server's certificate.
 OLD_SECRETS_FAIL = READY + """
 expect 1 '403.*different cluster secret' larder ls --secret ~/old-secret
 says 403 status_of -u app:$(secret_key_of app $TOP/old/credentials) https://localhost:9000
@@ -66,18 +86,25 @@ expect 60 '' curl -s --cacert ~/old-ca.pem https://localhost:9000
 
 
 def follow(hosts, heading, *steps, **fill):
-    """Returns a script that runs the numbered steps below a heading, or all of them, on each machine."""
+    """Returns a script that runs the numbered steps below a heading, or all of them, on each machine.
+
+    Each keyword names a text in the page's commands, and its value replaces that text.
+    """
     page = by_hand.PAGE if heading in (INSTALL, BY_HAND) else PAGE
     return "".join(runbook(host, heading, steps, page, **fill) for host in hosts)
 
 
 def new_secret(hosts, prefix="larder-new-ca:"):
-    """Returns a script that stops these machines, and starts them with a new cluster secret."""
+    """Returns a script that stops these machines, and starts them with a new cluster secret.
+
+    The default prefix of the secret makes the machines derive a new CA too.
+    """
     fill = {"store2 store3": " ".join(hosts[1:]), "larder-new-ca:": prefix}
     return follow(hosts, INSTALL, 1) + follow(hosts[:1], INSTALL, 2, **fill) + follow(hosts, INSTALL, 3)
 
 
 def rotate_all(host):
+    """Returns a script that gives all access keys new secret keys, and saves those in ~/new-keys."""
     return follow([host], BY_HAND, 3, larder="says 'ended all sessions.*replace them yourself' larder")
 
 
@@ -93,6 +120,7 @@ class ThreeMachines(SecretsTest):
             for path in pathlib.Path(ROOT, "tests").glob(pattern):
                 shutil.copy(path, modules)
         return "".join([
+            # store5 is not part of the store. It runs an OpenID Connect issuer and a webhook target.
             *(self.new_machine(host, disks=2) for host in [*HOSTS, "store5"]),
             on("store5", f"python3 {modules}/secret_peers.py &>$TOP/peers.out &\n"
                          "until [ -s $TOP/job-token ]; do kill -0 $!; sleep 0.05; done"),
@@ -164,7 +192,10 @@ class ThreeMachines(SecretsTest):
         self.assertEqual(self.secrets_on("*.img", "store1", "store3", "new"), set())
 
     def test_no_job_puts_a_secret_on_a_data_disk(self):
-        """The secrets of the operator are in MinIO's variables. As a control, store2 drops the setting."""
+        """The secrets of the operator are in MinIO's variables.
+
+        As a control, store2 finally drops `secrets-dir`, which moves its secrets onto a data disk.
+        """
         dirs, hosts = "/mnt/disk{1,2}/larder", [*HOSTS, "store5"]
         self.run_isolated(
             SECRETS_IN_VARIABLES,
@@ -216,6 +247,8 @@ class ThreeMachines(SecretsTest):
 
 class SmallStores(SecretsTest):
     def first_machine(self):
+        """Returns a script that starts a store, moves its secrets off the data disks, backs them up, and then
+        adds users."""
         return (self.new_store("store1", disks=2, settings=["listen=0.0.0.0"])
                 + on("store1", "fill; set_up_copy")
                 + follow(["store1"], TURN_ON, **{"config set": "config set --yes"})
@@ -331,6 +364,7 @@ class Search(unittest.TestCase):
     def test_every_encoding_is_found(self):
         secret, other = random.Random(1).randbytes(32), random.Random(2).randbytes(32)
         forms = [secret, secret.hex().encode(), secret.hex().upper().encode(), quote(secret).encode()]
+        # Base64 encodes groups of three bytes, so each of these offsets gives another text.
         for offset in 30, 31, 32:
             data = bytes(offset) + secret + b"end"
             pem = base64.encodebytes(data)
@@ -338,6 +372,7 @@ class Search(unittest.TestCase):
                       base64.urlsafe_b64encode(data)]
         for form in forms:
             with self.subTest(form), tempfile.NamedTemporaryFile(buffering=0) as image:
+                # The secret follows a hole, and its encoding crosses the boundary between two blocks.
                 image.seek(100 * BLOCK - 20)
                 image.write(form)
                 self.assertEqual(search([image.name], [("bytes", secret), ("hex", secret.hex().encode()),

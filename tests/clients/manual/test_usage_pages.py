@@ -1,4 +1,8 @@
-"""Runs the examples of the pages on everyday use, and compares what they print with what the pages show."""
+"""Runs the examples of the pages on everyday use, and compares what they print with what the pages show.
+
+follow() runs the commands below the given headings of a page, so the manual supplies the names of the users,
+buckets and objects. In an expected output, # stands for a part that varies, such as a time or an ID.
+"""
 import os
 import pathlib
 import re
@@ -129,6 +133,7 @@ class Applications(PageTest):
         self.follow("Mount a bucket", page="larder-overview.7.md")
 
         self.assertEqual(self.run_at_home("cat", "photos/cat.jpg").stdout_bytes, FILES["cat.jpg"])
+        # The manual's mount cannot append to an object.
         self.run_at_home("sh", "-c", "echo more >>photos/cat.jpg", exit_status=FAILURE)
         wait_for("the mount is idle",
                  lambda: self.run_at_home("fusermount3", "-u", "photos", exit_status=ANY).exit_status == 0)
@@ -169,6 +174,7 @@ class Security(PageTest):
             curl -s -w '%{{http_code}}' --cacert ca.pem -u shop:$secret -X PUT https://store1:9000/invoices
             """).stdout, "200")
 
+        # The auditor may only read below /photos/2030/, and that access key has an expiry.
         self.follow("Permissions")
         self.assertEqual(self.statuses("auditor", "GET /photos?prefix=2030/", "GET /photos",
                                        "PUT /photos/2030/a"), [200, 403, 403])
@@ -186,6 +192,8 @@ class Security(PageTest):
         self.assertEqual(self.statuses("laptop", "PUT /vault/a", "GET /vault/a", "GET /vault",
                                        "DELETE /vault/a"), [200, 200, 200, 204])
         listed = self.run_at_home("larder", "ls", "--versions", "vault/").stdout
+        # The DELETE has kept an old version. The client can destroy neither that version nor the bucket and
+        # its settings.
         version = re.search(r"\d+v", listed)[0]
         self.assertEqual(self.statuses("laptop", "DELETE /vault/a?versionId=" + version, "DELETE /vault",
                                        "PUT /vault?versioning", "DELETE /vault?lifecycle"), [403] * 4)
@@ -206,6 +214,7 @@ class Security(PageTest):
                           "Changed 'auditor' in the store.\n  Permissions:  read\n"
                           "  Prefixes:     /photos/ /videos/\nRemoved 'auditor' from the store.")
         self.follow("Rotate an access key")
+        # No access key has an expiry any more, so the table lacks that column.
         self.assert_listed("admin admin,keys (all objects)", "shop read,write /invoices/",
                            "camera policy (policies: upload-only)", "ann policy (policies: own-folder)",
                            "laptop policy (policies: keep-history)", "gallery2 read,write /photos/")
@@ -219,6 +228,7 @@ class Security(PageTest):
 class AnotherMachine(PageTest):
     def test_the_variables_reach_the_access_keys(self):
         [(_, exports)] = blocks("larder.1.md", "Choosing a master")
+        # The example must use the administrator's access key, and this store has no store2.
         exports = exports.replace("=gallery", "=admin").replace("=SECRET_KEY", "=" + self.store.account()[1])
         exports = exports.replace(",https://store2:3000", "")
         done = self.run_at_home("bash", "-ec", exports + "unset LARDER_STORE; larder key list")
@@ -273,6 +283,7 @@ removed the bucket docs""")
 
 class Objects(PageTest):
     PAGE = "larder.1.md"
+    # This store listens only on loopback.
     LISTEN = []
 
     def test_the_page(self):
@@ -287,6 +298,8 @@ class Objects(PageTest):
         self.assertEqual(self.run_at_home("larder", "ls").stdout.split(),
                          ["/docs/kitten.jpg", "/docs/welcome", "/www/css/main.css", "/www/index.html"])
         self.assert_prints("cmp cat.jpg copy.jpg; diff -r site restored; larder get docs/welcome", "hello")
+
+        # The section searches by name, by a pattern, and for the largest objects.
         self.assertRegex(self.follow("Find objects"), r"^(/docs/kitten.jpg\n){2} +47K .* /docs/kitten.jpg\n")
 
         (self.home / "site/index.html").write_text("<h1>Hello</h1>\n")

@@ -7,7 +7,7 @@ import subprocess
 from clone import CloneTest
 from harness import patience
 
-# What is typed, and what Tab adds to it.
+# What is typed, and what Tab adds to it. The shell's working directory is a copy of the source.
 CASES = [
     ("larder rebal", "ance"),
     ("larder reti", "re"),
@@ -19,7 +19,7 @@ CASES = [
     ("larder --vers", "ion"),
     ("larder put key READ", "ME.md"),
     ("larder put --no-md", "5"),
-    ("larder put --type READ", ""),
+    ("larder put --type READ", ""),  # A content type is not a file, so README.md is not offered.
     ("larder bucket photos --public of", "f"),
     ("larder bucket photos --quo", "ta"),
     ("larder undo --dry", "-run"),
@@ -33,7 +33,7 @@ CASES = [
     ("larder-master --sync=f", "ull"),
     ("larder-master --relay --config LIC", "ENSE"),
     ("larder-volume -d comm", "on"),
-    ("larder-volume --dir LIC", ""),
+    ("larder-volume --dir LIC", ""),  # LICENSE is not a directory.
     ("~/bin/larder-volume --scr", "ub-days"),
 ]
 

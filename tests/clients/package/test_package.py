@@ -1,4 +1,9 @@
-"""Tests make install, uninstall and deb, and the servers' notifications to a service manager."""
+"""Tests make install, uninstall and deb, and the servers' notifications to a service manager.
+
+run_in_clone() runs a script in a copy of the source, and fails at the first command that fails.
+run_isolated() adds a private network, so that the default ports are free: 3000 for the master, 3001 for a
+volume, 3080 for the console and 9000 for S3.
+"""
 import json
 import os
 import re
@@ -13,6 +18,8 @@ from harness import ROOT, ClusterTest, fetch, patience
 
 S3 = ("curl -fsS --retry 30 --retry-connrefused --aws-sigv4 aws:amz:us-east-1:s3"
       " -H x-amz-content-sha256:UNSIGNED-PAYLOAD")
+# container.sh simulates Docker. `compose_up COMMAND CHECK...` starts a container, and waits until CHECK
+# succeeds in it. `publish PORT...` forwards ports into the container.
 CONTAINER_SH = shlex.quote(os.path.join(ROOT, "tests/clients/support/container.sh"))
 
 
@@ -23,6 +30,7 @@ class InstallTest(CloneTest):
                 for path in top.rglob("*") if not path.is_dir()}
 
     def test_uninstall_takes_away_what_install_brought(self):
+        # Any new file in this folder must be installed as an example.
         self.run_in_clone("mkdir -p tools/monitoring; touch tools/monitoring/new.yml")
         self.run_in_clone("make install DESTDIR='~/a b'")
 
@@ -51,6 +59,8 @@ class InstallTest(CloneTest):
         self.assertIn(doc / "tools/manual/larder-production.7.md", links)
         self.assertIn(doc / "tools/manual/README.md", links)
         self.assertEqual([link for link in links if not link.is_file()], [])
+
+        # A link to a file that is not installed has become plain text.
         self.assertIn("tests every feature (`tests/README.md` in the source tree)",
                       (doc / "README.md").read_text())
         self.run_in_clone("make uninstall DESTDIR=~/root")
@@ -92,6 +102,8 @@ class InstallTest(CloneTest):
                          r".*libzip.*, libjose0,")
 
     def test_a_later_commit_has_a_higher_package_version(self):
+        # The script builds a package in a tree that only lies within another repository, and then makes four
+        # commits in the tree itself. Its last line checks that a DEBVERSION of another release is refused.
         release, plain, *later = self.run_in_clone("""
             bin/larder --version | cut -d ' ' -f 2
             git init -q ~; git -C ~ -c user.name=a -c user.email=a commit -qm outer --allow-empty
@@ -127,7 +139,7 @@ class InstallTest(CloneTest):
         self.assertEqual((self.clone / "ports").read_text().split(),
                          ["127.0.0.1:3000", "127.0.0.1:3001", "127.0.0.1:9000"])
 
-    def test_the_service_runs_an_open_store_that_the_command_finds(self):
+    def test_the_command_finds_the_services_store_before_and_after_its_first_access_key(self):
         said = self.run_isolated("""
             mount -t tmpfs none /var/lib; mount -t tmpfs none /run
             tools/package/start-server.sh bin/larder tools/package &>server.log &
@@ -146,6 +158,7 @@ class InstallTest(CloneTest):
                          ["127.0.0.1:%d" % port for port in (3000, 3001, 3080, 9000)])
 
     def test_the_service_refuses_to_run_next_to_the_separate_services(self):
+        """The link in /run/systemd/units is how systemd marks a running unit."""
         for unit in "larder-master.service", "larder-volume@2.service":
             said = self.run_isolated("""
                 mount -t tmpfs none /var/lib; mount -t tmpfs none /run
@@ -211,7 +224,7 @@ class InstallTest(CloneTest):
 
         self.assertEqual(re.findall("<Name>(.*?)<", said), sorted(self.env["LARDER_BUCKETS"].split(",")))
 
-    def test_get_where_only_the_master_knows_the_volume_as_with_compose(self):
+    def test_get_works_if_only_the_master_can_resolve_the_volumes_name(self):
         self.run_isolated("""
             echo '127.0.0.1 volume1' >hosts; echo 'me for-this-test admin' >keys
             bin/larder-volume --dir data 2>volume.log &
@@ -223,6 +236,9 @@ class InstallTest(CloneTest):
 
 
 class NotifyTest(ClusterTest):
+    """The test acts as systemd, and receives the servers' messages on the socket in NOTIFY_SOCKET. A name
+    that begins with @ is an abstract socket."""
+
     def setUp(self):
         self.cluster = self.new_cluster(volumes=1, start=False)
 
@@ -242,6 +258,7 @@ class NotifyTest(ClusterTest):
             manager = self.listen_as_manager(name)
             self.start_with_socket(server, name)
             self.assertEqual(manager.recv(100), b"READY=1")
+            # A reload neither ends the server nor sends a message.
             server.process.send_signal(signal.SIGHUP)
             self.expect(fetch("GET", server.url + "/admin/health"), 200)
             server.stop()
@@ -259,6 +276,7 @@ class NotifyTest(ClusterTest):
         manager = self.listen_as_manager(self.cluster.path("notify"))
         manager.setblocking(False)
         for server in self.cluster.servers():
+            # The server cannot start, because its port is in use.
             with socket.create_server(("127.0.0.1", server.port)):
                 self.start_with_socket(server, self.cluster.path("notify"))
                 self.assertEqual(server.process.wait(60 * patience()), 1)
@@ -266,6 +284,7 @@ class NotifyTest(ClusterTest):
             self.assertRaises(BlockingIOError, manager.recv, 100)
 
     def test_a_manager_that_is_not_there_is_only_logged(self):
+        # The first socket does not exist, and the second name is too long for a socket.
         for server, name in zip(self.cluster.servers(), ("missing", "long" * 50)):
             self.start_with_socket(server, self.cluster.path(name))
             server.wait_ready()

@@ -1,4 +1,8 @@
-"""The package's purge names the directories that hold the store, and deletes none of them."""
+"""The package's purge names the directories that hold the store, and deletes none of them.
+
+The purge lists a configured directory only if a server has used it, which the files members.json, .larder and
+CURRENT show. The script runs on a simulated machine, and fails at the first command that fails.
+"""
 import shlex
 
 from simulated_machines import SimulatedMachinesTest, on
@@ -14,6 +18,7 @@ INSTALL = "apt install larder_1.deb >/dev/null\n"
 # It has a byte order mark, CRLF, comments, quotes, and directories that are not the store's.
 SERVER_CONF = ('\ufeffdir = /mnt/a, /mnt/b c\r\n# dir = /mnt/unused\r\n DIR="/mnt/d" # new\r\n'
           "other-dir = /mnt/unused\r\ndir = /mnt/missing,/mnt/minio,/mnt/e")
+# Only server.conf separates directories with commas, so "/mnt/v,2" is one directory.
 KEPT = ["/mnt/a", "/mnt/b c", "/mnt/d", "/mnt/e", "/mnt/index", "/mnt/v,2", "/var/lib/larder"]
 
 
@@ -33,4 +38,7 @@ class PurgeTest(SimulatedMachinesTest):
                 {PURGE}
                 id larder >&2
                 ls {shlex.join(KEPT)} /mnt/a/members.json >&2""")).stdout
+
+        # The first purge has removed the user larder, and has printed nothing. The second purge lists the
+        # directories between its first and its last line.
         self.assertEqual([line.strip() for line in said.splitlines()[1:-1]], KEPT)
