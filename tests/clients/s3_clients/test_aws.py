@@ -1,5 +1,9 @@
-"""Tests the aws command. It sends bodies with their SHA-256 over HTTP, and in chunks with a trailing CRC over
-TLS."""
+"""Tests the aws command, over HTTP and over TLS.
+
+aws sends bodies with their SHA-256 over HTTP, and in chunks with a trailing CRC over TLS. It uses a multipart
+upload from 8 MiB on. curl_native() and expect_stored() bypass S3, and reach the bucket's objects through
+larder's native API.
+"""
 import os
 
 from client_store import CA, MIB, ClientTest, random_bytes, sample_files
@@ -42,6 +46,7 @@ class Plain(ClientTest):
 
     def test_file_after_an_empty_file(self):
         """If the empty file gets no `100 Continue`, aws misreads the connection's next response and hangs."""
+        # The files are sent one at a time, and every second file is empty.
         self.write_files(".aws", {"config": b"[default]\ns3 =\n  max_concurrent_requests = 1\n"})
         files = {"%d" % number: b"x" * (number % 2) for number in range(6)}
         self.write_files("up", files)

@@ -1,5 +1,8 @@
-"""Tests boto3. It sends bodies with their SHA-256 over HTTP, and in chunks with a trailing checksum over
-TLS."""
+"""Tests boto3, over HTTP and over TLS.
+
+boto3 sends bodies with their SHA-256 over HTTP, and in chunks with a trailing checksum over TLS.
+expect_stored() reads objects through larder's native API, to check that no framing was stored with them.
+"""
 import concurrent.futures
 import contextlib
 import gzip
@@ -66,6 +69,7 @@ class Plain(ClientTest):
     def test_metadata_survives_parts_and_copies(self):
         fields = {"ContentType": "text/csv", "ContentEncoding": "gzip", "CacheControl": "max-age=5",
                   "ContentDisposition": 'attachment; filename="a b"', "Metadata": {"owner": "a  b"}}
+        # boto3 uses a multipart upload from 8 MiB on.
         for size in (10, 9 * MIB):
             data = gzip.compress(random_bytes(size), 0)
             self.s3.upload_fileobj(io.BytesIO(data), **self.target, ExtraArgs=dict(fields))
@@ -104,6 +108,7 @@ class Plain(ClientTest):
 
     def test_presigned_urls(self):
         target = {"Bucket": self.bucket, "Key": "a b+ü/key"}
+        # These are boto3's names for Signature Versions 2 and 4.
         for version in ("s3", "s3v4"):
             sign = self.cluster.boto3(signature_version=version).generate_presigned_url
             self.write_files(".", {"file": version.encode()})
@@ -123,10 +128,12 @@ class Plain(ClientTest):
     def test_put_that_breaks_off_leaves_the_old_value(self):
         etag = self.put("key", b"old")["ETag"]
         url = urllib.parse.urlsplit(self.s3.generate_presigned_url("put_object", self.target))
+        # The client announces 17 MiB, sends 16 MiB, and closes the connection.
         with Raw(url.port, tls=self.TLS).sock as sock:
             sock.sendall(("PUT %s?%s HTTP/1.1\r\nHost: %s\r\nContent-Length: %d\r\n\r\n" % (
                 url.path, url.query, url.netloc, 17 * MIB)).encode() + random_bytes(16 * MIB))
             self.assertEqual(self.get("key"), b"old")
+        # The condition proves that the object is still the old one.
         self.put("key", b"new", IfMatch=etag)
 
     def test_upload_goes_on_after_all_servers_were_killed(self):

@@ -17,7 +17,7 @@ class Plain(ClientTest):
         super().setUp()
         self.s3 = self.cluster.boto3()
         self.s3.create_bucket(Bucket=self.bucket)
-        self.data = random_bytes(9 * MIB)
+        self.data = random_bytes(9 * MIB)  # boto3 uses multipart uploads and copies from 8 MiB on.
 
     def upload(self, **arguments):
         self.s3.upload_fileobj(io.BytesIO(self.data), self.bucket, "key", ExtraArgs=arguments)
@@ -26,7 +26,7 @@ class Plain(ClientTest):
         return self.s3.get_object_attributes(Bucket=self.bucket, Key=key,
                                              ObjectAttributes=["Checksum"])["Checksum"]
 
-    def test_full_object(self):
+    def test_a_checksum_of_the_full_object_is_verified_and_stored(self):
         with self.assertRaisesRegex(ClientError, "BadDigest"):
             self.upload(ChecksumCRC32=crc32(b"other"))
         self.assertNotIn("Contents", self.s3.list_objects_v2(Bucket=self.bucket))

@@ -1,14 +1,19 @@
-"""A replica of a 4 KiB object takes one block, with the checksum and the type that clients send."""
+"""A replica of a 4 KiB object takes one block, with the checksum and the type that clients send.
+
+larder packs the checksum and the type into one extended attribute of the replica's file. That attribute must
+fit in the inode, or the file system allocates a second block for it.
+"""
 import os
 import pathlib
 
 from client_store import CA, ClientTest, random_bytes
 
 KEY = "photos/2024/summer holidays/IMG_20240712_183015.jpg"
-SIZE, INODE_VALUE_MAX = 4096, 60
+SIZE = 4096
+INODE_VALUE_MAX = 60  # This is COMPACT_INODE_MAX, the longest packed attribute that a volume writes.
 
 
-def holds(path, data):
+def has_content(path, data):
     try:
         return path.read_bytes() == data
     except FileNotFoundError:  # The master has just removed an overwritten object.
@@ -30,7 +35,7 @@ class Plain(ClientTest):
         """The replicas' own headers are checked too, because a rebuild depends on them."""
         head = self.s3.head_object(Bucket=self.bucket, Key=KEY, ChecksumMode="ENABLED")
         replicas = [path for volume in self.cluster.volumes for name in self.cluster.files(volume)
-                    if holds(path := pathlib.Path(volume.dir, name), data)]
+                    if has_content(path := pathlib.Path(volume.dir, name), data)]
         self.assertEqual([path.stat().st_blocks * 512 for path in replicas], [SIZE] * self.VOLUMES)
         self.assertEqual([os.listxattr(path) for path in replicas], [["user.larder.info"]] * self.VOLUMES)
         headers = self.expect(self.curl_native(KEY), 200).headers
@@ -58,7 +63,7 @@ class Plain(ClientTest):
         """Version 2 of aws sends this checksum. boto3 can send it, but not compute it."""
         data, content_type = bytes(SIZE), "text/html; charset=utf-8"
         self.s3.put_object(Bucket=self.bucket, Key=KEY, Body=data, ContentType=content_type,
-                           ChecksumCRC64NVME="ZILTZ+sitk4=")
+                           ChecksumCRC64NVME="ZILTZ+sitk4=")  # This is the checksum of 4,096 zeros.
         self.expect_one_block(data, content_type, "CRC64NVME")
 
 

@@ -25,5 +25,9 @@ class Sdks(ServerTest):
                       env=["MINIO_ROOT_USER=" + ROOT_USER, "MINIO_ROOT_PASSWORD=" + ROOT_PASSWORD])
         seen = self.observe(machine.settings["s3"])
         self.assertEqual(seen, self.observe(minio.url))
+
+        # "minio" and "v3" list the keys that remain after that SDK has deleted all listed objects. "acl" and
+        # "metadata" have the status and the stored metadata of an upload through a URL that version 2 of
+        # AWS's SDK has presigned with such an option.
         self.assertEqual(seen, {"minio": [], "v3": [], "acl": [200, {}],
                                 "metadata": [200, {"owner": "Ann B+C"}]})

@@ -5,7 +5,7 @@ from unittest import mock
 
 from client_store import MIB, ClientTest, random_bytes
 
-MEMORY = 48 * MIB  # S3 may add this much memory to a process.
+ADDED_MEMORY_MAX = 48 * MIB  # A transfer may raise a server's peak memory by this much.
 
 
 def crc(stream):
@@ -24,6 +24,7 @@ class LargeTest(ClientTest):
             super().setUpClass()
 
     def round_trip(self, size, upload):
+        """Stores a file with upload(), checks its download, and limits the growth of each server's memory."""
         before = {server: server.peak_memory() for server in self.cluster.servers()}
         s3, target = self.cluster.boto3(read_timeout=600), {"Bucket": self.bucket, "Key": "large"}
         s3.create_bucket(Bucket=self.bucket)
@@ -38,7 +39,7 @@ class LargeTest(ClientTest):
         for server, idle in before.items():
             added = server.peak_memory() - idle
             print("%s: %.1f MiB more" % (server.name, added / MIB))
-            self.assertLessEqual(added, MEMORY, server.name)
+            self.assertLessEqual(added, ADDED_MEMORY_MAX, server.name)
 
 
 class Plain(LargeTest):

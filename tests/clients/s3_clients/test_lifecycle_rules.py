@@ -16,6 +16,7 @@ def rule(**changes):
 
 
 def midnight_after(time, days):
+    """Returns when a rule with this number of days applies. S3 rounds up to the next midnight."""
     return (time + datetime.timedelta(days + 1)).replace(hour=0, minute=0, second=0, microsecond=0)
 
 
@@ -79,21 +80,31 @@ class Rules(ClientTest):
         # Each invalid rule gets its error code, and the stored rule remains.
         for code, rules in {
             "MalformedXML": [
-                rule(Status="enabled"), rule(Status=None), rule(Prefix="both"), rule(Filter=None),
+                # The status is misspelled or missing.
+                rule(Status="enabled"), rule(Status=None),
+                # A rule needs either a Prefix or a Filter.
+                rule(Prefix="both"), rule(Filter=None),
+                # Two conditions need an And, and a tag needs a value.
                 rule(Filter={"Prefix": "p", "Tag": TAG}), rule(Filter={"Tag": {"Key": "a"}}),
+                # An action is empty, has no valid number, or has two members that exclude each other.
                 rule(Expiration={}), rule(Expiration={"Days": "x"}), rule(NoncurrentVersionExpiration={}),
                 rule(Expiration={"Days": 1, "ExpiredObjectDeleteMarker": True})],
             "InvalidArgument": [
+                # A length or a number is just out of range, or the date is not at midnight.
                 rule(ID="x" * 256), rule(Expiration={"Days": 0}), rule(Expiration={"Days": -1}),
                 rule(Expiration={"Days": 2 ** 31}), rule(Expiration={"Date": "2030-01-01T01:00:00Z"}),
                 rule(NoncurrentVersionExpiration={"NewerNoncurrentVersions": 101}),
                 rule(AbortIncompleteMultipartUpload={"DaysAfterInitiation": 0})],
             "InvalidRequest": [
+                # The rule has no action, or names a tag twice.
                 rule(Expiration=None), rule(Filter={"And": {"Tags": [TAG, TAG]}}),
+                # No key is this long, and no size is in this range.
                 rule(Filter={"Prefix": "x" * 1025}),
                 rule(Filter={"And": {"ObjectSizeGreaterThan": 5, "ObjectSizeLessThan": 5}}),
+                # A delete marker has no tags, and an unfinished upload has no size.
                 rule(Filter={"Tag": TAG}, Expiration={"ExpiredObjectDeleteMarker": True}),
                 rule(Filter={"ObjectSizeLessThan": 5}, AbortIncompleteMultipartUpload=ABORT),
+                # NewerNoncurrentVersions needs a Filter instead of a Prefix.
                 rule(Filter=None, Prefix="", NoncurrentVersionExpiration={"NewerNoncurrentVersions": 1})],
             "InvalidTag": [rule(Filter={"Tag": {"Key": "", "Value": ""}})],
             "NotImplemented": [rule(Transitions=[{"Days": 30, "StorageClass": "GLACIER"}])],
@@ -114,6 +125,8 @@ class Rules(ClientTest):
             self.assertEqual({each["Expiration"] for each in (response, head, self.s3.get_object(**target))},
                              {'expiry-date="%s", rule-id="%s"' % (date, name)})
 
+        # The header names the matching rule that applies first. An old version, and an object that matches no
+        # rule, get no header.
         first = self.s3.put_object(**target)
         assert_expires(first, 7, "a%20%22week%22")
         assert_expires(self.s3.put_object(**target, Tagging="a=1"), 1, "tagged")

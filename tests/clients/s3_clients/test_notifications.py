@@ -1,4 +1,8 @@
-"""Real clients set notification rules."""
+"""Real clients set notification rules.
+
+The master has the webhook target "thumbs", which is a Receiver that records the events. An event has the
+object's key in URL encoding, so "a cat.jpg" arrives as "a+cat.jpg".
+"""
 import json
 import pathlib
 import re
@@ -96,11 +100,12 @@ class Clients(ClientTest):
     def test_mc_adds_an_existing_rule_once(self):
         add = [*self.mc_command(), "event", "add", "store/" + self.bucket, ARN, "--event", "put",
                "--ignore-existing"]
+        # Each of two rules is added twice.
         for filters in (["--suffix", "*.jpg"], []) * 2:
             self.run_client(*add, *filters)
         self.assertEqual(len(self.stored()), 2)
 
-    def test_a_typed_parser(self):
+    def test_the_parser_of_aws_lambda_powertools_accepts_the_events(self):
         class Record(S3RecordModel):
             eventSource: str  # The model accepts only "aws:s3", and so refuses MinIO's events too.
         self.s3.put_bucket_notification_configuration(**self.in_bucket, NotificationConfiguration=RULES)

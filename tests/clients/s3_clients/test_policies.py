@@ -1,4 +1,8 @@
-"""Bucket policies, ACLs, ownership controls and the public access block, through boto3 and aws."""
+"""Bucket policies, ACLs, ownership controls and the public access block, through boto3 and aws.
+
+`self.s3` is an administrator, and `self.anyone` is an anonymous client. The rules also apply to larder's
+native HTTP API, which refuses an anonymous request with 401 and any other request with 403.
+"""
 import json
 import pathlib
 import re
@@ -7,6 +11,8 @@ from client_store import KEY, MIB, REGION, SECRET, ClientTest, random_bytes
 from command_runner import FAILURE
 from harness import ROOT, curl
 
+# Each access key has these permissions. ann is limited to /elsewhere/, so she needs a policy or an ACL for
+# the test's bucket. `download` is like `read`, but allows no listings and no old versions.
 ACCOUNTS = {"ann": "read,write /elsewhere/", "writer": "read,write", "dropper": "write",
             "fetcher": "download"}
 EVERYONE = "http://acs.amazonaws.com/groups/global/AllUsers"
@@ -90,6 +96,7 @@ class AccessTest(ClientTest):
                 for grant in acl["Grants"]]
 
     def block(self, *switches):
+        """Replaces the public access block, so that only these switches are on."""
         self.s3.put_public_access_block(
             **self.in_bucket, PublicAccessBlockConfiguration=dict.fromkeys(switches, True))
 
@@ -98,6 +105,7 @@ class AccessTest(ClientTest):
             **{**self.in_bucket, **arguments}, OwnershipControls={"Rules": [{"ObjectOwnership": ownership}]})
 
     def test_a_policy_makes_a_prefix_public_until_it_is_deleted(self):
+        # While the bucket has no policy, a writer may ask for it and delete it.
         self.assert_refused("NoSuchBucketPolicy", self.client("writer").get_bucket_policy)
         self.client("writer").delete_bucket_policy(**self.in_bucket)
         self.expect_private("pub/b")
@@ -184,16 +192,23 @@ class AccessTest(ClientTest):
             self.statement("s3:PutObject", effect="Deny",
                            Condition={"StringNotEquals": {"s3:RequestObjectTag/kind": "plain"}}))
         self.addCleanup(self.s3.delete_bucket_policy, **self.in_bucket)
+
+        # Adding "versions" to a native request must not turn it into ListBucketVersions, which is allowed.
+        # ?record reads an object's index record, and ?unlinked lists hidden objects. Only the last request
+        # really lists versions.
         for query, status in (("a?record", 403), ("?unlinked", 403), ("?list&unlinked", 403), ("?list", 200)):
             path = "/%s/%s&versions" % (self.bucket, query)
             self.assertEqual(self.native_status(path, "-u", KEY + ":" + SECRET), status, path)
         self.assert_denied(self.s3.get_object_attributes, Key="a", ObjectAttributes=["ETag"])
+
+        # Without REPLACE, a copy ignores the request's tags, so they must not satisfy the condition.
         copy = {"Key": "c", "CopySource": self.bucket + "/pub/b", "Tagging": "kind=plain"}
         self.assert_denied(self.s3.copy_object, **copy)
         self.s3.copy_object(**self.in_bucket, **copy, TaggingDirective="REPLACE")
 
     def test_download_does_not_read_versions(self):
         fetcher = self.client("fetcher")
+        # Without versioning, the version "null" is the current object.
         fetcher.get_object(**self.in_bucket, Key="a", VersionId="null")
         self.s3.put_bucket_versioning(**self.in_bucket, VersioningConfiguration={"Status": "Enabled"})
         second = self.s3.put_object(**self.in_bucket, Key="a", Body=b"w")["VersionId"]
@@ -220,10 +235,14 @@ class AccessTest(ClientTest):
         writer = self.client("writer")
         for key in ("a", "pub/b"):
             writer.delete_object(**self.in_bucket, Key=key)
+
+        # A public access block protects the bucket, because deleting the bucket would remove the block.
         self.block("BlockPublicAcls")
         self.assert_denied(self.ann.delete_objects, Delete={"Objects": [{"Key": "a"}]})
         self.assertIn("admin permission", self.assert_denied(writer.delete_bucket))
         self.s3.delete_bucket(**self.in_bucket)
+
+        # A writer cannot create a bucket with tags, but can create and delete a plain bucket.
         body = ("<CreateBucketConfiguration><Tags><Tag><Key>k</Key><Value>v</Value></Tag></Tags>"
                 "</CreateBucketConfiguration>")
         self.assertEqual(curl("-X", "PUT", "-u", "writer:secret-of-writer", "-d", body,
@@ -231,13 +250,13 @@ class AccessTest(ClientTest):
         writer.create_bucket(**self.in_bucket)
         writer.delete_bucket(**self.in_bucket)
 
-    def test_what_is_not_implemented_is_refused(self):
+    def test_invalid_and_unsupported_policies_and_acls_are_refused(self):
         good = self.statement("s3:GetObject")
         for text in ("{", "[]", self.document(), self.document({**good, "Unknown": 1}),
                      self.document({**good, "Action": "s3:RestoreObject"}),
                      self.document({**good, "Resource": "arn:aws:s3:::other/*"}),
                      self.document({**good, "Condition": {"DateLessThan": {"aws:CurrentTime": "2030"}}}),
-                     self.document(*[good] * 300)):
+                     self.document(*[good] * 300)):  # This exceeds the limit of 20 KiB.
             self.assert_refused("MalformedPolicy", self.s3.put_bucket_policy, Policy=text)
         self.assert_refused("NoSuchBucket", self.s3.put_bucket_policy, Bucket="none",
                             Policy=self.document(good))
@@ -282,9 +301,11 @@ class AccessTest(ClientTest):
 
     def test_canned_acls_without_effect_are_accepted_as_in_earlier_releases(self):
         writer, other = self.client("writer"), {"Bucket": self.bucket + "-other"}
+        # By default, larder ignores the ACL of an upload, even if its name is invalid.
         for acl in ("public-read", "Private", "aws-exec-read", "publicRead"):
             writer.put_object(**self.in_bucket, Key="a", Body=b"v", ACL=acl)
             self.expect_private("a")
+        # The ACL of a new bucket is ignored if the client lacks `admin`, or if larder has no such ACL.
         for client, acl in ((writer, "public-read"), (self.s3, "log-delivery-write"),
                             (self.s3, "publicRead")):
             client.create_bucket(**other, ACL=acl)
@@ -292,6 +313,7 @@ class AccessTest(ClientTest):
             client.delete_bucket(**other)
 
     def test_a_writer_can_create_a_bucket_with_acls_off_but_not_on(self):
+        """ObjectWriter turns ACLs on, and BucketOwnerEnforced turns them off."""
         writer, other = self.client("writer"), {"Bucket": self.bucket + "-other"}
         self.assertIn("admin",
                       self.assert_denied(writer.create_bucket, **other, ObjectOwnership="ObjectWriter"))
@@ -299,14 +321,19 @@ class AccessTest(ClientTest):
             writer.create_bucket(**bucket, ObjectOwnership="BucketOwnerEnforced")
         self.assertEqual(writer.get_bucket_ownership_controls(**other)["OwnershipControls"],
                          {"Rules": [{"ObjectOwnership": "BucketOwnerEnforced"}]})
+        # Creating the existing bucket again has not changed it.
         self.assert_refused("OwnershipControlsNotFoundError", writer.get_bucket_ownership_controls)
 
     def test_the_acl_of_an_upload_counts_only_if_acls_are_on(self):
         public = {**self.in_bucket, "ACL": "public-read"}
+
+        # ObjectWriter turns ACLs on. The ACL of an earlier upload stays without effect.
         self.s3.put_bucket_acl(**self.in_bucket, ACL="private")
         self.s3.put_object(**public, Key="early", Body=b"v")
         self.set_ownership("ObjectWriter")
         self.expect_private("early")
+
+        # Each kind of upload now sets an ACL. Neither a copy nor an overwrite inherits an ACL.
         self.s3.put_object(**public, Key="put", Body=b"v")
         self.s3.copy_object(**public, Key="copy", CopySource=self.bucket + "/a")
         self.s3.copy_object(**self.in_bucket, Key="private", CopySource=self.bucket + "/put")
@@ -319,6 +346,7 @@ class AccessTest(ClientTest):
         self.s3.put_object(**self.in_bucket, Key="put", Body=b"v")
         self.expect_private("put")
 
+        # BucketOwnerEnforced turns ACLs off, so existing ACLs are ignored and public ones are refused.
         self.set_ownership("BucketOwnerEnforced")
         self.assertEqual(self.s3.get_bucket_ownership_controls(**self.in_bucket)["OwnershipControls"],
                          {"Rules": [{"ObjectOwnership": "BucketOwnerEnforced"}]})
@@ -333,6 +361,7 @@ class AccessTest(ClientTest):
         self.assert_refused("OwnershipControlsNotFoundError", self.s3.get_bucket_ownership_controls)
 
     def test_object_acls(self):
+        # Sharing an object needs the permission `download` as well as `write`.
         self.assert_denied(self.client("dropper").put_object_acl, Key="a", ACL="public-read")
         self.run_client("aws", "s3api", "put-object-acl", "--bucket", self.bucket, "--key", "a",
                         "--acl", "public-read")
@@ -382,6 +411,7 @@ class Encryption(ClientTest):
     VOLUMES = 1
 
     def test_the_example_in_the_manual(self):
+        """The example's policy refuses uploads that do not ask for server-side encryption."""
         self.cluster.master.stop()
         self.cluster.volumes[0].stop()
         self.cluster.volumes[0].argv.append("--encrypted-disks")
@@ -397,6 +427,7 @@ class Encryption(ClientTest):
                                                exit_status=FAILURE).stderr)
 
         target = {"Bucket": self.bucket, "Key": "k"}
+        # The policy also applies to a presigned URL and to a form, whose statuses are listed.
         for asked, statuses in (({}, [403, 403]), ({"x-amz-server-side-encryption": "AES256"}, [200, 204])):
             url = s3.generate_presigned_url(
                 "put_object", {**target, **({"ServerSideEncryption": "AES256"} if asked else {})})

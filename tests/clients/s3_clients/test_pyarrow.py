@@ -19,6 +19,7 @@ class Plain(ClientTest):
         rows = range(30000)
         table = pyarrow.table({"n": rows, "city": [("Köln", "New York", "a/b")[n % 3] for n in rows]})
         path = self.bucket + "/table"
+        # The second write deletes and replaces the files of the first.
         for _ in range(2):
             parquet.write_to_dataset(table, path, ["city"], filesystem=self.s3,
                                      existing_data_behavior="delete_matching")

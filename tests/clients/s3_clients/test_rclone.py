@@ -69,6 +69,7 @@ class Tls(Plain):
 class Many(RcloneTest):
     def test_thousands_of_keys(self):
         """The keys and the folders each need several pages. boto3 lists the same keys, and deletes them."""
+        # A page of a listing has at most 1,000 entries.
         names = sorted(form % number for number in range(1250) for form in ("%d", "%d.d/file"))
         self.write_files("up", {name: name.encode() for name in names})
         self.rclone("sync", "--fast-list", "--transfers=16", "up", self.remote)

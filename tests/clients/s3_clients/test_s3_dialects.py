@@ -1,4 +1,8 @@
-"""Responses have the members that clients read, harmless input is accepted, and extensions are refused."""
+"""Responses have the members that clients read, harmless input is accepted, and extensions are refused.
+
+The extensions are those of MinIO. `self.s3` is boto3, and `self.raw` is the tests' own S3 client, which can
+send any request. Its keywords become query parameters, except that `expires` makes it presign the URL.
+"""
 import io
 import os
 import time
@@ -30,7 +34,7 @@ class Dialects(ClientTest):
         return {name: content for name, content in caught.exception.response["Error"].items()
                 if name not in ("Message", "Resource")}
 
-    def test_crt(self):
+    def test_the_aws_common_runtime_client_uploads_and_downloads(self):
         crt = [os.path.dirname(VENV) + "/crt/bin/python", os.path.dirname(__file__) + "/crt_copy.py"]
         files = {str(size): random_bytes(size) for size in (0, 5 * MIB + 1)}
         self.write_files("up", files)
@@ -55,6 +59,7 @@ class Dialects(ClientTest):
         # A failed completion names the upload or the part that caused it.
         for number in (1, 2):
             etag = s3.upload_part(**self.target, **upload, PartNumber=number, Body=b"abc")["ETag"].strip('"')
+        # The parts are out of order, part 3 does not exist, and part 1 is too small.
         for numbers, expected in (
                 ((2, 1), {"Code": "InvalidPartOrder", **upload}),
                 ((1, 3), {"Code": "InvalidPart", **upload, "PartNumber": "3", "ETag": etag}),
@@ -65,7 +70,7 @@ class Dialects(ClientTest):
             self.assertEqual(found, expected)
 
     def test_a_client_with_a_wrong_clock_learns_the_time(self):
-        self.raw.skew = 7200
+        self.raw.skew = 7200  # The client's clock is two hours ahead.
         for query in ({}, {"expires": 60}):
             response = self.expect(self.raw.get("/", **query), 403)
             for name, ahead in (("ServerTime", 0), ("RequestTime", 7200)):
@@ -79,6 +84,7 @@ class Dialects(ClientTest):
         self.expect(self.raw.request("DELETE", self.path, **query), 204)
 
     def test_uploads_that_minio_would_turn_into_several_objects(self):
+        """MinIO unpacks a "snowball" archive, and stores a "fanout" upload under several keys."""
         client = minio.Minio(self.cluster.s3_address, access_key=KEY, secret_key=SECRET, secure=False)
         files = [SnowballObject("a", data=io.BytesIO(b"a"), length=1)]
         with self.assertRaisesRegex(minio.S3Error, "NotImplemented.*does not unpack"):
@@ -128,13 +134,16 @@ class Dialects(ClientTest):
             Policy=policy(statement("s3:*", "*")).ljust(1024))
         self.assertRegex(response["AssumedRoleUser"]["Arn"], r"^arn:aws:sts::\d{12}:assumed-role/\w+/[\w-]+$")
         self.assertRegex(response["AssumedRoleUser"]["AssumedRoleId"], r"^\w+:[\w-]+$")
-        self.assertEqual(response["PackedPolicySize"], 50)
+        self.assertEqual(response["PackedPolicySize"], 50)  # The policy has 1,024 of the allowed 2,048 bytes.
+
+        # A refused AssumeRole gets the error document of STS, and not that of S3.
         refusal = self.expect(ask(self.raw, PolicyArns="x"), 400)
         self.assertEqual(ElementTree.fromstring(refusal.body).tag,
                          "{https://sts.amazonaws.com/doc/2011-06-15/}ErrorResponse")
         self.assertEqual(text(refusal, "Error/Type"), "Sender")
 
     def test_escapes_in_a_policy(self):
+        """In a policy, ${$}, ${*} and ${?} stand for the literal characters, and are not wildcards."""
         arn, escaped = "arn:aws:s3:::" + self.bucket, "${$}${*}${?}"
         for operator in ("StringEquals", "StringLike"):
             session = Session.of(self.raw, Policy=policy(

@@ -1,4 +1,8 @@
-"""Sends every operation in botocore's model of S3. The unimplemented ones must change nothing."""
+"""Sends each operation in botocore's model of S3 that is not in IMPLEMENTED, and checks that nothing changes.
+
+Such an operation must get 501, unless UNSET has a status for it. A second test covers metadata in presigned
+URLs.
+"""
 import urllib.parse
 
 from client_store import KEY, SECRET, ClientTest
@@ -16,7 +20,7 @@ IMPLEMENTED = set("""
     PutBucketVersioning PutBucketNotification PutBucketNotificationConfiguration
     ListMultipartUploads ListObjects ListObjectsV2 ListObjectVersions ListParts PutObject UploadPart
     UploadPartCopy PutBucketAcl PutObjectAcl""".split())
-# These report or delete a setting that is never set.
+# These report or delete a setting that the test never sets. They are grouped by their expected status.
 UNSET = {
     200: """GetBucketAccelerateConfiguration GetBucketAcl GetBucketLocation GetBucketLogging
         GetBucketNotification GetBucketNotificationConfiguration GetBucketRequestPayment GetBucketVersioning
@@ -71,6 +75,7 @@ class Model(ClientTest):
         for version in ("s3", "s3v4"):
             url = self.cluster.boto3(signature_version=version).generate_presigned_url(
                 "put_object", {"Bucket": self.bucket, "Key": version, "Metadata": {"owner": "ann"}})
+            # If boto3 has not put the metadata into the URL, the client must send it as a header.
             header = [] if "x-amz-meta-owner=ann" in url else ["-H", "x-amz-meta-owner: ann"]
             self.expect(self.curl_url(url, "-T", "-", *header, data=b"v"), 200)
             self.assertEqual(self.boto3.head_object(Bucket=self.bucket, Key=version)["Metadata"],

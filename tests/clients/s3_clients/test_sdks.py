@@ -29,12 +29,17 @@ PROGRAMS = pathlib.Path(__file__).resolve().with_name("sdks")
 INSTALLED = pathlib.Path(VENV).with_name("sdks")  # by tools/internal/sdks.sh
 SMALL = random_bytes(300_001)
 LARGE = random_bytes(50 * MIB + 1)  # Iceberg uses a multipart upload from 48 MiB on, and the SDKs earlier.
+# Every program leaves these objects in the bucket.
 STORED = {"small": SMALL, "empty": b"", "odd/a b+c%20&ü": SMALL, "copy": SMALL, "presigned": SMALL,
           "large": LARGE}
 
 
 class SdkCases:
-    """A subclass has LANGUAGE, the TOOLCHAIN to install, and the objects that only its program stores."""
+    """A subclass has LANGUAGE, the TOOLCHAIN to install, and MORE, the objects that only its program stores.
+
+    ENCRYPTED names the objects that the program stores with an encryption key. build() returns the program's
+    command line, and trust() makes the program accept a CA.
+    """
 
     MORE = {}
     ENCRYPTED = ["keyed"]
@@ -49,7 +54,7 @@ class SdkCases:
                     "AWS_EC2_METADATA_DISABLED": "true"}
         self.command = self.build()
         super().setUp()
-        ip(["link delete switch"])
+        ip(["link delete switch"])  # NetworkTest has created this bridge. Only loopback remains.
 
     def run_with_sdk(self, *argv, env=None, **options):
         """Runs a command in the program's directory. A failure names the versions of the SDK."""
@@ -97,6 +102,7 @@ class SdkCases:
         (self.home / "small").write_bytes(SMALL)
         (self.home / "large").write_bytes(data)
 
+        # keyed() returns the three headers of SSE-C: the algorithm, the key and its MD5.
         _, key, key_md5 = keyed().values()
         self.run_with_sdk(*self.command, machine.settings["s3"], REGION, *ROOT, key, key_md5)
 

@@ -1,4 +1,8 @@
-"""boto3, aws, rclone and mc encrypt with their own key (SSE-C), over TLS and with their default settings."""
+"""boto3, aws, rclone and mc encrypt with their own key (SSE-C), over TLS and with their default settings.
+
+KEY and OTHER_KEY are encryption keys, and keyed() returns the headers that send KEY. A KeyedStore is a store
+whose master has --client-keys.
+"""
 import io
 import os
 import pathlib
@@ -39,6 +43,7 @@ class Clients(ClientTest):
         return s3.generate_presigned_url(operation, {"Bucket": self.bucket, "Key": name, **key_arguments()})
 
     def expect_encrypted(self, folder, key, files=FILES):
+        """Checks that boto3 can download each file with this encryption key."""
         for name, data in files.items():
             file = io.BytesIO()
             self.s3.download_fileobj(self.bucket, f"{folder}/{name}", file, key_arguments(key))

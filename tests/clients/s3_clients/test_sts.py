@@ -18,6 +18,7 @@ from minio.credentials import AssumeRoleProvider
 from pyarrow import fs, parquet
 
 ROLE = {"RoleArn": "arn:aws:iam::000000000000:role/any", "RoleSessionName": "job"}
+SESSION_POLICY_MAX = 2048  # This is the store's limit for a session's policy, in bytes.
 
 
 def credentials_in(response):
@@ -57,6 +58,7 @@ class Sts(ClientTest):
         self.assertIn("403", self.run_client(*copy, "s3://lake/staff/a", "-", exit_status=FAILURE).stderr)
 
     def test_boto3(self):
+        # A session without a policy may write outside in/.
         key, secret, token = credentials_in(self.sts.get_session_token())
         self.cluster.boto3(secret, key, token).put_object(Bucket=self.bucket, Key="out", Body=b"value")
 
@@ -66,7 +68,7 @@ class Sts(ClientTest):
                          "InvalidArgument")
 
         # Presigned URLs and forms of both signature versions obey the session's policy.
-        key, secret, token = self.assume(self.policy.ljust(2048))
+        key, secret, token = self.assume(self.policy.ljust(SESSION_POLICY_MAX))
         for version in ("s3", "s3v4"):
             s3 = self.cluster.boto3(secret, key, token, signature_version=version)
             for name, allowed in (("in/" + version, True), ("out", False)):
@@ -82,6 +84,7 @@ class Sts(ClientTest):
                                  [200, 200, 204] if allowed else [403] * 3, responses)
             self.assertEqual(s3.get_object(Bucket=self.bucket, Key="in/" + version)["Body"].read(), b"form")
 
+        # The refused requests have not changed the object.
         self.expect_stored({"out": b"value"})
 
     def test_minio_py(self):
@@ -126,6 +129,7 @@ class Sts(ClientTest):
         return s3.request(method, path, body, headers, **query)
 
     def test_a_session_that_is_allowed_nothing(self):
+        """Every operation in botocore's model of S3 fails, although the bucket's policy allows everything."""
         port, empty = int(self.cluster.s3_address.split(":")[1]), self.bucket + "-empty"
         root = S3(port, (KEY, SECRET))
         self.root.create_bucket(Bucket=empty)
@@ -133,7 +137,7 @@ class Sts(ClientTest):
         self.root.put_bucket_policy(Bucket=self.bucket, Policy=policy(statement(
             "s3:*", ["arn:aws:s3:::" + self.bucket, f"arn:aws:s3:::{self.bucket}/*"], Principal="*")))
         upload = self.root.create_multipart_upload(Bucket=self.bucket, Key="key")["UploadId"]
-        # A client removes the bucket from the paths in its own model.
+        # Load a fresh model, because a boto3 client removes the bucket from the paths in its own model.
         model = botocore.session.get_session().get_service_model("s3")
         operations = [model.operation_model(name) for name in model.operation_names]
 
@@ -145,6 +149,7 @@ class Sts(ClientTest):
 
         before = state()
         self.expect(root.get(f"/{self.bucket}/key"), 200)
+        # The first policy allows no action of S3, and the second denies all that it allows.
         for nothing in (policy(statement("kms:Decrypt", "*")),
                         policy(statement("s3:*", "*"), statement("s3:*", "*", "Deny"))):
             session = Session(port, *self.assume(nothing))

@@ -2,6 +2,9 @@
 
 from client_store import CA, KEY, MIB, SECRET, ClientTest, random_bytes
 
+# A version ID is a number and the letter v.
+UNKNOWN_ID, MALFORMED_ID = "7v", "seven"
+
 
 class Versions(ClientTest):
     VOLUMES = 1
@@ -24,6 +27,7 @@ class Versions(ClientTest):
         return response.get("VersionId"), response["Body"].read()
 
     def listed(self, kind="Versions"):
+        """Returns the ID of each version or delete marker, and whether it is the latest."""
         page = self.s3.list_object_versions(Bucket=self.bucket)
         return [(entry["VersionId"], entry["IsLatest"]) for entry in page.get(kind, [])]
 
@@ -54,8 +58,8 @@ class Versions(ClientTest):
                                                    ObjectAttributes=["ObjectSize"])
         self.assertEqual((attributes["VersionId"], attributes["ObjectSize"]), (one, 3))
 
-        self.assert_refused("NoSuchVersion", self.s3.get_object, **self.target, VersionId="7v")
-        self.assert_refused("InvalidArgument", self.s3.get_object, **self.target, VersionId="seven")
+        self.assert_refused("NoSuchVersion", self.s3.get_object, **self.target, VersionId=UNKNOWN_ID)
+        self.assert_refused("InvalidArgument", self.s3.get_object, **self.target, VersionId=MALFORMED_ID)
         self.assert_refused("NoSuchBucket", self.s3.get_object, Bucket="missing", Key="key", VersionId=one)
 
     def test_delete_markers(self):
@@ -83,7 +87,7 @@ class Versions(ClientTest):
 
         # A marker alone keeps the bucket from being deleted. A new bucket has no versioning.
         marker = self.s3.delete_object(**self.target)["VersionId"]
-        for _ in range(2):
+        for _ in range(2):  # Deleting a version again gets the same response.
             deleted = self.s3.delete_object(**self.target, VersionId=one)
             self.assertEqual((deleted["VersionId"], deleted.get("DeleteMarker")), (one, None))
         self.assert_refused("BucketNotEmpty", self.s3.delete_bucket, Bucket=self.bucket)
@@ -96,6 +100,7 @@ class Versions(ClientTest):
         self.set_versioning()
         one = self.put(b"one")
         self.set_versioning("Suspended")
+        # An upload or a deletion now replaces the null version, and keeps the other versions.
         self.assertEqual([self.put(b"two"), self.put(b"three")], [None, None])
         self.assertEqual(self.listed(), [("null", True), (one, False)])
         deleted = self.s3.delete_object(**self.target)
@@ -121,7 +126,7 @@ class Versions(ClientTest):
                                         CopySourceRange="bytes=0-9")
         self.assertEqual(part["CopySourceVersionId"], one)
         parts = {"Parts": [{"PartNumber": 1, "ETag": part["CopyPartResult"]["ETag"]}]}
-        for _ in range(2):
+        for _ in range(2):  # Completing the upload again adds no fifth version.
             joined = self.s3.complete_multipart_upload(**upload, MultipartUpload=parts)["VersionId"]
             self.assertEqual(self.read(), (joined, data[:10]))
         self.assertEqual(len(self.listed()), 4)
@@ -139,11 +144,11 @@ class Versions(ClientTest):
         self.assertEqual(deleted, {"Key": "key", "DeleteMarker": True, "DeleteMarkerVersionId": marker})
 
         # Named versions are destroyed. An unknown ID counts as deleted, and a malformed one fails.
-        named = [{"Key": "key", "VersionId": version} for version in (marker, *ids[1:], "7v")]
-        response = delete(*named, {"Key": "key", "VersionId": "seven"})
+        named = [{"Key": "key", "VersionId": version} for version in (marker, *ids[1:], UNKNOWN_ID)]
+        response = delete(*named, {"Key": "key", "VersionId": MALFORMED_ID})
         self.assertCountEqual(response["Deleted"], [{**named[0], **deleted}, *named[1:]])
         self.assertEqual([(error["Code"], error["VersionId"]) for error in response["Errors"]],
-                         [("NoSuchVersion", "seven")])
+                         [("NoSuchVersion", MALFORMED_ID)])
         self.assertEqual(self.listed(), [(ids[0], True)])
 
     def test_errors_name_their_subject(self):
@@ -156,16 +161,17 @@ class Versions(ClientTest):
         self.set_versioning()
         marker = self.s3.delete_object(**self.target)["VersionId"]
         get, copy = self.s3.get_object, self.s3.copy_object
-        no_version = {"Code": "NoSuchVersion", "Key": "key", "VersionId": "7v"}
+        no_version = {"Code": "NoSuchVersion", "Key": "key", "VersionId": UNKNOWN_ID}
         for found, expected in (
                 (details(get, Key="<ü>/&"), {"Code": "NoSuchKey", "Key": "<ü>/&"}),
+                # The error leaves out a key that XML cannot represent.
                 (details(get, Key="not\x02xml"), {"Code": "NoSuchKey"}),
                 (details(get, Key="not\uffffxml"), {"Code": "NoSuchKey"}),
-                (details(get, Key="key", VersionId="7v"), no_version),
+                (details(get, Key="key", VersionId=UNKNOWN_ID), no_version),
                 (details(get, Key="key", VersionId=marker),
                  {"Code": "MethodNotAllowed", "Method": "GET", "ResourceType": "DeleteMarker"}),
                 (details(copy, Key="new", CopySource=self.target), {"Code": "NoSuchKey", "Key": "key"}),
-                (details(copy, Key="new", CopySource={**self.target, "VersionId": "7v"}), no_version),
+                (details(copy, Key="new", CopySource={**self.target, "VersionId": UNKNOWN_ID}), no_version),
                 (details(copy, Key="new", CopySource="gone/k"),
                  {"Code": "NoSuchBucket", "BucketName": "gone"}),
                 (details(self.s3.delete_bucket), {"Code": "BucketNotEmpty", "BucketName": self.bucket}),
@@ -200,6 +206,7 @@ class Versions(ClientTest):
         self.put(b"two")
         rclone("copy", "--s3-versions", remote, "down")
         files = sorted((self.home / "down").iterdir())
+        # rclone appends "-v" and a time to the name of an old version.
         self.assertEqual([(file.name[:5], file.read_bytes()) for file in files],
                          [("key", b"two"), ("key-v", b"one")])
 
