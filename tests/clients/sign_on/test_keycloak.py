@@ -1,4 +1,9 @@
-"""Single sign-on with a real Keycloak: its procedure in larder-sso(7), and a store with MinIO's variables."""
+"""Single sign-on with a real Keycloak: its procedure in larder-sso(7), and a store with MinIO's variables.
+
+A mapper is Keycloak's way to add a claim to a token. The claim "policy" names the larder policies that the
+token's owner gets. follow() runs blocks of the manual and compares their output, and a Visitor acts as a
+browser.
+"""
 import base64
 import html
 import json
@@ -16,14 +21,18 @@ from supervised import Endpoint
 from visitor import Visitor
 
 CONSOLE = "https://files.test"
+S3_PORT, CONSOLE_LISTENER = 9000, "http://127.0.0.1:3080"  # These are the defaults of `larder server`.
 READS = mapper("hardcoded-claim", {"claim.name": "policy", "claim.value": "readonly"})
 REALM = {
     "groups": [{"name": "homes"}],
     "users": [person("ann", "homes"), person("bob", "homes"), person("eve")],
     "clients": [
+        # This is the store's own client. It puts a person's groups into the claim "policy".
         client("files", mapper("group-membership", {"claim.name": "policy", "full.path": "false"}),
                redirectUris=[CONSOLE + "/oauth_callback"], directAccessGrantsEnabled=True),
+        # This is the workload of the manual.
         client("uploader"),
+        # Both clients claim the policy readonly, but only "mapped" has "files" in its audience.
         client("mapped", READS, mapper("audience", {"included.client.audience": "files"})),
         client("stranger", READS)]}
 HOMES = policy(
@@ -39,6 +48,7 @@ def claims_of(token):
 class RealKeycloak(SsoPageTest):
     def new_issuer(self):
         keycloak = Keycloak(self, REALM)
+        # In the test's own network, Keycloak must listen only on loopback.
         listening = run_command("ss", "-Hlntu").stdout.splitlines()
         self.assertEqual({line.split()[4].rpartition(":")[0] for line in listening}, {"127.0.0.1"})
         return keycloak
@@ -98,6 +108,8 @@ class RealKeycloak(SsoPageTest):
             self.expect(session.get("/homes", prefix=name + "/"), 200)
             self.expect(session.put(f"/homes/{other}/note", b"text"), 403)
             self.expect(session.get("/homes", prefix=other + "/"), 403)
+
+        # eve is in no group, so she has no policy. The token of "stranger" is for another audience.
         self.expect(exchange(port, self.issuer.token("files", user="eve")), 403)
         self.expect(assume(port, self.issuer.token("mapped")).get("/homes/ann/diary-of-ann"), 200)
         self.expect(exchange(port, self.issuer.token("stranger")), 400)
@@ -109,6 +121,7 @@ class RealKeycloak(SsoPageTest):
         self.assertNotIn("diary-of-bob", browser.open("/keys?prefix=/homes/bob/"))
         self.assertIn("diary-of-ann", browser.open("/keys?prefix=/homes/ann/"))
 
+        # After a sign-out, Keycloak must ask again, so that another person can sign in.
         browser.sign_out()
         self.assertIn("re-authenticate", browser.sign_on())  # Keycloak still has its own session.
         self.assertIn("prompt=login", browser.url)
@@ -123,5 +136,5 @@ class RealKeycloak(SsoPageTest):
                 check()
         self.start_with_minios_variables()
         with self.subTest("check_access_tokens"):
-            self.check_access_tokens(9000)
-        self.check_the_console("http://127.0.0.1:3080")
+            self.check_access_tokens(S3_PORT)
+        self.check_the_console(CONSOLE_LISTENER)

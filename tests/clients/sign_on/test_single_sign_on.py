@@ -1,5 +1,12 @@
-"""Single sign-on with a real OpenID provider, npm's oidc-provider: people in Chromium, and workloads with
-boto3 and aws. The provider is at `localhost` and the console is not, so the browser sees two sites."""
+"""Single sign-on with a real OpenID provider, npm's oidc-provider, for people and for workloads.
+
+The tests of people use Chromium, and those of workloads use boto3 and aws. The provider is at `localhost` and
+the console is not, so the browser sees two sites.
+
+In the console, "Sign out" shows that somebody is signed in, and only an administrator sees "Overview" and
+"Repair now". `header button` is the button that signs out. element(), click() and shows() wait until the page
+has what they name.
+"""
 import contextlib
 import datetime
 import json
@@ -31,6 +38,8 @@ import botocore.exceptions
 PACKAGES = pathlib.Path(VENV).with_name("oidc-provider")
 CLIENT_SECRET = "only+for/these:tests 100%"  # HTTP Basic authentication must encode it.
 ROOT_USER, ROOT_PASSWORD = "root", "only-for-these-tests"
+# The store gives the group "photographers" the policy of that name, and makes "storage admins"
+# administrators. The workload "reader" gets the policy readonly by its name, and "stranger" gets nothing.
 GROUPS = {"ann": ["staff", "photographers"], "bob": ["storage admins"], "eve": ["staff", "readwrite"],
           "uploader": ["photographers"]}
 PHOTOGRAPHERS = policy(statement(["s3:ListBucket", "s3:GetObject", "s3:PutObject"],
@@ -177,7 +186,7 @@ class PeopleTest(SiteTest, BrowserCase):
         path.write_text("uploaded")
         self.open(url + "/keys?prefix=/photos/")
         self.browser.shows("cat.txt")
-        self.element("body.uploads")
+        self.element("body.uploads")  # The page's script sets this class when it is ready.
         self.type("#picker", str(path))
         self.browser.shows("1 uploaded")
         self.assertEqual(self.expect(self.site.request("GET", "/photos/" + name), 200).body, b"uploaded")
@@ -201,7 +210,7 @@ class PeopleTest(SiteTest, BrowserCase):
         self.sign_on("ann", "Sign out")
         self.browser.choose("My access key")
         self.browser.shows("Your temporary access key")
-        self.element("body.scripted")
+        self.element("body.scripted")  # The page's script sets this class.
         pathlib.Path(self.home, "note").write_text("mine")
 
         # The store has no TLS, so a request for AWS's own endpoints would end at this unused proxy port.
@@ -226,6 +235,7 @@ class PeopleTest(SiteTest, BrowserCase):
         self.element("#sign-in")
 
     def test_the_admin_value(self):
+        """bob's group is the value of --oidc-admin, so he administers the store, but not its access keys."""
         self.sign_on("bob", "Repair now")
         self.open(self.console.url + "/keys?prefix=/payroll/")
         self.browser.shows("salaries.txt")
@@ -254,26 +264,28 @@ class PeopleTest(SiteTest, BrowserCase):
         self.browser.shows("access_denied")
         self.expect_signed_out()
 
-    def test_a_wrong_state(self):
+    def test_a_callback_with_a_wrong_state_is_refused(self):
         callback = self.pause_at_the_provider("ann")
         self.return_to(re.sub(r"state=\w+", "state=" + "0" * 64, callback), "the state does not match")
         self.expect_signed_out()
         self.open(callback)  # Only the state was wrong.
         self.browser.shows("Sign out")
 
-    def test_a_callback_from_another_browser(self):
+    def test_a_callback_from_another_browser_is_refused(self):
         callback = self.pause_at_the_provider("ann")
         self.clear_cookies()
         self.return_to(callback, "no sign-in in progress")
         self.expect_signed_out()
 
-    def test_a_replayed_code(self):
+    def test_a_replayed_code_is_refused(self):
         used = self.pause_at_the_provider("ann")
         self.return_to(used, "Sign out")
         self.click("header button")
         self.element("#sign-in")
         self.open(used)
         self.browser.shows("no sign-in in progress")
+
+        # The provider refuses the used code even within a new sign-in, whose state is valid.
         self.press_the_button()
         self.enter_password("ann")
         self.element("#back")

@@ -1,4 +1,8 @@
-"""The procedure for a CI job in larder-sso(7), run as written with `aws` and a mock issuer."""
+"""The procedure for a CI job in larder-sso(7), run as written with `aws` and a mock issuer.
+
+A block of the manual is a pair of its kind and its text. follow() runs the `sh` blocks, and compares each
+`text` block with the last output. shell() runs a script that may fail.
+"""
 import shutil
 
 from client_store import VENV
@@ -30,6 +34,7 @@ class Job(SsoPageTest):
         self.env["PATH"] = f"{VENV}/bin:{self.env['PATH']}"
         shutil.copy(self.store.home / "security/ca.pem", self.store.top)
         (self.store / "cat.jpg").write_text("meow")
+        # `job` fetches a token and uploads cat.jpg, and `shown` is its expected output.
         *setup, job, shown = workload("Jobs on GitHub")
         self.follow(setup)
 

@@ -1,4 +1,8 @@
-"""`larder console` in Chromium, driven by WebDriver."""
+"""`larder console` in Chromium, driven by WebDriver.
+
+shows() waits for a text, and value() evaluates JavaScript. tab_to() presses Tab until the control with this
+label has the focus, and choose() then presses Enter.
+"""
 import tempfile
 import urllib.parse
 
@@ -61,6 +65,7 @@ class BrowserTest(ClusterTest):
 
         browser.tab_to("Names that begin with")
         browser.press("typed")
+        # tab_to() gives up after 60 presses, so skip the first rows.
         browser.press(TAB * 80)
         browser.tab_to("k25")
         top = "document.activeElement.getBoundingClientRect().top"
@@ -105,4 +110,5 @@ class BrowserTest(ClusterTest):
             browser.choose(label)
             browser.shows(words)
             self.assertEqual(browser.value("document.documentElement.scrollWidth"), 340)
+            # Only the script fills this indicator, so an empty indicator proves that no script ran.
             self.assertEqual(browser.value("document.getElementById('live').innerText"), "")

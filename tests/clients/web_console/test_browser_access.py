@@ -18,6 +18,7 @@ class AccessTest(BrowserCase):
         User(self.console, *ROOT).post("/add-access-key", name="app", permissions="read", buckets="photos")
         self.sign_in(*ROOT, "Sign out")
 
+        # The access key app is limited to the bucket photos, but the policy readonly covers all buckets.
         self.click("nav [href='/access-keys']")
         self.click("[aria-label='Edit app']")
         self.click("[name=policies][value=readonly]")
@@ -28,4 +29,5 @@ class AccessTest(BrowserCase):
 
         self.click("[aria-label='Show the access of app']")
         self.browser.shows("works, and never expires")
+        # In the row of the other bucket, only reading is allowed.
         self.assertRegex(self.browser.value("access.innerText"), r"payroll\s+no\s+yes\s+no")

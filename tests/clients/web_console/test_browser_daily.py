@@ -1,4 +1,9 @@
-"""The console's daily work in Chromium: buckets, access keys, an object's page, selections and restores."""
+"""The console's daily work in Chromium: buckets, access keys, an object's page, selections and restores.
+
+element(), click() and type() wait for the element with a CSS selector. shows() waits for a text, choose()
+activates a control with the keyboard, and value() evaluates JavaScript, in which an element's ID is also a
+variable.
+"""
 import base64
 import re
 import time
@@ -16,6 +21,7 @@ SECRET = Secret().options
 ROOT = basic("root:root-secret")
 # This name would reveal any missing escape in HTML, in a URL or in a script.
 ODD = "<img src=x onerror=alert(1)> \"it's\" 100%41 & 日本"
+# This is a GIF image of one pixel.
 PIXEL = base64.b64decode("R0lGODlhAQABAIAAAAAAAP///yH5BAEAAAAALAAAAAABAAEAAAIBRAA7")
 SCRIPT = "<script>document.title = 'ran'</script>"
 
@@ -67,6 +73,7 @@ class DailyWorkTest(BrowserCase):
         self.browser.shows("The bucket was created")
 
     def save_settings(self):
+        # Remove any earlier notice, so that the wait below sees only the new one.
         self.browser.value("document.getElementById('notice')?.remove()")
         self.click("#settings button")
         self.browser.shows("The settings were saved")
@@ -310,6 +317,8 @@ class DailyWorkTest(BrowserCase):
             self.put(key, "old")
             self.expect(self.s3.delete(key), 204)
 
+        # The console restores for three seconds per request, and then continues in another request. The relay
+        # between the console and the master delays one response, and then drops it.
         relay = self.enterContext(LossyRelay(self.cluster.master.port))
         with Console(self.cluster, "-m", relay.url, *SECRET) as console:
             query = urllib.parse.urlencode({"prefix": f"/rounds/{ODD}/"})
@@ -319,6 +328,7 @@ class DailyWorkTest(BrowserCase):
             self.click("#restore button")
             self.browser.shows("The folder was restored")
             self.browser.shows("3 objects restored")
+            # The URL of the last round has the number of objects that the earlier rounds have restored.
             self.assertRegex(self.browser.value("location.search"), "restored=[12]")
 
         self.assertEqual([self.content(key) for key in keys], [b"old"] * 3)
@@ -373,6 +383,7 @@ class DailyWorkTest(BrowserCase):
         # The administrator creates an access key that may download and write, but not list.
         self.click("nav [href='/access-keys']")
         self.type("#add [name=name]", "courier")
+        # Change the value of the selected choice, so that the form sends exactly these permissions.
         self.browser.value("void (add.elements.permissions.selectedOptions[0].value = 'download,write')")
         self.type("[name=buckets]", "named" + ENTER)
         browser.shows("Save the secret key now")
@@ -407,5 +418,6 @@ class DailyWorkTest(BrowserCase):
         for path in ("/buckets", "/bucket", "/keys", "/object", "/deleted", "/restore-folder",
                      "/access-keys"):
             self.open(path, key=key, prefix=bucket + "/")
+            # The element "verdict" would mean that an error page has appeared instead.
             found = browser.value(f"[document.documentElement.scrollWidth, {unlabeled}, !!window.verdict]")
             self.assertEqual(found, [340, 0, False], path)

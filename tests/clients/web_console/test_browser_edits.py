@@ -1,4 +1,9 @@
-"""The console's uploads, deletions, buckets and sign-in in Chromium."""
+"""The console's uploads, deletions, buckets and sign-in in Chromium.
+
+element(), click() and type() wait for the element with a CSS selector. shows() waits for a text, choose()
+activates a control with the keyboard, and value() evaluates JavaScript, in which an element's ID is also a
+variable. The page's body gets the class "uploads" when the script for uploads is ready.
+"""
 import pathlib
 import tempfile
 import zipfile
@@ -9,6 +14,7 @@ from console import Console
 from s3 import endpoint_of, texts, with_endpoint
 from waiting import wait_for
 
+# Each line has an access key, its secret key, its permissions, and any prefix to which it is limited.
 ACCOUNTS = "root root-secret admin\nteam s&cr+t%é read,write /team/\ndropper d write /inbox/\n"
 ROOT = basic("root:root-secret")
 NAMES = ["a b.txt", "'\"quoted\".txt", "<b>bold.txt", "100%41+&#?.txt", "naïve 日本.txt"]
@@ -59,6 +65,7 @@ class BrowserEditTest(BrowserCase):
         self.sign_in("root", "root-secret", "Maintenance")
         browser.do("url", url=self.console.url + "/keys?prefix=/albums/")
         self.element("body.uploads #upload")
+        # Record that the button opens the picker, and suppress its dialog, which WebDriver cannot use.
         browser.value("void (document.getElementById('folder-picker').onclick = "
                       "() => !(window.opened = true))")
         browser.choose("Upload a folder")
@@ -92,6 +99,7 @@ class BrowserEditTest(BrowserCase):
         # Upload files with odd names.
         self.click("#bucket-links a")
         self.element("body.uploads #upload")
+        # Record that the button opens the picker, and suppress its dialog, which WebDriver cannot use.
         browser.value("void (document.getElementById('picker').onclick = () => !(window.opened = true))")
         self.click("#upload button")
         self.assertTrue(browser.value("window.opened"))
@@ -184,7 +192,7 @@ class BrowserEditTest(BrowserCase):
         browser.value("void (performance.now = () => 0)")
 
         # The user is asked before the object is replaced, although the access key cannot list it.
-        content = "".join(map(str, range(1_300_000)))
+        content = "".join(map(str, range(1_300_000)))  # These 8 MB are uploaded in several pieces.
         self.pick(self.write("large", content))
         self.click("dialog [value=replace]")
         browser.shows("1 uploaded")
@@ -202,7 +210,7 @@ class BrowserEditTest(BrowserCase):
         self.sign_in("dropper", "d", "inbox/")
         self.click("#prefixes a")
         self.element("#upload")
-        # Cancel is pressed when the script takes the third piece of the file.
+        # Cancel is pressed when the script takes the third piece of the file. A piece has 1 MiB.
         browser.value("""void (File.prototype.slice = function (start, end) {
             if (start === 2 << 20) document.querySelector('#uploads button').click();
             return Blob.prototype.slice.call(this, start, end); })""")
@@ -213,6 +221,7 @@ class BrowserEditTest(BrowserCase):
                  lambda: self.cluster.put("/inbox/canceled", "x", **ROOT).status == 201)
 
     def test_a_large_folder_is_deleted_in_rounds(self):
+        # In the order of their keys, the last of these objects is 999.
         for i in range(1001):
             self.expect(self.cluster.put(f"/team/many/{i}", "x", **ROOT), 201)
         self.sign_in("root", "root-secret", "Maintenance")

@@ -1,4 +1,7 @@
-"""Chromium uploads with forms that boto3 has signed, from a page of another origin."""
+"""Chromium uploads with forms that boto3 has signed, from a page of another origin.
+
+Two further tests need no browser: curl sends such a form, and aws manages a bucket's CORS rules.
+"""
 import functools
 import html
 import http.server
@@ -10,6 +13,7 @@ from browser import Browser
 from client_store import MIB, ClientTest, random_bytes
 from harness import md5
 
+# upload() sends the form and a PUT from a script. For each, it returns the status and the ETag, or "blocked".
 PAGE = """<meta charset=utf-8>
 <form action="%s" method=post enctype=multipart/form-data>
 %s<input type=file name=file><input type=submit name=go>

@@ -6,7 +6,7 @@ from console_user import User
 from s3 import endpoint_of, with_endpoint
 
 SECRET = Secret().options
-NAME = "<i>R&D+%41"
+NAME = "<i>R&D+%41"  # This name would reveal a missing escape in HTML or in a URL.
 
 
 class GroupTest(BrowserCase):
@@ -19,6 +19,8 @@ class GroupTest(BrowserCase):
         s3.put("/docs")
         s3.put("/docs/a", b"text")
         root = User(self.console, "root", "root-secret")
+        # ann and bob use policies, and ann has none yet. app has permissions instead, so the page does not
+        # offer it as a member.
         for name, policies in (("ann", "none"), ("<b>bob", "readonly"), ("app", "")):
             self.expect(root.post("/add-access-key", name=name, secret="their-secret", policies=policies,
                                   permissions="read,write"), 200)
@@ -31,6 +33,7 @@ class GroupTest(BrowserCase):
             self.expect(s3.put("/docs/b", b"x"), 200 if "write" in access else 403)
 
     def toggle(self, *values):
+        """Clicks the checkboxes and options with these values in the group's form."""
         for value in values:
             self.click(f"#edit :is(option, [type=checkbox])[value='{value}']")
 

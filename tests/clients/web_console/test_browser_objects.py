@@ -1,4 +1,11 @@
-"""Interrupted transfers, players, renames and the keyboard, in Chromium with TLS and a limited access key."""
+"""Interrupted transfers, players, renames and the keyboard, in Chromium with TLS and a limited access key.
+
+element(), click() and type() wait for the element with a CSS selector. shows() waits for a text, choose()
+activates a control with the keyboard, and value() evaluates JavaScript, in which an element's ID is also a
+variable. The page's scripts give its body the classes "uploads" and "scripted".
+
+The page uploads a file with one POST that begins the upload, and one PUT for each piece of 1 MiB.
+"""
 import base64
 import os
 import pathlib
@@ -95,7 +102,11 @@ class ObjectsTest(BrowserCase):
             self.assertTrue(self.stored(folder + name) == body, name)
 
     def intercept(self, script):
-        """Runs `script` instead of each request of an upload. It can use `url`, `count` and `send()`."""
+        """Runs `script` instead of each request of an upload. It can use `url`, `count` and `send()`.
+
+        `count` numbers the requests from 1, and send() sends the real request. A TypeError is how fetch()
+        reports a lost connection.
+        """
         self.browser.do("execute/sync", args=[], script="""
             const real = fetch;
             let count = 0;
@@ -147,6 +158,7 @@ class ObjectsTest(BrowserCase):
     def test_an_abandoned_upload_begins_again(self):
         files = {"large": os.urandom(2 * MIB)}
         self.open("/keys?prefix=/team/again/")
+        # Before the second piece, the script cancels the upload at the console, without the page knowing.
         self.intercept("""
             if (count === 3)
               await real(url.replace('/', '/cancel-'), {method: 'POST', headers: options.headers});
@@ -201,6 +213,7 @@ class ObjectsTest(BrowserCase):
 
         saved, transferred = self.download_with_a_cut("resumed.dat", lambda: None)
         self.assertTrue(saved == body)
+        # Starting again would have transferred the first 3 MiB and then all 6 MiB.
         self.assertLess(transferred, 9 * MIB)
 
     def test_a_download_never_joins_two_versions(self):
@@ -221,6 +234,7 @@ class ObjectsTest(BrowserCase):
         return base64.b64decode(url.partition(",")[2])
 
     def test_a_video_plays_from_its_middle(self):
+        # The video shows each picture for one second, so it turns blue after 100 seconds.
         pictures = [self.picture("red")] * 100 + [self.picture("blue")] * 100
         self.put("/team/film.webm", sample_media.video(pictures, 100_000))
         self.open("/object?key=/team/film.webm")
@@ -280,6 +294,7 @@ class ObjectsTest(BrowserCase):
         self.element(".scripted #rename :focus")
         self.expect_to_fit()
 
+        # The form has selected the name without its extension, so typing replaces only that part.
         self.browser.press("<b> 'é' 100%" + ENTER)
         self.browser.shows("<b> 'é' 100%.txt already exists")
         self.assertEqual(self.stored("/team/drafts/<b> 'é' 100%.txt"), b"old")
@@ -292,6 +307,7 @@ class ObjectsTest(BrowserCase):
     def test_the_filter_is_near_and_keeps_the_focus(self):
         self.put("/team/photos/2030/IMG_1.jpg", b"x")
         self.open("/keys?prefix=/team/photos/&subfolders=1")
+        # The first link of the page leads to the filter.
         self.browser.press(TAB + ENTER)
         self.element("#search:focus")
 
@@ -300,6 +316,7 @@ class ObjectsTest(BrowserCase):
             self.element(f".scripted #search[value='{text}']:focus")
         self.browser.shows("2030/IMG_1.jpg")
 
+        # After Tab has left the filter, the key "/" returns to it without being typed.
         self.browser.press(TAB + "/")
         self.assertEqual(self.browser.value("document.activeElement.value"), "img_*")
         self.expect_to_fit()

@@ -1,4 +1,9 @@
-"""The console's policy editors in Chromium: templates, ticked policies, and a bucket's policy."""
+"""The console's policy editors in Chromium: templates, ticked policies, and a bucket's policy.
+
+element(), click() and type() wait for the element with a CSS selector. shows() waits for a text, choose()
+activates a control with the keyboard, and value() evaluates JavaScript, in which an element's ID is also a
+variable.
+"""
 from access import Secret, file_with
 from browser import ENTER, BrowserCase
 from console import Console
@@ -118,5 +123,6 @@ class PolicyTest(BrowserCase):
                      ".filter(field => !field.labels.length).length")
         for path in ("/policy", "/bucket-policy?prefix=/docs/"):
             self.open(path)
+            # The element "policy" is the editor's form, which shows that the right page has appeared.
             found = browser.value(f"[document.documentElement.scrollWidth, {unlabeled}, !!window.policy]")
             self.assertEqual(found, [340, 0, True], path)

@@ -1,4 +1,9 @@
-"""The console's search, its traffic page and the members of groups, in Chromium at two widths."""
+"""The console's search, its traffic page and the members of groups, in Chromium at two widths.
+
+element(), click() and type() wait for the element with a CSS selector. shows() waits for a text, choose()
+activates a control with the keyboard, and value() evaluates JavaScript, in which an element's ID is also a
+variable.
+"""
 import time
 import zipfile
 
@@ -33,7 +38,7 @@ class SearchTest(BrowserCase):
         self.assertEqual(self.browser.value("document.documentElement.scrollWidth"), width)
 
     def expect_to_fit(self):
-        """The test continues at a phone's width."""
+        """Checks that neither a window nor a phone needs horizontal scrolling. The phone's width stays."""
         self.expect_width(1000)
         self.expect_width(340)
 
@@ -58,6 +63,7 @@ class SearchTest(BrowserCase):
         browser.choose("Size")
         self.expect_rows(sorted(found, key=found.get, reverse=True))
         self.expect_to_fit()
+        # At a phone's width, this link sorts by time.
         self.click("th .narrow a")
         self.expect_rows(list(reversed(found)))
         self.click("#select-all")
@@ -77,6 +83,7 @@ class SearchTest(BrowserCase):
         self.click("#confirm a")
         self.expect_rows(list(reversed(found)))
         self.click("#select-all")
+        # On a phone of this width, the navigation and the buttons each fit in one line.
         self.expect_width(375)
         for selector in "header nav a", "#selection button":
             tops = browser.value(f"[...document.querySelectorAll('{selector}')].map(each => each.offsetTop)")
@@ -88,6 +95,8 @@ class SearchTest(BrowserCase):
             self.expect(self.s3.get("/docs/" + name), 404 if name in found else 200)
 
     def test_no_result_stands_for_a_folder_or_a_bucket(self):
+        """A result whose key ends in a slash is one object, and deleting it keeps the objects below it.
+        Neither a bucket nor an empty folder marker is a result."""
         for key, body in (("/odd", b""), ("/odd/marker/", b""), ("/odd/data/", b"x"),
                           ("/odd/data/Cafe\u0301 [1]", b"x")):
             self.expect(self.s3.put(key, body), 200)
@@ -99,14 +108,18 @@ class SearchTest(BrowserCase):
         self.click("#confirm button")
         self.element("#keys")
         self.expect(self.s3.get("/odd/data/"), 404)
+        # The search ignores the letter case, and how the accent is encoded.
         self.open("/keys?prefix=/odd/&subfolders=1&filter=CAFÉ [1]")
         self.expect_rows(["data/Cafe\u0301 [1]"])
 
     def test_an_open_search_stops_refreshing_when_it_becomes_long(self):
+        # This fake master lists `count` objects, from /b/0000 on.
         master = ListingMaster(self, 10)
         self.console = self.enterContext(Console(self.cluster, "-m", master.url))
         self.open("/keys?prefix=/b/&subfolders=1&filter=007&start=/b/0001")
         self.expect_rows(["0007"])
+
+        # A search is long if it needs more than one batch of 1,000 objects. The event causes a refresh.
         master.count = 1100
         self.browser.value("document.dispatchEvent(new Event('visibilitychange'))")
         self.browser.shows("reload to update")
@@ -130,6 +143,7 @@ class SearchTest(BrowserCase):
         self.expect(self.s3.put("/team/a", b"x"), 200)
         self.expect(root.post("/add-access-key", name="old", secret="their-secret", permissions="write"), 200)
 
+        # An access key with permissions cannot join a group, so "old" first changes to policies.
         self.open("/group")
         browser.shows("No access key can join yet")
         self.expect_to_fit()
@@ -141,6 +155,7 @@ class SearchTest(BrowserCase):
         self.click("[name=policies][value=readonly]")
         self.type("[name=name]", "<i>readers" + ENTER)
 
+        # A new access key can join at once, but cannot have a bucket limit as well.
         self.click("[name=groups][value='<i>readers']")
         self.type("[name=name]", "new")
         self.type("[name=secret]", "their-secret")

@@ -27,6 +27,7 @@ class ConsoleWithTls(BrowserCase, ServerTest):
         self.store = store = self.local_machine()
         store.start("a", "--name", "store.example", "--buckets", "photos",
                     env=[f"LARDER_ROOT_USER={OWNER[0]}", f"LARDER_ROOT_PASSWORD={OWNER[1]}"])
+        # local_machine() puts the console 11 ports above the master.
         self.console = types.SimpleNamespace(url=f"https://store.example:{store.port + 11}")
 
         self.browser = self.enterContext(Browser(

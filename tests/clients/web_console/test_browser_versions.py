@@ -28,11 +28,14 @@ class BrowserVersionTest(S3Test):
         browser.choose("Restore " + key)
         browser.shows("current")
         self.assertEqual(self.ok(self.s3.get(key)).body, b"second")
+
+        # Restoring the first version adds a copy of it as a third version.
         browser.choose("Restore " + first)
         browser.until("the page lists the new version",
                       lambda: browser.value("document.querySelectorAll('tbody tr').length") == 3)
         self.assertEqual(self.ok(self.s3.get(key)).body, b"first")
 
+        # The bucket's settings show that versioning is on.
         browser.do("url", url=f"{console.url}/keys?prefix={self.bucket}/")
         browser.choose("Bucket settings")
         browser.shows("Browse objects")

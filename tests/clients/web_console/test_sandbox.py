@@ -1,4 +1,9 @@
-"""In Chromium, a stored page cannot act with the password of the administrator who views it."""
+"""In Chromium, a stored page cannot act with the password of the administrator who views it.
+
+With ?relay, the master sends an object itself instead of redirecting to a volume. A stored page then has the
+master's origin, for which the browser remembers the password. The master therefore sends a
+Content-Security-Policy that sandboxes the page. A sandboxed page has the origin "null".
+"""
 import tempfile
 
 from access import basic, file_with
@@ -63,6 +68,7 @@ class SandboxTest(ClusterTest):
                  lambda: fetch("POST", url, volume, own_origin).status < 300)
 
     def test_only_media_is_relayed_without_a_sandbox(self):
+        # Browsers use the last type in a list, and any "+xml" type can contain scripts.
         types = {"video/mp4": False, "application/pdf": False, "image/svg+xml": True, "text/plain": True,
                  "video/mp4, text/html": True, "video/x+xml": True}
         for number, (content_type, sandboxed) in enumerate(types.items()):

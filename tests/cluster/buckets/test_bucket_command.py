@@ -1,4 +1,8 @@
-"""`larder bucket` lists, creates, changes and removes buckets, through the same settings as S3."""
+"""`larder bucket` lists, creates, changes and removes buckets, through the same settings as S3.
+
+enter(MASTER) makes `self.s3` a client of that master, and creates a new `self.bucket`, which begins with a
+slash. The client's keywords become query parameters, so acl="" sends ?acl.
+"""
 import base64
 import hashlib
 import json
@@ -10,9 +14,13 @@ from s3 import S3Test, endpoint_of, with_endpoint
 from shards import Shards, ShardsTest
 from waiting import wait_for
 
+# Each line has an access key, its secret key, its permissions, and any prefixes to which it is limited. The
+# access key "anonymous" applies to requests without credentials.
 ACCOUNTS = ("root secret admin\nreader secret read\nowner secret admin /owned/\n"
             "partial secret read /listed/a/\nanonymous - download,write /by-account/ /by-prefix/in/\n")
 PUBLIC_ACCESS_BLOCK = "<PublicAccessBlockConfiguration><{0}>true</{0}></PublicAccessBlockConfiguration>"
+# These are the commits of two earlier releases.
+TOO_OLD_RELEASE, RELEASE_1_5 = "d51e1cb", "4fd1e56f"
 
 
 def md5_header(body):
@@ -60,6 +68,7 @@ class SecuredTest(BucketCommandTest):
         return shown["public"], shown["public_writes"]
 
     def test_a_pipe_gets_the_note_about_acls_if_they_apply(self):
+        """The note says that the ACLs of the objects were not examined. It goes to stderr."""
         shown = self.run_bucket(self.name)
         self.assertTrue(shown.stdout.endswith("Public: no\n"), shown)
         self.assertIn("were not examined", shown.stderr)
@@ -68,6 +77,7 @@ class SecuredTest(BucketCommandTest):
         self.assertEqual(self.run_bucket(self.name).stderr, "")
 
     def test_a_new_bucket_gets_every_setting_and_loses_it_again(self):
+        # The bucket's name is "create". The values have unusual spellings, which the command must accept.
         report = self.run_bucket("create", "--create", "--retention", "Compliance: 2 Years",
                                  "--quota", "10 GB", "--expire", "30", "--expire-old", "1w",
                                  "--cors", "HTTPS://App.example:443/", "--public").stdout
@@ -125,6 +135,7 @@ class SecuredTest(BucketCommandTest):
         self.assertEqual(self.settings(self.name), before)
 
         self.assertIn("destroyed for good", self.run_bucket(self.name, "--expire", "5d").stdout)
+        # Versioning that has once been on can only be suspended.
         self.run_bucket(self.name, "--versioning", "ON")
         self.run_bucket(self.name, "--versioning", "off")
         self.assertIn("Suspended", self.settings(self.name)["versioning"])
@@ -205,9 +216,9 @@ class SecuredTest(BucketCommandTest):
         self.assertEqual(self.listing()["listed"]["objects"], 0)  # This count will be outdated.
         for body in (b"old", b"newer"):
             self.ok(self.s3.put("/listed/a/x", body))
-        self.upload("/listed/open", [b"part"])
+        self.upload("/listed/open", [b"part"])  # This multipart upload stays unfinished.
 
-        # The table may show an outdated count only if it marks it.
+        # The table may show an outdated count only if it marks it, with ~ or ?.
         table = self.run_bucket()
         row = next(line.split() for line in table.stdout.splitlines() if line.startswith("listed "))
         objects = row[1]
@@ -228,7 +239,7 @@ class SecuredTest(BucketCommandTest):
         self.expect(fetch("GET", self.cluster.url + "/admin/buckets/?summary&prefix=a/", None,
                           basic("partial:secret")), 400)
 
-        # The quota's usage is shown only to those who see all of it.
+        # The quota's usage, 5 + 3 + 4 bytes, is shown only to those who see all of it.
         self.assertRegex(self.run_bucket("listed").stdout, r"\nQuota: 1 MiB \(~?12B used\)\n")
         self.assertIn("Quota: 1 MiB (usage not known)\n", self.run_bucket("listed", user="reader").stdout)
         self.assertIn("quota: 1 byte.", self.run_bucket("listed", "--quota", "1").stdout)
@@ -236,18 +247,21 @@ class SecuredTest(BucketCommandTest):
                          r"\nQuota: 1 byte \(~?12B used, over the quota\)\n")
 
     def test_ls_names_the_slash_that_a_limited_access_key_needs(self):
+        """"owner" may list /owned/, but not /owned. The hint appears only if the slash would help."""
         login = ("--credentials", file_with("owner secret\n"))
         for name in ("owned", "other"):
             refusal = self.cluster.run_larder(*login, "ls", name, exit_status=1)
             self.assertEqual(f"'larder ls /{name}/'" in refusal.stderr, name == "owned", refusal)
 
     def test_a_failure_names_what_was_not_applied(self):
+        # "owner" administers only this bucket, but a quota needs `admin` for the whole store.
         failure = self.run_bucket("owned", "--create", "--quota", "1G", "--versioning", "on", user="owner",
                                   exit_status=1)
         self.assertEqual(failure.stdout, "created the bucket owned\n")
         self.assertRegex(failure.stderr,
                          "whole store. Failed: quota. Not attempted: versioning. The bucket exists")
 
+        # A reader can change nothing either, so the bucket has no setting except its ACL.
         self.run_bucket("owned", "--public", "on", user="reader", exit_status=1)
         self.run_bucket("owned", "--versioning", "on", user="reader", exit_status=1)
         self.assertEqual([name for name, value in self.settings("owned").items() if value], ["acl"])
@@ -304,10 +318,11 @@ class ShardTest(BucketCommandTest, ShardsTest):
             self.run_bucket(self.bucket, "-m", shard.url, "--expire", str(number))
             self.assertIn(f"<Days>{number}<".encode(), self.ok(self.s3.get(self.bucket, lifecycle="")).body)
 
-        # The listing includes all of the 1,002 buckets.
+        # The listing includes all of the 1,002 buckets. The first has 3 bytes on each shard.
         self.assertEqual([(name, bucket["bytes"]) for name, bucket in self.listing().items()],
                          [(self.bucket[1:], 6), *((name, 1) for name in names)])
 
+        # This store has no access keys, so no bucket can be private.
         self.assertIn("open to everyone",
                       self.run_bucket(self.bucket, "--public", "off", exit_status=1).stderr)
 
@@ -315,7 +330,7 @@ class ShardTest(BucketCommandTest, ShardsTest):
 class FollowerTest(BucketCommandTest, MastersTest):
     def test_a_follower_passes_changes_on(self):
         self.cluster = self.new_masters(masters=2, etcds=1, volumes=1)
-        self.cluster.writer()
+        self.cluster.writer()  # This waits until there is a leader.
         follower = ("-m", self.cluster.followers()[0].url)
         self.run_bucket("photos", *follower, "--create", "--expire", "3")
         self.assertIn("Days: 3\n", self.run_bucket("photos", *follower).stdout)
@@ -338,7 +353,7 @@ class FollowerTest(BucketCommandTest, MastersTest):
 
 class OldMasterTest(BucketCommandTest):
     def test_the_command_says_that_the_master_is_too_old(self):
-        earlier = build_release("d51e1cb")
+        earlier = build_release(TOO_OLD_RELEASE)
         self.cluster = self.new_cluster(volumes=1, start=False)
         for server in (*self.cluster.volumes, self.cluster.master):
             server.argv = from_release(earlier, server.argv)
@@ -349,7 +364,7 @@ class OldMasterTest(BucketCommandTest):
         for args in ((), ("photos", "--create", "--versioning", "on")):
             self.assertIn("master is too old", self.run_bucket(*args, exit_status=1).stderr)
 
-        # So do the other commands that need a newer master, and the key stays unlinked.
+        # So do the other commands that need a newer master, and the key stays unlinked (hidden).
         self.expect(self.cluster.put("/photos/a", "data"), 201)
         self.cluster.run_larder("unlink", "photos/a")
         for command in ("undo photos/a", "undo -r photos", "share photos/a"):
@@ -358,7 +373,7 @@ class OldMasterTest(BucketCommandTest):
         self.assertEqual(self.cluster.run_larder("ls", "-u").stdout, "/photos/a\n")
 
     def test_a_bucket_is_not_called_closed_if_its_objects_cannot_be_examined(self):
-        earlier = build_release("4fd1e56f")
+        earlier = build_release(RELEASE_1_5)
         self.cluster = self.new_cluster(**with_endpoint("--credentials", file_with(ACCOUNTS), volumes=1),
                                         start=False)
         for server in (*self.cluster.volumes, self.cluster.master):
@@ -368,6 +383,7 @@ class OldMasterTest(BucketCommandTest):
         self.enter(self.cluster.master, account=("root", "secret"))
         self.run_bucket(self.bucket, "--public", "off", user="root")
 
+        # That worked for the empty bucket. An object may have a public ACL, which this master cannot report.
         self.ok(self.s3.put(self.bucket + "/a", b"a"))
         self.assertIn("master is too old",
                       self.run_bucket(self.bucket, "--public", "off", exit_status=1, user="root").stderr)

@@ -1,5 +1,13 @@
-"""Bucket settings are the same on every master and shard, and survive the loss of the index. Tags stand in
-for all settings, because they share the mechanism."""
+"""Bucket settings are the same on every master and shard, and survive the loss of the index.
+
+Tags stand in for all settings, because they share the mechanism. A bucket's settings are stored as a hidden
+object on the volumes. If the keys are divided among shards, one shard owns that object, and every shard's
+index has a copy.
+
+enter(MASTER) makes `self.s3` a client of that master, and creates a new `self.bucket`. spoil(PATH, HIDDEN)
+moves a file to HIDDEN, and leaves nonsense in its place. Within racing(), the harness does not wait for the
+store to settle.
+"""
 import hashlib
 import json
 import os
@@ -15,6 +23,9 @@ from shards import ShardsTest, owner
 from timing import racing
 from tool_cases import BackupTest
 from waiting import wait_for, wait_for_log
+
+# This prefix and "/BUCKET" form the key of the object that has the bucket's settings.
+SETTINGS_PREFIX = "/admin/s3/c"
 
 
 def tag_elements(tags):
@@ -61,10 +72,12 @@ class OneMaster(SettingsTest):
                    (b"<Tagging>", None, "MalformedXML"),
                    (b"<Other/>", None, "MalformedXML"),
                    (b"<Tagging/>", None, "MalformedXML"),
+                   # A tag's key has 1 to 128 characters and must be unique, and a set has at most 50 tags.
                    (tagging({"": "v"}), None, "InvalidTag"),
                    (tagging({"k" * 129: ""}), None, "InvalidTag"),
                    (tagging(dict.fromkeys(range(51), "v")), None, "InvalidTag"),
                    (tagging({"a": "1", "b": "2"}).replace(b">b<", b">a<"), None, "InvalidTag"),
+                   # The document may have at most 128 KiB.
                    (tagging({"a": "1"}) + b" " * 131072, None, "MaxMessageLengthExceeded"),
                    (tagging({"a": "1"}), wrong_md5, "BadDigest"),
                    (tagging({"a": "1"}), {"Content-MD5": "zz"}, "InvalidDigest"),
@@ -104,6 +117,7 @@ class OneMaster(SettingsTest):
 
     def test_concurrent_changes_keep_other_settings(self):
         enabled = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+        # Shards send changes to this internal route, as JSON with the new document of each setting.
         url = self.cluster.master.url + "/admin/settings" + self.bucket
         with ThreadPoolExecutor(8) as pool:
             changes = [pool.submit(self.set_tags, {"n": str(number)}) for number in range(16)]
@@ -113,6 +127,7 @@ class OneMaster(SettingsTest):
         self.assertEqual(texts(self.s3.get(self.bucket, versioning=""), "Status"), ["Enabled"])
         self.assertEqual(list(self.tags()), ["n"])
 
+        # The route refuses invalid JSON, an unknown setting, and the removal of versioning.
         for body in (b"{", b'{"unknown":"x"}', b'{"versioning":""}'):
             self.expect(fetch("PUT", url, body), 400)
 
@@ -131,7 +146,8 @@ class Recovery(SettingsTest, BackupTest):
         cluster.master.stop()
         shutil.rmtree(cluster.path("index"))
         stored = {}
-        for path in files_of(cluster, "/admin/s3/c" + self.bucket):
+        # This prefix matches the settings of both buckets.
+        for path in files_of(cluster, SETTINGS_PREFIX + self.bucket):
             stored[path] = spoil(path, cluster.path("hidden%d" % len(stored)))
         self.assertTrue(stored)
         rebuild = cluster.run_larder("rebuild", "--db", cluster.path("index"), "--replicas", "2",
@@ -182,6 +198,7 @@ class Sharded(SettingsTest, ShardsTest):
         return store.join(["--s3", str(free_port())])
 
     def lose_and_rebuild(self, store, shard, other, **options):
+        """Kills `shard`, deletes its index, and rebuilds that with the help of the running shard `other`."""
         store.lose_index(shard)
         return store.run_larder("rebuild", "--db", shard.option("--db"), "--join", other.url, master=False,
                                 **options)
@@ -194,9 +211,9 @@ class Sharded(SettingsTest, ShardsTest):
             time.sleep(0.05)
 
     def bucket_at(self, shard, shards):
-        """Creates a bucket whose settings the given shard stores."""
+        """Creates a bucket whose settings the given shard stores. Shard 1 is the store's first master."""
         name = next(name for name in map((self.bucket + "-{}").format, range(999))
-                    if owner("/admin/s3/c" + name, shards) == shard)
+                    if owner(SETTINGS_PREFIX + name, shards) == shard)
         self.ok(self.s3.put(name, b""))
         return name
 
@@ -228,14 +245,14 @@ class Sharded(SettingsTest, ShardsTest):
         bucket = self.bucket_at(1, [1, 2])
         self.set_tags({"a": "1"}, bucket=bucket)
         wait_for("the bucket's first, empty settings to be removed",
-                 lambda: len(files_of(store, "/admin/s3/c" + bucket)) == 1)
+                 lambda: len(files_of(store, SETTINGS_PREFIX + bucket)) == 1)
 
         self.lose_and_rebuild(store, second, store.master)
         store.master.stop()
         second.start()
 
         # The first shard cannot read the settings after its rebuild, so the second shard keeps refusing.
-        [path] = files_of(store, "/admin/s3/c" + bucket)
+        [path] = files_of(store, SETTINGS_PREFIX + bucket)
         spoil(path, store.path("hidden"))
         self.lose_and_rebuild(store, store.master, second, exit_status=1)
         os.remove(path)
@@ -268,6 +285,8 @@ class Sharded(SettingsTest, ShardsTest):
         value = json.dumps({"number": 1, "tagging": tagging({"late": "1"}).decode()})
         lonely = self.bucket + "-lonely"
         self.ok(self.s3.put(lonely, b""))
+        # Each line has a bucket, the generation of its settings, and the settings. The second line is older
+        # than what its bucket has, so the shards must ignore it.
         copies = f"{lonely[1:]} 0 {value}\n{self.bucket[1:]} 0 {value}\n"
         self.expect(fetch("PUT", second.url + "/admin/settings-copies", copies.encode()), 204)
         wait_for("the copy has spread", lambda: self.tags(bucket=lonely) == {"late": "1"})
