@@ -1,4 +1,16 @@
-"""PUT /BUCKET?create-with-policy opens only the bucket that it creates. `larder server --buckets` uses it."""
+"""PUT /BUCKET?create-with-policy gives its policy only to the bucket that it creates.
+
+`larder server --buckets` sends that request. The file also tests that no setting outlives its bucket, and
+that If-Match and If-None-Match apply to a policy. To "open" a bucket is to let everyone read it.
+
+A bucket's settings are stored together, with a serial number that each change advances. A conditional change
+is refused unless that number is still the expected one. "Leftovers" are the settings of a bucket that no
+longer exists. The tests plant them with PUT /admin/settings/BUCKET, the route through which shards pass
+changes to each other.
+
+store() and enter() point the S3 client `self.s3` at a master. A keyword argument of a request is a query
+parameter, so policy="" sends ?policy.
+"""
 import hashlib
 import json
 import re
@@ -19,6 +31,8 @@ from supervised import LARDER, ServerTest
 from waiting import wait_for, wait_for_log
 
 ROOT_KEY = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=root-password"]
+RELEASE_1_3 = "bcd1197c"
+SETTINGS_KEY = "/admin/s3/c"  # A bucket's settings are an object whose key is this plus the bucket's path.
 EXISTS = 409, "BucketAlreadyOwnedByYou"
 PUBLIC_ACL = (b'<AccessControlPolicy><AccessControlList><Grant><Grantee xsi:type="Group" '
               b'xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance">'
@@ -40,7 +54,7 @@ def policy(bucket, prefix=""):
 def settings_number(store, bucket):
     """Returns the highest serial number in the files of the bucket's settings, or 0 if there are none."""
     numbers = [0]
-    for path in files_of(store, "/admin/s3/c" + bucket):
+    for path in files_of(store, SETTINGS_KEY + bucket):
         with suppress(FileNotFoundError):  # An overwritten file is deleted in the background.
             numbers.append(int(re.search(rb'"number": ?(\d+)', Path(path).read_bytes())[1]))
     return max(numbers)
@@ -69,7 +83,7 @@ class CreationTest(S3Test):
         self.refused(create_with_policy(s3, bucket), *EXISTS)
         self.assert_no_policy(s3, bucket)
 
-        # A deleted bucket's settings keep their number.
+        # The same holds for a name that was used before, whose settings no longer have the number 0.
         self.delete_bucket(s3, bucket)
         self.ok(create_with_policy(s3, bucket))
         self.delete_bucket(s3, bucket)
@@ -78,6 +92,7 @@ class CreationTest(S3Test):
         self.assert_no_policy(s3, bucket)
 
     def check_one_winner(self, endpoints, bucket):
+        """Of six simultaneous creations with different policies, exactly one succeeds."""
         def attempt(number):
             return create_with_policy(endpoints[number % len(endpoints)], bucket, str(number)).status
 
@@ -110,7 +125,7 @@ class CreationTest(S3Test):
             # A native PUT creates the bucket again, without the late setting.
             self.expect(fetch("PUT", master.url + bucket + "/key", b"v", follow=True), 201)
             self.assert_private(bucket)
-            self.assert_plain(bucket)
+            self.assert_no_other_settings(bucket)
             self.assertIn(b" 404 ", status)
             self.expect(self.s3.delete(bucket + "/key"), 204)
             self.expect(self.s3.delete(bucket), 204)
@@ -122,6 +137,7 @@ class CreationTest(S3Test):
         self.ok(self.s3.put(bucket))
         self.assert_private(bucket)
 
+        # CreateBucket does not remove the policy of a bucket that exists.
         self.expect(self.s3.put(bucket, policy(bucket), policy=""), 204)
         self.ok(self.s3.put(bucket))
         self.assertEqual(self.s3.get(bucket, policy="").body, policy(bucket))
@@ -131,6 +147,7 @@ class CreationTest(S3Test):
         leftover = json.dumps({"policy": policy(bucket).decode()}).encode()
         listed = f"<Name>{bucket[1:]}</Name>".encode()
         self.expect(fetch("PUT", store.master.url + "/admin/settings" + bucket, leftover), 204)
+        # The leftover policy keeps the bucket visible, but the bucket accepts no further setting.
         self.ok(self.s3.head(bucket))
         self.assertEqual(self.ok(self.s3.get("/")).body.count(listed), 1)
         self.refused(self.s3.put(bucket, OTHER_SETTINGS["versioning"], versioning=""), 404, "NoSuchBucket")
@@ -198,7 +215,9 @@ class CreationTest(S3Test):
             body = json.dumps({"number": expected, "conditional": True, **settings}).encode()
             return fetch("PUT", store.master.url + "/admin/settings" + bucket, body)
 
+        # This advances the number from 0, because a removal advances only a number that is not 0.
         self.expect(store_if(0), 204)
+        # The removal is first a DeleteBucketPolicy, and then a DeleteBucket.
         for query in {"policy": ""}, {}:
             self.ok(self.s3.put(bucket))
             before = number()
@@ -208,7 +227,7 @@ class CreationTest(S3Test):
             self.assert_private(bucket)
         self.expect(store_if(number(), policy=policy(bucket).decode()), 204)
 
-    def assert_plain(self, bucket):
+    def assert_no_other_settings(self, bucket):
         self.assertNotIn(b"Enabled", self.ok(self.s3.get(bucket, versioning="")).body)
         self.expect(self.s3.get(bucket, lifecycle=""), 404)
 
@@ -224,11 +243,11 @@ class OneMaster(CreationTest):
     def test_no_setting_outlives_a_simultaneous_deletion(self):
         self.store(volumes=1)
         with ThreadPoolExecutor() as pool:
-            for turn, (setting, body) in enumerate(list(OTHER_SETTINGS.items()) * 20):
+            for step, (setting, body) in enumerate(list(OTHER_SETTINGS.items()) * 20):
                 self.ok(self.s3.put("/photos"))
-                self.assert_plain("/photos")
+                self.assert_no_other_settings("/photos")
                 change = pool.submit(self.s3.put, "/photos", body, **{setting: ""})
-                time.sleep(turn / 4000)  # Each turn tries another overlap.
+                time.sleep(step / 4000)  # Each step tries another overlap.
                 self.expect(self.s3.delete("/photos"), 204)
                 self.expect(change.result(), 200, 404)
 
@@ -236,9 +255,9 @@ class OneMaster(CreationTest):
         self.store(volumes=1)
         lock = {"x-amz-bucket-object-lock-enabled": "true"}
         with ThreadPoolExecutor() as pool:
-            for turn in range(40):
+            for step in range(40):
                 deletion = pool.submit(self.s3.delete, "/photos")
-                time.sleep(turn / 20000)  # Each turn tries another overlap.
+                time.sleep(step / 20000)  # Each step tries another overlap.
                 created = self.expect(self.s3.request("PUT", "/photos", b"", lock), 200, 404, 409).status
                 self.expect(deletion.result(), 204, 404)
                 if created == 200 and self.s3.head("/photos").status == 200:
@@ -251,9 +270,10 @@ class OneMaster(CreationTest):
             body = body.decode().replace("<Rule>", "<Rule><ID>a</ID>")
             leftover = json.dumps({setting: body}).encode()
             self.expect(fetch("PUT", store.master.url + "/admin/settings/photos", leftover), 204)
+            # Leftover lifecycle rules keep a bucket visible, but leftover versioning does not.
             self.expect(self.s3.delete("/photos"), 204 if setting == "lifecycle" else 404)
             self.ok(self.s3.put("/photos"))
-            self.assert_plain("/photos")
+            self.assert_no_other_settings("/photos")
             self.expect(self.s3.delete("/photos"), 204)
 
     def test_a_bucket_is_visible_while_its_policy_is_in_force(self):
@@ -273,6 +293,7 @@ class OneMaster(CreationTest):
         store = self.store(volumes=1)
         self.check_only_a_missing_bucket_is_opened(self.s3, "/photos")
         self.check_one_winner([self.s3], "/contested")
+        # A bucket that a native PUT has created implicitly exists too.
         self.expect(fetch("PUT", store.master.url + "/native/key", b"v", follow=True), 201)
         self.refused(create_with_policy(self.s3, "/native"), *EXISTS)
         self.assert_no_policy(self.s3, "/native")
@@ -299,6 +320,7 @@ class OneMaster(CreationTest):
 
     def test_a_refused_request_creates_nothing(self):
         store = self.store(*credentials(self), account=ROOT, volumes=1)
+        # ANN may write only below /home/ann/, READER may only read, and None is anonymous.
         for account in ANN, READER, None:
             self.refused(create_with_policy(endpoint_of(store.master, account=account), "/home"), 403,
                          "AccessDenied")
@@ -314,9 +336,10 @@ class Sharded(CreationTest, ShardsTest):
         self.enter(store.master)
         second = store.join(["--s3", str(free_port())])
         endpoints = [self.s3, endpoint_of(second)]
+        # `shard` stores the settings of the buckets in `names`, and `other` is the other shard's master.
         for shard, other in (1, second), (2, store.master):
             names = (name for name in map("/new-{}".format, range(999))
-                     if owner("/admin/s3/c" + name, [1, 2]) == shard)
+                     if owner(SETTINGS_KEY + name, [1, 2]) == shard)
             for s3 in endpoints:
                 self.check_only_a_missing_bucket_is_opened(s3, next(names))
             self.check_late_grants(store, next(names))
@@ -345,12 +368,12 @@ class Sharded(CreationTest, ShardsTest):
         self.enter(store.master)
         second = store.join(["--s3", str(free_port())])
         second.stop()
-        second.argv[0] = f"{build_release('bcd1197c')}/larder-master"
+        second.argv[0] = f"{build_release(RELEASE_1_3)}/larder-master"
         second.start()
 
         # The old shard is the one that stores this bucket's settings.
         bucket = next(name for name in map("/old-{}".format, range(999))
-                      if owner("/admin/s3/c" + name, [1, 2]) == 2)
+                      if owner(SETTINGS_KEY + name, [1, 2]) == 2)
         wait_for("both shards to serve", lambda: self.s3.put(bucket).status == 200)
         wait_for("the policy to be stored",
                  lambda: self.s3.put(bucket, policy(bucket), policy="").status == 204)
@@ -397,9 +420,12 @@ class Followers(CreationTest, MastersTest):
 
 
 class Supervisor(ServerTest):
+    """`larder server` creates the buckets in LARDER_BUCKETS. Its only disk is the directory "a"."""
+
     def assert_starts_private(self, store, reason):
         store.await_output("its permission is not applied, because " + reason)
         store.await_banner()
+        # The file `pending` exists until `larder server` has dealt with the buckets that it must create.
         wait_for("the start is complete", lambda: not (store / "a/pending").exists())
         self.expect(store.s3().request("HEAD", "/photos"), 200)
         self.expect(fetch("GET", store.settings["s3"] + "/photos"), 403)
@@ -427,10 +453,11 @@ class Supervisor(ServerTest):
         self.assert_starts_private(store, "an earlier attempt has failed")
 
     def test_a_master_of_1_3_0_leaves_the_bucket_private(self):
-        earlier, store = build_release("bcd1197c"), self.local_machine()
+        earlier, store = build_release(RELEASE_1_3), self.local_machine()
         store.program = earlier + "/larder"  # A new store would give the old master --client-keys.
         store.env = ROOT_KEY
         store.run("a", "--setup-only")
+        # The current `larder server` runs the old master and volume server, which lie beside it.
         store.program = shutil.copy(LARDER, store.root)
         for name in "larder-master", "larder-volume":
             (store.root / name).symlink_to(f"{earlier}/{name}")

@@ -1,4 +1,11 @@
-"""S3 confirms encryption only while every volume declares that its disks are encrypted."""
+"""S3 confirms encryption only while every volume declares that its disks are encrypted.
+
+A volume server declares that with --encrypted-disks, and reports it to the master. To confirm encryption is
+to return the header x-amz-server-side-encryption. Policies can have conditions on that header.
+
+`self.s3` is an S3 client, and `self.bucket` is the path of a new bucket, such as /bucket-001. A keyword
+argument of a request is a query parameter.
+"""
 
 from harness import fetch
 from s3 import text
@@ -41,7 +48,8 @@ class Encryption(ShardedS3Test):
                                "</BlockedEncryptionTypes>"))
         for rule in (METHOD % ("aws:kms", ""), METHOD % ("AES256", "<KMSMasterKeyID>k</KMSMasterKeyID>")):
             self.refused(self.configure(rule), 501, "NotImplemented")
-        for rule in ("<Other/>", "<ApplyServerSideEncryptionByDefault/>", AES + "</Rule><Rule>" + AES,
+        for rule in ("<Other/>", "<ApplyServerSideEncryptionByDefault/>",
+                     AES + "</Rule><Rule>" + AES,  # This makes two rules.
                      AES + "<BucketKeyEnabled>maybe</BucketKeyEnabled>"):
             self.refused(self.configure(rule), 400, "MalformedXML")
         stored = self.ok(self.s3.get(self.bucket, encryption=""))
@@ -73,6 +81,7 @@ class Encryption(ShardedS3Test):
 
     def test_a_forwarded_write_is_confirmed(self):
         self.sharded(2, volume_options=["--encrypted-disks"])
+        # Only shard 1 has an S3 endpoint, so it forwards the requests for this key of shard 2.
         key = next(self.keys_at(2, [1, 2]))
         wait_for("the confirmations", lambda: self.confirmations(key) == {"AES256"}, every=0.1)
 
@@ -83,10 +92,12 @@ class Policies(ShardedS3Test):
                          Condition={operator: {"s3:" + ENCRYPTION_HEADER: value}}, **more)
 
     def deny(self, operator, value):
+        """Sets a bucket policy that denies the uploads whose encryption header meets the condition."""
         return self.s3.put(self.bucket, policy(self.rule("Deny", operator, value, Principal="*")).encode(),
                            policy="")
 
     def expect_uploads(self, s3, key, allowed, denied):
+        """Tries a PUT, a copy and a multipart upload with each set of headers in the two lists."""
         def attempts(headers):
             return [s3.put(key, b"v", headers), s3.copy(self.bucket + "/source", key, headers),
                     s3.post(key, None, headers, uploads="")]
@@ -106,21 +117,23 @@ class Policies(ShardedS3Test):
         store = self.store(*credentials(self), account=ROOT, volumes=1, volume_options=["--encrypted-disks"])
         key = self.bucket + "/k"
         asking = [{ENCRYPTION_HEADER: "AES256"}, {ENCRYPTION_HEADER: "aes256"}]
-        silent = [{}, {ENCRYPTION_HEADER: ""}]
+        not_asking = [{}, {ENCRYPTION_HEADER: ""}]
         self.ok(self.s3.put(self.bucket + "/source", b"v"))
+        # This session policy allows only uploads that ask for encryption. ask() sends an AssumeRole, which
+        # accepts the condition once the volume has declared its encryption.
         narrow = policy(self.rule("Allow", "StringEquals", "AES256"), statement("s3:GetObject", "*"))
         wait_for("the volume's report", lambda: ask(self.s3, Policy=narrow).status == 200)
         session = Session.of(self.s3, Policy=narrow)
 
         # A policy can deny the uploads that ask for encryption, or those that do not.
         self.expect(self.deny("StringEquals", "AES256"), 204)
-        self.expect_uploads(self.s3, key, silent, asking)
+        self.expect_uploads(self.s3, key, not_asking, asking)
         for condition in ("StringNotEquals", "AES256"), ("Null", "true"):
             self.expect(self.deny(*condition), 204)
-            self.expect_uploads(self.s3, key, asking, silent)
+            self.expect_uploads(self.s3, key, asking, not_asking)
         self.assertIn(ENCRYPTION_HEADER, text(self.s3.put(key, b"v"), "Message"))
 
-        # Neither an incomplete part upload nor the native API gets around it.
+        # Neither a part without a valid upload ID nor the native API gets around the policy.
         for query in ({"partNumber": 1}, {"partNumber": 1, "uploadId": ""}, {"uploadId": ""}):
             self.expect(self.s3.put(key, b"v", **query), 400, 404)
         native = self.expect(fetch("PUT", store.master.url + key + "2", b"v",
@@ -137,12 +150,13 @@ class Policies(ShardedS3Test):
             self.assertRegex(self.expect(refusal, 501).body.decode(),
                              ENCRYPTION_HEADER + ".*--encrypted-disks")
         root_key = {"LARDER_ACCESS_KEY": ROOT[0], "LARDER_SECRET_KEY": ROOT[1]}
+        # --public changes the stored policy, which has the condition, so the result counts as new.
         refusal = store.run_larder("bucket", self.bucket[1:], "--public", "on", variables=root_key,
                                    exit_status=1)
         self.assertIn("--encrypted-disks", refusal.stderr)
 
         # The existing bucket policy and session policy are still enforced.
-        self.expect(self.deny("Null", "true"), 204)  # This one is not new.
-        self.expect_uploads(self.s3, key, asking, silent)
+        self.expect(self.deny("Null", "true"), 204)  # The bucket already has this very policy.
+        self.expect_uploads(self.s3, key, asking, not_asking)
         self.expect(self.s3.delete(self.bucket, policy=""), 204)
-        self.expect_uploads(session, key, asking, silent)
+        self.expect_uploads(session, key, asking, not_asking)

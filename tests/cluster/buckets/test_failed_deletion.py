@@ -1,4 +1,12 @@
-"""A DeleteBucket that fails leaves the bucket's settings in force, and no upload escapes them."""
+"""A DeleteBucket that fails leaves the bucket's settings in force, and no upload escapes them.
+
+A DeleteBucket searches the bucket for objects, stores a "deletion mark" among its settings, and searches
+again. The mark stops uploads on all shards. The request then deletes the bucket's "marker", the internal
+object that records that the bucket exists, and finally clears the settings together with the mark.
+
+Most tests make one of these steps fail with a Gate, a relay between the two shards. patiently() repeats a
+request while it gets 503.
+"""
 import contextlib
 import json
 import re
@@ -19,6 +27,7 @@ from timing import racing
 from waiting import wait_for, wait_for_log
 
 VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+# Any read that one shard sends to another, except for the requests to /admin/shards.
 LOOKUP = re.compile(rb"(GET|HEAD|POST) /(?!admin/shards)")
 # The search for a bucket's objects. Unlike LOOKUP, this lets the quota's periodic requests pass.
 SEARCH = re.compile(rb"GET /admin/catalog\?\S*prefix=/kept-")
@@ -65,7 +74,8 @@ class Gate(TcpRelay):
 
 class FailedDeletionTest(S3Test, ShardsTest):
     def start(self, marker_shard, release=None):
-        """Returns a store, the gate of its shard 2, and a bucket whose policy is stored by shard 1."""
+        """Returns a store, the gate of its shard 2, and a bucket with a policy and versioning. Shard 1 stores
+        the bucket's settings, and `marker_shard` stores its marker. Shard 2 runs `release`, if given."""
         store = self.new_store(**with_endpoint(volumes=1))
         self.enter(store.master)
 
@@ -128,7 +138,8 @@ class FailedDeletionTest(S3Test, ShardsTest):
 
     @contextlib.contextmanager
     def paused_deletion(self, store, gate, bucket, succeeds=False):
-        """Holds a DeleteBucket in the search after its first change of the settings. Yields its future."""
+        """Holds a DeleteBucket in the search that follows its deletion mark, and yields its future. After the
+        block, that search fails unless `succeeds` is true."""
         searching, resumed = threading.Event(), threading.Event()
 
         def hold_once():
@@ -177,7 +188,7 @@ class FailedDeletionTest(S3Test, ShardsTest):
     def test_an_upload_that_the_first_search_missed_keeps_the_bucket(self):
         store, gate, bucket = self.start(marker_shard=1)
         settings, key = self.protect(bucket), self.key_per_shard(bucket)[0]
-        gate.marked = True  # Holds the first search instead.
+        gate.marked = True  # The gate then holds the first search, which precedes the mark.
         with self.paused_deletion(store, gate, bucket, succeeds=True) as deletion:
             self.ok(self.s3.put(key, b"value"))
         self.refused(deletion.result(), 409, "BucketNotEmpty")
@@ -242,6 +253,7 @@ class LeftMarkTest(LockTest, MastersTest):
         self.ok(self.s3.head(self.bucket))
 
     def await_undo(self, master):
+        """Waits until the deletion is undone, and checks that a new version gets the default retention."""
         wait_for_log(master, "event=deletion-undone")
         self.ok(self.s3.head(self.bucket))
         self.is_locked(self.put())
@@ -272,7 +284,7 @@ class LeftMarkTest(LockTest, MastersTest):
     def test_a_new_leader_finds_the_mark(self):
         cluster = self.new_masters(masters=2, volumes=1)
         leader, follower = cluster.writer(), cluster.followers()[0]
-        self.enter(follower)
+        self.enter(follower)  # `self.s3` now uses the master that will become the leader.
         self.leave_mark(leader)
         leader.stop()
         self.await_undo(follower)

@@ -1,4 +1,12 @@
-"""`larder bucket` and the console go by what a bucket's rules do, whichever client wrote them."""
+"""`larder bucket` and the console go by what a bucket's rules do, whichever client wrote them.
+
+A "foreign" rule is a lifecycle, policy or CORS rule that an S3 client such as mc has written. To "close" a
+bucket or an object is to remove its public access. The console shows public access as "on", "off" or
+"partly".
+
+Each test has a new bucket with the objects /a and /pub/a. `self.s3` is root's S3 client, `self.nobody` is an
+anonymous client, and `self.user` is root in the console.
+"""
 import base64
 import hashlib
 import json
@@ -58,15 +66,18 @@ class ForeignRuleTest(S3Test):
         self.expect(self.s3.put(self.bucket, text.encode(), md5, **{setting: ""}), 200, 204)
 
     def stored(self, setting):
+        """Returns the stored document of a setting, or None."""
         return self.run_bucket("--json").json()["settings"][setting]
 
     def console_page(self):
         return self.expect(self.user.get(f"/bucket?prefix={self.bucket}/"), 200)
 
     def console_value(self, field):
+        """Returns the value that the bucket's page shows, from the form's hidden field was-FIELD."""
         return re.search(f"name=was-{field} value='([^']*)'", self.console_page().body.decode())[1]
 
     def save_in_console(self, field, value, status=303):
+        """Submits a new value, and returns the response's text. The console redirects after a success."""
         form = {field: value, "was-" + field: self.console_value(field)}
         return text_of(self.expect(self.user.post("/bucket", prefix=self.bucket + "/", **form), status))
 
@@ -74,6 +85,7 @@ class ForeignRuleTest(S3Test):
         self.put_setting("lifecycle", f"<LifecycleConfiguration>{''.join(rules)}</LifecycleConfiguration>")
 
     def expiring_rule(self, key):
+        """Returns the ID of the lifecycle rule that will expire an object, or None."""
         header = self.ok(self.s3.head(self.bucket + key)).headers.get("x-amz-expiration")
         return header and re.search('rule-id="(.*)"', header)[1]
 
@@ -108,6 +120,7 @@ class ForeignRuleTest(S3Test):
             self.assertIn(f'"{name}" deletes all', self.run_bucket(option, "off", exit_status=1).stderr)
         self.assertIn('"dated" deletes all', self.save_in_console("expire", "30", 409))
         self.assertEqual((self.stored("lifecycle"), self.stored("versioning")), (before, None))
+        # A period below the 7 days of the rule "few" is accepted.
         self.run_bucket("--expire-old", "5")
 
     def statement(self, actions, resource="", **more):
@@ -124,6 +137,7 @@ class ForeignRuleTest(S3Test):
         return [self.nobody.get(self.bucket + path).status for path in ("", "/a", "/pub/a")]
 
     def test_the_downloads_of_mc_are_shown_and_closed(self):
+        # `named` and `local` are restricted. `whole` opens the bucket, and `folder` opens only pub*.
         named = self.statement("GetObject", "/*", Principal={"AWS": ["reader"]})
         local = self.statement("GetObject", "/*", Condition={"IpAddress": {"aws:SourceIp": "192.0.2.0/24"}})
         whole = self.statement("GetBucketLocation ListBucket"), self.statement("GetObject", "/*")
@@ -227,6 +241,7 @@ class ForeignRuleTest(S3Test):
         self.ok(self.s3.put(self.bucket + "/pub/a", None, {"x-amz-acl": "public-read"}, acl=""))
         self.ok(self.nobody.get(key, versionId="null"))
 
+        # The two are /pub/a, and the version of /a that the delete marker hides.
         self.assertIn("Closed 2 objects", self.run_bucket("--public", "off").stdout)
         self.assertEqual(self.anonymous_statuses(), [403] * 3)
         self.expect(self.nobody.get(key, versionId="null"), 403)
@@ -238,6 +253,7 @@ class ForeignRuleTest(S3Test):
     def test_an_open_upload_does_not_become_public(self):
         key = self.bucket + "/z+ü &.bin"
         self.begin_upload(self.bucket + "/private")
+        # The private upload needs no action, but the next upload has a public ACL.
         self.assertNotIn("ACL", self.run_bucket("--public", "off").output)
         upload = self.begin_upload(key, {"x-amz-grant-read": ALL_USERS})
         etag = self.ok(self.s3.put(key, b"part", uploadId=upload, partNumber="1")).headers["etag"]
@@ -258,6 +274,8 @@ class ForeignRuleTest(S3Test):
                       self.run_bucket("--public", "off", exit_status=1).stderr)
 
     def test_default_acls_are_not_requested(self):
+        """The listing says that /a has the default ACL. A request for that ACL would be denied, and fail the
+        command."""
         self.ok(self.s3.put(self.bucket + "/pub/a", None, {"x-amz-acl": "public-read"}, acl=""))
         self.put_policy(self.statement("GetObject*Acl", Effect="Deny",
                                        Resource=f"arn:aws:s3:::{self.name}/a"))

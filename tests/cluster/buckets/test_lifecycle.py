@@ -1,4 +1,13 @@
-"""The job that carries out lifecycle rules. Dates in the past and short days make things expire at once."""
+"""The master's background job carries out lifecycle rules.
+
+With SHORT_DAY, a day lasts 100 ms. rule() takes an action, a prefix and further filter terms. The actions
+days(N) and PAST expire objects by age and by a date in 2020, noncurrent() expires old versions, abort(N)
+aborts multipart uploads, and MARKERS removes delete markers that hide nothing. The headers TAGGED give an
+object the tag that the term TAG selects.
+
+put() stores an object in the test's bucket, and returns its version ID. wait_listed() waits until the listing
+of versions has exactly the given keys, or the given values of another element.
+"""
 import os
 import re
 import shutil
@@ -39,6 +48,7 @@ class OneMaster(LifecycleTest):
 
         # Only the objects and uploads that match an enabled rule, and are old enough, are removed.
         self.wait_listed(["future/1", "off/1", "old/1", "size/2", "size/4", "tag/plain", "tag/removed"])
+        # Parts are stored under keys that begin with /admin/s3/p.
         wait_for("the parts to be deleted", lambda: not files_of(store, "/admin/s3/p%s/up/" % self.bucket))
         self.assertEqual(texts(self.s3.get(self.bucket, uploads=""), "Upload/UploadId"),
                          [uploads["age/u"], uploads["old/u"]])
@@ -67,14 +77,16 @@ class OneMaster(LifecycleTest):
                        rule(noncurrent(NoncurrentDays=1, NewerNoncurrentVersions=2), "kept"))
 
         # A version on hold, the newest versions and the delete markers that still hide a version remain.
+        # For "kept", these are the current version and the two newest old versions.
         self.wait_listed([held, *kept[:1:-1], hidden], "Version/VersionId")
         self.wait_listed(["held", "marker/needed"], "DeleteMarker/Key")
+        # A later pass has nothing to remove, and counts the version on hold as locked.
         wait_for_log(store.master, "expired=0 noncurrent=0 markers=0 uploads=0 locked=1 protected=0 failed=0")
 
 
 class Recovery(LifecycleTest, BackupTest):
     def test_rebuild(self):
-        store = self.store(volumes=1)
+        store = self.store(volumes=1)  # Days have their real length at first, so nothing expires yet.
         for name in ("a-lost", "b-tagged"):
             self.put(name, headers=TAGGED)
         self.put("c-plain")
@@ -83,7 +95,7 @@ class Recovery(LifecycleTest, BackupTest):
         store.master.stop()
         shutil.rmtree(store.path("index"))
         [path] = files_of(store, self.bucket + "/a-lost")
-        os.truncate(path, 0)  # The rebuild then records no metadata for it.
+        os.truncate(path, 0)  # The rebuild then records no metadata for it, and exits with 1.
         store.run_larder("rebuild", "--db", store.path("index"), "--replicas", "1", "--subvolumes", "2",
                          "--volumes", ",".join(store.names()), exit_status=1)
         os.remove(path)
@@ -119,6 +131,7 @@ class Sharded(LifecycleTest, ShardsTest):
         self.enter(store.master)
         store.join([])
         self.set_rules(rule(days(99999) + abort(99999)), rule(days(2) + abort(1), "short/"))
+        # The keys are spread over both shards by their hashes.
         for number in range(8):
             self.assertIn("x-amz-expiration",
                           self.ok(self.s3.put("%s/long/%d" % (self.bucket, number), b"v")).headers)
@@ -129,7 +142,7 @@ class Sharded(LifecycleTest, ShardsTest):
 
 
 class Clustered(LifecycleTest, MastersTest):
-    def test_only_the_leader_works(self):
+    def test_only_the_leader_expires_objects(self):
         store = self.new_masters(masters=2, volumes=1)
         for master in store.masters:
             master.stop()
@@ -138,6 +151,7 @@ class Clustered(LifecycleTest, MastersTest):
         leader, follower = store.writer(), store.followers()[0]
         self.enter(follower)
         self.put("k")
+        # Days have their real length here, so the second rule shows only in the responses' headers.
         self.set_rules(rule(PAST, "k"), rule(days(1) + abort(1)))
 
         # The follower's responses reflect the rules.

@@ -1,4 +1,9 @@
-"""A quota limits the bytes of a bucket, through every API and on every master and shard."""
+"""A quota limits the bytes of a bucket, through every API and on every master and shard.
+
+`self.s3` is an S3 client, and `self.bucket` is the path of a new bucket, such as /bucket-001. A keyword
+argument of a request is a query parameter. The methods of a Cluster, such as put() and curl(), use the native
+API.
+"""
 import json
 import pathlib
 import re
@@ -14,6 +19,7 @@ from waiting import wait_for
 ROOT, OWNER, APP = ((name, name + "-secret") for name in ("root", "owner", "app"))
 ACCOUNTS = "root root-secret admin\nowner owner-secret admin /bucket-\napp app-secret read,write\n"
 VERSIONING = b"<VersioningConfiguration><Status>%s</Status></VersioningConfiguration>"
+# A browser's form upload of the key "form", with the boundary B. %s stands for the content.
 FORM = (b'--B\r\nContent-Disposition: form-data; name="key"\r\n\r\nform\r\n'
         b'--B\r\nContent-Disposition: form-data; name="file"; filename="f"\r\n\r\n%s\r\n--B--\r\n')
 
@@ -53,7 +59,9 @@ class Enforcement(QuotaTest):
 
     def test_documents(self):
         self.refused(self.s3.get(self.bucket, quota=""), 404, "NoSuchQuotaConfiguration")
+        # White space around the number is accepted, and so is UTF-16.
         self.ok(self.s3.put(self.bucket, quota("\n 1000 \n").decode().encode("utf-16"), quota=""))
+        # The size must be a plain positive integer below 2**63.
         for size in ("0", "-1", "10G", "1.5", "1 0", "", 2 ** 63, "9" * 30):
             self.refused(self.s3.put(self.bucket, quota(size), quota=""), 400, "InvalidArgument")
         for body in (b"", b"<BucketQuota/>", b"<Other/>", quota("1</Bytes><Bytes>2")):
@@ -63,6 +71,7 @@ class Enforcement(QuotaTest):
         self.refused(self.s3.get(self.bucket, quota=""), 404, "NoSuchQuotaConfiguration")
 
     def test_the_native_port_heeds_headers_in_the_query(self):
+        # /admin/buckets offers S3's bucket requests on the native port. The checksum below is wrong.
         url = self.master.url + "/admin/buckets" + self.bucket + "?quota&x-amz-checksum-crc32="
         self.assertIn(b"BadDigest", self.expect(fetch("PUT", url + "AAAAAQ%3D%3D", quota(5)), 400).body)
         self.refused(self.s3.get(self.bucket, quota=""), 404, "NoSuchQuotaConfiguration")
@@ -111,7 +120,7 @@ class Enforcement(QuotaTest):
         self.assert_over_quota(self.s3.put(self.object_key, b"x"))
         self.assert_over_quota(self.s3.put(self.bucket + "/a", b"x" * 51))
 
-        # Changes that add no bytes are accepted. An unlinked object still counts.
+        # Changes that add no bytes are accepted. An object that UNLINK has hidden still counts.
         for _ in range(5):
             self.ok(self.s3.put(self.bucket + "/a", b"y" * 50))
         self.ok(self.s3.put(self.bucket + "/empty", b""))
@@ -146,6 +155,7 @@ class Enforcement(QuotaTest):
     def test_failed_and_stalled_uploads_release_their_space(self):
         self.set_quota(self.master, 100)
         body, expect = b"x" * 100, {"Expect": "100-continue"}
+        # Each upload needs the entire quota, so space that stayed reserved would block the next upload.
         self.expect(self.s3.put(self.object_key, body, {"Content-MD5": "A" * 22 + "=="}), 400)
         self.expect(self.s3.put(self.object_key, body, {"If-Match": '"other"'}), 404, 412)
         with self.s3.begin("PUT", self.object_key, body, expect) as abandoned:
@@ -172,6 +182,7 @@ class Enforcement(QuotaTest):
                          "'larder rm -r --old-versions %s/', or ask .* SIZE'" % self.bucket[1:])
 
         # Deleting a version frees its bytes.
+        # The null version has the 10 bytes that were written before versioning was enabled.
         for doomed, left in ((marker, 100), (version, 40), ("null", 30)):
             self.expect(self.s3.delete(self.object_key, versionId=doomed), 204)
             self.assertEqual(self.usage(self.master), left)
@@ -203,6 +214,7 @@ class Enforcement(QuotaTest):
         self.ok(self.s3.put(self.object_key, b"x" * 60))
         self.set_quota(self.master, 100, used=60)
         self.assert_over_quota(self.s3.put(self.bucket + "/more", b"x" * 41))
+        # This bucket's name must be escaped in the metric's label.
         self.expect(self.cluster.put('/a "b"\\/k', b"abc"), 201)
 
         name = self.bucket[1:]
@@ -215,6 +227,7 @@ class Enforcement(QuotaTest):
                  lambda: expected <= set(self.metrics().splitlines()), every=0.1)
 
     def test_metrics_prefer_quotas_and_then_large_buckets(self):
+        """The metrics cover at most 1,000 buckets. The test's own bucket is empty, but has a quota."""
         self.set_quota(self.master, 100)
         self.expect(self.cluster.put("/zzz-large/k", b"x" * 1000), 201)
         for number in range(1001):
@@ -252,7 +265,9 @@ class Permissions(QuotaTest):
                 self.refused(response, 403, "AccessDenied")
                 self.assertIn("admin permission for the whole store", text(response, "Message"))
             self.assert_over_quota(s3.put(self.bucket + "/k", b"x" * 101))
+        # The refused deletions have not aborted the open upload.
         self.ok(self.s3.get(self.bucket + "/k", uploadId=upload))
+        # The owner cannot remove the quota through the shards' internal route either.
         self.expect(fetch("PUT", cluster.master.url + "/admin/settings" + self.bucket, b'{"quota":""}',
                           basic("owner:owner-secret")), 403)
 
@@ -271,6 +286,7 @@ class Permissions(QuotaTest):
 class Sharded(QuotaTest, ShardedS3Test):
     def test_the_shards_share_one_quota(self):
         store = self.sharded(1)
+        # Once shard 2 has joined, each shard has one of these keys, and half of the bucket's bytes.
         keys = [next(self.keys_at(name, [1, 2])) for name in (1, 2)]
         self.set_quota(store.master, 100)
         for key in keys:

@@ -1,4 +1,9 @@
-"""The totals of buckets: in the status, in `larder du`, over shards, on followers, and who may see them."""
+"""The totals of buckets: in the status, in `larder du`, over shards, on followers, and who may see them.
+
+The totals are the numbers of objects and bytes per bucket and folder, which a master counts in the
+background. A page of totals is "current" if a listing would give the same figures, and "whole" is false if
+there are no totals. `du --quick` uses the totals instead of a listing.
+"""
 import json
 
 from access import basic, file_with
@@ -39,12 +44,14 @@ class BucketTest(S3Test):
         self.upload(self.bucket + "/open/x", [b"part"])
 
         # An administrator sees objects, old versions and uploads.
+        # The object is "newer", and the old versions are "old" and "deleted".
         objects = {"objects": 1, "bytes": 5}
         versions = {**objects, "versions": 2, "version_bytes": 10}
         page = wait_until_current(lambda: json.loads(ask("root", "/admin/status").body)["buckets"])
         self.assertEqual(page["folders"],
                          [{"prefix": self.bucket + "/", **versions, "parts": 1, "part_bytes": 4,
                            "uploads": 1}])
+        # The row has the bucket, its objects, and the bytes of its objects, old versions and parts.
         self.assertIn([self.bucket + "/", "1", "5B", "10B", "4B"], table_of("status"))
         self.assertEqual(table_of("du", "--versions", "--quick", self.bucket),
                          table_of("du", "--versions", self.bucket))
@@ -59,7 +66,7 @@ class BucketTest(S3Test):
                            ("reader", "/admin/totals")):
             self.expect(ask(name, path), 403)
 
-        # Totals exist only for the store and for whole buckets.
+        # Totals exist only for the store and for whole buckets, without a delimiter. They have ten figures.
         for path in (self.bucket + "?list&totals", self.bucket + "/a/?list&totals",
                      "/?list&totals&delimiter=/", "/admin/totals?figures=11", "/admin/totals?prefix=a/"):
             self.expect(ask("root", path), 400)
@@ -72,6 +79,7 @@ class BucketTest(S3Test):
 class ShardTest(ShardsTest):
     def test_pages_are_summed_over_shards(self):
         store = self.new_store(shards=2, volumes=1)
+        # The status shows only 100 buckets. Each shard adds an object of two bytes to the first bucket.
         names = ["/b %03d/" % number for number in range(105)]
         for name in names:
             self.expect(store.put(name + "x", "1"), 201)
@@ -90,6 +98,7 @@ class ShardTest(ShardsTest):
             listed = store.run_larder("du", "--versions", prefix).stdout.replace(" version", " key")
             for quick in ([], ["--quick"]):
                 self.assertEqual(store.run_larder("du", *quick, prefix).stdout, listed)
+        # --quick is refused for a folder within a bucket.
         store.run_larder("du", "--quick", "/b%20000/f/", exit_status=2)
 
         # No totals are shown while a shard is down.
