@@ -25,7 +25,7 @@ SERVERS = ("larder-master", "larder-volume")
 # These are options of aws, curl, mc, rclone, rsync, systemctl and umount. "oidc" stands for --oidc-*.
 FOREIGN = {"aws-sigv4", "ca-bundle", "ca-cert", "data", "endpoint-url", "event", "files-from", "lazy",
            "metadata", "now", "oidc", "range", "sse", "sse-c"}
-# The code of these commands mentions options that they do not have, for the reason above each row.
+# Each row has commands, and options that their code mentions although they do not have them.
 EXCUSED = [
     # The command shares code with another one, and never takes the branch with the message.
     ("bucket decrypt recover", "raw"),
@@ -114,6 +114,7 @@ def used_by(name):
 
 def messages_of(command):
     """Returns the file and the text of each message in the code that a command can reach."""
+    # A command's entry point is the C function COMMAND_run().
     reached, new = set(), {("", command.replace("-", "_") + "_run")}
     while new:
         reached |= new
@@ -135,6 +136,7 @@ class Advice(unittest.TestCase):
 
     def test_every_quoted_command_line_exists(self):
         calls = [(file, *call) for file, text in all_messages() for call in CALL.findall(text)]
+        # This fails if the patterns no longer find the messages.
         self.assertGreater(len(calls), 300)
 
         faults = set()
@@ -169,6 +171,7 @@ class Advice(unittest.TestCase):
         self.assert_none(faults)
 
     def test_raw_is_advised_only_where_it_exists(self):
+        # "100%" is not valid percent-encoding. `get` has --raw, but `decrypt` does not.
         refusal = run_larder("get", "100%", "-m", f"127.0.0.1:{free_port()}", exit_status=FAILURE)
         self.assertIn("or use --raw", refusal.stderr)
 

@@ -7,6 +7,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from command_runner import run_larder
 
+# A proxy in front of the master might send this instead of the master's JSON.
 SIGN_IN_PAGE = (200, "<html>Please sign in</html>")
 
 
@@ -58,6 +59,7 @@ class BadResponses(unittest.TestCase):
         self.assertNotIn("only one master", result.output)
 
     def test_the_search_for_differing_keys_reports_its_errors(self):
+        # Two masters have different digests of their indexes, and different records for /a.
         keys = (200, {"records": [{"key": "/a"}], "next": ""})
         masters = [self.master({"/admin/digest": (200, {"sequence": 1, "keys": 1, "digest": digit * 32}),
                                 "/admin/keys": keys, "/a": (200, digit)}) for digit in "12"]
@@ -70,17 +72,22 @@ class BadResponses(unittest.TestCase):
         self.assertIn(f"differs /a {first.address} {second.address}", result.output)
         self.assertNotIn("could not", result.output)
 
+        # If a listing fails, the digests still show that the masters differ.
         second.routes["/admin/keys"] = (500, "the index cannot be read")
         result = run_larder("verify", "--masters", "-m", first.address, exit_status=1)
         self.assertIn(f"could not list the keys of a master: http://{second.address}", result.output)
         self.assertIn("NOT the same", result.output)
 
+        # If the request for a record fails, the key is not reported as different.
         second.routes.update({"/admin/keys": (200, {"records": []}), "/a": (None, "")})
         result = run_larder("verify", "--masters", "-m", first.address, exit_status=1)
         self.assertIn("could not compare the keys of the masters", result.output)
         self.assertNotIn("differs /a", result.output)
 
     def test_only_404_marks_a_master_without_member_lists(self):
+        """After a restore, `verify --repair` reads the store's ID from /admin/shards, in order to update the
+        member lists. An early release has neither that page nor the lists, so the command continues after a
+        404, and asks for the volumes. Any other failure must stop the command."""
         for response in (500, "out of memory"), (403, "denied"), SIGN_IN_PAGE, (404, "not found"):
             with self.subTest(response):
                 master = self.master({"/admin/status": (200, {"restored": True}), "/admin/shards": response})
@@ -90,6 +97,8 @@ class BadResponses(unittest.TestCase):
                 self.assertEqual("could not get the ID of the store" in result.stderr, not is_old, result)
 
     def test_slow_and_unchecked_volumes_are_writable(self):
+        """The repair makes rounds, but its queue never shrinks. `repair --wait` blames the volumes only if
+        fewer than the 3 replicas are writable. An unchecked volume has the state "unknown"."""
         rounds = itertools.count(1)
 
         def status():

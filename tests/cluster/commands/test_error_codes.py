@@ -1,4 +1,9 @@
-"""The CLI and the console decide by a refusal's code, and by its words only if the master sends no code."""
+"""The CLI and the console decide by a refusal's code, and by its words only if the master sends no code.
+
+The cases in Decisions run twice: through a proxy that keeps each error's code but replaces its message, and
+against an earlier master that sends no codes. The last two classes check that shards and followers return the
+code in the header Larder-Error.
+"""
 import re
 import threading
 import unittest
@@ -23,6 +28,7 @@ class Decisions:
     """The cases. A subclass defines start_master(), which returns the URL that clients use."""
 
     def begin(self, *options, **more):
+        """Starts a store with these options of the master, and a console that `self.user` visits."""
         self.cluster = self.new_cluster(volumes=1, subvolumes=1, master_options=options, start=False, **more)
         self.url = self.start_master()
         console = Console(self.cluster, "-m", self.url, *more.get("volume_options", ()))
@@ -34,12 +40,14 @@ class Decisions:
 
     def test_only_a_bucket_without_versions_is_emptied(self):
         self.begin()
+        # Despite its name, the bucket "versions" has no versioning. Only "history" has.
         for bucket, options in (("versions", ()), ("history", ("--versioning", "on"))):
             self.run_at_url("bucket", bucket, "--create", *options)
             self.expect(self.cluster.put(f"/{bucket}/a", "x"), 201)
             refusal = self.run_at_url("bucket", bucket, "--remove", exit_status=1)
             self.assertIn("larder rm -r --versions", refusal.stderr)
 
+        # The console refuses to delete a bucket with versions. It empties the other bucket, and redirects.
         self.assertIn("It keeps versions", text_of(self.expect(self.user.delete_folder("/history/"), 409)))
         self.expect(self.cluster.get("/history/a"), 200)
         self.expect(self.user.delete_folder("/versions/"), 303)
@@ -57,6 +65,8 @@ class Decisions:
         Path(folder, "a").write_text("x")
         self.run_at_url("put", "-r", folder, "/small/")
 
+        # --protect forbids the delete, so other credentials would not help. The console reports the master's
+        # refusal as 502.
         refusal = self.expect(self.user.post("/delete", key="/small/a"), 502)
         self.assertNotIn("--credentials", text_of(refusal))
         self.assertIn("The bucket is full", text_of(self.user.upload("/small/b", bytes(2048))))
@@ -70,10 +80,12 @@ class Decisions:
 
         errors = self.run_at_url("rm", "--versions", "--yes", "/history/a", "--credentials",
                                  file_with("reader reader-secret\n"), exit_status=1).stderr
+        # The command has stopped at the first of the three versions.
         self.assertEqual(errors.count("could not destroy"), 1, errors)
 
     def test_the_last_admin_stays(self):
         self.begin("--credentials", file_with("reader reader-secret read\n"), *SECRET, volume_options=SECRET)
+        # "boss" becomes the only access key that may manage access keys.
         self.expect(self.user.post("/add-access-key", name="boss", permissions="keys"), 200)
         refusal = text_of(self.expect(self.user.post("/remove-access-key", name="boss"), 409))
         self.assertIn("Add another one first", refusal)
@@ -125,6 +137,7 @@ class RewordedTest(Decisions, ClusterTest):
 
 class EarlierMasterTest(Decisions, ClusterTest):
     def start_master(self):
+        # This is the last release whose master sends no codes.
         self.cluster.master.argv = from_release(build_release("86706ca"), self.cluster.master.argv)
         self.cluster.volumes[0].start()
         self.cluster.start_master()
@@ -132,6 +145,7 @@ class EarlierMasterTest(Decisions, ClusterTest):
 
 
 def check_codes(test, store, masters):
+    """Checks each master's codes for an overwrite, and for the deletion of a bucket with objects."""
     test.patiently(lambda: fetch("PUT", store.url + "/admin/buckets/full", b""), 200)
     test.expect(store.put("/full/a", "x"), 201)
     for master in masters:
@@ -150,5 +164,5 @@ class ShardedTest(ShardsTest):
 class FollowerTest(MastersTest):
     def test_a_follower_returns_the_code(self):
         store = self.new_masters(masters=2, volumes=1, master_options=[])
-        store.writer()
+        store.writer()  # This waits until there is a leader.
         check_codes(self, store, store.followers())

@@ -8,6 +8,7 @@ class FewDescriptors(ServerTest):
         store.start("a")
         self.fill(store, objects(1))
 
+        # Each limit lets the command start, but is too low for its work. fill() has stored photos/0.
         for descriptors, command in (8, ["ls"]), (14, ["get", "photos/0"]), (14, ["verify"]):
             with self.subTest(command):
                 store.prefix = ["prlimit", f"--nofile={descriptors}"]

@@ -77,6 +77,7 @@ class FindTest(ClusterTest):
     def test_random_searches_of_a_real_tree(self):
         rng = random.Random(seed(1))
         top = Path(self.cluster.path("tree"))
+        # The files fill more than one page of a listing, which has at most 1,000 keys.
         sizes = copy_real_files(rng, top, 1100)
         self.cluster.run_larder("put", "-r", str(top), "share/")
 
@@ -100,6 +101,7 @@ class FindTest(ClusterTest):
             self.expect(self.cluster.put(key, "text"), 201)
             time.sleep(0.002)  # Each object gets a later time.
 
+        # --name ignores case and Unicode normalization, and sees only what follows the searched folder.
         self.assertEqual(self.find("s3://docs", "--name", "CAFÉ "), ["/docs/z/Cafe%CC%81%201"])
         self.assertEqual(self.find("docs", "--name", "docs"), [])
         self.assertEqual(self.find("--name", "docs2/?"), ["/docs2/a"])
@@ -107,7 +109,7 @@ class FindTest(ClusterTest):
         self.assertEqual(self.find("docs", "--older", "1d"), [])
 
         # The time of the middle object is neither newer nor older than itself.
-        rows = json.loads("".join(self.find("docs", "--json")))["keys"]
+        rows = json.loads("".join(self.find("docs", "--json")))["keys"]  # The first row is /docs/a.
         seconds, ms = divmod(rows[0]["time"], 1000)
         middle = time.strftime(f"%FT%T.{ms:03}Z", time.gmtime(seconds))
         self.assertEqual(self.find("docs", "--newer", middle), ["/docs/m"])
@@ -126,8 +128,10 @@ class FindTest(ClusterTest):
             self.expect(s3.put(key, body), 200)
         self.expect(s3.delete("/kept/gone"), 204)
 
+        # Neither the deleted object nor the folder's marker is found.
         self.assertEqual(self.find("kept"), ["/kept/empty"])
         self.assertEqual(self.find("kept", "--larger", "0"), [])
+        # "deleted" is the delete marker, which a condition on the size excludes.
         for options, states in ([], ["deleted", "old"]), (["--smaller", "1k"], ["old"]):
             rows = self.find("kept", "--versions", "--name", "gone", *options)
             self.assertEqual([row.split()[1] for row in rows], states)
@@ -150,10 +154,12 @@ class FindTest(ClusterTest):
                              (["docs/", "q1"], "--name"), (["-iname", "q*"], "--glob")):
             self.assertIn(option, find_error(self.cluster, *args, exit_status=2))
         self.expect(self.cluster.put("/habits/full-size", "text"), 201)
+        # -name works as --name, and its value is not mistaken for find's option -size.
         self.assertEqual(self.find("habits/", "-name", "-size"), ["/habits/full-size"])
 
     def test_a_script_is_told_only_about_a_mistaken_folder_or_pattern(self):
         self.expect(self.cluster.put("/slips/cafe.txt", "text"), 201)
+        # No search finds anything. "^$" stands for a correct search, which gets no note.
         for args, note in ((["*.pdf"], "--glob"), (["slips/*.pdf"], "--glob"), (["slops"], "no such bucket"),
                            ([".", "--name", "x"], "no current folder"), (["slips/cafe.txt"], "larder stat"),
                            (["slips/empty"], "^$"), (["slips/", "--name", "x*"], "^$"),
@@ -167,6 +173,8 @@ class FindTest(ClusterTest):
         for key in "/wide/2026/q1.pdf", "/wide/q2.pdf", "/wide/quotes/a.pdf":
             self.expect(self.cluster.put(key, "text"), 201)
 
+        # --name matches the path below the folder, whereas --glob matches only the last part. The note counts
+        # 2026/q1.pdf as skipped, and quotes/a.pdf as matched.
         finished = self.cluster.run_larder("find", "wide", "--name=q*")
         self.assertEqual(finished.stdout, "/wide/q2.pdf\n/wide/quotes/a.pdf\n")
         self.assertRegex(finished.stderr, "skipped 1 object .* matched 1 object .*--glob")
@@ -179,6 +187,7 @@ class FindTest(ClusterTest):
         self.addCleanup(os.close, screen_end)
         self.addCleanup(os.close, terminal)
 
+        # Letters stay readable. The space, %, the right-to-left override and the no-break space do not.
         shown = "/shown/Müller%205%25%E2%80%AE%C2%A0/a"
         self.expect(endpoint_of(self.cluster.master).post("/shown/Müller", uploads=""), 200)
 
@@ -210,20 +219,22 @@ class FindTest(ClusterTest):
             listing = json.loads(fetch("GET", f"{self.cluster.url}/hinted/?list&sizes&{query}").body)
             return [row["key"] for row in listing["values"]], listing.get("left_out"), listing["next"]
 
+        # A hint is the text of --name or --glob. The master ignores an invalid hint.
         self.assertEqual(page("hint=*.jpg"), (["/hinted/a.jpg", "/hinted/d/e.JPG"], 2, ""))
         self.assertEqual(page("hint=hinted&limit=2"), ([], 2, "/hinted/c.txt"))
         self.assertEqual(page("hint=%zz"), page(""))
 
     def test_the_name_is_sent_as_a_hint_that_a_master_may_ignore(self):
         for option in "--name", "--glob":
+            # This fake master lists /b/0000 to /b/1499, and records hints without applying them.
             master = ListingMaster(self, 1500)
 
             self.assertEqual(self.find("-m", master.url, option, "*44[4&]"), ["/b/0444", "/b/1444"])
             self.assertEqual(master.hints, {"*44[4&]"})
 
-    def test_a_failed_page(self):
+    def test_a_failed_page_makes_the_search_fail(self):
         master = ListingMaster(self, 1500)
-        master.before_page = lambda start: 500 if start else 200
+        master.before_page = lambda start: 500 if start else 200  # Only the first page succeeds.
         self.assertIn("incomplete", find_error(self.cluster, "-m", master.url, "--largest", "3",
                                                exit_status=1))
 

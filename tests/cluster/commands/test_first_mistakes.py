@@ -1,4 +1,9 @@
-"""A new user's first mistakes get a message that names the next step, and that step works."""
+"""A new user's first mistakes get a message that names the next step, and that step works.
+
+`self.store` is a machine that runs `larder server`, and `self.store / NAME` is a path in its working
+directory. start() takes the data directory, and returns the banner that the server prints. The store restarts
+when it gets its first access key, and await_banner(2) waits for that. Exit status 2 means a usage error.
+"""
 import os
 import re
 import shlex
@@ -68,6 +73,7 @@ class UnknownCommands(unittest.TestCase):
                              "policy attach readonly me": "add NAME --update --policy LIST",
                              "add me hush-hush": "add NAME --import-secret FILE"}.items():
             self.assertIn(f"'larder key {advice}'", self.refusal("key " + line))
+        # The message must not repeat what may be a secret key.
         for line in ("key add me hush-hush", "key create me hush-hush"):
             self.assertNotIn("hush", self.refusal(line))
         self.assertTrue(self.refusal("key xyzzy").endswith("discard; see 'larder key --help'\n"))
@@ -91,6 +97,7 @@ class SeparateMaster(ClusterTest):
         store = self.new_cluster(volumes=2, replicas=2, subvolumes=1)
         self.expect(store.put("/key", "content"), 201)
         store.master.stop()
+        # The volumes are separate arguments here. -v accepts that, but --without does not.
         command = ["rebuild", "-v", *store.names(), "--db", store.path("index"), "-r", 2, "-s", 1]
 
         self.assertIn("with commas", run_larder(*command, "--without", *store.names(), exit_status=2).stderr)
@@ -101,7 +108,7 @@ class OpenStore(ServerTest):
     def setUp(self):
         self.store = self.local_machine(tls=False)  # This is the README's store.
         self.store.start("data")
-        (self.store / "note.txt").write_text("x" * 1536)
+        (self.store / "note.txt").write_text("x" * 1536)  # This is 1.5K.
 
     def run_in_top(self, *args, **options):
         """Runs `larder --store data` in the directory that holds the store and note.txt."""
@@ -207,6 +214,7 @@ class OpenStore(ServerTest):
         self.assertIn(b"invalid key", self.expect(self.store.request("GET", "/%00"), 400).body)
 
     def test_only_the_local_store_is_called_open(self):
+        """The local store has no access keys, but LARDER_MASTER names another address, where nothing runs."""
         other = self.local_machine()
         variables = {"LARDER_STORE": str(self.store.home), "LARDER_MASTER": f"{other.host}:{other.port}"}
         refusal = run_larder("key", "list", variables=variables, exit_status=2)
@@ -222,6 +230,9 @@ class OpenStore(ServerTest):
 
 
 class DefaultPorts(NetworkTest):
+    """Each machine has its own network namespace, so the master can use port 3000, and the console port 3080.
+    With --listen 0.0.0.0, a new store gets TLS and an access key."""
+
     def setUp(self):
         super().setUp()
         self.store = self.host()
@@ -260,7 +271,7 @@ class DefaultPorts(NetworkTest):
         self.store.launch("data")
         self.store.await_banner()
         for path in (self.store.home, self.store.home / "client.conf"):
-            os.chown(path, 1, -1)
+            os.chown(path, 1, -1)  # Any other user ID would do.
             self.assertIn("--store DIR", self.run_on_machine("key", "add", "me", exit_status=2).stderr)
             os.chown(path, os.getuid(), -1)
         self.run_on_machine("key", "add", "me")
@@ -315,7 +326,7 @@ class DefaultPorts(NetworkTest):
         notes = self.run_on_machine("key", "add", "me", "--bucket", "absent", variables=variables).stderr
         self.assertIn("'larder bucket NAME --create'", notes)
 
-    def test_the_consoles_port(self):
+    def test_the_consoles_port_is_recognized(self):
         self.store.start("data", "--listen", "0.0.0.0")
         ca = ("--tls-ca", self.store.settings["tls-ca"])
         for command in (["ls"], ["status"], ["get", "key"], ["put", "key", __file__]):
@@ -338,6 +349,7 @@ class DefaultPorts(NetworkTest):
         self.store.start("data", "--listen", "0.0.0.0")
         self.store.run_larder("put", "key", data=b"content")
         redirect = fetch("GET", self.store.url + "/key", None, basic(":".join(self.store.account())), False)
+        # The redirect to the volume server has a signature in its query. Without the file, that URL fails.
         self.assertIn("?", self.expect(redirect, 302).headers["location"])
         os.remove(f"{self.store.home}/volume{file_path('/key')}")
 

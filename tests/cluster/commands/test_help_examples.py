@@ -43,12 +43,14 @@ def calls(example):
 
 class Form(unittest.TestCase):
     def test_every_command_has_explained_examples(self):
+        # This fails if the pattern no longer finds the commands.
         self.assertGreater(len(commands()), 30)
         for command in commands():
             with self.subTest(command=command):
                 # There are one to three examples, each with a comment above it.
                 self.assertRegex("".join(line + "\n" for line in example_lines(command)),
                                  r"\A((  # .+\n)+(  [^# ].{,%d}\n)+){1,3}\Z" % (WIDTH - 1))
+                # At least one example calls the command itself.
                 self.assertIn(command, [call[:len(command)] for line in examples(command)
                                         for call in calls(line)])
 

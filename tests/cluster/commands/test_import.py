@@ -1,4 +1,15 @@
-"""`larder import` from another larder: what arrives, what a second run changes, and what it refuses."""
+"""`larder import` from another larder: what arrives, what a second run changes, and what it refuses.
+
+give() and give_parts() write to the source, whose client is `self.source`. `self.s3` is the client of the
+destination, which the tests call "larder". run_import() runs the command, checks its exit `status` and the
+named rows of its summary, and returns the output. "updated" counts objects whose tags or lock were changed in
+place, and "kept" counts objects that were left alone because they had changed in larder. relay() returns the
+URL of a proxy for the source, which passes each response's body through a function.
+
+assert_arrived() compares the content, headers and tags in both stores. A "stamp" is a digest that the import
+stores with each object, through the header x-amz-larder-import. A later import uses it to recognize its own
+unchanged copies.
+"""
 
 import json
 import os
@@ -12,9 +23,12 @@ from s3 import PART, endpoint_of, text, with_endpoint
 from s3_stores import ANN, READER, ROOT, S3Masters, ShardedS3Test, credentials
 from terminals import on_terminal
 
+RELEASE_1_3 = "bcd1197c"
+
 
 class Import(ImportTest, ShardedS3Test):
     def setUp(self):
+        # The source's bucket has a notification rule for the webhook "app", which the import carries over.
         self.old = self.notifying_store()
         self.source, self.source_bucket = self.s3, self.bucket
 
@@ -119,7 +133,7 @@ class Import(ImportTest, ShardedS3Test):
         self.destination()
         for name in ("/same", "/changed", "/ours"):
             self.give(self.bucket + name, b"old")
-        self.run_import(programs=build_release("bcd1197c"), copied=3)
+        self.run_import(programs=build_release(RELEASE_1_3), copied=3)
 
         self.ok(self.s3.put(self.bucket + "/ours", b"our"))
         self.give(self.bucket + "/changed", b"new")
@@ -151,6 +165,8 @@ class Import(ImportTest, ShardedS3Test):
             self.expect(self.source.delete(bucket + name), 204)
 
         # An ordinary run updates only the objects that are unchanged in larder.
+        # It copies "bytes" and "type", updates "tags", and keeps "ours", "both", "retagged" and "rewritten".
+        # "gone", "gone-but-ours" and "new" are only in larder. The dry run also counts the next run's work.
         self.run_import("--dry-run", "--delete", "--overwrite", to_copy=6, to_update=1, to_delete=1)
         self.run_import(status=1, copied=2, updated=1, unchanged=1, kept=4, only_in_larder=3)
         self.assert_arrived(bucket + "/bytes", bucket + "/tags", bucket + "/type")
@@ -171,12 +187,14 @@ class Import(ImportTest, ShardedS3Test):
         for name in ("free", "deleted"):
             self.give("/vault/" + name, b"x")
         self.give("/vault/locked", b"x", LOCK)
+        # The default retention comes last, so the source's objects do not have it.
         self.give("/vault", DEFAULT_RETENTION, object_lock="")
         self.assertIn("version IDs", self.run_import("vault", copied=3))
 
         self.give("/vault/free", tagging(b"new"), tagging="")
         self.give("/vault/locked", b"<LegalHold><Status>OFF</Status></LegalHold>", legal_hold="")
         self.expect(self.s3.delete("/vault/deleted"), 204)
+        # The object that was deleted in larder stays deleted, and counts as kept.
         self.run_import("vault", status=1, copied=0, updated=2, kept=1)
         self.assert_arrived("/vault/free")
         self.assertEqual(text(self.s3.get("/vault/locked", legal_hold=""), "Status"), "OFF")
@@ -216,6 +234,7 @@ class Import(ImportTest, ShardedS3Test):
         self.assertEqual(output.count("do not match its ETag"), 3)
         self.assertIsNone(text(self.s3.get(self.bucket), "Contents/Key"))
 
+        # This run reads from the source directly, without the corrupting relay.
         self.assertIn("3 objects could not be verified", self.run_import("--ignore-etags", copied=3))
 
     def test_writes_during_the_import(self):
@@ -227,12 +246,14 @@ class Import(ImportTest, ShardedS3Test):
 
         self.destination()
         self.give(self.bucket + "/raced", b"old")
+        # The client's "raced" is kept, and the final comparison finds that "late" is missing.
         output = self.run_import(url=self.relay(interfere), status=1, kept=1, different=1)
         self.assertIn("missing %s/late" % self.bucket, output)
         self.has(self.bucket + "/raced", b"our")
 
     def test_an_equal_object_without_a_stamp_has_arrived(self):
         store = self.destination()
+        # A multipart object's ETag is not its MD5, so the import must compare the bytes.
         self.give_parts(self.bucket + "/parts", [b"same"])
         self.ok(self.s3.put(self.bucket))
         self.ok(self.s3.put(self.bucket + "/parts", b"else"))
@@ -254,6 +275,7 @@ class Import(ImportTest, ShardedS3Test):
         self.assertIn("whole buckets", self.run_import("bucket/folder", status=2))
         self.assertIn("could not list /absent/", self.run_import("absent", status=1))
         self.expect(self.s3.head("/absent"), 404)
+        # The first URL is the source's native port, and nothing listens at the second.
         for url in (self.old.url, "http://127.0.0.1:%d" % free_port()):
             self.assertIn("source's S3 endpoint", self.run_import(url=url, status=1))
         self.assertIn("is the source", self.run_import(url="http://" + self.s3.host, status=1))

@@ -1,4 +1,15 @@
-"""A repeated `larder import` adds nothing that the source lacks, and undoes no change in larder."""
+"""A repeated `larder import` adds nothing that the source lacks, and undoes no change in larder.
+
+give() and give_parts() write to the source, whose client is `self.source`. `self.s3` is the client of the
+destination, which the tests call "larder". run_import() runs the command, checks its exit `status` and the
+named rows of its summary, and returns the output. "updated" counts objects whose tags or lock were changed in
+place, and "kept" counts objects that were left alone because they had changed in larder. relay() returns the
+URL of a proxy for the source, which passes each response's body through a function.
+
+The source has the bucket /vault, with object lock. The headers LOCK give an object a legal hold, and a
+governance retention until 2099. A "stamp" is a digest that the import stores with each object, through the
+header x-amz-larder-import. A later import uses it to recognize its own unchanged copies.
+"""
 
 import json
 
@@ -10,7 +21,7 @@ from s3 import PART, endpoint_of, text, with_endpoint
 from s3_stores import ANN, ROOT, S3Masters, ShardedS3Test, basic, credentials
 from waiting import wait_for
 
-EARLIER_RELEASE = "bcd1197c"
+EARLIER_RELEASE = "bcd1197c"  # This is release 1.3.0.
 LEAVE_LOCKED = "--leave-locked-versions"
 BYPASS = {"x-amz-bypass-governance-retention": "true"}
 
@@ -88,9 +99,11 @@ class Again(ImportTest, ShardedS3Test):
         self.give("/vault/free", b"x")
         self.run_import(copied=2)
 
+        # This master cannot update an object in place, so the import copies an unlocked object again.
         self.give("/vault/free", tagging(b"new"), tagging="")
         self.run_import(copied=1)
 
+        # For a locked object, the import must fail instead of adding a second version.
         before = self.versions("/vault")
         self.give("/vault/locked", hold("OFF"), legal_hold="")
         self.assertIn("Upgrade every master", self.run_import(status=1, copied=0))
@@ -116,6 +129,7 @@ class Again(ImportTest, ShardedS3Test):
             self.give(key, b"x", LOCK)
         self.run_import(copied=2)
 
+        # A user sets the locks that the objects already have. The import may then no longer lift them.
         self.ok(self.s3.put("/vault/hold", hold("ON"), legal_hold=""))
         self.ok(self.s3.put("/vault/retention", retention("GOVERNANCE", 2099), retention=""))
         self.run_import(unchanged=2)
@@ -143,6 +157,7 @@ class Again(ImportTest, ShardedS3Test):
 
         deny()
         self.assertIn("may not read", self.run_import(status=1, updated=0, copied=0))
+        # The import has copied the source's policy, which would hide the locks and tags in larder too.
         self.expect(self.s3.delete("/vault", policy=""), 204)
         self.assertEqual([self.view(self.s3, key) for key in keys], before)
 
@@ -155,11 +170,14 @@ class Again(ImportTest, ShardedS3Test):
         self.destination(*credentials(self), account=ROOT)
         self.run_import()
         self.give("/vault/key", b"x")
+        # These tags do not fit into a PUT's headers, so the import sends them in a second request.
         self.ok(set_tags(self.source, "/vault/key", {"secret": "yes"} | {n: "€" * 256 for n in range(9)}))
 
+        # That second request fails, and leaves the object without its tags.
         deny("PutObjectTagging", "RequestObjectTag")
         self.run_import(status=1, copied=1)
 
+        # A Deny that depends on a tag applies nevertheless.
         deny("GetObject", "ExistingObjectTag")
         self.expect(self.s3.get("/vault/key"), 403)
         self.expect(self.s3.delete("/vault", policy=""), 204)
@@ -195,6 +213,7 @@ class Again(ImportTest, ShardedS3Test):
 
     def test_settings_that_the_source_does_not_know_stay(self):
         def list_instead(request, body):
+            """Imitates a source that ignores these queries, and responds with a listing of the bucket."""
             is_unknown = "?policy" in request or "?quota" in request
             return b"<ListBucketResult/>".ljust(len(body)) if is_unknown else body
 
@@ -207,6 +226,7 @@ class Again(ImportTest, ShardedS3Test):
 
         self.give("/vault", b"<BucketQuota><Bytes>1000</Bytes></BucketQuota>", quota="")
         self.give("/vault/key", b"x" * 100)
+        # larder keeps its policy and its quota of 10 bytes, so the object does not fit.
         self.run_import("--replace-settings", url=self.relay(list_instead), status=1, copied=0)
         self.ok(self.s3.get("/vault", policy=""))
         self.assertEqual(text(self.s3.get("/vault", quota=""), "Bytes"), "10")
@@ -241,6 +261,8 @@ class Again(ImportTest, ShardedS3Test):
         self.run_import(copied=1)
 
         ann = endpoint_of(store.master, account=ANN)
+        # The header has a new stamp of 32 digits, and 16 digits of a digest of the old state. Even an
+        # administrator gets 412 if the header is malformed, or if that digest is wrong.
         marked = {"x-amz-larder-import": "0" * 48}
         self.refused(ann.put("/home/ann/key", tagging(b"x"), marked, tagging=""), 403, "AccessDenied")
         for stamp in "short", "0" * 48:
@@ -265,6 +287,7 @@ class Again(ImportTest, ShardedS3Test):
         self.expect(self.source.delete("/vault/gone"), 204)
         self.ok(self.s3.put("/ours"))
 
+        # The older versions have 5, 3 and 2 bytes. Those of "held" and "gone" are locked.
         summary = r"vault: 3 older versions \(10\D*\), 2 of them still locked, and 1 delete marker\n"
         for options in ["--dry-run"], []:
             output = self.run_import(*options, status=1)
@@ -299,6 +322,7 @@ class Again(ImportTest, ShardedS3Test):
 
     def test_the_advice_names_the_missing_access_key(self):
         self.destination()
+        # The destination has no access keys. Any existing file will do as the export of the users.
         output = self.run_import("--users", __file__, status=1)
         self.assertIn("open to everyone", output)
         self.assertIn("larder key add NAME --permissions keys", output)

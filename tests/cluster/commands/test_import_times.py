@@ -1,4 +1,15 @@
-"""Imported objects keep their times and ETags. The source is a store whose own objects have kept times."""
+"""Imported objects keep their times and ETags, and lifecycle rules go by those times.
+
+A "kept time" is the modification time that an object had at its source. An import asks for that time, and for
+the ETag of a multipart upload, with a "claim" in the header x-amz-larder-import. import_claim() builds that
+header. The source is another larder, in which a claim has dated KEY back to OLD_DATE, 2020-01-02 03:04:05
+GMT. OLD_MS and OLD_ISO are the same time in other formats.
+
+give() writes to the source, and `self.s3` is the client of the destination. run_import() checks the command's
+exit `status` and the named rows of its summary, and returns the output. The row "kept" counts objects that
+were left alone because they had changed in the destination. relay() returns the URL of a proxy for the
+source, which passes each response's body through a function.
+"""
 import hmac
 import itertools
 import json
@@ -19,6 +30,7 @@ CONTENT = b"".join(PARTS)
 KEY = "/home/ann/old"
 EARLIER_DATE = "Wed, 01 Jan 2020 00:00:00 GMT"
 VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+# The import prints these texts for what it could not carry over.
 NEW_TIMES = "the modification times of 1 object"
 RULES_OMITTED = "the lifecycle rules: larder's bucket already had objects"
 
@@ -91,6 +103,7 @@ class Times(TimesTest):
         future_ms = int(time.time() + 86400) * 1000
         response = self.ok(self.s3.put(self.bucket + "/k", b"x", import_claim(future_ms)))
         self.assertNotIn("larder-modified", response.headers)
+        # Only a request with the import's header is told a kept time, so this HEAD has a dummy claim.
         self.assertNotIn("larder-modified", self.s3.head(self.bucket + "/k", import_claim(0)).headers)
 
     def test_the_same_bytes_with_a_new_time_are_copied_again(self):
@@ -110,7 +123,8 @@ class Times(TimesTest):
         imported, own = json.loads(self.native("GET", "/home/?list&versions").body)["versions"]
         self.assertGreater(imported["time"], own["time"])
 
-        # The replaced version has been noncurrent only since the import. A key after it shows the pass.
+        # The replaced version has been noncurrent only since the import, so it must stay. /home/z sorts after
+        # KEY, and its expiry shows that the lifecycle job has passed that version.
         self.ok(self.s3.put("/home/z", b"x", import_claim(OLD_MS)))
         document = rules(old=noncurrent(NoncurrentDays=9) + days(9))
         self.ok(self.s3.put("/home", document, lifecycle=""))
@@ -121,10 +135,11 @@ class Times(TimesTest):
         self.run_import(copied=1)
         ann = endpoint_of(self.cluster.master, account=ANN)
         claim = import_claim(OLD_MS, PARTS)
+        # Larder-Modified and Larder-Joined are the stored headers that hold a kept time and a multipart ETag.
         forged = {"Larder-Modified": str(OLD_MS), "Larder-Time": str(OLD_MS), "Last-Modified": OLD_DATE,
                   "Larder-Joined": joined_etag(PARTS).strip('"')}
 
-        # The claim is refused on every route.
+        # The claim is refused on every route: with 403 where an import may send it, and otherwise with 501.
         self.expect(ann.put("/home/ann/claimed", CONTENT, claim), 403)
         self.expect(ann.copy(KEY, "/home/ann/claimed", claim), 501)
         self.expect(ann.post("/home/ann/claimed", None, claim, uploads=""), 501)
@@ -214,7 +229,7 @@ class Expiry(TimesTest):
         self.run_import(copied=1)
         self.give("/home", rules(tidy=days(90000)), lifecycle="")
         self.ok(self.s3.put("/home/own", b"my own"))
-        listings = itertools.count(1)  # The survey and the copying precede the comparison.
+        listings = itertools.count(1)  # The import's third listing of the source is its final comparison.
 
         def break_comparison(request, body):
             is_comparison = "list-type=2" in request and next(listings) > 2
@@ -230,7 +245,8 @@ class Expiry(TimesTest):
     def test_a_deleted_object_that_both_stores_expire_is_no_difference(self):
         self.give("/home", VERSIONING, versioning="")
         self.run_import(copied=1)
-        self.expect(self.s3.delete(KEY), 204)  # This marker has no stamp, like any after a rebuild.
+        # A rule would stamp this delete marker as "expired". It has no stamp, like any after a rebuild.
+        self.expect(self.s3.delete(KEY), 204)
         self.ok(self.s3.put("/home", rules(tidy=days(1000)), lifecycle=""))
 
         # The source seems to have the same rule, which it has not applied yet.
@@ -246,6 +262,7 @@ class Expiry(TimesTest):
         self.ok(self.s3.put("/home", rules(tidy=days(30)), lifecycle=""))
         wait_for("the object expires", lambda: self.s3.head(KEY).status == 404)
 
+        # The import removes the rule, and copies the expired KEY again. The user's deletion stands.
         output = self.run_import("--replace-settings", status=1, copied=1, kept=1)
         self.assertIn("kept /home/deleted: it was deleted in larder", output)
         self.assert_kept()

@@ -1,4 +1,10 @@
-"""The larder command finds the store on this machine, and recognizes the S3 port."""
+"""The larder command finds the store on this machine, and recognizes the S3 port.
+
+Without -m, the command reads the master's address, the CA and the cluster secret from the files in its
+configuration directory, or from the client.conf in the directory that --store names. A master is "listed" if
+those files have its address. `self.home` is the configuration directory, and starts with the package's
+example files. A later line of a file overrides an earlier line.
+"""
 import os
 import pathlib
 import shutil
@@ -13,6 +19,7 @@ from timing import no_stalls
 
 CA, SECRET = Authority(), Secret()
 SECURE = CA.options() + SECRET.options
+# The commands use ACCOUNTS and LIMITED as their credentials. The master has both access keys.
 ACCOUNTS = file_with("reader pw read\n")
 LIMITED = file_with("gallery pw read /own/\n")
 ALL_ACCOUNTS = file_with("reader pw read\ngallery pw read /own/\n")
@@ -45,15 +52,19 @@ class LocalConfig(ClusterTest):
             file.write(lines)
 
     def configure_master(self, more=""):
+        """Describes the running master in master.conf. tls-cert only tells the command to use HTTPS."""
         self.append_to("master.conf", "listen = 0.0.0.0\nport = %d\ntls-cert = /unread\n%s%s"
                        % (self.cluster.port, self.security_lines, more))
 
     def make_store(self):
+        """Writes the client.conf of a store in "disk". The command must ignore the unknown setting
+        "future"."""
         (self.home / "disk").mkdir()
         self.append_to("disk/client.conf",
                        "master = %s\n%sfuture = 1\n" % (self.cluster.url, self.security_lines))
 
     def assert_has_full_access(self, *options, **variables):
+        """Runs `put` and `stat`. No access key may do that here, so they need the cluster secret."""
         key = self.key()
         self.run_locally(*options, "put", key, variables=variables)
         self.assertIn("there", self.run_locally("stat", key, *options, variables=variables).stdout)
@@ -80,6 +91,7 @@ class LocalConfig(ClusterTest):
 
     def test_an_untouched_master_conf_does_not_hide_volume_conf(self):
         text = f"dir = /v\nmaster = 127.0.0.1:{self.cluster.port}\ntls-cert = /unread\n{self.security_lines}"
+        # The file is in UTF-16 with CRLF, as an editor on Windows may write it.
         (self.home / "volume.conf").write_text(text, encoding="utf-16", newline="\r\n")
         self.assert_has_full_access()
 
@@ -139,6 +151,7 @@ class LocalConfig(ClusterTest):
         ls = "ls", "--credentials", LIMITED, "own/"
 
         result = self.run_locally(*ls, "-lh")
+        # 9dd4e461 begins the MD5 of "x". Dashes replace the generation and the number of replicas.
         self.assertRegex(result.output, r"^live +- 9dd4e461\w+ +- +1B \S+ \S+ /own/kept\n$")
         finished = self.run_locally(*ls, "--unlinked")
         self.assertEqual((finished.stdout, finished.stderr), ("/own/hidden%25\n", ""))
@@ -154,7 +167,7 @@ class LocalConfig(ClusterTest):
             f"master = https://{stopped},{self.cluster.url}\n{self.security_lines}")
         self.assertIn(stopped, self.run_locally("confirm-clock", "--store", "disk", exit_status=1).output)
 
-        # This machine has only volumes.
+        # With an `advertise` that is not among the masters, this machine has only volumes.
         self.append_to("disk/client.conf", f"advertise = 127.0.0.1:{free_port()}\n")
         self.assertIn("with -m", self.run_locally("confirm-clock", "--store", "disk", exit_status=2).output)
         finished = self.run_locally("confirm-clock", "--store", "disk", "-m", self.cluster.url)
@@ -200,6 +213,7 @@ class LocalConfig(ClusterTest):
                 page = fetch("GET", console.stdout.readline().strip())
             finally:
                 console.terminate()
+        # The page shows that the master has refused the console.
         self.assertIn(b"401", page.body)
 
     def test_an_installed_command_finds_its_directory(self):

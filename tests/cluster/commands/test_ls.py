@@ -11,7 +11,7 @@ class SizesTest(ClusterTest):
         cluster = self.new_cluster(volumes=1, master_options=["--s3", str(port), "--relay"])
         self.expect(fetch("PUT", f"http://127.0.0.1:{port}/bucket"), 200)
         self.expect(fetch("PUT", f"http://127.0.0.1:{port}/bucket/empty", b""), 200)
-        # There are more keys than fit on one page.
+        # There are more keys than the 1,000 that fit on one page.
         sizes = {f"/k/{number:04}": 1 + number % 50 for number in range(1010)}
         for key, size in sizes.items():
             self.expect(cluster.put(key, b"x" * size), 201)
@@ -23,6 +23,7 @@ class SizesTest(ClusterTest):
         # Each format has every key, and --sizes adds the size, the date and the time before the key.
         self.assertEqual(rows(), [[key] for key in sorted(sizes)])
         self.assertEqual({key: int(size) for size, _, _, key in rows("--sizes")}, sizes)
+        # -l prints the state, the generation, the MD5, the number of replicas and the key.
         self.assertEqual({len(row) for row in rows("-l")}, {5})
         self.assertEqual({key: int(size) for *_, size, _, _, key in rows("-l", "--sizes")}, sizes)
         self.assertEqual({len(row) for row in rows("-l", "--sizes")}, {8})
@@ -31,5 +32,6 @@ class SizesTest(ClusterTest):
         self.assertEqual({entry["key"]: entry["size"] for entry in keys}, sizes)
         self.assertAlmostEqual(keys[-1]["time"] / 1000, time.time(), delta=600)
 
+        # With --relay, the master sends the content itself, instead of redirecting to a volume server.
         for key in ("/k/0002", "/bucket/empty"):
             self.assertEqual(cluster.run_larder("get", key).stdout_bytes, b"x" * sizes[key])

@@ -31,10 +31,12 @@ class Examples(ServerTest):
         (self.store / "photos/cat.jpg").write_text("cat")
         (self.store / "report.pdf").write_text("report")
 
+        # The order matters, because each command's examples use what the earlier examples have stored.
         self.run_examples("bucket", "put", "sync", "get", "ls", "du", "stat", "share", "cp", "mv", "unlink")
         self.run_examples("find")
         self.assertEqual((self.store / "restored/cat.jpg").read_text(), "cat")
 
+        # The examples of `undo` need deleted objects.
         self.store.run_larder("rm", "docs/report.pdf", "docs/photos/cat.jpg")
         self.run_examples("undo", "rm")
         self.assertEqual(self.store.run_larder("ls").output.split(),
@@ -55,12 +57,14 @@ class Examples(ServerTest):
             watcher.kill()
 
     def test_access_keys(self):
+        # The first access key makes the store restart, and print its banner for the second time.
         self.store.run_larder("key", "add", "admin", "--permissions", "keys")
         self.store.await_banner(2)
         self.store.catch_up()
 
         self.run_examples("key")
         listed = self.store.run_larder("key", "list").output
+        # The examples have added these two access keys.
         self.assertRegex(listed, r"\ngallery +read,write +never +/docs/\n")
         self.assertRegex(listed, r"\nauditor +read +\d{4}-")
 
