@@ -1,4 +1,8 @@
-"""`larder --proxy`: every request goes through the proxy, and failures name the proxy."""
+"""`larder --proxy`: every request goes through the proxy, and failures name the proxy.
+
+Proxy is a local HTTP and SOCKS proxy that records its requests in `seen`. Its ports() are the ports to which
+it was asked to connect. HIDDEN is a host name that only this proxy resolves.
+"""
 import os
 import unittest
 from unittest import mock
@@ -39,16 +43,20 @@ class Common:
         return finished
 
     def assert_blames(self, proxy_address, message):
+        """Checks that a message points to the proxy, and does not advise starting a server."""
         self.assertIn("Check the proxy at " + proxy_address, message)
         self.assertNotIn("Start", message)
 
     def test_objects_travel_through_each_kind_of_proxy(self):
         cluster = self.cluster
+        # With socks5 and socks4, the client resolves the host name, so these cannot use the hidden URL.
         for scheme, master in (("", self.hidden), ("HTTP://", self.hidden), ("socks5://", cluster.url),
                                ("socks5h://", self.hidden), ("socks4://", cluster.url),
                                ("socks4a://", self.hidden)):
             with self.subTest(scheme):
                 proxy = self.proxy()
+                # The key must arrive unchanged, and spaces and a slash around the proxy's URL must be
+                # ignored.
                 key = self.key() + "/../a%20b"
                 value = os.urandom(1 << 20)
                 options = ["--proxy", " %s%s/ " % (scheme, proxy.address), "-m", master]
@@ -88,7 +96,7 @@ class Common:
         proxy = self.proxy("alice:%s@:/" % PASSWORD)
         for scheme in ("http", "socks5h"):
             url = "%s://alice:%s%%s@%s" % (scheme, PASSWORD, proxy.address)
-            self.run_discreetly("ls", "--proxy", url % "%40%3A%2F", "-m", self.hidden)
+            self.run_discreetly("ls", "--proxy", url % "%40%3A%2F", "-m", self.hidden)  # This encodes "@:/".
             message = self.run_discreetly("ls", "--proxy", url % "-wrong", exit_status=1).stderr
             self.assert_blames(proxy.address, message)
         self.assertIn("407", self.run_discreetly("ls", "--proxy", proxy.address, exit_status=1).stderr)

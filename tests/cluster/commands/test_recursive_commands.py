@@ -1,4 +1,8 @@
-"""Tests put, get -r, sync, rm -r, cp, mv and du with many files and keys."""
+"""Tests put, get -r, sync, rm -r, cp, mv and du with many files and keys.
+
+self.key("/") returns an unused prefix. `larder unlink` hides an object without deleting it. A store refuses
+to replace an object unless its master has --overwrite. Exit status 2 means a usage error.
+"""
 import ctypes
 import http.server
 import os
@@ -19,6 +23,7 @@ FILES = {"a.JPG": b"picture", "empty": b"", "d/e/f.html": b"<p>", "d/large": os.
          "d/ 100% +&?#\\": b"signs", "line\nend": b"1", "-r": b"2", ".hidden": b"3",
          os.fsdecode(b"\xff\xc3\xa4"): b"4", "n" * 255: b"5"}
 STORE = {"volumes": 1, "subvolumes": 1}
+ERRORS_IN_A_ROW_MAX = 10  # A command gives up after this many errors; see tools/larder/api/batch.c.
 PR_CAPBSET_DROP = 24
 CAP_DAC_OVERRIDE, CAP_DAC_READ_SEARCH = 1, 2
 
@@ -125,7 +130,7 @@ class FoldersTest(FolderHelpers, ClusterTest):
         self.assertIn("reserved", self.run_with_options("put", top / "-r", "admin/", exit_status=1).output)
         self.assertEqual(self.download_files(prefix), {"a.JPG": b"picture", "empty": b"", "f.html": b"<p>"})
 
-        # With --raw, the folder's own name is a key.
+        # With --raw, the folder's own name is a key. The second put fails because that key exists.
         self.run_with_options("put", "--raw", prefix, top / "a.JPG")
         self.run_with_options("put", "--raw", prefix, top / "a.JPG", exit_status=1)
 
@@ -138,7 +143,7 @@ class FoldersTest(FolderHelpers, ClusterTest):
         for name, kind in {"": "image/jpeg", "g": "text/html", "b.png": "a/b"}.items():
             self.assertEqual(self.cluster.get(prefix + name).headers["content-type"], kind)
 
-    def test_an_empty_value_must_be_meant(self):
+    def test_an_empty_object_needs_the_header_larder_empty(self):
         cluster = self.cluster
         for how in ([], ["-H", "Transfer-Encoding: chunked"]):
             key = self.key()
@@ -146,9 +151,10 @@ class FoldersTest(FolderHelpers, ClusterTest):
             self.expect(cluster.curl(key, *put), 411)
             self.soon(lambda key=key, put=put: cluster.curl(key, *put, "-H", "Larder-Empty: 1"), 201)
             self.assertEqual(self.run_with_options("get", key).output, "")
+        # The MD5 is checked even for an empty object.
         self.expect(cluster.put(self.key(), b"", Larder_Empty="1", Content_MD5="0" * 32), 422)
 
-    def test_what_is_no_file(self):
+    def test_put_r_skips_links_pipes_and_sockets(self):
         top = self.folder({"file": b"1"})
         prefix = self.key("/")
         (top / "loop").symlink_to(".")
@@ -158,12 +164,13 @@ class FoldersTest(FolderHelpers, ClusterTest):
             unix_socket.bind(str(top / "s"))
 
         self.assertEqual(self.run_with_options("put", "-r", top, prefix).output.count("skipped"), 4)
-        self.run_with_options("put", top / "link", prefix)
+        self.run_with_options("put", top / "link", prefix)  # A link that is named explicitly is followed.
         self.assertEqual(self.download_files(prefix), {"file": b"1", "link": b"1"})
         refusal = self.run_with_options("sync", top / "missing", prefix, exit_status=1)
         self.assertIn("No such file", refusal.output)
 
-    def test_what_cannot_be_stored(self):
+    def test_unreadable_files_and_long_paths_do_not_stop_the_others(self):
+        # Three things fail: the file "closed", the directory "shut", and a path that is too long for a key.
         top = self.folder({"good": b"1", "closed": b"2", "/".join(["n" * 250] * 5): b"3"})
         (top / "closed").chmod(0)
         (top / "shut").mkdir(0)
@@ -182,6 +189,7 @@ class FoldersTest(FolderHelpers, ClusterTest):
         top = self.folder({"out/kept": b"kept", "in/good": b"older"})
         (top / "in/dir").symlink_to("../out")
         (top / "in/link").symlink_to("../out/kept")
+        # These names would leave the directory, are not valid file names, or lead through a symbolic link.
         bad = ["../x", "a/../../x", f"{top}/x", "a//b", "./c", "..", "d/", "dir/x", "link", "n" * 256]
         for name in ["good", *bad]:
             self.expect(self.cluster.put(prefix + name, b"value"), 201)
@@ -218,9 +226,9 @@ class FoldersTest(FolderHelpers, ClusterTest):
 
         failure = self.run_with_options("get", "-r", "--jobs", "1", prefix, top, prefix=with_small_disk,
                                         exit_status=1)
-        self.assertEqual(failure.stderr.count("No space"), 10)
+        self.assertEqual(failure.stderr.count("No space"), ERRORS_IN_A_ROW_MAX)
 
-    def test_mv_keeps_the_only_readable_value(self):
+    def test_mv_keeps_the_source_if_an_equal_destination_is_unreadable(self):
         prefix = self.upload_files({"a": b"same", "b": b"same"})
         url = self.proxy(lambda *request: 500 if request == ("GET", prefix + "b?relay") else None)
         refusal = self.run_with_options("mv", "-m", url, prefix + "a", prefix + "b", exit_status=1)
@@ -228,6 +236,7 @@ class FoldersTest(FolderHelpers, ClusterTest):
         self.expect(self.cluster.get(prefix + "a"), 200)
 
     def test_slips(self):
+        """A destination that looks like a local path or a URL needs --raw, and a folder needs -r."""
         prefix = self.upload_files({"a": b"1"})
         top = self.folder({"a": b"1"})
         for args in (["mv", prefix + "a", "."], ["cp", "-r", prefix, "../here"], ["sync", top, "http://b/"],
@@ -250,6 +259,7 @@ class FoldersTest(FolderHelpers, ClusterTest):
             refusal = self.run_with_options("rm", "-r", prefix, everything, exit_status=2)
             self.assertIn("--all", refusal.output)
 
+        # Each row has the bytes, the number of keys and the folder. The last row is the total.
         self.assertEqual(self.run_with_options("du", "-b", prefix).output.split(),
                          f"3 2 keys {prefix}photos/ 3 1 key {prefix}photos2/ 10 4 keys {prefix}".split())
 
@@ -258,11 +268,12 @@ class FoldersTest(FolderHelpers, ClusterTest):
         self.run_with_options("unlink", "-r", prefix + "photos2")
         self.assertEqual(self.cluster.list(prefix, "unlinked")["keys"], [prefix + "photos2/a"])
 
-    def test_no_value_is_replaced(self):
+    def test_no_object_is_replaced(self):
         old = {str(number): b"old" for number in range(15)} | {"large": FILES["d/large"]}
         prefix = self.upload_files(old)
         top = self.folder({name: value[::-1] for name, value in old.items()} | {"new": b"1"})
 
+        # The dry run names the 16 changed files and the new file. Uploading equal files again is no error.
         self.assertEqual(len(self.run_with_options("sync", "-n", top, prefix).output.split()), 17)
         self.run_with_options("put", "-r", self.folder(old), prefix)
         self.assertEqual(self.download_files(prefix), old)
@@ -276,7 +287,7 @@ class FoldersTest(FolderHelpers, ClusterTest):
         self.run_with_options("mv", prefix + "0", prefix + "1")
         self.expect(self.cluster.get(prefix + "0"), 404)
 
-    def test_an_interrupted_sync_goes_on(self):
+    def test_an_interrupted_sync_resumes(self):
         files = {str(number): b"%d" % number for number in range(100)}
         top = self.folder(files)
         prefix = self.key("/")
@@ -331,6 +342,8 @@ class OverwriteTest(FolderHelpers, ClusterTest):
         files = {"b/x": b"1", "b/b/x": b"2"}
         prefix = self.upload_files(files)
 
+        # %78 is "x". The first two rows move a key onto itself, and the third moves a folder without -r. The
+        # fourth gives two keys the same destination, and the fifth moves two keys to one that is no folder.
         for status, *args in [(1, "b/x", "b/%78"), (1, "b/x", "b/"), (1, "b", "c"),
                               (2, "b/x", "b/b/%78", "c/"), (2, "b/x", "b/b/x", "c")]:
             self.run_with_options("mv", *[prefix + arg for arg in args], exit_status=status)
@@ -339,10 +352,12 @@ class OverwriteTest(FolderHelpers, ClusterTest):
             self.assertIn("itself", refusal.output)
         self.assertEqual(self.download_files(prefix), files)
 
+        # b/x moves to x. b/b/x stays, because its destination b/x lies within the source.
         self.run_with_options("mv", "-r", prefix + "b", prefix, exit_status=1)
         self.assertEqual(self.download_files(prefix), {"x": b"1", "b/b/x": b"2"})
 
     def test_mv_keeps_what_was_replaced(self):
+        """Another client replaces the source after the copy, just before mv deletes it."""
         def meddle(method, path):
             if method == "DELETE":
                 self.soon(lambda: self.cluster.put(path, b"new"), 201)
@@ -352,7 +367,8 @@ class OverwriteTest(FolderHelpers, ClusterTest):
         self.assertIn("replaced", refusal.output)
         self.assertEqual(self.download_files(prefix), {"a": b"new", "b": b"old"})
 
-    def test_mv_keeps_what_was_away_while_it_copied(self):
+    def test_mv_keeps_a_source_that_had_other_content_during_the_copy(self):
+        """Another client replaces the source before the copy, and restores its content before the delete."""
         def meddle(method, _):
             if value := {"PUT": b"other", "DELETE": b"old"}.get(method):
                 self.soon(lambda: self.cluster.put(prefix + "a", value), 201)
@@ -363,6 +379,7 @@ class OverwriteTest(FolderHelpers, ClusterTest):
         self.expect(self.cluster.get(prefix + "a"), 200)
 
     def test_more_than_a_page(self):
+        # A page of a listing has 1,000 keys.
         self.upload_files({str(number): b"x" for number in range(1010)})
         self.run_with_options("rm", "-r", "--all", "/")
         self.assertEqual(self.run_with_options("ls").output, "")
@@ -385,7 +402,8 @@ class OtherStoresTest(FolderHelpers, MastersTest):
         top = self.folder({str(number): b"x" for number in range(200)})
         messages = self.run_with_options("put", "-r", top, "x", exit_status=1).output
         self.assertIn("gave up", messages)
-        self.assertIn(messages.count("may not write"), range(10, 50))
+        # Up to 32 uploads are in progress when the command gives up, and these fail too.
+        self.assertIn(messages.count("may not write"), range(ERRORS_IN_A_ROW_MAX, 50))
 
     def test_without_md5s(self):
         self.cluster = self.new_cluster(**STORE, master_options=["--no-md5sum"])

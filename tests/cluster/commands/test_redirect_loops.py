@@ -31,7 +31,7 @@ class RedirectingMaster(http.server.BaseHTTPRequestHandler):
 
 
 class RedirectsTest(ClusterTest):
-    def test_two_that_name_each_other(self):
+    def test_the_command_gives_up_on_two_masters_that_redirect_to_each_other(self):
         """A duplicate --advertise can cause this. The command must pause between attempts, and give up."""
         servers = []
         for port in (free_port(), free_port()):
@@ -48,6 +48,7 @@ class RedirectsTest(ClusterTest):
         refusal = run_larder("rm", "-m", servers[0].url, "/a/key", exit_status=1,
                              timeout=60 * SLOW * patience())
         self.assertIn("/a/key", refusal.stderr)
+        # The command has tried again, but far less often than it would without pauses.
         self.assertIn(servers[0].asked + servers[1].asked, range(3, 300))
 
 

@@ -1,4 +1,9 @@
-"""`larder undo` restores folders and unlinked keys, and `larder rm` destroys versions."""
+"""`larder undo` restores folders and unlinked keys, and `larder rm` destroys versions.
+
+`larder unlink` hides an object without deleting it, and PUT /KEY?from=KEY&unlinked brings it back. `self.s3`
+is an S3 client, and `self.bucket` is the path of a new bucket, such as /bucket-001. has() checks an object's
+content and headers.
+"""
 import base64
 import datetime
 import hashlib
@@ -15,6 +20,7 @@ from s3 import S3Test, with_endpoint
 from shards import Shards, ShardsTest
 from waiting import wait_for
 
+# In the index, \x01 separates a key from its version, so the first three names are easy to confuse.
 NAMES = ["a", "a\x01", "a\x01g", "sub/<b> '\"%41+ü\\udc80"]
 
 
@@ -35,7 +41,8 @@ class FolderTest(S3Test):
         return listing.json()["versions"]
 
     def moment(self):
-        """Returns a time after all versions so far, and before all later ones."""
+        """Waits for and returns a time after all versions so far, and before all later ones. The time has an
+        offset from UTC, which --at must respect."""
         ms = max(version["time"] for version in self.versions()) + 1
         wait_for("the clock passes the moment", lambda: time.time() * 1000 > ms + 1, every=0.002)
         zone = datetime.timezone(datetime.timedelta(hours=-3))
@@ -88,7 +95,7 @@ class SharedStoreTest(FolderTest):
                               [f"{self.bucket}/d/{name}" for name in NAMES + ["hidden"]])
         self.assertEqual(self.versions(), before)
 
-        # A second run finds nothing left to restore.
+        # The first run restores the four NAMES and "hidden". A second run finds nothing left to restore.
         self.assertIn("5 restored", self.on_terminal("undo", "-r", "s3:/" + self.bucket + "/d"))
         after = self.versions()
         finished = self.cluster.run_larder("undo", "-r", self.bucket + "/d/")
@@ -136,8 +143,9 @@ class SharedStoreTest(FolderTest):
             self.has(self.bucket + "/new", b"late")
             self.expect(self.s3.get(self.bucket + "/gone"), 404)
             now = {row["version"] + row["key"] for row in self.versions() if not row["marker"]}
+            # The three new versions are the copies for "overwritten", "both" and "retyped".
             self.assertEqual((len(now), objects - now), (len(objects) + 3, set()))
-            self.cluster.run_larder("rm", self.bucket + "/overwritten")
+            self.cluster.run_larder("rm", self.bucket + "/overwritten")  # The next round must undo this.
 
     def test_a_refused_key_does_not_stop_the_others(self):
         self.set_versioning()
@@ -146,6 +154,7 @@ class SharedStoreTest(FolderTest):
         then = self.moment()
         self.cluster.run_larder("rm", self.bucket + "/b")
         self.set_versioning("Suspended")
+        # This is the null version, which restoring "a" would destroy while versioning is suspended.
         self.write("a", b"only copy")
         refusal = self.cluster.run_larder("undo", "-r", self.bucket, "--at", then, exit_status=1)
         self.assertRegex(refusal.output, "/a: versioning is suspended.*\n1 restored .*1 failed")
@@ -177,8 +186,10 @@ class SharedStoreTest(FolderTest):
     def test_the_request_for_an_unlinked_key(self):
         key, other = self.bucket + "/a", self.bucket + "/b"
         self.write("a", b"data")
-        self.expect(fetch("PUT", f"{self.cluster.url}{key}?from={key}&unlinked", b""), 404)
+        self.expect(fetch("PUT", f"{self.cluster.url}{key}?from={key}&unlinked", b""), 404)  # It is live.
         self.cluster.run_larder("unlink", key)
+
+        # The object can only return to its own key, and a copy without &unlinked does not see it.
         self.expect(fetch("PUT", f"{self.cluster.url}{other}?from={key}&unlinked", b""), 400)
         self.expect(fetch("PUT", f"{self.cluster.url}{key}?unlinked", b"new"), 400)
         self.expect(fetch("PUT", f"{self.cluster.url}{key}?from={key}", b""), 404)
@@ -216,6 +227,7 @@ class SharedStoreTest(FolderTest):
             self.moment()
             self.write("a", b"not counted")
         self.assertIn("4 destroyed (12B)", self.on_terminal(*args, answer=b"Yes\n", at_prompt=write_later))
+        # What remains is "a\x01", "ab" and the later version of "a".
         self.assertEqual(sorted(row["size"] for row in self.versions()), [4, 4, 11])
 
         refusal = self.cluster.run_larder("rm", "-y", "--versions", self.bucket, exit_status=1)
@@ -264,6 +276,7 @@ class SharedStoreTest(FolderTest):
             self.write(name, b"free")
 
         self.cluster.run_larder("rm", "-r", self.bucket)
+        # Twelve refusals must not make the command give up. Each held version keeps its delete marker.
         errors = self.cluster.run_larder("rm", "-ry", "--jobs", "1", "--versions", self.bucket,
                                          exit_status=1).output
         self.assertRegex(errors, f"version {version} of {self.bucket}/l: .*legal hold")
@@ -274,6 +287,7 @@ class SharedStoreTest(FolderTest):
         self.set_versioning()
         self.write("a", b"first")
         then = self.moment()
+        # The delete markers fill more than a page of 1,000 versions.
         for _ in range(1001):
             self.expect(self.s3.delete(self.bucket + "/a"), 204)
         self.write("b", b"")
@@ -296,6 +310,7 @@ class UnlinkedTest(FolderTest, RebuildTest):
         self.cluster.run_larder("unlink", "-r", self.bucket)
 
         # A restore that fails leaves the object unlinked.
+        # With one volume down, the copy cannot get the two replicas that --min-replicas requires.
         cluster.volumes[0].stop()
         key = self.bucket + "/small"
         self.assertGreaterEqual(fetch("PUT", f"{cluster.url}{key}?from={key}&unlinked", b"").status, 502)
@@ -317,7 +332,7 @@ class AccessTest(FolderTest):
         accounts = file_with("root secret admin\nreader secret read\nwriter secret write\n")
         cluster = self.cluster = self.store("--credentials", accounts, "--no-md5sum",
                                             account=("root", "secret"), volumes=1)
-        os.environ["LARDER_CREDENTIALS"] = accounts
+        os.environ["LARDER_CREDENTIALS"] = accounts  # The commands use the first access key, root.
         self.addCleanup(os.environ.pop, "LARDER_CREDENTIALS")
 
         # Restoring an unlinked key needs both the read and the write permission.

@@ -26,9 +26,10 @@ class ResumeTest(ClusterTest):
         self.addCleanup(download.stderr.close)
         self.addCleanup(download.stdout.close)
         first = download.stdout.read(100000)
+        # The download now blocks on its full pipe, so the volume that serves it has the most unsent bytes.
         return download, first, max(cluster.volumes, key=lambda volume: unsent(volume.port))
 
-    def test_another_copy_goes_on(self):
+    def test_the_download_continues_from_another_replica(self):
         """Bytes in a pipe cannot be taken back, so the other replica must continue at the right offset."""
         cluster = self.new_cluster(volumes=2)
         value = os.urandom(SIZE)
@@ -41,7 +42,7 @@ class ResumeTest(ClusterTest):
         self.assertEqual((download.wait(60 * SLOW), download.stderr.read()), (0, b""))
         self.assertTrue(first + rest == value)
 
-    def test_the_only_copy_comes_back(self):
+    def test_the_download_continues_when_the_only_volume_returns(self):
         cluster = self.new_cluster(volumes=1)
         value = os.urandom(SIZE)
         self.expect(cluster.put("/k", value), 201)
@@ -55,7 +56,7 @@ class ResumeTest(ClusterTest):
         self.assertEqual((download.wait(60 * SLOW), download.stderr.read()), (0, b""))
         self.assertTrue(first + rest == value)
 
-    def test_another_value_is_not_joined(self):
+    def test_the_download_does_not_continue_with_a_replaced_object(self):
         """The object is replaced meanwhile. The command must then say that its output is unusable."""
         cluster = self.new_cluster(volumes=1, master_options=["--overwrite"])
         self.expect(cluster.put("/k", os.urandom(SIZE)), 201)

@@ -1,4 +1,8 @@
-"""The larder command accepts s3://BUCKET/KEY wherever it takes a key or a prefix."""
+"""The larder command accepts s3://BUCKET/KEY wherever it takes a key or a prefix.
+
+The URL usually means the key /BUCKET/KEY. But a key may itself begin with /s3://, and the tests call that the
+"literal key". The command first checks whether the literal key exists.
+"""
 import http.server
 import os
 import pathlib
@@ -8,6 +12,7 @@ import threading
 from access import basic, file_with
 from harness import ClusterTest, quote
 
+# Each line has an access key, its secret key, its permissions, and perhaps the prefix to which they apply.
 ACCOUNTS = """root pw admin
 limited pw read,write /limited/
 writer pw write
@@ -60,6 +65,7 @@ class S3Urls(ClusterTest):
 
         (self.home / "dir/g").write_text("second")
         (self.home / "nothing").mkdir()
+        # There is no note if nothing is stored, or if the key is not written as a URL.
         self.assertEqual(notes("put", "-r", "nothing", "s3://typo1"), [])
         self.assertEqual(notes("put", "absent", "s3://typo1/key", exit_status=1), [])
         self.assertEqual(notes("put", "/native/key", "file"), [])
@@ -76,6 +82,7 @@ class S3Urls(ClusterTest):
                              [f"Created the bucket 'typo{number}', which did not exist."])
             self.assertEqual(notes(*args, user=user), [])
 
+        # There is no note for an empty bucket that was created explicitly.
         self.expect(self.cluster.request("PUT", "/admin/buckets/made", b"", basic("root:pw")), 200)
         self.assertEqual(notes("put", "file", "s3://made/key"), [])
 
@@ -213,5 +220,6 @@ class S3Urls(ClusterTest):
 
         for line in "rm s3://b/k", "rm -r s3://b", "put file s3://b/k", "mv s3://b/k s3://b/l":
             self.assertIn("503", self.run_as_root(*line.split(), "-m", master, exit_status=1).stderr)
+        # The commands have sent only the lookups of the literal keys, and have not turned to the bucket.
         self.assertEqual({method for method, _ in requests}, {"GET"})
         self.assertFalse([path for _, path in requests if path.startswith(quote("/b/"))])

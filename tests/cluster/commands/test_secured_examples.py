@@ -1,5 +1,9 @@
-"""The examples of every command work on three machines with TLS and access keys: for root on a follower,
-and for an ordinary user elsewhere, also while the first machine is down."""
+"""The examples in every command's --help work on three machines with TLS and access keys.
+
+They run as root on a follower, and as an ordinary user elsewhere, also while the first machine is down. Each
+machine is a network namespace, and the Nth machine has the address 10.9.0.N. `machine / NAME` is a path in
+its working directory, and "a" is its first disk. The tables below select examples by regular expressions.
+"""
 import contextlib
 import os
 import re
@@ -153,8 +157,10 @@ class Examples(FailoverTest):
 
     def test_as_root_on_a_follower(self):
         second_site = {r"(?=larder offsite setup vault)": "LARDER_CONFIG_DIR=$PWD/site "}
+        # An offsite example that belongs on a second site gets its own configuration directory.
         root = self.root_shell(self.follower, {**second_site, r"--at \S+": "--at now"})
         name, secret = self.follower.account()
+        # The examples mention these files, and an rclone remote named "store".
         root.check(f"""ln -s a data; cp a/security/ca.pem .; echo {name} {secret} >reader
             rclone config create store s3 provider=Other endpoint={self.follower.settings["s3"]} \\
                 access_key_id={name} secret_access_key={secret}""")
@@ -182,6 +188,7 @@ class Examples(FailoverTest):
 
         stopped = self.root_shell(self.machines[0])
         self.run_examples(stopped, [*EVERYDAY, "key", "backup", "uploads"], "as root on that machine")
+        # confirm-clock is about this machine's master, so it must not turn to another master.
         self.assertEqual(stopped.exit_status_of("larder confirm-clock"), 1)
 
     def test_departures(self):
@@ -193,6 +200,7 @@ class Examples(FailoverTest):
                                                   "vol4:3001": "vol4:3002"})
         self.run_examples(root, ["add-volume", "drain"], "with four machines")
 
+        # The second example removes a volume that is lost, so it runs after the third machine is killed.
         drained, lost = examples_of("remove-volume")
         self.run_example(root, drained)
         self.run_examples(root, ["retire"], "with four machines")

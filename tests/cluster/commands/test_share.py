@@ -45,6 +45,7 @@ class SecuredTest(S3Test):
             url = shared.stdout.rstrip("\n")
             self.assertRegex(url, r"^[\w:/.~%?&=-]+$")
             self.assertEqual(download(url), (name.encode(), 200))
+        # The command warns that the URL works only on this machine.
         self.assertIn("loopback", shared.stderr)
 
     def test_the_url_allows_only_that_download_until_it_expires(self):
@@ -71,6 +72,7 @@ class SecuredTest(S3Test):
     def test_the_cluster_secret_never_signs(self):
         refusal = self.share(self.key, "--secret", self.secret, name=None, exit_status=1)
         self.assertIn("never with the cluster secret", refusal.stderr)
+        # The secret does not make up for an access key that may read only /other/.
         refusal = self.share(self.key, "--secret", self.secret, name="other", exit_status=1)
         self.assertIn("may not read", refusal.stderr)
         self.assertIn("Credential=cdn/", self.shared_url(self.key, "--secret", self.secret))
@@ -78,6 +80,7 @@ class SecuredTest(S3Test):
     def test_refusals(self):
         self.assertIn("no such object", self.share(self.bucket + "/missing", exit_status=1).stderr)
         self.assertIn("403", self.share(self.key, name="unknown", exit_status=1).stderr)
+        # S3 cannot reach these keys. The first has no bucket, and a bucket's name has at most 63 characters.
         for key in ("top", "x" * 64 + "/a"):
             self.cluster.run_larder("put", "--secret", self.secret, key, data=b"x")
             self.assertIn("in no bucket", self.share(key, exit_status=1).stderr)
@@ -108,6 +111,7 @@ class OpenTest(S3Test):
 class StoreTest(ServerTest):
     def test_the_admin_signs_on_a_machine_of_the_store(self):
         store = self.local_machine()
+        # The command is given no access key, so it chooses "owner" from the store's file.
         (store / "accounts").write_text("app app-secret read\nowner owner-secret admin\n")
         store.start("a", "--credentials", "accounts")
         store.run_larder("put", "photos/a", data=b"data")

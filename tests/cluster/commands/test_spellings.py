@@ -9,11 +9,15 @@ from harness import BIN, ClusterTest
 
 FILES = {"file": b"local", "empty": b"", "dir/inner": b"inner"}
 OBJECTS = {"/docs/a": b"stored", "/docs/sub/b": b"deeper"}
+# stat() reports a size for these files that is not the length of their content.
 PROC, SYS = Path("/proc/version"), Path("/sys/class/net/lo/address")
 
 
 class Row(NamedTuple):
-    """A line of bash, which starts with FILES in its home directory and OBJECTS in the store."""
+    """A line of bash, which starts with FILES in its home directory and OBJECTS in the store.
+
+    `changes` has all that differs afterwards. In its keys, /HOME stands for the home directory's path.
+    """
 
     line: str
     changes: dict  # Keys begin with a slash, and files do not. None stands for a deletion.
@@ -60,6 +64,7 @@ class Spellings(ClusterTest):
                     if content is not None}
         self.assertEqual(after, expected, finished.stderr)
         self.assertIn(row.says, finished.stderr)
+        # The master's advice for an empty body is meant for HTTP clients, and must not reach the user.
         self.assertNotIn("send the header", finished.stderr)
         self.assertEqual(bool(row.says), bool(finished.stderr), finished.stderr)
 
@@ -112,6 +117,7 @@ class Spellings(ClusterTest):
     def test_destinations_that_get_a_warning(self):
         self.check(
             Row("larder mv docs/a ~/dir/", {"/docs/a": None, "/HOME/dir/a": b"stored"}, "command continues"),
+            # The shell expands these patterns to "empty file", which put takes as KEY FILE.
             Row("larder put [ef]*", {"/empty": b"local"}, "the other file's content"),
             Row("larder put ./[ef]*", {"/./empty": b"local"}, "the other file's content"),
             Row("larder cp docs/a dir/", {"/dir/a": b"stored"}, "'larder get'"),
@@ -127,6 +133,8 @@ class Spellings(ClusterTest):
             Row("larder put store1:3000/x file", {"/store1:3000/x": b"local"}, "--master"))
 
     def test_moves_to_a_folder_without_its_slash_lose_nothing(self):
+        # The second mv would replace the object that the first has moved. It is refused if the destination is
+        # also a folder or a bucket, unless --raw is given.
         moves = "larder put docs/x file; for key in a x; do larder mv docs/$key %s; done"
         self.check(
             Row(moves % "docs/sub", {"/docs/a": None, "/docs/sub": b"stored", "/docs/x": b"local"},
@@ -137,6 +145,7 @@ class Spellings(ClusterTest):
             Row(moves % "docs/plain", {"/docs/a": None, "/docs/plain": b"local"}))
 
     def test_a_pipeline_with_a_name_that_looks_encoded(self):
+        # The first key is /docs/x%41. Without --raw, rm would decode that, and delete /docs/xA.
         twins = "larder put docs/x%2541 file; larder put docs/xA file; "
         self.check(*(Row(f"{twins} larder {search} -0 | xargs -0r larder rm --raw", {"/docs/xA": b"local"},
                          "needs --raw") for search in ("find docs/ --glob '*41'", "ls docs/x%")))
@@ -161,7 +170,7 @@ class Spellings(ClusterTest):
                      for arguments in ("docs/new/", "docs/new/ empty", "s3://docs/new/ /dev/null",
                                        "--raw docs/new/ /dev/null")))
 
-    def test_a_marker_replaces_no_data(self):
+    def test_a_folder_marker_replaces_no_data(self):
         self.check(Row("larder put new/; larder put new/", {"/new/": b""}),
                    Row("larder put old/; larder mv old/ new%2F", {"/new/": b""}),
                    Row("larder put --raw new/ <file; larder put --raw new/", {"/new/": b"local"},

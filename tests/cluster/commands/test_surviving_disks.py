@@ -1,4 +1,8 @@
-"""The larder command reaches a store of `larder server` through any disk that still works."""
+"""The larder command reaches a store of `larder server` through any disk that still works.
+
+The store has the disks a and b. Each disk has a client.conf with the masters' addresses. The CA and the
+cluster secret are in a/security, and copies of them are in b/security-copy.
+"""
 import re
 import shutil
 
@@ -28,7 +32,8 @@ class SurvivingDisks(ServerTest):
         self.copy_disks()
 
     def copy_disks(self, masters=""):
-        """Each client.conf names the first disk's files, as those of the release d51e1cb do."""
+        """Makes new, intact copies of the files that the command reads. Each client.conf names the first
+        disk's CA and secret, as those of the release d51e1cb do."""
         shutil.rmtree(self.top, ignore_errors=True)
         for disk, folder in ((self.first, "security"), (self.second, "security-copy")):
             (disk / folder).mkdir(parents=True)
@@ -70,7 +75,7 @@ class SurvivingDisks(ServerTest):
                                  run_larder("--store", self.second, "status", exit_status=ANY)):
                     self.assertIn("VOLUME", finished.stdout, finished)
 
-        # Without server.conf, the command knows of no other disk.
+        # The last fault is still in place. Without server.conf, the command knows of no other disk.
         refusal = run_larder("--store", self.first, "status", exit_status=FAILURE)
         self.assertRegex(refusal.output,
                          re.escape("ca.pem could not be read (Input/output error)") + ".*another disk")

@@ -30,11 +30,12 @@ class TerminalControlsTest(ClusterTest):
         # Each pair has the stored bytes, and what a terminal gets instead, or None if they pass.
         pairs = [(b"\033[1;31mred\033[0m\t\r\n", None),
                  ("grüß €".encode(), None),
-                 (b"\033]0;title\a", b"^[]0;title^G"),
-                 (b"\033[2J\033[>4;2m", b"^[[2J^[[>4;2m"),
-                 (b"\xc2\x9b6n \x9d0;t\x9c", b"<9B>6n <9D>0;t<9C>"),
-                 (b"a\rb\b", b"a^Mb^H")]
-        # The text is long enough that sequences are split between reads.
+                 (b"\033]0;title\a", b"^[]0;title^G"),  # This sets the window's title.
+                 (b"\033[2J\033[>4;2m", b"^[[2J^[[>4;2m"),  # The second ends in "m", but is no colour.
+                 (b"\xc2\x9b6n \x9d0;t\x9c", b"<9B>6n <9D>0;t<9C>"),  # These are C1 controls.
+                 (b"a\rb\b", b"a^Mb^H")]  # These would overwrite earlier text.
+        # The text is long enough that sequences are split between reads. It ends with a colour and an
+        # incomplete sequence, so the command must escape that sequence and reset the colour.
         text = b"".join(stored for stored, _ in pairs) * 20000 + b"\033[31m\033["
         shown = b"".join(shown or stored for stored, shown in pairs) * 20000 + b"\033[31m^[[\033[0m"
         key = self.key()
@@ -48,6 +49,7 @@ class TerminalControlsTest(ClusterTest):
         self.assertEqual(self.screen("ls", "--raw", "raw/"), b"/raw/^[]0;title^G\n")
 
     def test_bidirectional_controls(self):
+        # These are Unicode's embeddings, overrides and isolates, which reorder the text around them.
         controls = [*range(0x202a, 0x202f), *range(0x2066, 0x206a)]
         harmless = "\u2029\u202f\u2065\u206a\u302a\u05d0"  # Their neighbours, and a Hebrew letter.
         name = "".join(map(chr, controls)) + harmless

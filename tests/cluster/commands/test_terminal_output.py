@@ -18,6 +18,7 @@ class TerminalTest(ClusterTest):
     OPTIONS = {"volumes": 1, "subvolumes": 1}
 
     def start(self, *args):
+        """Starts a command on a new terminal, whose output read() collects in `self.screen`."""
         self.terminal, its = pty.openpty()
         self.addCleanup(os.close, self.terminal)
         self.screen = b""
@@ -39,7 +40,7 @@ class TerminalTest(ClusterTest):
         self.assertEqual(self.process.wait(60 * SLOW), status, self.screen)
         return self.screen
 
-    def test_the_keyboard(self):
+    def test_put_reads_from_the_keyboard_until_ctrl_d(self):
         key = self.key()
         self.start("put", key)
         self.read(b"Ctrl-D")
@@ -56,7 +57,7 @@ class TerminalTest(ClusterTest):
         self.assertRegex(self.end().decode(),
                          r"^STATE .* KEY\r\nlive +\d+ \w{32} +1 +1234 \d{4}-\d\d-\d\d [\d:]{8} /")
 
-    def test_a_picture(self):
+    def test_binary_data_reaches_a_terminal_only_on_request(self):
         key = self.key()
         self.expect(self.cluster.put(key, b"\x89PNG\x1a\0"), 201)
         self.start("get", key)
@@ -70,11 +71,11 @@ class TerminalTest(ClusterTest):
         """Pauses the volume until the command shows progress. A slow start of the command needs a longer
         pause, so each attempt doubles it. "TURN" in an argument stands for the attempt's number."""
         volume = self.cluster.volumes[0]
-        for turn in range(5):
+        for attempt in range(5):
             volume.pause()
             try:
-                self.start(*[str(arg).replace("TURN", str(turn)) for arg in args])
-                time.sleep(HOLD * 2 ** turn)
+                self.start(*[str(arg).replace("TURN", str(attempt)) for arg in args])
+                time.sleep(HOLD * 2 ** attempt)
             finally:
                 volume.resume()
             if re.search(label + PROGRESS, self.end()):
@@ -87,9 +88,10 @@ class TerminalTest(ClusterTest):
         (top / "large").write_bytes(bytes(32 << 20))
 
         self.assert_shows_progress(b"storing", "put", "oneTURN", top / "large")
-        self.assertTrue(self.screen.endswith(b"\r\033[K"))
+        self.assertTrue(self.screen.endswith(b"\r\033[K"))  # The progress line is erased at the end.
         self.assert_shows_progress(b"storing", "put", "-r", top, "manyTURN/")
         self.assertIn(b"1 stored (32M), in ", self.screen)
 
+        # The first attempts above have stored one0 and many0/.
         self.assert_shows_progress(b"reading", "get", "one0", top / "copy")
         self.assert_shows_progress(b"reading", "get", "-r", "many0/", top / "TURN")

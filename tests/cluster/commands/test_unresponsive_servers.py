@@ -13,8 +13,7 @@ from timing import real_timeouts
 from waiting import wait_for
 
 
-
-def soon(seconds=20):
+def deadline(seconds=20):
     """Returns a deadline that allows for a busy machine. A command that hangs would wait for minutes."""
     return seconds * SLOW * patience()
 
@@ -38,21 +37,23 @@ class MasterTest(ClusterTest):
         for key, first in (("/frozen", frozen.url), ("/dead", dead)):
             masters = first + "," + cluster.url
             for command in ["put", key, "-"], ["get", key], ["status"], ["backup", cluster.path("backup")]:
-                finished = cluster.run_larder(*command, "-m", masters, data=b"value", timeout=soon())
+                finished = cluster.run_larder(*command, "-m", masters, data=b"value", timeout=deadline())
                 self.assertEqual(finished.stderr, "", command)
 
-        refusal = cluster.run_larder("status", "-m", frozen.url + "," + dead, timeout=soon(), exit_status=1)
+        refusal = cluster.run_larder("status", "-m", frozen.url + "," + dead, timeout=deadline(),
+                                     exit_status=1)
         self.assertIn(f"{frozen.url}: no response in time", refusal.stderr)
         self.assertIn("-m URL", refusal.stderr)
 
     def test_the_only_master_is_waited_for(self):
         cluster = self.new_cluster(volumes=1)
         cluster.master.pause()
+        # With no other master to try, the command must wait for the three seconds.
         thaw = threading.Timer(3, cluster.master.resume)
         thaw.start()
         self.addCleanup(thaw.join)
 
-        self.assertEqual(cluster.run_larder("ls", "-m", cluster.url, timeout=soon()).stderr, "")
+        self.assertEqual(cluster.run_larder("ls", "-m", cluster.url, timeout=deadline()).stderr, "")
 
     def test_a_signal_ends_the_tool(self):
         """The signal arrives while the command is waiting for an object."""
@@ -73,7 +74,7 @@ class MasterTest(ClusterTest):
             wait_for("the download has begun", partial_files)
             time.sleep(0.5)  # The request has usually begun by now, but any moment will do.
             process.send_signal(number)
-            self.assertEqual(process.wait(soon()), 1)
+            self.assertEqual(process.wait(deadline()), 1)
             self.assertIn(b"interrupted", process.stderr.read())
             self.assertEqual(partial_files(), [])
 
@@ -88,23 +89,23 @@ class MasterTest(ClusterTest):
                 return is_asleep and select.select([process.stdout], [], [], 0)[0]
             wait_for("the pipe is full", is_blocked, every=0.1)
             process.send_signal(signal.SIGINT)
-            self.assertEqual(process.wait(soon()), 1)
+            self.assertEqual(process.wait(deadline()), 1)
             self.assertIn(b"interrupted", process.stderr.read())
 
 
 @real_timeouts
 class WriterTest(MastersTest):
-    def test_a_writer_that_freezes(self):
+    def test_commands_outlast_a_frozen_leader(self):
         """A command that followers redirect to the frozen leader waits only until there is a new leader."""
         cluster = self.new_masters(master_options=["--overwrite"])
-        writer, others = cluster.writer(), cluster.followers()
-        writer.pause()
-        self.addCleanup(writer.resume)
+        leader, others = cluster.writer(), cluster.followers()
+        leader.pause()
+        self.addCleanup(leader.resume)
 
-        for key, masters in (("/one", others[0].url), ("/two", writer.url + "," + others[1].url)):
-            upload = cluster.run_larder("put", "-m", masters, key, "-", data=b"value", timeout=soon(60))
+        for key, masters in (("/one", others[0].url), ("/two", leader.url + "," + others[1].url)):
+            upload = cluster.run_larder("put", "-m", masters, key, "-", data=b"value", timeout=deadline(60))
             self.assertEqual(upload.stderr, "")
-            removal = cluster.run_larder("rm", "-m", masters, key, timeout=soon(60))
+            removal = cluster.run_larder("rm", "-m", masters, key, timeout=deadline(60))
             self.assertEqual(removal.stderr, "")
 
 

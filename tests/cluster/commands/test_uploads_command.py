@@ -44,6 +44,7 @@ class Uploads(ServerTest):
 
         self.assertEqual(rows(self.store.run_larder("uploads", "--raw").output),
                          [("2", "5B", odd), ("0", "0B", "/docs/other"), ("1", "1B", "/photos/cat")])
+        # "doc" names a bucket that does not exist, and is no prefix of "docs".
         self.assertIn("bucket doc:", self.store.run_larder("uploads", "doc", exit_status=1).output)
 
         # Active uploads are aborted only on purpose.
@@ -73,12 +74,14 @@ class Uploads(ServerTest):
         env = {"LARDER_MASTER": self.store.url, "LARDER_TLS_CA": self.store.settings["tls-ca"],
                "LARDER_ACCESS_KEY": "ann", "LARDER_SECRET_KEY": secret_key, "LARDER_CONFIG_DIR": ""}
 
+        # Naming the other bucket fails. Without a name, the command covers only the permitted bucket.
         for buckets, exit_status in (["photos"], 1), ([], 0):
             run_larder("uploads", "--abort", "--older", "0s", *buckets, env=env, exit_status=exit_status)
 
         self.assertEqual((self.open_keys("/docs"), self.open_keys("/photos")), ([], ["cat"]))
 
     def test_more_than_one_page(self):
+        # A page has 1,000 uploads or parts, so both kinds of listing need a second page.
         for _ in range(1001):
             begin(self.s3, "/docs/a b")
         begin(self.s3, "/docs/c", *[b"1"] * 1001)
@@ -98,6 +101,7 @@ class FullDisk(NetworkTest):
         self.expect(s3.put("/docs"), 200)
 
         upload = begin(s3, "/docs/large")
+        # Parts of 1 MiB fill the disk of 64 MiB, until one is refused with 507 Insufficient Storage.
         responses = (s3.put("/docs/large", part, uploadId=upload, partNumber=number)
                      for number in range(1, 65))
         refusal = self.expect(next(response for response in responses if response.status != 200), 507)

@@ -1,4 +1,9 @@
-"""The larder command and the console show versions and bucket settings, and bring objects back."""
+"""The larder command and the console show versions and bucket settings, and bring objects back.
+
+`self.s3` is an S3 client, and `self.bucket` is the path of a new bucket, such as /bucket-001. Because of that
+leading slash, "s3:/" + key is an s3:// URL. The version ID "null" belongs to an object that was written while
+versioning was off or suspended.
+"""
 import base64
 import hashlib
 import os
@@ -106,9 +111,11 @@ class CommandTest(VersionCommandTest):
     def test_usage_errors(self):
         key = self.bucket + "/a"
         self.write(key, b"kept")
+        # A version ID is "null", or a generation number followed by a letter, such as 12v.
         for version in ("", "12", "latest", "1v&unlink"):
             failed = self.cluster.run_larder("rm", key, "--version-id", version, exit_status=2)
             self.assertIn("not a version ID", failed.stderr)
+        # --version-id needs a single key, and neither unlink nor mv has the option.
         for args in (["rm", "-r", self.bucket], ["rm", key, key], ["get", "-r", self.bucket, "x"],
                      ["unlink", key], ["mv", key, key + "2"], ["cp", "-r", self.bucket, "/other/"]):
             failed = self.cluster.run_larder(*args, "--version-id", "null", exit_status=2)
@@ -119,6 +126,7 @@ class CommandTest(VersionCommandTest):
     def test_undo(self):
         self.set_versioning()
         key = self.bucket + "/a"
+        # These keys begin with the key, and must not be taken for its versions.
         for neighbour in ("\x01", "b"):
             self.write(key + neighbour, b"other")
         one = self.write(key, b"one")
@@ -170,6 +178,8 @@ class CommandTest(VersionCommandTest):
         with HttpRelay(self.cluster.master.address, lambda request: paths.append(request.path)) as relay:
             shown = self.cluster.run_larder("stat", "-m", relay.address, key).stdout
         self.assertIn("\ntag:        team=a\n", shown)
+        # The response about the retention shows that the bucket has no object lock, so no request for the
+        # legal hold follows.
         self.assertEqual([path.partition("?")[2] for path in paths if f"/admin/buckets{key}?" in path],
                          ["retention", "tagging"])
 
@@ -310,10 +320,12 @@ class CommandTest(VersionCommandTest):
         # The console warns that a delete frees no space, and offers each version for download.
         self.assertIn("no space is freed", text_of(user.get("/delete?key=" + quote(key))))
         page, = console.links(f"/keys?prefix={self.bucket}/folder/", "/object")
+        # The object's own link comes first, and then the link of each version.
         self.assertEqual([user.get(link).body for link in console.links(page, "/download")],
                          [b"two", b"two", b"one"])
 
         # A restore is refused with a wrong token, an invalid version or an outdated page.
+        # `token` protects the form against CSRF, and `newest` is the newest version that the page showed.
         page = page.replace("/object", "/versions", 1)
         self.assertEqual(user.post("/restore", key=key, version=one, token="0" * 64).status, 403)
         self.assertEqual(user.post("/restore", key=key, version="one").status, 400)
