@@ -1,4 +1,13 @@
-/* Tests the claim with which an import keeps a time and an ETag, and the header that stores it. */
+/*
+ * Tests the claim with which an import keeps a time and an ETag, and the header that stores it.
+ *
+ * The claim follows the import's stamp in a request header, and has this form:
+ *
+ *   STAMP MILLISECONDS [ETAG RUN...]
+ *
+ * The ETag of a multipart upload ends with its number of parts. A run is COUNTxSIZE, and describes
+ * consecutive parts of one size.
+ */
 #include "common/base/buf.h"
 #include "common/format/objects/modified_time.h"
 #include "common/protocol/import_claim.h"
@@ -31,23 +40,23 @@ END_TEST
 
 /* Each is a claim for an object of 10 bytes. */
 static const char *const invalid[] = {
-    "STAMP ",
-    "STAMP -5",
-    "STAMP 5s",
-    "STAMP 99999999999999999999",
-    "STAMP 5 " MD5 " 1x10",
-    "STAMP 5 " MD5 "-0",
-    "STAMP 5 " MD5 "-01 1x10",
-    "STAMP 5 " MD5 "-10001 10000x0 1x10",
-    "STAMP 5 " MD5 MD5 "-1 1x10",
-    "STAMP 5 " MD5 "-1",
-    "STAMP 5 " MD5 "-1 1x9",
-    "STAMP 5 " MD5 "-1 1x11",
-    "STAMP 5 " MD5 "-1 2x5",
-    "STAMP 5 " MD5 "-3 2x5",
-    "STAMP 5 " MD5 "-1 0x5 1x10",
-    "STAMP 5 " MD5 "-1 1x10 more",
-    "STAMP 5 " MD5 "-2 2x9223372036854775813",
+    "STAMP ",                                  /* no time after the space */
+    "STAMP -5",                                /* a negative time */
+    "STAMP 5s",                                /* a time with a unit */
+    "STAMP 99999999999999999999",              /* a time that overflows */
+    "STAMP 5 " MD5 " 1x10",                    /* an ETag without a number of parts */
+    "STAMP 5 " MD5 "-0",                       /* no parts */
+    "STAMP 5 " MD5 "-01 1x10",                 /* a leading zero */
+    "STAMP 5 " MD5 "-10001 10000x0 1x10",      /* more than 10,000 parts */
+    "STAMP 5 " MD5 MD5 "-1 1x10",              /* an overlong ETag */
+    "STAMP 5 " MD5 "-1",                       /* no runs */
+    "STAMP 5 " MD5 "-1 1x9",                   /* too few bytes */
+    "STAMP 5 " MD5 "-1 1x11",                  /* too many bytes */
+    "STAMP 5 " MD5 "-1 2x5",                   /* more parts than the ETag has */
+    "STAMP 5 " MD5 "-3 2x5",                   /* fewer parts than the ETag has */
+    "STAMP 5 " MD5 "-1 0x5 1x10",              /* an empty run */
+    "STAMP 5 " MD5 "-1 1x10 more",             /* trailing text */
+    "STAMP 5 " MD5 "-2 2x9223372036854775813", /* a size that wraps around to 10 */
 };
 
 START_TEST(an_invalid_claim_is_refused)
@@ -59,7 +68,7 @@ END_TEST
 
 static const struct {
     const char *etag;
-    uint64_t ends[4];
+    uint64_t ends[4]; /* The offset at which each part ends. */
     const char *text;
 } parts[] = {
     {MD5 "-1", {7}, " " MD5 "-1 1x7"},
@@ -76,6 +85,7 @@ START_TEST(equal_parts_form_a_run)
 }
 END_TEST
 
+/* Every part has another size, so the runs would be too long for a header. */
 START_TEST(too_many_runs_claim_no_etag)
 {
     SCOPED_BUF text = BUF_INIT;

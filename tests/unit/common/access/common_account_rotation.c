@@ -1,4 +1,11 @@
-/* A rotation replaces all secret keys or none, and no old file brings one back. */
+/*
+ * A rotation replaces all secret keys or none, and no old file brings one back.
+ *
+ * An account is a line "ACCESS-KEY SECRET PERMISSIONS [PREFIX...]". The table holds the stored
+ * accounts, and each commit raises its revision. A mirror is a credentials file that holds a copy
+ * of the stored accounts, and an imported file is one that larder only reads. The last line of a
+ * mirror has the revision that it was written from.
+ */
 #include <stdio.h>
 #include <string.h>
 
@@ -9,11 +16,14 @@
 #include "common/base/json.h"
 #include "tests/unit/rows.h"
 
+/* The part of a line that precedes details such as policies or a parent. Its expiry in 1970 makes
+ * earlier releases refuse the access key. */
 #define DETAILS " download,expires=1970-01-01T00:00:01Z /admin/policy #+iam "
 #define ROOT    " admin #+keys #root-user"
 
-enum { SPACIOUS = 1000000 };
+enum { SPACIOUS = 1000000 }; /* A size limit in bytes that no table here reaches. */
 
+/* An access key in `others` hides the stored access key of the same name. */
 static struct account_table table, others;
 static struct buf text, why;
 
@@ -25,6 +35,7 @@ static void clear(void)
     buf_free(&why);
 }
 
+/* Writes the table to `text` in at most `limit` bytes, and reads it back. */
 static void commit(size_t limit)
 {
     buf_clear(&text);
@@ -71,6 +82,8 @@ START_TEST(only_the_secret_key_changes)
         ck_row(rotate(0, row->secrets, SPACIOUS) == ST_OK);
         const char *line = account_table_line(&table, row->name);
         ck_row(row->secret ? !strcmp(line, expected.data) : !strstr(line, " old "));
+
+        /* The old secret key is revoked exactly if the line has changed. */
         ck_row(!account_table_revoked_at(&table, old.data) == !strcmp(line, old.data));
         clear();
     }
@@ -95,6 +108,8 @@ START_TEST(a_request_must_match_the_table)
         {"a number", "'a':3,'b':'4'", 9, ST_BAD_REQUEST},
     };
     FOR_EACH (row, rows) {
+        /* The table is at revision 9. The access key "a" has the secret key 1, and its secret key 0
+         * is revoked. "b" has the secret key 2, and "gone" has been removed. */
         ck_assert(account_table_parse(&table, "9 0\n5 0 0 a 1 read\n5 0 0 b 2 read\n9 0 0 gone\n"));
         account_table_revoke(&table, "a 0 read", false);
         ck_row(rotate(row->revision, row->secrets, SPACIOUS) == row->st && !why.len == !row->st);
@@ -103,6 +118,8 @@ START_TEST(a_request_must_match_the_table)
 }
 END_TEST
 
+/* Returns whether merging `file` into a copy of the committed table brings back the secret key
+ * "old". */
 static bool revives(const char *file, enum account_source source)
 {
     SCOPED_BUF content = BUF_INIT, lines = BUF_INIT;
@@ -115,6 +132,8 @@ static bool revives(const char *file, enum account_source source)
     return strstr(lines.data, " old ") != NULL;
 }
 
+/* A table remembers at most 2,000 revocations, and fewer if it is full. The access key "own" comes
+ * from an imported file, and `remembers_own` says whether there is space for its revocations. */
 START_TEST(no_old_file_revives_a_secret_key)
 {
     static const struct {
@@ -145,7 +164,7 @@ START_TEST(no_old_file_revives_a_secret_key)
         size_t limit = text.len + row->spare_bytes;
         ck_row(rotate(table.revision, secrets.data, limit) == ST_OK);
         commit(limit);
-        uint64_t era = table.revision + 1;
+        uint64_t era = table.revision + 1; /* The era identifies the last rotation. */
         ck_row(!revives(mirror.data, SOURCE_MIRROR) && !revives(own.data, SOURCE_IMPORT));
         ck_row(!revives("root old" ROOT "\n", SOURCE_MIRROR));
         ck_row(!row->remembers_own || (!revives("own old write\n", SOURCE_IMPORT) &&
@@ -181,6 +200,8 @@ static void take_steps(const char *steps)
     }
 }
 
+/* `is_due` says whether a rotation is still needed after the steps. `can_return` says whether an
+ * edited mirror can then set the root password "old" again. */
 START_TEST(a_leak_demands_a_rotation_that_no_edit_undoes)
 {
     static const struct {

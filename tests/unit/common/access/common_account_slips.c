@@ -1,4 +1,11 @@
-/* Lines that do not do what they seem to are found, and refused if they are new. */
+/*
+ * Lines that do not do what they seem to are found, and refused if they are new.
+ *
+ * An account is a line "ACCESS-KEY SECRET PERMISSIONS [PREFIX...]". Policies after "#+iam" replace
+ * the permissions and prefixes. A line with both a prefix and policies is therefore misleading,
+ * because the prefix limits nothing. A separate file is a credentials file whose accounts the store
+ * does not keep.
+ */
 #include <string.h>
 
 #include "common/access/accounts/account_merge.h"
@@ -7,9 +14,10 @@
 
 #define MISLEADING "ann s read /photos/ #+iam policies=readonly\n"
 #define WRITER     "ann s download #+iam policies=readwrite\n"
-#define OVERRIDE   "policy#readwrite s download #+iam document={}\n"
+/* This line replaces the built-in policy "readwrite", which would apply again without it. */
+#define OVERRIDE "policy#readwrite s download #+iam document={}\n"
 
-START_TEST(edits_of_a_separate_file)
+START_TEST(an_edit_of_a_separate_file_must_not_add_a_misleading_line)
 {
     static const struct {
         const char *name, *before, *after;
@@ -40,7 +48,9 @@ START_TEST(edits_of_a_separate_file)
 }
 END_TEST
 
-START_TEST(limits_of_the_root_key)
+/* "#root-user" marks the root access key, and "#+keys" lets an admin manage access keys. With a
+ * space, "# root-user" is an ordinary comment. */
+START_TEST(a_limited_root_key_causes_a_warning)
 {
     static const struct {
         const char *name;
@@ -59,6 +69,9 @@ START_TEST(limits_of_the_root_key)
 }
 END_TEST
 
+/* Release 1.6.0 imported the comment "# root-user" as the mark "#root-user". When the same file is
+ * imported again, its line must not count as changed, because that would undo the later limit to
+ * /photos/. */
 START_TEST(a_guessed_root_mark_does_not_undo_later_limits)
 {
     struct account_table table = {0};
@@ -76,7 +89,8 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {edits_of_a_separate_file, limits_of_the_root_key,
+    const TTest *const tests[] = {an_edit_of_a_separate_file_must_not_add_a_misleading_line,
+                                  a_limited_root_key_causes_a_warning,
                                   a_guessed_root_mark_does_not_undo_later_limits, NULL};
     Suite *suite = suite_create("account_slips");
     suite_case(suite, "account_slips", tests);

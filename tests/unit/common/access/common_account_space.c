@@ -1,4 +1,11 @@
-/* A crowded table of accounts drops its old service accounts, and does not grow with its age. */
+/*
+ * A crowded table of accounts drops its old service accounts, and does not grow with its age.
+ *
+ * An account is a line "ACCESS-KEY SECRET PERMISSIONS [PREFIX...]". A service account is an account
+ * with a `parent`. A table is crowded at 80% of its size limit, and then drops the service accounts
+ * that expired more than 30 days ago. A mirror is a credentials file that holds a copy of the
+ * stored accounts, and an imported file is one that larder only reads.
+ */
 #include <stdio.h>
 #include <string.h>
 
@@ -7,6 +14,8 @@
 #include "common/access/accounts/revision_line.h"
 #include "tests/unit/rows.h"
 
+/* EXPIRY_MS and EXPIRY are the same time. DETAILS precedes details such as a parent, and its expiry
+ * in 1970 only makes earlier releases refuse the access key. */
 #define DAY_MS    UINT64_C(86400000)
 #define EXPIRY_MS UINT64_C(1893456000000)
 #define EXPIRY    "expires=2030-01-01T00:00:00Z"
@@ -17,6 +26,7 @@
 static struct account_table table;
 static struct buf text, names;
 
+/* Passes the table through its stored form, which stays in `text`. */
 static void commit(void)
 {
     buf_clear(&text);
@@ -34,7 +44,7 @@ static void clear(void)
 
 START_TEST(only_old_service_accounts_leave_a_crowded_table)
 {
-    enum { CROWDED = 10, SPACIOUS = 1000 };
+    enum { CROWDED = 10, SPACIOUS = 1000 }; /* Size limits in bytes. */
     static const struct {
         const char *line;
         size_t limit;
@@ -45,8 +55,11 @@ START_TEST(only_old_service_accounts_leave_a_crowded_table)
         {JOB, CROWDED, EXPIRY_MS + 30 * DAY_MS, false, false},
         {JOB, CROWDED, 0, false, false},
         {JOB, SPACIOUS, EXPIRY_MS + 99 * DAY_MS, false, false},
+        /* The account has changed since the last commit. */
         {JOB, CROWDED, EXPIRY_MS + 99 * DAY_MS, true, false},
+        /* The account never expires. */
         {"job 2" DETAILS "parent=admin", CROWDED, EXPIRY_MS, false, false},
+        /* These two accounts have no parent, so they are no service accounts. */
         {"job 2" DETAILS EXPIRY " policies=a", CROWDED, EXPIRY_MS + 99 * DAY_MS, false, false},
         {"job 2 read," EXPIRY, CROWDED, EXPIRY_MS + 99 * DAY_MS, false, false},
     };
@@ -69,7 +82,7 @@ START_TEST(no_old_file_brings_them_back)
 {
     static const struct {
         enum account_source source;
-        bool has_stamp;
+        bool has_revision_line;
     } cases[] = {{SOURCE_MIRROR, true}, {SOURCE_MIRROR, false}, {SOURCE_IMPORT, false}};
 
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
@@ -77,7 +90,7 @@ START_TEST(no_old_file_brings_them_back)
         buf_adds(&file, ADMIN "\n" JOB "\n");
         ck_assert(!account_merge(&table, &file, cases[i].source, &why));
         commit();
-        if (cases[i].has_stamp)
+        if (cases[i].has_revision_line)
             revision_line_add(&file, table.revision, &table);
 
         account_space_reclaim(&table, 1, EXPIRY_MS + 99 * DAY_MS, &names);
@@ -91,6 +104,7 @@ START_TEST(no_old_file_brings_them_back)
 }
 END_TEST
 
+/* The test adds and removes 6,000 access keys, but a table remembers only 2,000 removals. */
 START_TEST(removals_are_bounded)
 {
     char name[32], line[64];
@@ -116,6 +130,8 @@ START_TEST(removals_are_bounded)
 }
 END_TEST
 
+/* The demand is the space that the accounts would take if all were enabled, and each secret key had
+ * at least 40 characters. A change that does not raise the demand may exceed the size limit. */
 START_TEST(no_revocation_raises_the_demand)
 {
     static const struct {

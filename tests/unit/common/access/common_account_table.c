@@ -1,4 +1,11 @@
-/* The rules by which credentials files change the stored accounts. */
+/*
+ * The rules by which credentials files change the stored accounts.
+ *
+ * An account is a line "ACCESS-KEY SECRET PERMISSIONS [PREFIX...]". Each commit raises the revision
+ * of the table. A mirror is a credentials file that holds a copy of the stored accounts, and an
+ * imported file is one that larder only reads. A mirror normally names the revision that it was
+ * written from.
+ */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -43,18 +50,30 @@ static void clear(void)
 
 START_TEST(mirrors_change_only_what_they_have_seen)
 {
+    /* The account "admin" of the first mirror also gets the permission to manage access keys. */
     ck_assert_str_eq(merge(SOURCE_MIRROR, "admin 1 ADMIN\nb 2 read\nc 3 read\n", 0),
                      "admin 1 admin #+keys\nb 2 read\nc 3 read\n");
-    uint64_t both = table.revision;
-    ck_assert_str_eq(merge(SOURCE_MIRROR, "c 3 read\nd 4 read\n", both), "c 3 read\nd 4 read\n");
-    ck_assert_str_eq(merge(SOURCE_MIRROR, "b 2 write\nc 5 read\n", both), "c 5 read\nd 4 read\n");
+    uint64_t first = table.revision;
+
+    /* An edit of the current mirror removes and adds accounts. */
+    ck_assert_str_eq(merge(SOURCE_MIRROR, "c 3 read\nd 4 read\n", first), "c 3 read\nd 4 read\n");
+
+    /* An outdated mirror changes only "c", because "b" and "d" have changed since it was
+     * written. */
+    ck_assert_str_eq(merge(SOURCE_MIRROR, "b 2 write\nc 5 read\n", first), "c 5 read\nd 4 read\n");
+
+    /* A mirror without a revision revives nothing, and an empty mirror changes nothing. */
     ck_assert_str_eq(merge(SOURCE_MIRROR, "b 9 read\nc 3 read\n", 0), "c 5 read\nd 4 read\n");
     ck_assert_str_eq(merge(SOURCE_MIRROR, "", table.revision), "c 5 read\nd 4 read\n");
+
+    /* A current mirror may add a removed account again. */
     ck_assert_str_eq(merge(SOURCE_MIRROR, "b 2 read\n", table.revision), "b 2 read\n");
     clear();
 }
 END_TEST
 
+/* The table starts empty, as after the loss of the index. It follows the mirror with the highest
+ * revision. */
 START_TEST(the_newest_mirror_replaces_lost_accounts)
 {
     (void)merge(SOURCE_MIRROR, "a 1 read\ngone 2 read\n", 200);
@@ -68,6 +87,8 @@ START_TEST(an_imported_file_undoes_only_its_own_changes)
 {
     (void)merge(SOURCE_MIRROR, "admin 0 admin\n", 0);
     ck_assert_str_eq(merge(SOURCE_IMPORT, "a 1 read\nb 2 read\n", 0), "a 1 read\nb 2 read\n");
+
+    /* Apart from the file, an admin removes "b" and adds "c". Later imports undo neither change. */
     account_table_set(&table, "b", NULL);
     account_table_set(&table, "c", "c 3 read");
     commit();
@@ -99,6 +120,8 @@ START_TEST(forgotten_removals_revive_nothing)
     (void)merge(SOURCE_MIRROR, "a 1 read\n", 0);
     uint64_t old = table.revision;
 
+    /* Each removal leaves a name and a revoked secret key, and the table remembers 2,000 of
+     * these. */
     for (int i = 0; i < 1500; i++) {
         char name[16], line[32];
         (void)snprintf(name, sizeof name, "n%d", i);
@@ -118,6 +141,8 @@ END_TEST
 
 START_TEST(lines_are_normalized)
 {
+    /* After the permissions, "keys" is a prefix. As a permission, it is stored as "admin #+keys".
+     * The mark "#+keys" is dropped from an account that is no admin. */
     ck_assert_str_eq(merge(SOURCE_SEPARATE,
                            "a 1 Read, expires=2030-01-31 keys # old prefix\nb 2 keys # boss\n"
                            "c 3 read #+keys\n",

@@ -1,4 +1,9 @@
-/* The claimed access key is found in every kind of signature, and nothing else is taken for it. */
+/*
+ * The claimed access key is found in every kind of signature, and nothing else is taken for it.
+ *
+ * The claimed access key is the one that a request names, whether or not its signature is valid.
+ * Logs conceal an unknown access key after four characters, because it may be a secret key.
+ */
 #include <string.h>
 
 #include "common/access/claimed_access_key.h"
@@ -13,10 +18,11 @@ START_TEST(claims_are_read_and_concealed)
         {"", "AWS4-HMAC-SHA256 Signature=ab, Credential=gallery/20300101/r", "gallery", "gall..."},
         {"", "aws4-hmac-sha256 Credential=ann,Signature=ab", "ann", "ann"},
         {"", "AWS  root:signature", "root", "root"},
-        {"", "basic YTpzZWNyZXQ=", "a", "a"},
+        {"", "basic YTpzZWNyZXQ=", "a", "a"}, /* This is "a:secret" in base64. */
         {"", "Basic !", "", ""},
         {"", "Bearer token", "", ""},
         {"", "", "", ""},
+        /* The query takes precedence over the Authorization header. */
         {"X-Amz-Credential=gallery%2F20300101", "AWS root:signature", "gallery", "gall..."},
         {"AWSAccessKeyId=a%0Ab%C3%A9", "", "a\nbé", "a?b?..."},
     };

@@ -32,6 +32,8 @@ START_TEST(other_lines_keep_their_bytes)
     for (int round = 0; round < ROUNDS; round++) {
         const char *encoding = encodings[rand_r(&seed) % 3], *ending = endings[rand_r(&seed) % 3];
         unsigned count = 1 + (unsigned)rand_r(&seed) % LINES_MAX;
+        /* The edit replaces line `number` with `line`. The number 0 appends the line, and a NULL
+         * `line` removes the old line. */
         unsigned number = (unsigned)rand_r(&seed) % (count + 1);
         const char *line = number && rand_r(&seed) % 2 ? NULL : samples[rand_r(&seed) % 4];
         struct buf before = BUF_INIT, expected = BUF_INIT, got = BUF_INIT;
@@ -60,6 +62,7 @@ START_TEST(other_lines_keep_their_bytes)
 }
 END_TEST
 
+/* Appends "LINE-NUMBER PERMISSIONS PREFIXES[COMMENT]" for one account. */
 static void describe(void *out, const struct account_line *line)
 {
     buf_addf(out, "%u ", line->number);
@@ -68,6 +71,7 @@ static void describe(void *out, const struct account_line *line)
     buf_addf(out, "[%s]", line->comment);
 }
 
+/* The word "download" is a permission only after a comma. Otherwise it is the prefix /download. */
 START_TEST(download_is_a_prefix_after_the_permissions)
 {
     struct buf content = BUF_INIT, out = BUF_INIT;

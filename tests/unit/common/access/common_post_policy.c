@@ -1,4 +1,9 @@
-/* Which upload forms a signed policy allows. */
+/*
+ * Which upload forms a signed policy allows.
+ *
+ * The policy is the JSON document of S3's POST upload. The tables write it with single quotes,
+ * which add_json() replaces.
+ */
 #include "common/access/post_policy.h"
 #include "common/base/text.h"
 #include "tests/unit/common/access/token_fixture.h"
@@ -24,6 +29,7 @@ static enum status submit(const char *policy, const char *field, const char *val
     return post_policy_check(encoded.data, &fields, now_ms, &verdict);
 }
 
+/* Submits the form in time, under a policy that has these conditions and allows the bucket "b". */
 static enum status submit_with(const char *conditions, const char *field, const char *value)
 {
     SCOPED_BUF policy = BUF_INIT;
@@ -31,7 +37,7 @@ static enum status submit_with(const char *conditions, const char *field, const 
     return submit(policy.data, field, value, EXPIRES_MS - 1);
 }
 
-START_TEST(documents)
+START_TEST(a_policy_must_be_well_formed_and_unexpired)
 {
     static const struct {
         const char *name, *policy;
@@ -59,7 +65,7 @@ START_TEST(documents)
 }
 END_TEST
 
-START_TEST(conditions)
+START_TEST(a_form_must_meet_every_condition)
 {
     static const struct {
         const char *name, *conditions, *field, *value;
@@ -100,7 +106,7 @@ START_TEST(conditions)
 }
 END_TEST
 
-START_TEST(sizes)
+START_TEST(the_size_limits_satisfy_all_ranges)
 {
     static const struct {
         const char *name, *conditions;
@@ -122,7 +128,9 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {documents, conditions, sizes, NULL};
+    const TTest *const tests[] = {a_policy_must_be_well_formed_and_unexpired,
+                                  a_form_must_meet_every_condition,
+                                  the_size_limits_satisfy_all_ranges, NULL};
     Suite *suite = suite_create("post_policy");
     suite_case(suite, "post_policy", tests);
     return suite_run(suite);

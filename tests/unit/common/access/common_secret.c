@@ -1,4 +1,13 @@
-/* What the cluster secret signs and encrypts, and for how long its signatures are valid. */
+/*
+ * What the cluster secret signs and encrypts, and for how long its signatures are valid.
+ *
+ * Servers sign their requests to each other. A ticket is a query parameter in a redirect, which
+ * lets anyone make that one request. Its holder is the access key for which it was issued.
+ *
+ * In the tables, a row replaces the text `from` with `to` after the signing, and the check runs
+ * `after_s` seconds later. `cause` is a part of the refusal, or NULL if the request is accepted.
+ * The fake clock starts at 1800000000, so signatures and tickets expire at 1800000900.
+ */
 #include "common/access/secret_cipher.h"
 #include "common/base/loop.h"
 #include "common/http/client/http_signing.h"
@@ -155,7 +164,9 @@ START_TEST(a_ticket_from_the_future_extends_nothing)
 }
 END_TEST
 
-START_TEST(the_proof_of_a_browsers_address)
+/* A server can name a browser's address in a header, with a proof. Unlike a signature, that proof
+ * authorizes nothing. `proven` is NULL if the proof is refused. */
+START_TEST(a_browsers_address_is_proven_for_one_request_and_15_minutes)
 {
     static const struct {
         const char *name, *from, *to, *target, *proven;
@@ -193,11 +204,14 @@ START_TEST(without_a_secret_nothing_is_signed)
                          "308121cc49370036e3270cf758d6a0cfc4192a194dbf5abaf71110c18b96a9b4\r\n")));
     unsigned char key[SECRET_DERIVED_SIZE];
     char why[SECRET_WHY];
+
+    /* White space does not count, so this secret has only 15 characters. */
     ck_assert(!secret_setup(file_with("01234567 89abcde\n"), why) && strstr(why, "fewer than 16"));
     ck_assert(!secret_is_set() && !secret_derive("a", key) && !secret_derive_previous("a", key));
 }
 END_TEST
 
+/* A row without a `result` expects the decryption to fail. */
 START_TEST(only_the_same_secret_and_purpose_decrypt)
 {
     static const struct {
@@ -206,6 +220,7 @@ START_TEST(only_the_same_secret_and_purpose_decrypt)
         enum decrypted result;
     } rows[] = {
         {"the same secret", .result = DECRYPTED},
+        /* The secret has a byte order mark, a space and CRLF, which are all ignored. */
         {"a file from another editor", .secret = "\357\273\27701234567 89abcdef\r\n",
          .result = DECRYPTED},
         {"another secret", .secret = ANOTHER_SECRET},
@@ -245,7 +260,7 @@ int main(void)
                                   a_ticket_is_for_one_request_and_15_minutes,
                                   a_second_redirect_keeps_the_expiry_and_the_holder,
                                   a_ticket_from_the_future_extends_nothing,
-                                  the_proof_of_a_browsers_address,
+                                  a_browsers_address_is_proven_for_one_request_and_15_minutes,
                                   without_a_secret_nothing_is_signed,
                                   only_the_same_secret_and_purpose_decrypt,
                                   NULL};

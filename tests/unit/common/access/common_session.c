@@ -1,4 +1,16 @@
-/* What a temporary access key may do, and what ends it. */
+/*
+ * What a temporary access key may do, and what ends it.
+ *
+ * A session is a temporary access key that its parent has issued. Its token is the base64 of
+ * "FORMAT EXPIRES PARENT", a newline and an optional policy. In format 1, the parent is a stored
+ * account, whose line is "ACCESS-KEY SECRET PERMISSIONS [PREFIX...]". In format 2, it is a web
+ * identity from OpenID Connect, with this description, in which a word may be empty:
+ *
+ *   KIND SUBJECT NAME POLICIES AUDIENCE
+ *
+ * The secret keys of web identities derive from the cluster secret and the stored sign-in secret,
+ * which SIGN_IN() sets. The native port serves larder's own API instead of S3.
+ */
 #include "common/access/signature.h"
 #include "tests/fuzz/web_session_checks.h"
 #include "tests/unit/common/access/token_fixture.h"
@@ -10,6 +22,8 @@
 #define IN_A_MINUTE     "expires=2027-01-01T00:01:00Z"
 #define NOW_S           UINT64_C(1798761600) /* 2027-01-01 */
 
+/* `policies` are those that a claim may name, and `subjects` get policies without a claim. The
+ * policy "absent" does not exist. */
 static const struct oidc_options usual = {
     .issuer = ISSUER,
     .client_id = "larder",
@@ -19,6 +33,7 @@ static const struct oidc_options usual = {
     .subjects = LIST("job=readwrite", "job=readonly", "limited=readwrite", "limited=absent")};
 static struct credentials *credentials;
 
+/* Replaces all accounts. Unless `why_incomplete` is NULL, further accounts may exist. */
 static void load(const char *text, const char *why_incomplete)
 {
     SCOPED_BUF lines = BUF_INIT;
@@ -47,7 +62,7 @@ static struct account *open_token(const char *access_key, const char *content)
     return session_open(credentials, access_key, buf_text(&token));
 }
 
-START_TEST(malformed_tokens)
+START_TEST(malformed_tokens_are_refused)
 {
     static const struct {
         const char *name, *access_key, *content;
@@ -82,6 +97,8 @@ START_TEST(the_secret_key_covers_the_parent_the_access_key_and_the_token)
 }
 END_TEST
 
+/* A session keeps the prefixes of its parent, and a policy in its token restricts it further. Even
+ * a session of root can only read and write. */
 START_TEST(a_session_has_less_than_its_parent)
 {
     struct account *ann = open_token(KEY, "1 9 ann\n{}"), *root = open_token(KEY, "1 9 root\n");
@@ -125,6 +142,8 @@ static enum status send_request(const struct session_key *key, unsigned after_s,
     return st;
 }
 
+/* Each row issues a session, replaces the accounts if it has `accounts`, and sends a request
+ * `after_s` seconds later. With `is_permanent`, it signs with the parent's own access key. */
 START_TEST(what_ends_a_session)
 {
     static const struct {
@@ -215,6 +234,7 @@ START_TEST(changed_options_end_sessions)
 }
 END_TEST
 
+/* `grants` lists the policies that the identity gets, or is NULL if the identity is refused. */
 START_TEST(an_identity_gets_what_the_options_grant_now)
 {
     static const struct {
@@ -268,7 +288,7 @@ START_TEST(a_request_in_progress_notices_a_revocation)
     "app secret download #+iam policies=p\npolicy#p x download #+iam document=" document
     static const struct {
         const char *name, *token, *before, *after;
-        bool holds;
+        bool stays_valid;
     } rows[] = {
         {"another account", "1 9 ann\n", ANN, ANN CHILD, true},
         {"a removal", "1 9 ann\n", ANN, CHILD, false},
@@ -291,7 +311,8 @@ START_TEST(a_request_in_progress_notices_a_revocation)
         struct account *session = open_token(KEY, row->token);
         ck_assert_msg(session && credentials_still_have(credentials, session), "%s", row->name);
         load(row->after, NULL);
-        ck_assert_msg(credentials_still_have(credentials, session) == row->holds, "%s", row->name);
+        ck_assert_msg(credentials_still_have(credentials, session) == row->stays_valid, "%s",
+                      row->name);
         account_release(session);
     }
 }
@@ -299,7 +320,7 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {malformed_tokens,
+    const TTest *const tests[] = {malformed_tokens_are_refused,
                                   the_secret_key_covers_the_parent_the_access_key_and_the_token,
                                   a_session_has_less_than_its_parent,
                                   what_ends_a_session,

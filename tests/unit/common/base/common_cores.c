@@ -2,6 +2,7 @@
 #include "common/base/cores.h"
 #include "tests/unit/rows.h"
 
+/* There is one loop per core, but at most one per 64 file descriptors, and at most 64 in all. */
 START_TEST(loops_fit_the_cores_and_descriptors)
 {
     static const struct {

@@ -25,7 +25,8 @@ static uint64_t wide_crc32c(uint64_t crc, const void *data, size_t len)
 
 static const struct crc {
     uint64_t (*update)(uint64_t crc, const void *data, size_t len);
-    uint64_t polynomial, mask, of_digits;
+    uint64_t polynomial, mask;
+    uint64_t of_digits; /* The standard check value, which is the CRC of "123456789". */
 } crcs[] = {
     {wide_crc32, 0xedb88320, UINT32_MAX, 0xcbf43926},
     {wide_crc32c, 0x82f63b78, UINT32_MAX, 0xe3069283},
@@ -71,6 +72,7 @@ static void check_hash(size_t offset, size_t len, uint64_t seed)
         ck_abort_msg("%zu bytes at offset %zu", len, offset);
 }
 
+/* `_i` chooses between the seed 0 and another seed. */
 START_TEST(block_hashes_equal_the_librarys)
 {
     uint64_t seed = _i ? 0xfedcba9876543210 : 0;
@@ -81,6 +83,7 @@ START_TEST(block_hashes_equal_the_librarys)
 }
 END_TEST
 
+/* A digest is the hash of the hashes of all blocks. If `_i` is 1, the last block is incomplete. */
 START_TEST(a_digest_does_not_depend_on_the_pieces)
 {
     static const size_t pieces[] = {7,         BLOCK / 2,     BLOCK - 1,   BLOCK,

@@ -8,7 +8,9 @@
 
 enum { DISK_BYTES = 1500000 };
 
-START_TEST(what_people_type)
+/* `name` is the typed text. Durations are in milliseconds, sizes are in bytes, and a percentage
+ * refers to DISK_BYTES. */
+START_TEST(typed_text_gives_its_value_or_the_cause_of_the_refusal)
 {
     static const struct row {
         const char *name;
@@ -65,6 +67,8 @@ START_TEST(a_printed_limit_can_be_typed)
         unsigned long long ms = (unsigned long long)rand_r(&seed) >> round % 32, typed;
         (void)quantity_duration_text(ms, text);
         ck_assert(!quantity_parse(QUANTITY_DURATION, text, strlen(text), &typed));
+
+        /* The text is rounded down to its largest unit, which loses at most half. */
         ck_assert_msg(typed <= ms && 2 * typed >= ms, "%llu ms became %s", ms, text);
     }
 }
@@ -72,7 +76,8 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {what_people_type, a_printed_limit_can_be_typed, NULL};
+    const TTest *const tests[] = {typed_text_gives_its_value_or_the_cause_of_the_refusal,
+                                  a_printed_limit_can_be_typed, NULL};
     Suite *suite = suite_create("quantity");
     suite_case(suite, "quantity", tests);
     return suite_run(suite);

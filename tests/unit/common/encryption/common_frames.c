@@ -1,4 +1,14 @@
-/* Which labels, layouts and frames of an encrypted object are accepted. */
+/*
+ * Which labels, layouts and frames of an encrypted object are accepted.
+ *
+ * An object has one segment for each part of its upload, or one segment with the part number 0
+ * after a single PUT. A segment consists of frames, each of which encrypts up to FRAME_TEXT (64
+ * KiB) and adds FRAME_OVERHEAD (56 bytes). To open a frame is to verify and decrypt it.
+ *
+ * The label is the stored header that marks an encrypted object. It includes the layout, which is
+ * the plain size followed by runs of parts, each as [FIRST:]COUNT[xSIZE]. For example, "25 2x10
+ * 7:1x5" has the parts 1 and 2 with 10 bytes each, and part 7 with 5 bytes.
+ */
 #include <stdlib.h>
 
 #include "common/encryption/cipher_label.h"
@@ -22,6 +32,7 @@ static size_t below(size_t limit)
     return (size_t)rand_r(&seed) % limit;
 }
 
+/* Makes up the text of a segment. Appends the text to `plain`, and its frames to `stored`. */
 static void add_segment(struct buf *stored, struct buf *plain, struct segment segment)
 {
     struct frames *frames = frames_new(&key, &name, id);
@@ -102,6 +113,8 @@ START_TEST(which_orders_of_frames_are_accepted)
 
     SCOPED_BUF stored = BUF_INIT, text = BUF_INIT;
     struct frame_span span = {0};
+
+    /* Each digit is the part number of a segment with two full frames. */
     for (const char *part = "1220"; *part; part++)
         add_segment(&stored, &text, (struct segment){(unsigned)(*part - '0'), 131072});
     ck_assert(segments_read_layout(&span.cursor, "262144 2x131072", stored.len / 2));
@@ -146,6 +159,7 @@ START_TEST(a_frame_is_bound_to_its_object)
     FOR_EACH (row, rows) {
         struct frames *frames = frames_new(row->key, row->object, row->id);
         frames_expect(frames, &(struct frame_span){.cursor = segments_single(row->size)});
+        /* The frame opens only in the first row. */
         ck_row(open_at(frames, &stored, &(uint64_t){0}, &text) == (row == rows));
         frames_free(frames);
     }
@@ -178,6 +192,8 @@ START_TEST(no_changed_label_is_valid)
 }
 END_TEST
 
+/* Reads random ranges of the object whose stored headers are `lines`. If the layout has sizes, a
+ * read may decrypt less than two frames' worth of text beyond its range. */
 static void check_ranges(const struct buf *lines, const struct buf *stored, const struct buf *plain,
                          bool has_sizes)
 {
@@ -204,7 +220,7 @@ static void check_ranges(const struct buf *lines, const struct buf *stored, cons
     }
 }
 
-START_TEST(drawn_ranges)
+START_TEST(random_ranges_decrypt_to_their_text)
 {
     for (size_t round = 0; round < 12; round++) {
         SCOPED_BUF stored = BUF_INIT, plain = BUF_INIT, lines = BUF_INIT, indexed = BUF_INIT;
@@ -222,6 +238,9 @@ START_TEST(drawn_ranges)
 
         ck_assert(cipher_label_make(&upload, &key, &name, id, true));
         ck_assert(cipher_label_join(&lines, &indexed, &upload, segments, count));
+
+        /* The sizes of PARTS parts do not fit into the label. They go into a second label, which
+         * only the index keeps. */
         check_ranges(&lines, &stored, &plain, count < PARTS);
         buf_adds(&lines, buf_text(&indexed));
         check_ranges(&lines, &stored, &plain, true);
@@ -280,6 +299,8 @@ static struct frame_span read_cached(const struct unsized *object, struct layout
     return span;
 }
 
+/* Without sizes, a frame can be found only by reading from the object's start. The layout cache
+ * remembers the frames up to `reached`, so no later read decrypts them only to skip them. */
 START_TEST(no_frame_is_skipped_twice)
 {
     struct unsized object = draw_unsized();
@@ -302,6 +323,7 @@ START_TEST(no_frame_is_skipped_twice)
 }
 END_TEST
 
+/* A read of the last byte begins after offset 0 only if the cache knows the object. */
 START_TEST(the_cache_keeps_objects_apart)
 {
     struct unsized object = draw_unsized();
@@ -340,7 +362,7 @@ int main(void)
                                   which_orders_of_frames_are_accepted,
                                   a_frame_is_bound_to_its_object,
                                   no_changed_label_is_valid,
-                                  drawn_ranges,
+                                  random_ranges_decrypt_to_their_text,
                                   no_frame_is_skipped_twice,
                                   the_cache_keeps_objects_apart,
                                   NULL};
