@@ -156,7 +156,8 @@ START_TEST(long_addresses_are_refused)
 }
 END_TEST
 
-START_TEST(listeners)
+/* Each row has the text and the host that it names. */
+START_TEST(a_listener_needs_a_port_but_no_host)
 {
     static const char *const rows[][2] = {
         {"9000", ""},          {":9000", ""},     {"*:9000", "*"}, {" 0.0.0.0:9000 ", "0.0.0.0"},
@@ -178,7 +179,7 @@ START_TEST(listeners)
 }
 END_TEST
 
-START_TEST(loopback_hosts)
+START_TEST(only_exact_loopback_hosts_are_recognized)
 {
     static const char *const yes[] = {"127.0.0.1", "127.255.0.9", "::1", "localhost", "LocalHost"};
     static const char *const no[] = {
@@ -192,7 +193,7 @@ START_TEST(loopback_hosts)
 }
 END_TEST
 
-START_TEST(wildcard_hosts)
+START_TEST(only_the_unspecified_addresses_are_wildcards)
 {
     static const char *const no[] = {"", "*", "::1", "127.0.0.1", "10.0.0.0", "0.0.0.0.example"};
     ck_assert(address_is_wildcard("0.0.0.0"));
@@ -247,9 +248,9 @@ int main(void)
                                   the_scheme_must_match_tls,
                                   an_address_is_split_into_parts,
                                   long_addresses_are_refused,
-                                  listeners,
-                                  loopback_hosts,
-                                  wildcard_hosts,
+                                  a_listener_needs_a_port_but_no_host,
+                                  only_exact_loopback_hosts_are_recognized,
+                                  only_the_unspecified_addresses_are_wildcards,
                                   hosts_match_in_any_letter_case,
                                   NULL};
     Suite *suite = suite_create("common_address");

@@ -1,4 +1,10 @@
-/* The name that a volume server gives a download. */
+/*
+ * The name that a volume server gives a download.
+ *
+ * A replica's path is /aa/bb/NAME[.GENERATION], where NAME is the object's key in base64. For
+ * example, "L2E=" is the key "/a". The download gets the key's last component, percent-encoded. A
+ * naming is one of the variants of that path.
+ */
 #include "common/format/objects/download_name.h"
 
 #include <stdlib.h>
@@ -10,7 +16,8 @@
 START_TEST(which_name_a_path_has)
 {
     static const struct {
-        const char *name, *path, *encoded;
+        const char *name, *path;
+        const char *encoded; /* NULL if the download gets no name. */
     } rows[] = {
         {"a version", "/sv00/aa/bb/L2RvY3MvcmVwb3J0Lnhsc3g=.17v", "report.xlsx"},
         {"escaped padding", "/aa/bb/L2E%3D", "a"},

@@ -7,20 +7,26 @@
 
 #define SPACE "etcdserver: mvcc: database space exceeded"
 
-START_TEST(errors_of_all_lines)
+START_TEST(the_errors_of_every_release_series_are_read)
 {
     static const struct {
         const char *text;
         int code;
         const char *message;
     } rows[] = {
-        {"{\"error\":\"" SPACE "\",\"code\":8}", 8, SPACE},                           /* 3.4 */
-        {"{\"error\":\"" SPACE "\",\"message\":\"" SPACE "\",\"code\":8}", 8, SPACE}, /* 3.4 */
-        {"{\"code\":8,\"message\":\"" SPACE "\"}", 8, SPACE},                         /* 3.5 */
-        {"{\"code\":8,\"message\":\"" SPACE "\",\"details\":[]}", 8, SPACE},          /* 3.6 */
-        {"{\"error\":{\"grpc_code\":5,\"http_code\":404,\"message\":\"gone\"}}", 5,
-         "gone"}, /* streams */
-        {"{\"error\":{\"code\":5,\"message\":\"gone\",\"details\":[]}}", 5, "gone"},
+        /* etcd 3.4 */
+        {"{\"error\":\"" SPACE "\",\"code\":8}", ETCD_EXHAUSTED, SPACE},
+        /* etcd 3.4 */
+        {"{\"error\":\"" SPACE "\",\"message\":\"" SPACE "\",\"code\":8}", ETCD_EXHAUSTED, SPACE},
+        /* etcd 3.5 */
+        {"{\"code\":8,\"message\":\"" SPACE "\"}", ETCD_EXHAUSTED, SPACE},
+        /* etcd 3.6 */
+        {"{\"code\":8,\"message\":\"" SPACE "\",\"details\":[]}", ETCD_EXHAUSTED, SPACE},
+        /* The error of a stream */
+        {"{\"error\":{\"grpc_code\":5,\"http_code\":404,\"message\":\"gone\"}}", ETCD_NOT_FOUND,
+         "gone"},
+        {"{\"error\":{\"code\":5,\"message\":\"gone\",\"details\":[]}}", ETCD_NOT_FOUND, "gone"},
+        /* Errors without a message. 14 is the gRPC code UNAVAILABLE. */
         {"{\"code\":14}", 14, "no reason given"},
         {"{\"error\":\"\"}", ETCD_UNKNOWN, "no reason given"},
     };
@@ -35,7 +41,7 @@ START_TEST(errors_of_all_lines)
 }
 END_TEST
 
-START_TEST(other_json_is_no_answer)
+START_TEST(other_text_is_no_response_from_etcd)
 {
     static const char *const texts[] = {"", "[]", "{}", "404 page not found",
                                         "{\"message\":\"x\"}"};
@@ -49,7 +55,8 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {errors_of_all_lines, other_json_is_no_answer, NULL};
+    const TTest *const tests[] = {the_errors_of_every_release_series_are_read,
+                                  other_text_is_no_response_from_etcd, NULL};
     Suite *suite = suite_create("etcd_answer");
     (void)suite_case(suite, "etcd_answer", tests);
     return suite_run(suite);

@@ -1,4 +1,9 @@
-/* Tests the marks that keep earlier releases away, and the operations that need them. */
+/*
+ * Tests the marks that keep earlier releases away, and the operations that need them.
+ *
+ * An index gets a mark when it first holds something that earlier releases would misread. The names
+ * of the marks follow its ID, which makes those releases refuse the index.
+ */
 #include <string.h>
 
 #include "common/format/entry.h"
@@ -11,14 +16,14 @@ START_TEST(only_known_marks_in_their_order_are_read)
     static const struct {
         const char *name;
         unsigned marks;
-        const char *rest;
+        const char *rest; /* The end of the text in `name` that is not read. */
     } rows[] = {{"", 0, ""},
                 {" ", 0, " "},
-                {" versions fragments", 3, ""},
-                {" client-keys", 4, ""},
-                {" versions fragments client-keys", 7, ""},
-                {" fragments later", 2, " later"},
-                {" client-keys versions", 4, " versions"}};
+                {" versions fragments", FORMAT_VERSIONS | FORMAT_FRAGMENTS, ""},
+                {" client-keys", FORMAT_CLIENT_KEYS, ""},
+                {" versions fragments client-keys", FORMAT_MARKS_ALL, ""},
+                {" fragments later", FORMAT_FRAGMENTS, " later"},
+                {" client-keys versions", FORMAT_CLIENT_KEYS, " versions"}};
 
     FOR_EACH (row, rows) {
         char text[FORMAT_MARKS_TEXT];
@@ -28,6 +33,8 @@ START_TEST(only_known_marks_in_their_order_are_read)
     }
 }
 
+/* The label is the header Larder-Encrypted in an object's metadata. It says that the object is
+ * encrypted with a client's key. */
 START_TEST(only_a_label_marks_the_index)
 {
     static const struct {

@@ -1,4 +1,10 @@
-/* Labels and manifests, the names and records that have them, and the strength of forms. */
+/*
+ * Labels and manifests, the names and records that have them, and the strength of forms.
+ *
+ * The code K+M cuts an object into K data fragments, and adds M parity fragments. K is from 2 to 8,
+ * and M is from 1 to 4 but at most K. A label such as "2of4+2" says which fragment a file is. A
+ * manifest is "K+M:SIZE:MD5:MD5...", with the MD5 of the object and then of each fragment.
+ */
 #include "common/format/erasure/fragment.h"
 
 #include <stdlib.h>
@@ -8,6 +14,8 @@
 #include "common/format/objects/record.h"
 #include "tests/unit/suite.h"
 
+/* FILES is the index record "L2 STATE GENERATION NAMING MD5 LABEL@LOCATION,...", which manifests
+ * may follow. WORK is the same key's entry for pending repairs and for files to remove. */
 #define MD5_A    "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
 #define MD5_B    "0123456789abcdef0123456789abcdef"
 #define MANIFEST "2+1:5:" MD5_A ":" MD5_A ":" MD5_A ":" MD5_B
@@ -45,6 +53,8 @@ START_TEST(data_fragments_add_up_to_the_object)
         for (label.number = 1; label.number <= label.code.data; label.number++)
             sum += label_file_size(label, size);
         ck_assert_uint_eq(sum, size);
+        /* The label is now the first parity fragment, whose size is a Kth of the object, rounded
+         * up. */
         ck_assert_uint_lt(label_file_size(label, size) * label.code.data - size, label.code.data);
     }
 }
@@ -73,6 +83,7 @@ START_TEST(a_manifest_is_read_back_only_if_complete)
     }
 }
 
+/* Checks that the path of a random fragment is a valid file name, and can be parsed again. */
 static void check_name(const struct key *key, uint64_t generation, enum naming naming)
 {
     struct label label = random_label(), parsed_label;
@@ -110,12 +121,13 @@ START_TEST(the_stored_forms_are_fixed)
     struct buf path = BUF_INIT, value = BUF_INIT, work = BUF_INIT;
     ck_assert(!key_from_bytes(&key, "/a", 2));
     ck_assert(!name_path(&path, &key, 17, NAMING_VERSION, (struct label){{4, 2}, 2}));
+    /* The path has two bytes of the key's MD5, the key in base64, the version and the label. */
     ck_assert_str_eq(path.data, "/06/39/L2E=.17v.2of4+2");
 
     ck_assert(
         !record_decode(&rec, FILES " " MANIFEST, strlen(FILES " " MANIFEST), WORK, strlen(WORK)));
     ck_assert_uint_eq(record_violations(&rec, &key), 0);
-    ck_assert_uint_eq(record_file_bit(&rec, replica_at("a:1")), 4);
+    ck_assert_uint_eq(record_file_bit(&rec, replica_at("a:1")), 1U << 2); /* The third file. */
     ck_assert_str_eq(record_file_md5(&rec, rec.labels[1]), MD5_B);
     ck_assert(!record_copy_files(&copy, &rec));
     ck_assert(record_encode(&copy, &key, &value) && record_encode_work(&rec, &work));
@@ -124,11 +136,14 @@ START_TEST(the_stored_forms_are_fixed)
     ck_assert(entry_op_uses_fragments(&(struct entry_op){"/a", 2, value.data, value.len}));
     ck_assert(entry_op_uses_fragments(&(struct entry_op){"!w/a", 4, work.data, work.len}));
 
+    /* Without fragments, the record returns to minikeyvalue's format. */
     const struct object_file replica = replica_at("a:1");
     buf_clear(&value);
     ck_assert(!record_set_files(&copy, &replica, 1) && record_encode(&copy, &key, &value));
     ck_assert_str_eq(value.data, "HASH" MD5_A "a:1");
 
+    /* These changes violate two invariants of record.h: a current file is listed as garbage (3),
+     * and the manifest has another MD5 than the record (5). */
     rec.md5[0] = 'b';
     ck_assert(!record_add_garbage(&rec, 0, NAMING_LARDER, record_file(&rec, 0)));
     ck_assert_uint_eq(record_violations(&rec, &key), 1U << 3 | 1U << 5);
@@ -141,12 +156,14 @@ START_TEST(the_stored_forms_are_fixed)
 
 START_TEST(malformed_records_are_corrupt)
 {
-    static const char *const texts[] = {FILES ",c:1",
-                                        FILES ",4of2+1@c:1",
-                                        FILES " ",
-                                        FILES " " MANIFEST " " MANIFEST,
-                                        "L2 live 0 mkv " MD5_B " 1of2+1@a:1 " MANIFEST,
-                                        "L2 live 0 mkv " MD5_A " 1of4+2@a:1 " MANIFEST};
+    static const char *const texts[] = {
+        FILES ",c:1",                                   /* a file without a label */
+        FILES ",4of2+1@c:1",                            /* a fragment beyond its code */
+        FILES " ",                                      /* an empty manifest */
+        FILES " " MANIFEST " " MANIFEST,                /* a repeated manifest */
+        "L2 live 0 mkv " MD5_B " 1of2+1@a:1 " MANIFEST, /* another MD5 */
+        "L2 live 0 mkv " MD5_A " 1of4+2@a:1 " MANIFEST, /* another code */
+    };
     struct record rec = {0};
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         ck_assert_msg(record_decode(&rec, texts[i], strlen(texts[i]), NULL, 0) == ST_CORRUPT, "%s",
@@ -163,6 +180,9 @@ START_TEST(a_record_accepts_no_more_files_than_it_can_store)
     record_free(&rec);
 }
 
+/* The strength of a set of files is how many of them must be lost to make the object unreadable.
+ * Only the strongest form counts, which is the replicas or the fragments of one code. strengths[N]
+ * is the strength of the first N labels. */
 START_TEST(only_different_fragments_of_one_code_add_up)
 {
     const struct label labels[] = {{{2, 1}, 1}, {{2, 1}, 1},   {{2, 2}, 2},   {{2, 1}, 3},

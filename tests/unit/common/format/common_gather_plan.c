@@ -1,4 +1,15 @@
-/* The text of plans and proofs. */
+/*
+ * The text of plans and proofs.
+ *
+ * A plan is a query that tells a volume server where the fragments of an object are:
+ *
+ *   gather=K-M-SIZE&md5=MD5&from=N-MD5-ADDRESS&from=...[&fragment=N | &proof]
+ *
+ * K and M are the numbers of data and parity fragments, and each `from` is a source of fragment N.
+ * A proof is the response to `&proof`: empty lines, and then the MD5 of the gathered object.
+ * check_plan() returns whether a query is a plan. If so, it also asserts that the plan is within
+ * its limits and survives a round trip.
+ */
 #include "common/format/objects/key.h"
 #include "common/http/http_head.h"
 #include "tests/fuzz/gather_plan_checks.h"
@@ -24,22 +35,24 @@ END_TEST
 
 START_TEST(malformed_plans_are_refused)
 {
-    static const char *const queries[] = {"gather",
-                                          "gather=2-1-5",
-                                          "gather=2-3-5&md5=" A,
-                                          "gather=2-1-0&md5=" A,
-                                          "gather=2-1-18446744073709551615&md5=" A,
-                                          OBJECT "a",
-                                          OBJECT "&fragment=0",
-                                          OBJECT "&fragment=4294967297",
-                                          OBJECT "&from=0-" A "-a:1",
-                                          OBJECT "&from=4-" A "-a:1",
-                                          OBJECT "&from=1-" A "-",
-                                          OBJECT "&from=1-" A "-a:1%00",
-                                          OBJECT "&from=1-" A "-a:1%0D%0A",
-                                          OBJECT "&from=1-" A "-a:1@b:1",
-                                          PLAN "&from=1-" B "-c:1",
-                                          PLAN "&proof"};
+    static const char *const queries[] = {
+        "gather",                                 /* no value */
+        "gather=2-1-5",                           /* no MD5 */
+        "gather=2-3-5&md5=" A,                    /* more parity than data */
+        "gather=2-1-0&md5=" A,                    /* an empty object */
+        "gather=2-1-18446744073709551615&md5=" A, /* too large an object */
+        OBJECT "a",                               /* an overlong MD5 */
+        OBJECT "&fragment=0",                     /* fragments count from 1 */
+        OBJECT "&fragment=4294967297",            /* 1 if cut to 32 bits */
+        OBJECT "&from=0-" A "-a:1",               /* sources count from 1 */
+        OBJECT "&from=4-" A "-a:1",               /* 2+1 has three fragments */
+        OBJECT "&from=1-" A "-",                  /* no address */
+        OBJECT "&from=1-" A "-a:1%00",            /* a NUL in the address */
+        OBJECT "&from=1-" A "-a:1%0D%0A",         /* a line break in the address */
+        OBJECT "&from=1-" A "-a:1@b:1",           /* a user in the address */
+        PLAN "&from=1-" B "-c:1",                 /* two MD5s for fragment 1 */
+        PLAN "&proof",                            /* both a fragment and a proof */
+    };
 
     for (size_t i = 0; i < sizeof queries / sizeof *queries; i++)
         ck_assert_msg(!check_plan(queries[i], strlen(queries[i])), "%s", queries[i]);
@@ -56,6 +69,8 @@ START_TEST(mutated_plans_keep_their_properties)
             text[(size_t)rand_r(&seed) % sizeof text] = bytes[(size_t)rand_r(&seed) % sizeof bytes];
         accepted += check_plan(text, i % 2 ? sizeof text - 1 : (size_t)rand_r(&seed) % sizeof text);
     }
+
+    /* Both accepted and refused plans were common. */
     ck_assert(accepted > 500 && accepted < 9500);
 }
 END_TEST
@@ -85,6 +100,8 @@ START_TEST(only_a_complete_last_line_is_a_proof)
 {
     static const char body[] = "\n\n" B "\nx";
     char md5[MD5_HEX + 1];
+
+    /* Only the prefix that ends with the newline after the MD5 is accepted. */
     for (size_t len = 0; len < sizeof body; len++)
         ck_assert(gather_proof_parse(body, len, md5) == (len == MD5_HEX + 3));
     ck_assert_str_eq(md5, B);

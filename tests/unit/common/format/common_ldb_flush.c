@@ -35,6 +35,9 @@ START_TEST(the_log_is_synced_if_the_next_cannot_be_created)
     ck_assert_int_eq(ldb_write(db, batch, false, NULL), ST_OK);
     ldb_batch_free(batch);
 
+    /* A dangling link at the name of the next log keeps LevelDB from creating that log. LevelDB
+     * then keeps its memtable, so ldb_flush() must sync the current log, and report if that
+     * fails. */
     (void)snprintf(next_log, sizeof next_log, "%s/000004.log", path);
     ck_assert_int_eq(symlink("missing/directory", next_log), 0);
     syncs = 0;
@@ -44,6 +47,8 @@ START_TEST(the_log_is_synced_if_the_next_cannot_be_created)
     syncs_fail = true;
     ck_assert_int_eq(ldb_flush(db), ST_IO);
 
+    /* Without the link, the flush writes a table. The range from "/" to "0" has all objects'
+     * keys. */
     syncs_fail = false;
     ck_assert_int_eq(unlink(next_log), 0);
     ck_assert_int_eq(ldb_flush(db), ST_OK);

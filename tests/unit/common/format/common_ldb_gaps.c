@@ -1,4 +1,10 @@
-/* Tests that an iterator never skips an entry that it should see, whatever gaps are known. */
+/*
+ * Tests that an iterator never skips an entry that it should see, whatever gaps are known.
+ *
+ * A gap is a range that has only deleted entries, so that an iterator may jump to its end. A range
+ * becomes a gap when two iterators have reported it. An iterator's horizon says which writes it is
+ * certain to see.
+ */
 #include "common/format/leveldb/ldb_gaps.h"
 
 #include <pthread.h>
@@ -57,6 +63,8 @@ struct model {
     struct buf key, other;
 };
 
+/* Takes the next of a write's three steps: it announces random puts and deletions, makes them
+ * visible, and ends. */
 static void step_write(struct model *model, struct model_write *write)
 {
     if (write->state == IDLE)
@@ -79,6 +87,8 @@ static void step_write(struct model *model, struct model_write *write)
     write->state = (write->state + 1) % 3;
 }
 
+/* Seeks to a random key, and checks that no skip passes the next entry in the reader's snapshot.
+ * Then reports the empty range before that entry. */
 static void seek(struct model *model, const struct model_reader *reader)
 {
     unsigned first = below(&model->seed, KEYS), found = first;
@@ -93,6 +103,7 @@ static void seek(struct model *model, const struct model_reader *reader)
                     1 + below(&model->seed, 8));
 }
 
+/* A reader gets its horizon, then takes its snapshot, and then seeks until it closes. */
 static void step_reader(struct model *model, struct model_reader *reader)
 {
     if (reader->state == OPEN && below(&model->seed, 4)) {
@@ -140,6 +151,7 @@ static struct buf *numbered(struct buf *key, unsigned number)
     return key;
 }
 
+/* Reports a range twice, which makes it a gap. `weight` is its cost in slow steps. */
 static void learn(struct ldb_gaps *gaps, unsigned first, unsigned end, uint64_t weight)
 {
     struct buf from = BUF_INIT, to = BUF_INIT;

@@ -1,7 +1,14 @@
-/* Tests how an object's metadata is chosen among what its replicas say. */
+/*
+ * Tests how an object's metadata is chosen among what its replicas say.
+ *
+ * A replica supports every replica of the same size that has all its headers, and the replica with
+ * the most support wins. A replica without intact extended attributes wins only if there is no
+ * other. The earliest time counts. Each struct meta here is {size, time, headers}.
+ */
 #include "common/format/objects/meta_vote.h"
 #include "tests/unit/suite.h"
 
+/* LABEL marks an encrypted object, and LOST one that only seems to be encrypted. */
 #define TYPE  "Content-Type: text/odd\n"
 #define LOCK  "Larder-Retention: COMPLIANCE 5000\n"
 #define OTHER "Larder-Retention: COMPLIANCE 1000\n"
@@ -15,34 +22,44 @@ static const struct example {
         struct meta meta;
         bool has_attributes;
     } replicas[REPLICAS];
-    uint64_t generation;
+    uint64_t generation; /* Unless this is 0, it is also the time of the version. */
     enum meta_verdict verdict;
     struct meta result; /* `headers` is NULL if the verdict leaves them open. */
 } examples[] = {
+    /* One replica with attributes outweighs two copies without them, and their time is ignored. */
     {{{{5, 7, ""}, false}, {{5, 7, ""}, false}, {{5, 9, LOCK}, true}},
      8,
      META_CERTAIN,
      {5, 9, LOCK}},
+    /* In generation 0, a file without attributes may be minikeyvalue's, so its time counts. */
     {{{{5, 7, ""}, false}, {{5, 9, TYPE}, true}}, 0, META_CERTAIN, {5, 7, TYPE}},
+    /* Replicas that lack a header support the replica that has it. */
     {{{{5, 9, TYPE}, true}, {{5, 8, TYPE}, true}, {{5, 9, TYPE LOCK}, true}},
      8,
      META_CERTAIN,
      {5, 8, TYPE LOCK}},
+    /* The majority decides between two locks. */
     {{{{5, 9, OTHER}, true}, {{5, 9, LOCK}, true}, {{5, 9, LOCK}, true}},
      8,
      META_CERTAIN,
      {5, 9, LOCK}},
+    /* Two locks have the same support. */
     {{{{5, 9, OTHER}, true}, {{5, 9, LOCK}, true}, {{5, 9, ""}, true}},
      8,
      META_DISPUTED,
      {5, 9, NULL}},
+    /* A lock that cannot be parsed loses. */
     {{{{5, 9, "Larder-Retention: rot\n"}, true}, {{5, 9, LOCK}, true}},
      8,
      META_CERTAIN,
      {5, 9, LOCK}},
+    /* The larger size wins a tie, and the time 0 means unknown. */
     {{{{3, 9, ""}, false}, {{5, 0, ""}, false}}, 0, META_NO_ATTRIBUTES, {5, 9, ""}},
+    /* The tags "&" mean that the tags were lost, so the other replica wins. */
     {{{{5, 9, "Larder-Tags: &\n"}, true}, {{5, 9, TYPE}, true}}, 8, META_CERTAIN, {5, 9, TYPE}},
+    /* If only a later copy is left, the generation gives the time. */
     {{{{5, 99, ""}, false}}, 8, META_NO_ATTRIBUTES, {5, 8, ""}},
+    /* LOST wins among replicas without attributes, but loses to any intact replica. */
     {{{{5, 9, ""}, false}, {{5, 9, ""}, false}, {{5, 9, LOST}, false}},
      0,
      META_NO_ATTRIBUTES,

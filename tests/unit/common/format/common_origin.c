@@ -2,6 +2,8 @@
 #include "common/format/network/origin.h"
 #include "tests/unit/rows.h"
 
+/* `name` is the Origin header. A page is foreign unless it comes from the browser's own machine, or
+ * from the host in the Host header. A browser extension is no web page. */
 START_TEST(pages_of_other_hosts_are_foreign)
 {
     static const struct {
@@ -30,6 +32,8 @@ START_TEST(pages_of_other_hosts_are_foreign)
 }
 END_TEST
 
+/* `name` is the Host header. DNS rebinding needs a name that a stranger could own in the public
+ * DNS, and a page that comes from that same name. */
 START_TEST(only_public_names_can_be_rebound)
 {
     static const struct {
@@ -56,6 +60,7 @@ START_TEST(only_public_names_can_be_rebound)
 }
 END_TEST
 
+/* `name` is the Host header, and `url` has the known host. */
 START_TEST(a_known_host_covers_its_subdomains)
 {
     static const struct {

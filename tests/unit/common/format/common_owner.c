@@ -1,4 +1,10 @@
-/* The owner line of a disk is read as it was written, and no other text is accepted. */
+/*
+ * The owner line of a disk is read as it was written, and no other text is accepted.
+ *
+ * A disk accepts changes only from its owner, which is one epoch (one run or term of a master) of
+ * one store. The line is "STORE EPOCH NUMBER LOCATION MASTER", where STORE and EPOCH are IDs, and
+ * NUMBER is the epoch's last durable change.
+ */
 #include "common/format/owner.h"
 
 #include <stdio.h>
@@ -9,7 +15,7 @@
 #include "tests/unit/suite.h"
 
 #define STORE "0123456789abcdef0123456789abcdef"
-#define TURN  "fedcba9876543210fedcba9876543210"
+#define EPOCH "fedcba9876543210fedcba9876543210"
 
 static unsigned seed;
 
@@ -46,7 +52,7 @@ START_TEST(what_was_written_is_read)
 {
     struct buf text = BUF_INIT;
     struct owner again;
-    struct epoch turn;
+    struct epoch epoch;
     seed = 1;
 
     for (int i = 0; i < 20000; i++) {
@@ -61,9 +67,9 @@ START_TEST(what_was_written_is_read)
         /* An epoch alone survives a round trip too. */
         buf_clear(&text);
         owner_write_epoch(&owner.epoch, &text);
-        ck_assert(owner_parse_epoch(&turn, buf_text(&text)));
-        ck_assert_str_eq(turn.id, owner.epoch.id);
-        ck_assert_uint_eq(turn.number, owner.epoch.number);
+        ck_assert(owner_parse_epoch(&epoch, buf_text(&text)));
+        ck_assert_str_eq(epoch.id, owner.epoch.id);
+        ck_assert_uint_eq(epoch.number, owner.epoch.number);
     }
 
     buf_free(&text);
@@ -71,7 +77,7 @@ START_TEST(what_was_written_is_read)
 END_TEST
 
 /* A truncated or partly overwritten line is either refused, or means exactly what its text says. */
-START_TEST(damaged_ones_do_no_harm)
+START_TEST(a_corrupt_line_is_refused_or_well_formed)
 {
     struct buf text = BUF_INIT;
     struct buf back = BUF_INIT;
@@ -106,22 +112,24 @@ START_TEST(damaged_ones_do_no_harm)
 }
 END_TEST
 
-START_TEST(what_is_none)
+START_TEST(malformed_lines_are_refused)
 {
-    static const char *const texts[] = {"",
-                                        "\n",
-                                        STORE,
-                                        STORE " " TURN " 7 v1:1",
-                                        STORE " " TURN " 7 v1:1 ",
-                                        STORE " " TURN " 7 v1:1 m:1 more",
-                                        STORE " " TURN " 7  v1:1 m:1",
-                                        " " STORE " " TURN " 7 v1:1 m:1",
-                                        STORE "0 " TURN " 7 v1:1 m:1",
-                                        "0123456789ABCDEF0123456789ABCDEF " TURN " 7 v1:1 m:1",
-                                        STORE " " TURN " -7 v1:1 m:1",
-                                        STORE " " TURN " +7 v1:1 m:1",
-                                        STORE " " TURN " 7x v1:1 m:1",
-                                        STORE " " TURN " 18446744073709551616 v1:1 m:1"};
+    static const char *const texts[] = {
+        "",
+        "\n",
+        STORE,                                                   /* only the store */
+        STORE " " EPOCH " 7 v1:1",                               /* no master */
+        STORE " " EPOCH " 7 v1:1 ",                              /* an empty master */
+        STORE " " EPOCH " 7 v1:1 m:1 more",                      /* a sixth word */
+        STORE " " EPOCH " 7  v1:1 m:1",                          /* two spaces */
+        " " STORE " " EPOCH " 7 v1:1 m:1",                       /* a leading space */
+        STORE "0 " EPOCH " 7 v1:1 m:1",                          /* an overlong ID */
+        "0123456789ABCDEF0123456789ABCDEF " EPOCH " 7 v1:1 m:1", /* upper case */
+        STORE " " EPOCH " -7 v1:1 m:1",
+        STORE " " EPOCH " +7 v1:1 m:1",
+        STORE " " EPOCH " 7x v1:1 m:1",
+        STORE " " EPOCH " 18446744073709551616 v1:1 m:1", /* 2^64 */
+    };
 
     struct owner owner;
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
@@ -131,12 +139,14 @@ START_TEST(what_is_none)
     }
 
     /* The largest number is accepted, and "-" means that the owner has released the disk. */
-    ck_assert(owner_parse(&owner, STORE " " TURN " 18446744073709551615 v1:1/sv00 -\n"));
+    ck_assert(owner_parse(&owner, STORE " " EPOCH " 18446744073709551615 v1:1/sv00 -\n"));
     ck_assert_uint_eq(owner.epoch.number, UINT64_MAX);
     ck_assert(owner_has_released(&owner));
 }
 END_TEST
 
+/* A shard list is "STORE VERSION LAST NAME=MASTERS...". A shard's name is a number, and LAST is the
+ * highest name that has been given out. */
 START_TEST(lists_are_read_as_written)
 {
     struct buf text = BUF_INIT, back = BUF_INIT;
@@ -173,6 +183,7 @@ START_TEST(lists_are_read_as_written)
 }
 END_TEST
 
+/* Shard 1 has the owner file "owner", and shard N has "owner.N". Any other name gives 0. */
 START_TEST(a_shard_has_one_file)
 {
     static const char *const others[] = {"id",      "owner.new",       "owner.2.new",
@@ -187,8 +198,10 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {what_was_written_is_read,  damaged_ones_do_no_harm, what_is_none,
-                                  lists_are_read_as_written, a_shard_has_one_file,    NULL};
+    const TTest *const tests[] = {
+        what_was_written_is_read,    a_corrupt_line_is_refused_or_well_formed,
+        malformed_lines_are_refused, lists_are_read_as_written,
+        a_shard_has_one_file,        NULL};
     Suite *suite = suite_create("owner");
     suite_case(suite, "owner", tests);
     return suite_run(suite);

@@ -17,6 +17,7 @@ static uint64_t start_clock(void)
     return now_ms;
 }
 
+/* Returns the time in UTC, or the reason for the refusal. */
 static const char *parse(const char *text)
 {
     static char iso[ISO_TIME_TEXT];
@@ -25,11 +26,12 @@ static const char *parse(const char *text)
     return why ? why : iso_time_text(ms, iso);
 }
 
-START_TEST(forms)
+START_TEST(past_times_are_read_in_many_forms)
 {
     static const char *const cases[][2] = {
         {"2030-01-31", "2030-01-30T23:00:00.000Z"},
         {" 2030-06-30 9:05 ", "2030-06-30T07:05:00.000Z"},
+        /* A past time in whole seconds includes all of that second. */
         {"2030-01-31 14:30:05", "2030-01-31T13:30:05.999Z"},
         {"2030-01-31t14:30:05.25z", "2030-01-31T14:30:05.250Z"},
         {"2030-01-31 14:30 utc", "2030-01-31T14:30:00.000Z"},
@@ -50,24 +52,26 @@ START_TEST(forms)
 }
 END_TEST
 
-START_TEST(refusals)
+START_TEST(a_refusal_names_its_cause)
 {
     static const char *const invalid[] = {
         "",         "ago",   "2030", "20300131", "2030-02-30", "01/02/2030", "2030-01-3114:30",
         "0:10 PST", "2:30pm"};
     for (size_t i = 0; i < sizeof invalid / sizeof invalid[0]; i++)
         ck_assert_msg(strstr(parse(invalid[i]), "is not a time"), "%s", invalid[i]);
+
+    /* A time without a date is on the current day, and it is only 00:30. */
     ck_assert_str_eq(parse("14:30"), "is in the future");
     ck_assert_str_eq(parse("99999d"), "is before 1970");
 }
 END_TEST
 
-START_TEST(future_times)
+START_TEST(future_times_are_read_or_refused)
 {
     static const struct row {
         const char *name;
         enum default_zone zone;
-        const char *result;
+        const char *result; /* The time in UTC, or a part of the refusal. */
     } rows[] = {
         {"2031-01-31", IN_UTC, "2031-01-31T00:00:00.000Z"},
         {"2031-01-31", IN_LOCAL_TIME, "2031-01-30T23:00:00.000Z"},
@@ -99,7 +103,8 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {forms, refusals, future_times, NULL};
+    const TTest *const tests[] = {past_times_are_read_in_many_forms, a_refusal_names_its_cause,
+                                  future_times_are_read_or_refused, NULL};
     Suite *suite = suite_create("past_time");
     suite_case(suite, "past_time", tests);
     return suite_run(suite);

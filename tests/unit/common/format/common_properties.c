@@ -16,6 +16,8 @@ static void random_text(struct buf *out, unsigned *seed, size_t characters)
         buf_adds(out, alphabet[(size_t)rand_r(seed) % (sizeof alphabet / sizeof alphabet[0])]);
 }
 
+/* tags_add() and tags_add_header() return the reason for a refusal, so a true result is an
+ * error. */
 START_TEST(random_tags_are_found_and_sorted)
 {
     unsigned seed = 25;
@@ -28,6 +30,8 @@ START_TEST(random_tags_are_found_and_sorted)
             buf_addc(&key, (char)('a' + count));
             random_text(&value, &seed, (size_t)rand_r(&seed) % (TAG_VALUE_MAX + 1));
             ck_assert(!tags_add(&tags, key.data, buf_text(&value), TAGS_PER_OBJECT));
+
+            /* A key cannot be repeated. */
             ck_assert(tags_add(&tags, key.data, "again", TAGS_PER_OBJECT + 1));
             buf_clear(&lines);
             properties_replace(&lines, "", PROPERTY_TAGS, tags.data);
@@ -52,10 +56,18 @@ START_TEST(random_tags_are_found_and_sorted)
 }
 END_TEST
 
-START_TEST(tag_headers)
+START_TEST(a_tag_header_is_normalized_or_refused)
 {
-    static const char *const bad[] = {"=v",    "a=1&a=2", "a=%",     "a=%00",
-                                      "a=%0A", "a=%ff",   "aws:x=1", "a=%3C"};
+    static const char *const bad[] = {
+        "=v",      /* an empty key */
+        "a=1&a=2", /* a repeated key */
+        "a=%",     /* an incomplete escape */
+        "a=%00",   /* a NUL */
+        "a=%0A",   /* a line break */
+        "a=%ff",   /* invalid UTF-8 */
+        "aws:x=1", /* a reserved prefix */
+        "a=%3C",   /* the character '<' */
+    };
     struct buf tags = BUF_INIT;
     ck_assert(!tags_add_header(&tags, "b=x+y%2B&a&c=1=2"));
     ck_assert_str_eq(tags.data, "a=&b=x%20y%2B&c=1%3D2");
@@ -67,7 +79,9 @@ START_TEST(tag_headers)
 }
 END_TEST
 
-START_TEST(locks)
+/* A retention is "MODE UNTIL". The last two arguments of object_lock_refusal() and
+ * retention_may_change() are the current time, and whether the request bypasses governance. */
+START_TEST(a_lock_yields_only_as_its_mode_allows)
 {
     static const char *const bad[] = {
         PROPERTY_RETENTION ": COMPLIANCE\n", PROPERTY_RETENTION ": FOREVER 5\n",
@@ -96,7 +110,7 @@ START_TEST(locks)
 }
 END_TEST
 
-START_TEST(times)
+START_TEST(iso_times_are_parsed_strictly)
 {
     static const char *const bad[] = {"",
                                       "2030-01-01",
@@ -128,8 +142,9 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {random_tags_are_found_and_sorted, tag_headers, locks, times,
-                                  NULL};
+    const TTest *const tests[] = {
+        random_tags_are_found_and_sorted, a_tag_header_is_normalized_or_refused,
+        a_lock_yields_only_as_its_mode_allows, iso_times_are_parsed_strictly, NULL};
     Suite *suite = suite_create("properties");
     suite_case(suite, "properties", tests);
     return suite_run(suite);

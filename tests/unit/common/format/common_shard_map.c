@@ -1,5 +1,12 @@
-/* Tests shard maps: the shares are even, each key has one owner at any moment, and the text
- * format. */
+/*
+ * Tests that a shard map shares the keys evenly, gives each key one owner at any moment, and
+ * survives as text.
+ *
+ * Each shard has its own map, and `self` is that shard's number. When a shard joins or leaves, keys
+ * move in batches, in key order. A position is a key that says how far the move has got. A source
+ * has handed over the keys before `given`, and those from there to `sent` are in flight. A
+ * destination has received a source's keys before that source's `taken`.
+ */
 #include "common/format/placement/shard_map.h"
 
 #include <stdio.h>
@@ -18,7 +25,8 @@ static unsigned below(size_t n)
     return (unsigned)((size_t)rand_r(&seed) % n);
 }
 
-/* Returns a map of the shards 1 to 4. */
+/* Returns version 7 of a map of the shards 1 to 4. `joins` or `leaves` names the shard that does
+ * so, and is otherwise 0. */
 static struct shard_map *map_of(unsigned self, unsigned joins, unsigned leaves)
 {
     struct shard_map *map = shard_map_new(4);
@@ -72,8 +80,8 @@ START_TEST(redirects_end_at_the_one_owner)
         char key[16];
         size_t len = (size_t)snprintf(key, sizeof key, "/%u", n);
         struct shard_route way = shard_map_route(maps[1], key, len);
-        bool flies = way.from == 4 && key[1] >= '3' && key[1] < '6';
-        unsigned owner = key[1] >= '6' ? way.from : flies && way.to != 1 ? 0 : way.to;
+        bool in_flight = way.from == 4 && key[1] >= '3' && key[1] < '6';
+        unsigned owner = key[1] >= '6' ? way.from : in_flight && way.to != 1 ? 0 : way.to;
 
         /* Wherever a request starts, it reaches the owner, or no owner while its key is in
          * flight. */
@@ -81,7 +89,7 @@ START_TEST(redirects_end_at_the_one_owner)
             unsigned at = first;
             for (int hops = 0; at && hops < 3; hops++)
                 at = shard_map_owner(maps[at], key, len);
-            ck_assert_uint_eq(at, flies && first == 4 ? 0 : owner);
+            ck_assert_uint_eq(at, in_flight && first == 4 ? 0 : owner);
         }
     }
 
@@ -90,6 +98,9 @@ START_TEST(redirects_end_at_the_one_owner)
 }
 END_TEST
 
+/* A shard that has lost its index recovers its positions from the others. news[i] is the report of
+ * shard i + 1, and `number` is the version of its map. The recovery returns 0, or the shard from
+ * which it needs a newer report. */
 START_TEST(a_lost_index_is_placed_by_the_others)
 {
     struct shard_map *source = map_of(4, 0, 4), *destination = map_of(4, 4, 0);
@@ -110,7 +121,8 @@ START_TEST(a_lost_index_is_placed_by_the_others)
     ck_assert_uint_eq(shard_map_recover_positions(destination, news), 0);
     ck_assert_str_eq(destination->shards[1].taken, "/b");
 
-    /* News about an earlier incarnation does not count. */
+    /* A shard's incarnation rises when its index is replaced. News about an earlier incarnation
+     * does not count. */
     destination->shards[3].incarnation++;
     ck_assert_uint_eq(shard_map_recover_positions(destination, news), 1);
 
@@ -159,6 +171,8 @@ START_TEST(what_was_written_is_read_and_damage_does_no_harm)
 }
 END_TEST
 
+/* The last argument says whether the shard is a cluster of masters. A cluster keeps its seven
+ * newest addresses, and a single master replaces all others. */
 START_TEST(a_group_keeps_its_newest_masters)
 {
     struct shard shard = {.name = 1};
@@ -171,7 +185,8 @@ START_TEST(a_group_keeps_its_newest_masters)
 }
 END_TEST
 
-/* Shard 4 leaves, and the batch that the destination has taken ends within a history. */
+/* Shard 4 leaves, and the batch that the destination has taken ends within a history. The history
+ * is the keys of an object's versions, which move after the object, newest first. */
 START_TEST(a_history_follows_its_object)
 {
     struct shard_map *map = map_of(1, 0, 4);

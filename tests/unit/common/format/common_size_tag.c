@@ -5,6 +5,7 @@
 START_TEST(a_lost_etag_does_not_leave_only_the_size)
 {
     struct buf match = BUF_INIT;
+    /* The buffer is empty because the allocation for its ETag has failed. */
     match.failed = true;
     ck_assert(!size_tag_add(&match, 5));
     ck_assert(!buf_ok(&match));

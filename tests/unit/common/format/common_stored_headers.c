@@ -9,7 +9,7 @@
 #include "common/format/objects/meta.h"
 #include "tests/unit/suite.h"
 
-START_TEST(lines_and_back)
+START_TEST(added_lines_are_read_back)
 {
     struct buf lines = BUF_INIT;
     const char *name, *value;
@@ -45,12 +45,16 @@ START_TEST(the_limit_is_for_all_lines)
 }
 END_TEST
 
-START_TEST(no_more_than_there_can_be)
+START_TEST(only_known_headers_are_stored_up_to_the_line_limit)
 {
     struct buf lines = BUF_INIT;
+
+    /* A header that larder does not store is ignored. User metadata is kept even if it is empty. */
     ck_assert_int_eq(stored_headers_add(&lines, "Cookie", "a"), ST_OK);
     ck_assert_int_eq(stored_headers_add(&lines, "X-Amz-Meta-A", ""), ST_OK);
     ck_assert_str_eq(buf_text(&lines), "x-amz-meta-a: \n");
+
+    /* The number of lines is limited. */
     for (unsigned i = 1; i < STORED_LINES_MAX; i++)
         ck_assert_int_eq(stored_headers_add(&lines, "x-amz-meta-b", "c"), ST_OK);
     ck_assert_int_eq(stored_headers_add(&lines, "x-amz-meta-b", "c"), ST_METADATA_TOO_LARGE);
@@ -58,7 +62,7 @@ START_TEST(no_more_than_there_can_be)
 }
 END_TEST
 
-START_TEST(metadata_is_of_one_version)
+START_TEST(metadata_applies_to_only_one_version)
 {
     unsigned seed = 14;
     for (unsigned i = 0; i < 1000; i++) {
@@ -87,8 +91,9 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {lines_and_back, the_limit_is_for_all_lines,
-                                  no_more_than_there_can_be, metadata_is_of_one_version, NULL};
+    const TTest *const tests[] = {added_lines_are_read_back, the_limit_is_for_all_lines,
+                                  only_known_headers_are_stored_up_to_the_line_limit,
+                                  metadata_applies_to_only_one_version, NULL};
     Suite *suite = suite_create("kept_fields");
     suite_case(suite, "kept_fields", tests);
     return suite_run(suite);

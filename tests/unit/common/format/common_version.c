@@ -1,4 +1,16 @@
-/* Version IDs, history keys, and the file names and locations that follow from them. */
+/*
+ * Version IDs, history keys, and the file names and locations that follow from them.
+ *
+ * A generation is the number of a version. A version ID is "null", or the generation followed by
+ * 'v' for an object or 'd' for a delete marker. The index stores older versions and delete markers
+ * under a history key:
+ *
+ *   /admin/s3/h KEY \001 TAIL
+ *
+ * TAIL is the inverted generation in 16 hex digits and that letter, or 17 zeros for the null
+ * version. A sidecar holds later changes to the tags and lock of a version, under a history key
+ * that ends in 's'. A naming is the variant of a file's name, which is the key in base64.
+ */
 #include "common/format/objects/version.h"
 
 #include <stdlib.h>

@@ -10,7 +10,7 @@ START_TEST(ordinary_spellings_work)
 {
     static const struct {
         const char *text;
-        unsigned start, minutes;
+        unsigned start, minutes; /* The start is in minutes after midnight. */
     } cases[] = {{"2-6", 120, 240},
                  {"02:00-06:00", 120, 240},
                  {" 2 - 6\t", 120, 240},

@@ -1,4 +1,10 @@
-/* The ID of a watch is read as it was written, and no other text is accepted. */
+/*
+ * The ID of a watch is read as it was written, and no other text is accepted.
+ *
+ * A watch streams changes to a client, which resumes it with the ID. For example, "1.120-3.55"
+ * means that the client has seen shard 1 up to change 120, and shard 3 up to change 55. If the
+ * highest shard, `last`, has left the store, it has no position, and the ID ends like "4.left".
+ */
 #include <stdlib.h>
 
 #include "common/base/buf.h"
@@ -41,10 +47,19 @@ START_TEST(what_was_written_is_read)
 }
 END_TEST
 
-START_TEST(what_is_none)
+START_TEST(malformed_ids_are_refused)
 {
-    static const char *const texts[] = {"",      "-1",      "1.",   "0.1",         "1.1-",
-                                        "1.1-2", "1.1-1.2", "1.+1", "4294967297.1"};
+    static const char *const texts[] = {
+        "",
+        "-1",
+        "1.",           /* no change number */
+        "0.1",          /* shards count from 1 */
+        "1.1-",         /* a trailing dash */
+        "1.1-2",        /* a shard without a position */
+        "1.1-1.2",      /* a repeated shard */
+        "1.+1",         /* a sign */
+        "4294967297.1", /* shard 1 if cut to 32 bits */
+    };
     struct watch_id id;
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         ck_assert_msg(!watch_id_parse(&id, texts[i]), "%s", texts[i]);
@@ -53,7 +68,7 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {what_was_written_is_read, what_is_none, NULL};
+    const TTest *const tests[] = {what_was_written_is_read, malformed_ids_are_refused, NULL};
     Suite *suite = suite_create("watch_id");
     suite_case(suite, "watch_id", tests);
     return suite_run(suite);

@@ -1,4 +1,8 @@
-/* The file of webhook targets as people save it, and the stored form of a notification. */
+/*
+ * The file of webhook targets as people save it, and the stored form of a notification.
+ *
+ * Each line of the file is "NAME URL [TOKEN]".
+ */
 #include <stdlib.h>
 #include <string.h>
 
@@ -89,15 +93,16 @@ START_TEST(any_name_reaches_the_json_as_text)
         buf_adds(&key, "/photos/");
         add_random_text(&key, &seed);
         add_random_text(&rule, &seed);
-        struct notification_entry entry = {"s3:ObjectCreated:Put",
-                                           1000,
-                                           round,
-                                           "abc",
-                                           "",
-                                           rule.data,
-                                           key.data,
-                                           "Larder-Tags: hidden\nx-amz-meta-a-b: \"c\"\n",
-                                           round};
+        struct notification_entry entry = {.event = "s3:ObjectCreated:Put",
+                                           .time_ms = 1000,
+                                           .size = round,
+                                           .etag = "abc",
+                                           .version = "",
+                                           .rule = rule.data,
+                                           .key = key.data,
+                                           .headers =
+                                               "Larder-Tags: hidden\nx-amz-meta-a-b: \"c\"\n",
+                                           .least_sequencer = round};
 
         notification_entry_encode(&stored, &entry);
         ck_assert(notification_entry_decode(&entry, stored.data));

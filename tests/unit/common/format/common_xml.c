@@ -15,7 +15,10 @@ static struct xml *parse(const char *text)
     return root;
 }
 
-START_TEST(shapes)
+/* A shape lists the allowed children. A name must occur once, unless it ends with '?', '*' or '+',
+ * which work as in a regular expression. A '/' after the name means that the child has elements
+ * instead of text. */
+START_TEST(children_are_matched_against_a_shape)
 {
     struct xml *root = parse("<s:A> <ID>x</ID> <R xsi:type='T'><B/></R> <R> </R> </s:A>");
     ck_assert_str_eq(root->name, "A");
@@ -31,12 +34,14 @@ START_TEST(shapes)
 }
 END_TEST
 
-START_TEST(limits)
+START_TEST(malformed_and_oversized_documents_are_refused)
 {
     struct buf many = BUF_INIT;
     ck_assert_ptr_null(parse(""));
     ck_assert_ptr_null(parse("<a><b></a>"));
     ck_assert_ptr_null(parse("<!DOCTYPE a [<!ENTITY b 'c'>]><a>&b;</a>"));
+
+    /* The limit is 8 levels. */
     ck_assert_ptr_null(parse("<a><a><a><a><a><a><a><a><a/></a></a></a></a></a></a></a></a>"));
     buf_adds(&many, "<a>");
     for (int i = 0; i < XML_ELEMENTS_MAX; i++)
@@ -83,6 +88,8 @@ int main(void)
 {
     Suite *suite = suite_create("xml");
     suite_case(suite, "xml",
-               (const TTest *const[]){shapes, limits, random_trees_survive_a_round_trip, NULL});
+               (const TTest *const[]){children_are_matched_against_a_shape,
+                                      malformed_and_oversized_documents_are_refused,
+                                      random_trees_survive_a_round_trip, NULL});
     return suite_run(suite);
 }

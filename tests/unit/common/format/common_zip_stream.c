@@ -8,12 +8,16 @@
 
 static const Bytef content[2 * ZIP_START_MAX] = "the start";
 
+/* The reader passes the name of each entry, and up to ZIP_START_MAX bytes of its content. */
 static bool record(void *log, const char *name, const char *start, size_t len)
 {
     buf_addf(log, "%s %zu\n", name, len);
     return !memcmp(start, content, len);
 }
 
+/* Appends an entry to `archive`, and the line that record() should write for it to `log`. The local
+ * header says that the data is deflated and followed by a descriptor. Its bytes 26 and 27 are the
+ * length of the name. */
 static void add_entry(struct buf *archive, struct buf *log, size_t name_len, size_t len)
 {
     char header[30] = "PK\3\4\0\0\10\0\10", name[ZIP_NAME_MAX + 2] = "", descriptor[16] = "PK\7\10";
@@ -35,7 +39,7 @@ START_TEST(any_pieces_give_the_same_entries)
     unsigned seed = 1;
     for (int round = 0; round < 50; round++) {
         struct buf archive = BUF_INIT, expected = BUF_INIT, log = BUF_INIT;
-        const char directory[30] = "PK\1\2";
+        const char directory[30] = "PK\1\2"; /* The central directory ends the entries. */
         bool is_too_long = round % 10 == 0, ok = true;
 
         add_entry(&archive, &expected, 1, (size_t)rand_r(&seed) % sizeof content);

@@ -8,6 +8,7 @@
 #include "common/base/json.h"
 #include "tests/unit/suite.h"
 
+/* Each row has the typed text and its weight. A size counts in TiB. */
 START_TEST(weights_are_numbers_or_sizes)
 {
     static const char *const rows[][2] = {
@@ -51,6 +52,7 @@ START_TEST(zones_are_host_names_in_lower_case)
     ck_assert_ptr_null(zoning_parse_zone(&zoning, " Host-10.0.0.2\r"));
     ck_assert_ptr_nonnull(zoning_parse_zone(&zoning, "rack 1"));
     ck_assert_ptr_nonnull(zoning_parse_zone(&zoning, "a\"b"));
+    /* The refused names have left the zone unchanged. */
     ck_assert_str_eq(zoning.zone, "host-10.0.0.2");
     memset(name, 'x', ZONE_MAX + 1);
     ck_assert_ptr_nonnull(zoning_parse_zone(&zoning, name));
