@@ -13,18 +13,20 @@ static const char after[] = "Wed, 21 Oct 2015 07:28:01 GMT";
 
 static uint64_t offset, length;
 
+/* Returns the HTTP status for an object of 100 bytes that has `tag` and `modified`. */
 static int check(struct conditions conditions)
 {
     return conditions_status(&conditions, tag, modified, 100, &offset, &length);
 }
 
+/* Returns the HTTP status for a Range header, and sets `offset` and `length`. */
 static int range_of(const char *header, uint64_t size)
 {
     const struct conditions conditions = {.range = header};
     return conditions_status(&conditions, tag, modified, size, &offset, &length);
 }
 
-START_TEST(test_dates)
+START_TEST(dates_are_written_and_parsed)
 {
     static const char *const same[] = {at_that_time, "Wednesday, 21-Oct-15 07:28:00 GMT",
                                        "Wed Oct 21 07:28:00 2015"};
@@ -50,13 +52,13 @@ START_TEST(test_dates)
 }
 END_TEST
 
-START_TEST(test_none)
+START_TEST(no_condition_gives_200)
 {
     ck_assert_int_eq(check((struct conditions){0}), 200);
 }
 END_TEST
 
-START_TEST(test_if_none_match)
+START_TEST(if_none_match_compares_weakly)
 {
     static const char *const same[] = {
         "\"abc\"",        "W/\"abc\"", "*", " * ", "\"x\", \"abc\"", "\"x\",W/\"abc\" , \"y\"",
@@ -70,7 +72,7 @@ START_TEST(test_if_none_match)
 }
 END_TEST
 
-START_TEST(test_if_match)
+START_TEST(if_match_compares_strongly)
 {
     ck_assert_int_eq(check((struct conditions){.if_match = tag}), 200);
     ck_assert_int_eq(check((struct conditions){.if_match = "*"}), 200);
@@ -80,7 +82,7 @@ START_TEST(test_if_match)
 }
 END_TEST
 
-START_TEST(test_times)
+START_TEST(times_are_compared_and_invalid_ones_ignored)
 {
     ck_assert_int_eq(check((struct conditions){.if_modified_since = at_that_time}), 304);
     ck_assert_int_eq(check((struct conditions){.if_modified_since = after}), 304);
@@ -93,7 +95,7 @@ START_TEST(test_times)
 END_TEST
 
 /* Conditions on ETags take precedence over conditions on times (RFC 9110, 13.2.2). */
-START_TEST(test_precedence)
+START_TEST(conditions_apply_in_order)
 {
     ck_assert_int_eq(check((struct conditions){.if_match = tag, .if_unmodified_since = before}),
                      200);
@@ -105,27 +107,27 @@ START_TEST(test_precedence)
 }
 END_TEST
 
-static bool range_with(const char *if_range)
+static bool range_applies(const char *if_range)
 {
     return check((struct conditions){.if_range = if_range, .range = "bytes=0-9"}) == 206;
 }
 
-START_TEST(test_if_range)
+START_TEST(if_range_needs_the_exact_tag_or_time)
 {
-    ck_assert(range_with(NULL));
-    ck_assert(range_with(tag));
-    ck_assert(range_with(at_that_time));
-    ck_assert(!range_with("\"x\""));
-    ck_assert(!range_with("W/\"abc\""));
-    ck_assert(!range_with("\"abc\", \"x\""));
-    ck_assert(!range_with(before));
-    ck_assert(!range_with(after));
-    ck_assert(!range_with("x"));
-    ck_assert(!range_with(""));
+    ck_assert(range_applies(NULL));
+    ck_assert(range_applies(tag));
+    ck_assert(range_applies(at_that_time));
+    ck_assert(!range_applies("\"x\""));
+    ck_assert(!range_applies("W/\"abc\""));
+    ck_assert(!range_applies("\"abc\", \"x\""));
+    ck_assert(!range_applies(before));
+    ck_assert(!range_applies(after));
+    ck_assert(!range_applies("x"));
+    ck_assert(!range_applies(""));
 }
 END_TEST
 
-START_TEST(test_parts)
+START_TEST(one_range_gives_206)
 {
     static const struct {
         const char *header;
@@ -155,7 +157,8 @@ START_TEST(test_parts)
 }
 END_TEST
 
-START_TEST(test_whole)
+/* A malformed Range header is ignored, and so is one with several ranges. */
+START_TEST(an_ignored_range_gives_200)
 {
     static const char *const cases[] = {
         NULL,         "",           "bytes",       "bytes=",        "bytes=,",        "lines=1-2",
@@ -168,7 +171,7 @@ START_TEST(test_whole)
 }
 END_TEST
 
-START_TEST(test_unsatisfiable)
+START_TEST(an_unsatisfiable_range_gives_416)
 {
     static const char *const cases[] = {"bytes=100-", "bytes=100-200", "bytes=-0",
                                         "bytes=200-,300-", "bytes=99999999999999999999-"};
@@ -180,7 +183,7 @@ START_TEST(test_unsatisfiable)
 }
 END_TEST
 
-START_TEST(test_huge_values)
+START_TEST(huge_ranges_do_not_overflow)
 {
     ck_assert_int_eq(range_of("bytes=1-", UINT64_MAX), 206);
     ck_assert_uint_eq(length, UINT64_MAX - 1);
@@ -191,9 +194,18 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {test_dates, test_none,          test_if_none_match, test_if_match,
-                                  test_times, test_precedence,    test_if_range,      test_parts,
-                                  test_whole, test_unsatisfiable, test_huge_values,   NULL};
+    const TTest *const tests[] = {dates_are_written_and_parsed,
+                                  no_condition_gives_200,
+                                  if_none_match_compares_weakly,
+                                  if_match_compares_strongly,
+                                  times_are_compared_and_invalid_ones_ignored,
+                                  conditions_apply_in_order,
+                                  if_range_needs_the_exact_tag_or_time,
+                                  one_range_gives_206,
+                                  an_ignored_range_gives_200,
+                                  an_unsatisfiable_range_gives_416,
+                                  huge_ranges_do_not_overflow,
+                                  NULL};
     Suite *suite = suite_create("volume conditions");
     (void)suite_case(suite, "conditions", tests);
     return suite_run(suite);

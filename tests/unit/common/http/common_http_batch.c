@@ -1,6 +1,14 @@
 /*
  * Tests how the HTTP client batches small calls. The server is larder's own HTTP server on the same
  * event loop; each test decides how it responds to a batch.
+ *
+ * A batch is one POST that carries several calls. Its body and its response consist of frames, each
+ * of which is a line "NUMBER LENGTH" and then one request or response. If the server declines a
+ * call with an empty frame, the client sends that call again alone, provided that it may be
+ * repeated.
+ *
+ * The server responds to any request outside a batch with the body "alone". results[N] belongs to
+ * call N of a test, counting from 0.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -238,6 +246,10 @@ START_TEST(batches_are_split_by_server_count_and_size)
         if (i < 20)
             start_at("/b", (struct http_call_spec){.body = object, .body_length = sizeof object});
     }
+
+    /* A batch has at most 64 requests and 256 KiB. The 70 calls to /a thus form batches of 64 and
+     * 6, and the 20 uploads of 16 KiB to /b form batches of 15 and 5. The order is open, so a batch
+     * of N calls sets bit N - 1. */
     run_until(&batches_complete, 4);
     uint64_t sizes = 0;
     for (size_t i = 0; i < 4; i++)
@@ -252,7 +264,7 @@ static const struct {
     bool resent;
 } batch_errors[] = {{404, true}, {405, true}, {413, true}, {503, true}, {500, false}, {504, false}};
 
-START_TEST(an_error_for_the_whole_batch)
+START_TEST(calls_are_resent_alone_only_if_the_batch_was_refused)
 {
     start_many(3, delete);
     run_until(&batches_complete, 1);
@@ -309,7 +321,9 @@ START_TEST(an_unreachable_server_fails_all_calls)
 }
 END_TEST
 
-/* The last timeout comes after the grace period that the first one starts. */
+/* When the first DELETE times out, the client waits for a grace period of 1000 ms, and then decides
+ * whether to abort the batch. The second call times out after that, which shows that the batch has
+ * survived. */
 START_TEST(timeouts_and_cancellations_spare_the_others)
 {
     start_many(1, (struct http_call_spec){.method = "DELETE", .timeout_ms = 300});
@@ -408,7 +422,7 @@ int main(void)
                                   NULL};
     Suite *suite = suite_create("http batches");
     TCase *tcase = suite_case(suite, "client", tests);
-    tcase_add_loop_test(tcase, an_error_for_the_whole_batch, 0,
+    tcase_add_loop_test(tcase, calls_are_resent_alone_only_if_the_batch_was_refused, 0,
                         sizeof batch_errors / sizeof *batch_errors);
     tcase_add_loop_test(tcase, a_write_that_was_given_up_is_not_delivered_later, 0, 2);
     tcase_add_loop_test(tcase, a_batch_is_repeated_only_if_all_its_writes_are_wanted, 0, 3);

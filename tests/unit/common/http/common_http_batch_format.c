@@ -1,4 +1,9 @@
-/* Tests the frames of batches, and the responses inside them. */
+/*
+ * Tests the frames of batches, and the responses inside them.
+ *
+ * A frame is a line "NUMBER LENGTH" followed by LENGTH bytes. The frames of a request are numbered
+ * from 0. A batch has at most 64 frames of at most 32,768 bytes each.
+ */
 #include "common/http/http_batch_format.h"
 
 #include <stdlib.h>

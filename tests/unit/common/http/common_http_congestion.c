@@ -1,4 +1,9 @@
-/* Which of the kernel's measurements count as congestion. */
+/*
+ * Which of the kernel's measurements count as congestion.
+ *
+ * A host is congested if a connection's round-trip time is at least 50 ms above the shortest one to
+ * that host. This file replaces the clock and getsockopt(), which supplies the measurements.
+ */
 #include <linux/tcp.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -33,7 +38,7 @@ START_TEST(distance_is_not_congestion)
 {
     ck_assert(!is_congested_after("far", 120, 130));
     ck_assert(is_congested_after("far", 120, 200));
-    now_ms += 2000;
+    now_ms += 2000; /* A sample counts for two seconds. */
     ck_assert(!http_host_is_congested("far"));
 }
 END_TEST

@@ -1,5 +1,9 @@
-/* Tests calls to host names. The test has its own resolver, which responds when the test lets
- * it. */
+/*
+ * Tests calls to host names, with a fake resolver that responds when the test lets it.
+ *
+ * The names all resolve to the loopback address, where the HTTP server of http_peer.h listens. That
+ * header also provides `port`, `connections` and `last_request`.
+ */
 #include "common/http/client/http_names.h"
 
 #include <netdb.h>
@@ -14,19 +18,19 @@
 #include "tests/unit/common/http/http_peer.h"
 #include "tests/unit/suite.h"
 
-static atomic_bool silent;
+static atomic_bool resolver_hangs;
 static atomic_int answer_with; /* An EAI_… error, or 0 for this machine's address. */
-static atomic_int asked;
-static atomic_bool moved; /* The name has an address at which nothing listens. */
-static atomic_bool two;   /* The name has two addresses, and the first is dead. */
+static atomic_int lookup_count;
+static atomic_bool moved;             /* The name has an address at which nothing listens. */
+static atomic_bool has_two_addresses; /* The name has two addresses, and the first is dead. */
 
 int getaddrinfo(const char *name UNUSED, const char *service UNUSED,
                 const struct addrinfo *req UNUSED, struct addrinfo **pai)
 {
     static struct sockaddr_in address, deaf; /* Nothing listens at `deaf`. */
     static struct addrinfo info, first;
-    atomic_fetch_add(&asked, 1);
-    while (atomic_load(&silent))
+    atomic_fetch_add(&lookup_count, 1);
+    while (atomic_load(&resolver_hangs))
         (void)usleep(1000);
     address =
         (struct sockaddr_in){.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -38,7 +42,7 @@ int getaddrinfo(const char *name UNUSED, const char *service UNUSED,
                               .ai_addr = (struct sockaddr *)&deaf,
                               .ai_addrlen = sizeof deaf,
                               .ai_next = atomic_load(&moved) ? NULL : &info};
-    *pai = atomic_load(&two) || atomic_load(&moved) ? &first : &info;
+    *pai = atomic_load(&has_two_addresses) || atomic_load(&moved) ? &first : &info;
     return atomic_load(&answer_with);
 }
 
@@ -61,6 +65,7 @@ static void teardown(void)
     end_peer();
 }
 
+/* Sends a GET, which waits up to `name_ms` for the lookup. */
 static enum status fetch(const char *host, unsigned name_ms)
 {
     char named[100];
@@ -76,7 +81,7 @@ static enum status fetch(const char *host, unsigned name_ms)
 static void *answer_soon(void *arg UNUSED)
 {
     (void)usleep(300000);
-    atomic_store(&silent, false);
+    atomic_store(&resolver_hangs, false);
     return NULL;
 }
 
@@ -84,16 +89,16 @@ static void *answer_soon(void *arg UNUSED)
 START_TEST(a_late_answer_is_kept)
 {
     pthread_t thread;
-    atomic_store(&silent, true);
+    atomic_store(&resolver_hangs, true);
     ck_assert_int_eq(fetch("late.test", 50), ST_UNAVAILABLE);
     ck_assert_ptr_nonnull(strstr(http_fetch_why(fetcher), "no connection ("));
     ck_assert_int_eq(pthread_create(&thread, NULL, answer_soon, NULL), 0);
     ck_assert_int_eq(fetch("late.test", 30000), ST_OK);
     ck_assert_int_eq(pthread_join(thread, NULL), 0);
-    atomic_store(&silent, true); /* The resolver is not asked again. */
+    atomic_store(&resolver_hangs, true); /* The resolver is not asked again. */
     ck_assert_int_eq(fetch("late.test", 50), ST_OK);
-    ck_assert_int_eq(atomic_load(&asked), 1);
-    atomic_store(&silent, false);
+    ck_assert_int_eq(atomic_load(&lookup_count), 1);
+    atomic_store(&resolver_hangs, false);
 }
 END_TEST
 
@@ -108,18 +113,18 @@ static void *interrupt_soon(void *arg UNUSED)
 START_TEST(a_call_that_waits_is_cancelled)
 {
     pthread_t thread;
-    atomic_store(&silent, true);
+    atomic_store(&resolver_hangs, true);
     ck_assert_int_eq(pthread_create(&thread, NULL, interrupt_soon, NULL), 0);
     ck_assert_int_eq(fetch("gone.test", 30000), ST_CLOSED);
     ck_assert_int_eq(pthread_join(thread, NULL), 0);
     http_fetcher_resume(fetcher);
-    atomic_store(&silent, false);
+    atomic_store(&resolver_hangs, false);
     ck_assert_int_eq(fetch("gone.test", 30000), ST_OK);
 }
 END_TEST
 
 /* A name that does not exist is looked up again, and works once it exists. */
-START_TEST(a_name_without_address)
+START_TEST(an_unknown_name_is_looked_up_again)
 {
     atomic_store(&answer_with, EAI_NONAME);
     ck_assert_int_eq(fetch("none.test", 30000), ST_UNAVAILABLE);
@@ -134,14 +139,14 @@ END_TEST
 /* The second address is also used when a later call needs a new connection. */
 START_TEST(the_second_address_answers)
 {
-    atomic_store(&two, true);
+    atomic_store(&has_two_addresses, true);
     ck_assert_int_eq(fetch("two.test", 30000), ST_OK);
     ck_assert_int_eq(fetch("two.test", 30000), ST_OK);
     ck_assert_int_eq(atomic_load(&connections), 1);
     http_fetcher_free(fetcher);
     fetcher = http_fetcher_new();
     ck_assert_int_eq(fetch("two.test", 30000), ST_OK);
-    atomic_store(&two, false);
+    atomic_store(&has_two_addresses, false);
 }
 END_TEST
 
@@ -184,7 +189,9 @@ START_TEST(a_failed_call_causes_a_new_lookup)
         ck_assert_uint_lt(loop_now_ms(), began + 30000);
         (void)usleep(10000);
     }
-    int lookups = atomic_load(&asked);
+
+    /* After a failure, a lookup is repeated at most once per second. */
+    int lookups = atomic_load(&lookup_count);
     ck_assert_int_le(lookups, 2 + (int)((loop_now_ms() - began) / 1000));
 }
 END_TEST
@@ -193,7 +200,7 @@ int main(void)
 {
     const TTest *const tests[] = {a_late_answer_is_kept,
                                   a_call_that_waits_is_cancelled,
-                                  a_name_without_address,
+                                  an_unknown_name_is_looked_up_again,
                                   the_second_address_answers,
                                   unusual_host_names_work,
                                   a_connection_is_not_reused_after_the_name_has_moved,

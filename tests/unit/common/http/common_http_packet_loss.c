@@ -1,4 +1,10 @@
-/* How long the HTTP client waits on a congested link. This file stands in for http_congestion.c. */
+/*
+ * How long the HTTP client waits on a congested link. This file stands in for http_congestion.c.
+ *
+ * On a congested link, the client extends the timeout of a GET by a grace period. If the call sets
+ * `awaits_lost_packets`, that period begins only when the host has acknowledged the request. Here,
+ * every host is congested, and the acknowledgement arrives after ten polls.
+ */
 #include "common/base/loop.h"
 #include "common/http/client/http_client.h"
 #include "common/http/client/http_congestion.h"
@@ -7,7 +13,7 @@
 #include "tests/unit/suite.h"
 
 static unsigned polls_until_ack = 10;
-static uint64_t unacked_ms;
+static uint64_t unacked_ms; /* The time of the last poll without an acknowledgement. */
 
 void http_congestion_sample(const char *host UNUSED, int fd UNUSED)
 {
@@ -27,6 +33,7 @@ bool http_congestion_awaits_ack(int fd UNUSED)
     return true;
 }
 
+/* Calls a listener that never responds, and expects the call to fail. */
 static void time_out(const char *method, bool awaits_lost_packets)
 {
     struct http_fetcher *fetcher = http_fetcher_new();
@@ -48,7 +55,7 @@ START_TEST(the_grace_begins_when_the_request_has_arrived)
 }
 END_TEST
 
-START_TEST(other_calls_do_not_wait_for_that)
+START_TEST(other_calls_do_not_wait_for_the_acknowledgement)
 {
     time_out("DELETE", true);
     time_out("GET", false);
@@ -59,7 +66,7 @@ END_TEST
 int main(void)
 {
     const TTest *const tests[] = {the_grace_begins_when_the_request_has_arrived,
-                                  other_calls_do_not_wait_for_that, NULL};
+                                  other_calls_do_not_wait_for_the_acknowledgement, NULL};
     Suite *suite = suite_create("common_http_packet_loss");
     (void)suite_case(suite, "timeouts", tests);
     return suite_run(suite);

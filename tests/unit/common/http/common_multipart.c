@@ -1,4 +1,9 @@
-/* Upload forms: the parser for their bodies, and the conditions of their policies. */
+/*
+ * Upload forms: the parser for their bodies, and the conditions of their policies.
+ *
+ * The boundary of every form is "B-B". read_form() feeds a body to the parser `step` bytes at a
+ * time, and consumes the file `bite` bytes at a time.
+ */
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,6 +14,7 @@
 
 #define PART "--B-B\r\nContent-Disposition: form-data; "
 
+/* The content consists of pieces that resemble the boundary, but never has the boundary itself. */
 START_TEST(random_files_arrive_unchanged)
 {
     static const char *const pieces[] = {"\r", "\n", "\r\n", "-", "\r\n--B-", "\r\n--", "B", "x"};
@@ -42,7 +48,7 @@ START_TEST(random_files_arrive_unchanged)
 }
 END_TEST
 
-START_TEST(file_names)
+START_TEST(file_names_are_decoded_and_lose_their_path)
 {
     static const char *const cases[][2] = {{"filename=a.txt", "a.txt"},
                                            {"filename=\"a; name=b\"", "a; name=b"},
@@ -74,7 +80,7 @@ START_TEST(random_policies_allow_only_what_they_say)
         struct post_verdict verdict;
         const char *value = values[rand_r(&seed) % 6];
         int count = rand_r(&seed) % 3;
-        bool allowed = count > 0;
+        bool allowed = count > 0; /* A field without a condition is denied. */
         buf_addf(&fields, "key%c%s%c", 0, value, 0);
 
         buf_adds(&text, "{\"expiration\": \"2030-01-01T00:00:00Z\", \"conditions\": [");
@@ -82,6 +88,7 @@ START_TEST(random_policies_allow_only_what_they_say)
             const char *expected = values[rand_r(&seed) % 6];
             bool exact = rand_r(&seed) % 2;
             buf_addf(&text, "[\"%s\", \"$KEY\", \"%s\"],", exact ? "eq" : "starts-with", expected);
+            /* An exact comparison includes the final NUL. */
             allowed = allowed && !strncmp(value, expected, strlen(expected) + exact);
         }
         buf_addf(&text, "[\"content-length-range\", 0, %d]]}", round);
@@ -102,7 +109,8 @@ int main(void)
 {
     Suite *suite = suite_create("forms");
     suite_case(suite, "forms",
-               (const TTest *const[]){random_files_arrive_unchanged, file_names,
+               (const TTest *const[]){random_files_arrive_unchanged,
+                                      file_names_are_decoded_and_lose_their_path,
                                       random_policies_allow_only_what_they_say, NULL});
     return suite_run(suite);
 }

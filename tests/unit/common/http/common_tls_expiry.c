@@ -1,4 +1,8 @@
-/* The warning about a certificate begins 14 days before its end, or in its last quarter. */
+/*
+ * The warning about a certificate begins 14 days before its end, or in its last quarter.
+ *
+ * The later of those two times applies. Each row has a certificate, and the end of its CA.
+ */
 #include <time.h>
 
 #include "common/http/tls_expiry.h"
@@ -13,9 +17,12 @@ START_TEST(warnings_begin_in_time)
     static const struct {
         int64_t start, end, ca_end, announced;
     } cases[] = {
-        {-75 * DAY, 15 * DAY, 999 * DAY, 0},    {-77 * DAY, 13 * DAY, 999 * DAY, 13 * DAY},
-        {-107 * HOUR, 37 * HOUR, 999 * DAY, 0}, {-109 * HOUR, 35 * HOUR, 999 * DAY, 35 * HOUR},
-        {-DAY, 5 * DAY, 10 * DAY, 10 * DAY},    {-91 * DAY, -DAY, 999 * DAY, -DAY},
+        {-75 * DAY, 15 * DAY, 999 * DAY, 0},            /* 15 of 90 days are left. */
+        {-77 * DAY, 13 * DAY, 999 * DAY, 13 * DAY},     /* 13 of 90 days are left. */
+        {-107 * HOUR, 37 * HOUR, 999 * DAY, 0},         /* Over a quarter is left. */
+        {-109 * HOUR, 35 * HOUR, 999 * DAY, 35 * HOUR}, /* Under a quarter is left. */
+        {-DAY, 5 * DAY, 10 * DAY, 10 * DAY},            /* Only the CA's warning is due. */
+        {-91 * DAY, -DAY, 999 * DAY, -DAY},             /* It has expired. */
     };
 
     int64_t now = time(NULL);

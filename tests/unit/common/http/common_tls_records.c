@@ -1,4 +1,9 @@
-/* Batched TLS records arrive intact and need no flush, however the network cuts and delays them. */
+/*
+ * Batched TLS records arrive intact and need no flush, however the network cuts and delays them.
+ *
+ * The client and the server are joined by a pair of memory BIOs. tls_records_expect() announces how
+ * much the client will write, so that its records can be sent in batches.
+ */
 #include "common/http/tls_records.h"
 
 #include <openssl/ssl.h>
@@ -80,12 +85,14 @@ static int deliver(struct link *link, size_t max)
     return error;
 }
 
+/* Returns a number from 1 to `max`, which is small in a third of the calls. */
 static size_t draw(unsigned *seed, size_t max)
 {
     size_t limit = rand_r(seed) % 3 ? max : max / 64 + 1;
     return (size_t)rand_r(seed) % limit + 1;
 }
 
+/* Sends a message in random pieces, and checks that all of it arrives without a flush. */
 static void send_message(struct link *link, size_t len, unsigned *seed)
 {
     link->arrived_len = 0;
@@ -131,7 +138,7 @@ START_TEST(records_share_a_send)
     link_open(&link, MESSAGE_MAX, TLS1_3_VERSION);
     tls_records_expect(link.client, (size_t)16 * HTTP_TLS_RECORD);
     ck_assert_int_gt(SSL_write(link.client, message, 16 * HTTP_TLS_RECORD), 0);
-    ck_assert_uint_eq(link.sends, 2);
+    ck_assert_uint_eq(link.sends, 2); /* A batch holds eight records. */
     link_close(&link);
 }
 END_TEST

@@ -38,7 +38,7 @@ START_TEST(an_admin_of_an_older_release_may_change_settings)
 }
 END_TEST
 
-START_TEST(no_response_permits_nothing)
+START_TEST(a_missing_response_grants_no_permission)
 {
     struct account_report report;
     ck_assert(account_report_read(&report, NULL));
@@ -51,7 +51,7 @@ int main(void)
 {
     const TTest *const tests[] = {a_report_survives_a_round_trip,
                                   an_admin_of_an_older_release_may_change_settings,
-                                  no_response_permits_nothing, NULL};
+                                  a_missing_response_grants_no_permission, NULL};
     Suite *suite = suite_create("account_report");
     suite_case(suite, "account_report", tests);
     return suite_run(suite);

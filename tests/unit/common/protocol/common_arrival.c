@@ -1,4 +1,10 @@
-/* The rules that decide whether files from an old disk may enter the store. */
+/*
+ * The rules that decide whether files from an old disk may enter the store.
+ *
+ * An arrival announces files that `larder recover` is about to put on a volume. They are accepted
+ * only if they hold the version that the index has for their key. A generation is the number of a
+ * version.
+ */
 #include "common/protocol/arrival.h"
 
 #include <stdio.h>
@@ -8,6 +14,8 @@
 
 #define OTHER_MD5 "0123456789abcdef0123456789abcdef"
 
+/* The files always have MD5_OF_EMPTY, the size 5 and the time 1000. Apart from `file_generation`, a
+ * row describes the key in the index, and `meta` is {size, time, headers}. */
 START_TEST(only_the_current_object_matches)
 {
     static const struct meta same = {5, 1000, ""}, later = {5, 1001, ""}, longer = {6, 1000, ""};
@@ -18,17 +26,21 @@ START_TEST(only_the_current_object_matches)
         enum key_state state;
         bool matches;
     } cases[] = {
+        /* If the index has an MD5, the generation and the MD5 decide. */
         {0, 0, MD5_OF_EMPTY, NULL, KEY_LIVE, true},
         {0, 0, MD5_OF_EMPTY, &later, KEY_LIVE, true}, /* A copy of the disk has lost the times. */
         {7, 7, MD5_OF_EMPTY, &same, KEY_UNLINKED, true},
         {0, 7, MD5_OF_EMPTY, &same, KEY_LIVE, false},
         {0, 0, OTHER_MD5, &same, KEY_LIVE, false},
+        /* A key in these states has no object. */
         {0, 0, "", &same, KEY_ABSENT, false},
         {0, 0, "", &same, KEY_PENDING, false},
         {0, 0, "", &same, KEY_DELETED, false},
+        /* Generation 0 is reused after a deletion, so without an MD5 the time must match. */
         {0, 0, "", &same, KEY_LIVE, true},
         {0, 0, "", &later, KEY_LIVE, false},
         {0, 0, "", NULL, KEY_LIVE, false},
+        /* Any other generation is enough, unless the size differs. */
         {7, 7, "", NULL, KEY_LIVE, true},
         {7, 7, "", &longer, KEY_LIVE, false},
     };
@@ -46,6 +58,8 @@ START_TEST(only_the_current_object_matches)
 }
 END_TEST
 
+/* In `files`, bit 0 is a replica and bit N is fragment N. The code is {data, parity}, or {0, 0} for
+ * replicas. */
 START_TEST(files_must_fit_the_code)
 {
     static const struct {

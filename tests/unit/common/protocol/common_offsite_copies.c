@@ -6,6 +6,8 @@
 
 enum { HOUR = 3600, NOW = 1000 * HOUR };
 
+/* The limit is 30 hours. A continuous copy reports every hour, and its limit is 3 hours after its
+ * first success. Times are in seconds, and a `last_success` of 0 means never. */
 START_TEST(each_schedule_has_its_limit)
 {
     static const struct {

@@ -1,4 +1,10 @@
-/* A read waits for the changes that may concern it, and masters agree on which those are. */
+/*
+ * A read waits for the changes that may concern it, and masters agree on which those are.
+ *
+ * Objects are hashed to 4,096 slots, and the leader remembers the last change in each. A follower's
+ * read waits for the changes in its object's slot, and for those in READ_SLOT_STORE. No read of one
+ * object waits for a change in READ_SLOT_NONE.
+ */
 #include <string.h>
 
 #include "common/base/buf.h"
@@ -106,7 +112,9 @@ END_TEST
 
 START_TEST(a_read_needs_its_slot_the_store_and_earlier_terms)
 {
-    /* Each step may begin a term, and may propose an entry that changes `name`. */
+    /* Each step may begin a term at `term_head`, and may propose an entry that changes `name` and
+     * has `count` sequence numbers from `first`. The log then ends at `end`. A read of KEY must
+     * wait for the number `key_needs`, and a read of "/a" for `other_needs`. */
     static const struct {
         uint64_t term_head, first;
         uint32_t count;
@@ -133,6 +141,7 @@ START_TEST(a_read_needs_its_slot_the_store_and_earlier_terms)
         if (steps[i].term_head)
             slots.term_head = steps[i].term_head;
         if (steps[i].name) {
+            /* The entry also changes a multipart upload, which must delay neither read. */
             entry_add_op(&ops, KEY_UPLOADS, UPLOAD, strlen(UPLOAD), "", 0);
             entry_add_op(&ops, steps[i].name, "", 0, NULL, 0);
         }
@@ -152,6 +161,7 @@ START_TEST(a_read_needs_its_slot_the_store_and_earlier_terms)
 }
 END_TEST
 
+/* A request lists slots with dots between them. The count is 0 for an invalid request. */
 START_TEST(requests_are_parsed_strictly)
 {
     static const struct {
@@ -175,6 +185,8 @@ START_TEST(requests_are_parsed_strictly)
 }
 END_TEST
 
+/* The request had three slots. "-" stands for a change that is still being committed, and `means`
+ * is NULL for an invalid response. */
 START_TEST(a_response_has_a_number_for_each_slot_or_one_for_all)
 {
     static const struct {

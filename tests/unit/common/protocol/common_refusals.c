@@ -15,7 +15,7 @@ START_TEST(the_codes_are_those_of_earlier_releases)
 }
 END_TEST
 
-START_TEST(the_words_count_only_without_a_code)
+START_TEST(the_body_counts_only_without_a_code)
 {
     const char *body = "the write would exceed the quota\n";
     ck_assert(refusal_matches(REFUSAL_QUOTA, "QuotaExceeded", ""));
@@ -38,7 +38,7 @@ END_TEST
 int main(void)
 {
     const TTest *const tests[] = {the_codes_are_those_of_earlier_releases,
-                                  the_words_count_only_without_a_code,
+                                  the_body_counts_only_without_a_code,
                                   an_unknown_member_is_recognized_with_and_without_a_code, NULL};
     Suite *suite = suite_create("refusals");
     suite_case(suite, "refusals", tests);

@@ -82,19 +82,23 @@ START_TEST(a_status_survives_a_round_trip)
     ck_assert_int_eq(status.problems.list[0].refuses, HEALTH_SOME_READS);
     ck_assert_ptr_eq(problems_find(&status.problems, PROBLEM_CODE_MASTER_SICK),
                      status.problems.list);
+
+    /* The second problem, "y", has no advice, and the first problem, "x y", already quotes it. */
     ck_assert(!problems_is_repetition(&status.problems, 0));
     ck_assert(problems_is_repetition(&status.problems, 1));
+
     ck_assert(status.availability.is_cluster && !store_status_is_leader(&status));
     ck_assert_int_eq(status.availability.machines[0].master, MASTER_LEADER);
     ck_assert_int_eq(status.shards[0].state, SHARD_IS_LEAVING);
-    ck_assert_int_eq(status.shards[1].state, SHARD_IS_OTHER);
+    ck_assert_int_eq(status.shards[1].state, SHARD_IS_OTHER); /* "asleep" is no known state. */
     ck_assert_uint_eq(status_code_set(&status.erasure.stored_codes),
                       code_set_of((struct code){4, 2}));
     ck_assert_str_eq(status.cluster.member_addresses.list[0], "a:1");
     ck_assert_int_eq(status_member_role(&status.cluster, "a:1"), CLUSTER_ROLE_LEADER);
     ck_assert_int_eq(status_member_role(&status.cluster, "z:1"), CLUSTER_ROLE_OTHER);
 
-    /* The status is written back byte for byte. */
+    /* The status is written back byte for byte. The reader does not keep the JSON of the
+     * cluster's members, so the test supplies it. */
     status.cluster.members_json = MEMBERS;
     store_status_write(&status, &out);
     ck_assert_str_eq(buf_text(&out), full);

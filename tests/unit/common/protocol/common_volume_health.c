@@ -1,4 +1,8 @@
-/* Reads a volume server's health report and scrub report, and writes them again. */
+/*
+ * Reads a volume server's health report and scrub report, and writes them again.
+ *
+ * In "subvolumes", each member is a disk, and "" is the volume's own directory.
+ */
 #include "common/protocol/volume_health.h"
 
 #include <string.h>
@@ -50,7 +54,7 @@ START_TEST(a_report_is_written_as_it_was_read)
 }
 END_TEST
 
-START_TEST(members_reach_their_places)
+START_TEST(json_members_fill_the_struct)
 {
     SCOPED_VOLUME_HEALTH health = parsed(with_owners);
     const struct disk_health *top = volume_health_disk(&health, "");
@@ -105,6 +109,8 @@ START_TEST(a_scrub_report_is_written_as_it_was_read)
     SCOPED_BUF out = BUF_INIT;
     scrub_report_write(&out, scrub_report_read(json));
     ck_assert_str_eq(buf_text(&out), SCRUB);
+
+    /* If a server does not send "forced", a running scrub counts as forced. */
     ck_assert(scrub_report_read(without_forced).forced);
 }
 END_TEST
@@ -112,7 +118,7 @@ END_TEST
 int main(void)
 {
     const TTest *const tests[] = {a_report_is_written_as_it_was_read,
-                                  members_reach_their_places,
+                                  json_members_fill_the_struct,
                                   other_releases_get_fallbacks,
                                   only_a_larder_volume_has_a_report,
                                   a_scrub_report_is_written_as_it_was_read,

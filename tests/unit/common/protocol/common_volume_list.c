@@ -6,6 +6,7 @@
 #include "common/protocol/volume_list.h"
 #include "tests/unit/suite.h"
 
+/* The second volume has a state and a kind that this release does not know. */
 static const char current[] =
     "{\"volumes\":[\n"
     "{\"name\":\"a:1\",\"address\":\"b:2\",\"state\":\"lost\",\"kind\":\"larder\",\"id\":\"ab\","
@@ -49,6 +50,8 @@ START_TEST(volumes_and_disks_are_found)
     ck_assert(!volume_list_by_name(&list, "b:2") && !volume_list_by_id(&list, ""));
     ck_assert(volume_list_disk(list.items, "sv00") == &list.items[0].disks[1]);
     ck_assert(!volume_list_disk(list.items, "sv01"));
+
+    /* If two volumes share an address, the volume that is not lost is preferred. */
     list.items[1].address = "b:2";
     ck_assert(volume_list_by_address(&list, "b:2") == &list.items[1]);
 }

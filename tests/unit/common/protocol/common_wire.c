@@ -1,4 +1,9 @@
-/* One function both writes and reads a message. */
+/*
+ * One function both writes and reads a message.
+ *
+ * The message is a made-up shelf with one member of each kind. wire_shelf() reads or writes it,
+ * depending on its `wire`.
+ */
 #include <string.h>
 
 #include "common/base/buf.h"
@@ -45,6 +50,7 @@ static void wire_shelf(struct wire *wire, struct shelf *shelf)
     wire_close(wire);
 }
 
+/* Reads `text` into a shelf, and checks what is written for that shelf. */
 static void check_rewritten(const char *text, const char *expected)
 {
     struct wire_memory memory = {.json = json_parse(text, strlen(text), NULL)};
