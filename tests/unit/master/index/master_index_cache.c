@@ -1,4 +1,9 @@
-/* Tests what readers see through the record cache after commits, failures and a restart. */
+/*
+ * Tests what readers see through the record cache after commits, failures and a restart.
+ *
+ * The index under test is `tested`, from index_fixture.h. save(KEY, RECORD, WORK) commits one key.
+ * A record such as "v:1" is the location of the object's replica, and "" removes the key.
+ */
 #include "tests/unit/master/index/index_fixture.h"
 
 #include <time.h>
@@ -27,7 +32,7 @@ static struct record_view view;
 static struct record_cache_ticket ticket;
 
 /* Reads a key as a GET does. Returns its location, or "". */
-static const char *look(const char *name)
+static const char *read_location(const char *name)
 {
     struct key key = key_of(name);
     enum status st = index_get_view(tested, &key, &text, &view, &ticket);
@@ -38,40 +43,41 @@ static const char *look(const char *name)
     return view.locations[0];
 }
 
-#define ck_read(name, location)                                                                    \
+/* These two read a key, and check its location and whether the cache had it. */
+#define ck_miss(name, location)                                                                    \
     do {                                                                                           \
-        ck_assert_str_eq(look(name), location);                                                    \
+        ck_assert_str_eq(read_location(name), location);                                           \
         ck_assert(!ticket.found);                                                                  \
     } while (0)
 
-#define ck_known(name, location)                                                                   \
+#define ck_hit(name, location)                                                                     \
     do {                                                                                           \
-        ck_assert_str_eq(look(name), location);                                                    \
+        ck_assert_str_eq(read_location(name), location);                                           \
         ck_assert(ticket.found);                                                                   \
     } while (0)
 
-START_TEST(what_was_read_is_known_until_it_changes)
+START_TEST(a_record_is_cached_until_it_changes)
 {
     uint64_t hits;
     uint64_t misses;
     uint64_t keys;
 
-    ck_read("/a", "");
+    ck_miss("/a", "");
     ck_assert_int_eq(save("/a", "v:1", ""), ST_OK);
-    ck_read("/a", "v:1");
-    ck_known("/a", "v:1");
+    ck_miss("/a", "v:1");
+    ck_hit("/a", "v:1");
 
     /* A change of another key leaves the record in the cache. */
     ck_assert_int_eq(save("/b", "v:1", ""), ST_OK);
-    ck_known("/a", "v:1");
+    ck_hit("/a", "v:1");
 
     /* A change or a deletion of the key itself removes it. */
     ck_assert_int_eq(save("/a", "v:2", ""), ST_OK);
-    ck_read("/a", "v:2");
-    ck_known("/a", "v:2");
+    ck_miss("/a", "v:2");
+    ck_hit("/a", "v:2");
     ck_assert_int_eq(save("/a", "", ""), ST_OK);
-    ck_read("/a", "");
-    ck_read("/a", "");
+    ck_miss("/a", "");
+    ck_miss("/a", "");
 
     index_cache_counters(tested, &hits, &misses, &keys);
     ck_assert_uint_eq(hits, 3);
@@ -80,7 +86,7 @@ START_TEST(what_was_read_is_known_until_it_changes)
 }
 END_TEST
 
-START_TEST(an_index_may_keep_nothing)
+START_TEST(a_cache_size_of_0_disables_the_cache)
 {
     uint64_t hits;
     uint64_t misses;
@@ -88,8 +94,8 @@ START_TEST(an_index_may_keep_nothing)
     close_index();
     open_index(0);
     ck_assert_int_eq(save("/a", "v:1", ""), ST_OK);
-    ck_read("/a", "v:1");
-    ck_read("/a", "v:1");
+    ck_miss("/a", "v:1");
+    ck_miss("/a", "v:1");
     index_cache_counters(tested, &hits, &misses, &keys);
     ck_assert_uint_eq(hits + misses + keys, 0);
 }
@@ -134,17 +140,19 @@ START_TEST(metadata_is_cached_until_it_or_its_record_changes)
     /* Metadata is cached with its record, and follows each change. */
     save_headers("a: 1\n");
     ck_assert(expect_object(ST_OK, "v:1", "a: 1\n"));
-    ck_known("/a", "v:1");
+    ck_hit("/a", "v:1");
     ck_assert(expect_object(ST_OK, "v:1", "a: 1\n"));
     save_headers("");
     ck_assert(expect_object(ST_OK, "v:1", ""));
 
     /* A change of the record never leaves outdated metadata in the cache. */
     ck_assert_int_eq(save("/a", "v:2", ""), ST_OK);
-    ck_read("/a", "v:2"); /* This caches the record without its metadata. */
+    ck_miss("/a", "v:2"); /* This caches the record without its metadata. */
     ck_assert(expect_object(ST_OK, "v:2", ""));
+
+    /* This record has an MD5, which makes it another version than the metadata describes. */
     ck_assert_int_eq(save("/a", "HASH00112233445566778899aabbccddeeffv:2", ""), ST_OK);
-    expect_object(ST_NO_METADATA, "v:2", NULL); /* It describes the previous version. */
+    expect_object(ST_NO_METADATA, "v:2", NULL);
     ck_assert_int_eq(save("/a", "v:2", ""), ST_OK);
     ck_assert(expect_object(ST_OK, "v:2", ""));
 
@@ -179,35 +187,38 @@ END_TEST
 
 /* After the database is reopened, the keys of a failed write may have their old or their new
  * records. */
-START_TEST(nothing_is_known_after_the_database_was_opened_anew)
+START_TEST(reopening_the_database_empties_the_cache)
 {
     static char big[256 * 1024];
     struct commit commit;
     memset(big, 'x', sizeof big - 1);
     ck_assert_int_eq(save("/a", "v:1", ""), ST_OK);
     ck_assert_int_eq(save("/b", "v:1", ""), ST_OK);
-    ck_read("/b", "v:1");
+    ck_miss("/b", "v:1");
 
-    /* After a failed write, the cache serves the old records. */
+    /* The write fails because it exceeds the limit on file sizes. The cache then serves the old
+     * records. */
     limit_files(128UL * 1024);
     begin_change(&commit);
     add_record(&commit, "/a", "v:2", "");
     index_change_volume(&commit.change, "big:1", big);
     ck_assert_int_ne(commit_alone(&commit), ST_OK);
-    ck_read("/a", "v:1"); /* This record may be cached only until then. */
-    ck_known("/a", "v:1");
-    ck_known("/b", "v:1");
+    ck_miss("/a", "v:1"); /* This record may stay cached only until the reopening. */
+    ck_hit("/a", "v:1");
+    ck_hit("/b", "v:1");
 
     limit_files(0);
     ck_assert_int_eq(save("/c", "v:1", ""), ST_OK); /* This write reopens the database. */
-    ck_read("/b", "v:1");
-    (void)look("/a");
+    ck_miss("/b", "v:1");
+    (void)read_location("/a");
     ck_assert(!ticket.found);
 }
 END_TEST
 
 /* --- At the start --- */
 
+/* The warm-up caches the result of this callback with each record. `dir` is an arbitrary
+ * argument. */
 static uint64_t memo(void *arg, const struct key *key, const struct record_view *of)
 {
     ck_assert_ptr_eq(arg, dir);
@@ -241,7 +252,7 @@ static void wait_for_keys(uint64_t count)
     }
 }
 
-START_TEST(one_that_fits_is_read_at_the_start)
+START_TEST(the_warm_up_caches_an_index_that_fits)
 {
     char name[32];
     save_many();
@@ -253,19 +264,19 @@ START_TEST(one_that_fits_is_read_at_the_start)
     wait_for_keys(MANY);
     for (int i = 0; i < MANY; i++) {
         (void)snprintf(name, sizeof name, "/key/%04d", i);
-        ck_known(name, "v:1");
-        ck_assert_uint_eq(ticket.memo, 9);
+        ck_hit(name, "v:1");
+        ck_assert_uint_eq(ticket.memo, strlen("/key/0000"));
     }
 
     /* A change still replaces the cached record. */
     ck_assert_int_eq(save("/key/0001", "v:2", ""), ST_OK);
-    ck_read("/key/0001", "v:2");
+    ck_miss("/key/0001", "v:2");
 }
 END_TEST
 
-/* Keys change while the index is being read into the cache. None is lost, and no deleted key
- * returns. */
-START_TEST(it_is_read_beside_changes)
+/* Keys change while the index is being read into the cache, and no old record returns. The prime
+ * 7919 scatters the changes over the keys. */
+START_TEST(the_warm_up_undoes_no_concurrent_change)
 {
     char name[32];
     save_many();
@@ -276,25 +287,25 @@ START_TEST(it_is_read_beside_changes)
     for (int i = 0; i < 200; i++) {
         (void)snprintf(name, sizeof name, "/key/%04d", i * 7919 % MANY);
         ck_assert_int_eq(save(name, "v:2", ""), ST_OK);
-        ck_assert_str_eq(look(name), "v:2");
+        ck_assert_str_eq(read_location(name), "v:2");
     }
 
     for (int i = 0; i < 200; i++) {
         (void)snprintf(name, sizeof name, "/key/%04d", i * 7919 % MANY);
-        ck_assert_str_eq(look(name), "v:2");
+        ck_assert_str_eq(read_location(name), "v:2");
     }
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {what_was_read_is_known_until_it_changes,
-                                  an_index_may_keep_nothing,
+    const TTest *const tests[] = {a_record_is_cached_until_it_changes,
+                                  a_cache_size_of_0_disables_the_cache,
                                   metadata_is_cached_until_it_or_its_record_changes,
                                   long_metadata_is_read_from_the_index,
-                                  nothing_is_known_after_the_database_was_opened_anew,
-                                  one_that_fits_is_read_at_the_start,
-                                  it_is_read_beside_changes,
+                                  reopening_the_database_empties_the_cache,
+                                  the_warm_up_caches_an_index_that_fits,
+                                  the_warm_up_undoes_no_concurrent_change,
                                   NULL};
     Suite *suite = suite_create("master_index_cache");
     tcase_add_checked_fixture(suite_case(suite, "cache", tests), setup, place_is_removed);

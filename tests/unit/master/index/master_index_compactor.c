@@ -1,4 +1,9 @@
-/* Tests which deletions make the index compact itself. */
+/*
+ * Tests which deletions make the index compact itself.
+ *
+ * The compactor is a thread that acts once many keys have been deleted, and the deletions have
+ * paused for two seconds. ldb_size() measures a range of keys in LevelDB's tables, without its log.
+ */
 #include "tests/unit/master/index/index_fixture.h"
 
 #include <time.h>
@@ -62,6 +67,9 @@ START_TEST(uploads_and_few_deletions_cause_no_writes)
     change_keys("b", 2, true);
     change_keys("b", 10, false);
     index_snapshot_free(snapshot);
+
+    /* The compactor gets time to act. The range from "!" to "0" covers the index's own entries and
+     * all keys. */
     (void)nanosleep(&(struct timespec){.tv_sec = 5}, NULL);
     ck_assert_uint_eq(ldb_size(tested->db, "!", "0"), 0);
 }

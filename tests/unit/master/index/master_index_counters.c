@@ -1,11 +1,20 @@
-/* Background scans compare the index's counters to learn whether they have missed a change. */
+/*
+ * Background scans compare the index's counters to learn whether they have missed a change.
+ *
+ * The counters are the number of changes, and the version, which rises when a change has become
+ * readable. Reports about offsite copies do not raise the version, because an idle store gets one
+ * every hour.
+ *
+ * The index under test is `tested`, from index_fixture.h. save(KEY, RECORD, WORK) commits one key.
+ * A record such as "v:1" is the location of the object's replica, and "" removes the key.
+ */
 #include "tests/unit/master/index/index_fixture.h"
 
 #include "common/format/entry.h"
 #include "common/format/index_keys.h"
 #include "master/index/index_version.h"
 
-static atomic_bool watches;
+static atomic_bool samples_next_sync;
 static _Atomic uint64_t changes_at_sync, version_at_sync;
 
 static uint64_t count_changes(void)
@@ -19,7 +28,7 @@ static uint64_t count_changes(void)
 // NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name)
 int fdatasync(int fd)
 {
-    if (atomic_exchange(&watches, false)) {
+    if (atomic_exchange(&samples_next_sync, false)) {
         changes_at_sync = count_changes();
         version_at_sync = index_version(tested);
     }
@@ -31,9 +40,9 @@ START_TEST(a_change_is_counted_only_when_it_can_be_read)
     index_is_opened(&(struct index_options){.path = path, .sync = true});
     ck_assert_int_eq(save("/first", "v:1", ""), ST_OK);
     uint64_t before = count_changes(), version = index_version(tested);
-    watches = true;
+    samples_next_sync = true;
     ck_assert_int_eq(save("/second", "v:1", ""), ST_OK);
-    ck_assert(!watches);
+    ck_assert(!samples_next_sync);
     ck_assert_uint_eq(changes_at_sync, before);
     ck_assert_uint_eq(count_changes(), before + 1);
     ck_assert_uint_eq(version_at_sync, version);
@@ -95,6 +104,7 @@ START_TEST(a_follower_counts_entries_and_checkpoints_but_no_offsite_report)
     ck_assert_uint_gt(index_version(tested), version);
 
     version = index_version(tested);
+    /* A follower installs a checkpoint by replacing its database. This callback keeps the files. */
     ck_assert_int_eq(index_replace(tested, keep_database, NULL), ST_OK);
     ck_assert_uint_gt(index_version(tested), version);
 }

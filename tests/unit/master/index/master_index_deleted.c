@@ -1,4 +1,12 @@
-/* Tests scans of an index that has many deleted entries. */
+/*
+ * Tests scans of an index that has many deleted entries.
+ *
+ * LevelDB steps over deleted entries one by one. The index therefore remembers the ranges that have
+ * slowed down earlier scans, and skips them.
+ *
+ * The index under test is `tested`, from index_fixture.h. save(KEY, RECORD, WORK) commits one key.
+ * A record such as "v:1" is the location of the object's replica, and "" removes the key.
+ */
 #include "tests/unit/master/index/index_fixture.h"
 
 #include <errno.h>
@@ -8,6 +16,7 @@
 
 enum { DELETED = 200000, BATCH = 10000 };
 
+/* Stores or deletes all keys under /gone/, and flushes them into a table. */
 static void write_all(struct ldb *db, bool present)
 {
     struct ldb_batch *batch = ldb_batch_new();
@@ -67,6 +76,8 @@ static uint64_t bytes_read(void)
     return strtoull(line + strlen("rchar: "), NULL, 10);
 }
 
+/* Checks the number of keys under `prefix`. Returns true if the scan read too few bytes to have
+ * stepped over the deleted entries. */
 static bool is_quick(const char *prefix, unsigned keys)
 {
     uint64_t before = bytes_read();
@@ -91,7 +102,8 @@ START_TEST(scans_learn_to_skip_deleted_entries)
     ck_assert(is_quick("/gone/01", 0));
     ck_assert(is_quick("/", _i ? 2 : 1));
 
-    /* Every write has an entry that comes and goes like this, under INDEX_WORK. */
+    /* A key that comes and goes within the range keeps the scans quick. Every write has such an
+     * entry under INDEX_WORK. */
     for (int i = 1; i <= 20; i++) {
         char key[32];
         (void)snprintf(key, sizeof key, "/gone/%07d", i * 7919 % DELETED);

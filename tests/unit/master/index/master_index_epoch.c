@@ -1,5 +1,13 @@
-/* Tests an index's epochs, here called turns, across restarts, copies of its directory, and
- * kills. */
+/*
+ * Tests an index's epochs across restarts, copies of its directory, and kills.
+ *
+ * An epoch is one run of a master on its index, or one term of a leader. It has an ID, and the
+ * sequence number of its last durable change. An index remembers how far each epoch got, which lets
+ * a master notice that its index is an outdated copy.
+ *
+ * The index under test is `tested`, from index_fixture.h. save(KEY, RECORD, WORK) commits one key.
+ * A record such as "v1:1" is the location of the object's replica.
+ */
 #include "tests/unit/master/index/index_fixture.h"
 
 #include "master/index/index_state.h"
@@ -36,34 +44,35 @@ static void copy_index(const char *from, const char *to)
     ck_assert_int_eq(system(command), 0); /* NOLINT(cert-env33-c) */
 }
 
-static struct epoch turn_now(void)
+static struct epoch current_epoch(void)
 {
-    struct epoch turn;
-    ck_assert(index_epoch(tested, &turn));
-    ck_assert_uint_eq(strlen(turn.id), IDENTITY_SIZE);
-    return turn;
+    struct epoch epoch;
+    ck_assert(index_epoch(tested, &epoch));
+    ck_assert_uint_eq(strlen(epoch.id), IDENTITY_SIZE);
+    return epoch;
 }
 
-static bool knows(const struct epoch *turn)
+/* Returns whether the index knows the epoch at least up to its `number`. */
+static bool knows(const struct epoch *epoch)
 {
     uint64_t last;
-    enum status st = index_epoch_last(tested, turn->id, &last);
+    enum status st = index_epoch_last(tested, epoch->id, &last);
     ck_assert(st == ST_OK || st == ST_NOT_FOUND);
-    return st == ST_OK && last >= turn->number;
+    return st == ST_OK && last >= epoch->number;
 }
 
 /* Checks the last sequence number that the index knows of an epoch. An index that lacks an epoch,
  * or some of its changes, counts as older. */
-static void ck_last(const struct epoch *turn, uint64_t expected)
+static void ck_last(const struct epoch *epoch, uint64_t expected)
 {
     uint64_t last;
-    ck_assert_int_eq(index_epoch_last(tested, turn->id, &last), ST_OK);
+    ck_assert_int_eq(index_epoch_last(tested, epoch->id, &last), ST_OK);
     ck_assert_uint_eq(last, expected);
 }
 
-START_TEST(each_run_is_a_turn_and_all_are_known)
+START_TEST(each_run_is_an_epoch_and_all_are_known)
 {
-    struct epoch turns[4];
+    struct epoch epochs[4];
     char store[IDENTITY_SIZE + 1], again[IDENTITY_SIZE + 1];
     index_store(tested, store);
     uint64_t owning = index_owning_ms(tested);
@@ -71,11 +80,11 @@ START_TEST(each_run_is_a_turn_and_all_are_known)
     /* Each start begins a new epoch, and the index knows where the earlier ones ended. */
     for (int i = 0; i < 4; i++) {
         ck_assert_int_eq(save("/k", "v1:1", ""), ST_OK);
-        turns[i] = turn_now();
-        ck_assert_uint_eq(turns[i].number, index_sequence(tested));
+        epochs[i] = current_epoch();
+        ck_assert_uint_eq(epochs[i].number, index_sequence(tested));
         for (int before = 0; before < i; before++) {
-            ck_assert_str_ne(turns[before].id, turns[i].id);
-            ck_last(&turns[before], turns[before].number);
+            ck_assert_str_ne(epochs[before].id, epochs[i].id);
+            ck_last(&epochs[before], epochs[before].number);
         }
         close_index();
         open_at(path);
@@ -89,21 +98,21 @@ START_TEST(each_run_is_a_turn_and_all_are_known)
 END_TEST
 
 /* Both continue from the same epoch, and from then on neither knows the other's changes. */
-START_TEST(a_copy_and_its_original)
+START_TEST(a_copy_and_its_original_diverge)
 {
     ck_assert_int_eq(save("/k", "v1:1", ""), ST_OK);
-    struct epoch common = turn_now();
+    struct epoch common = current_epoch();
     close_index();
     copy_index(path, copy);
 
     open_at(path);
     ck_assert_int_eq(save("/k", "v2:1", ""), ST_OK);
-    struct epoch original = turn_now();
+    struct epoch original = current_epoch();
     close_index();
 
     /* The copy does not know the original's new epoch. */
     open_at(copy);
-    struct epoch other = turn_now();
+    struct epoch other = current_epoch();
     ck_assert(knows(&common));
     ck_assert(!knows(&original));
 
@@ -117,13 +126,13 @@ END_TEST
 
 /* A copy of an open index knows the epoch only up to that moment. Its sequence number jumps, but
  * that adds nothing to what it knows, even after a kill and a restart. */
-START_TEST(a_copy_of_one_in_use)
+START_TEST(a_copy_of_an_open_index_knows_no_later_change)
 {
     ck_assert_int_eq(save("/k", "v1:1", ""), ST_OK);
-    struct epoch at_copy = turn_now();
+    struct epoch at_copy = current_epoch();
     copy_index(path, copy);
     ck_assert_int_eq(save("/k", "v2:1", ""), ST_OK);
-    struct epoch later = turn_now();
+    struct epoch later = current_epoch();
     ck_assert_str_eq(later.id, at_copy.id);
     close_index();
 
@@ -146,33 +155,33 @@ END_TEST
 
 /* Volume servers remember the highest number that they have seen. If a power loss took that number
  * back, they would lock their own master out. */
-START_TEST(what_is_not_synced_is_not_told)
+START_TEST(an_unsynced_change_does_not_advance_the_epoch)
 {
     struct commit commit;
     ck_assert_int_eq(save("/k", "v1:1", ""), ST_OK);
-    struct epoch before = turn_now();
+    struct epoch before = current_epoch();
     begin_change(&commit);
     add_record(&commit, "/k", "v2:1", "");
-    commit.change.lazy = true;
+    commit.change.lazy = true; /* A lazy change is not synced. */
     ck_assert_int_eq(commit_alone(&commit), ST_OK);
     ck_assert_uint_gt(index_sequence(tested), before.number);
-    ck_assert_uint_eq(turn_now().number, before.number);
+    ck_assert_uint_eq(current_epoch().number, before.number);
     ck_assert_int_eq(save("/k", "v3:1", ""), ST_OK);
-    ck_assert_uint_eq(turn_now().number, index_sequence(tested));
+    ck_assert_uint_eq(current_epoch().number, index_sequence(tested));
 }
 END_TEST
 
-static void learn(const struct epoch *turn)
+static void learn(const struct epoch *epoch)
 {
     struct commit commit;
     begin_change(&commit);
     add_record(&commit, "/k", "v1:1", "");
-    index_change_known_epoch(tested, &commit.change, turn);
+    index_change_known_epoch(tested, &commit.change, epoch);
     ck_assert_int_eq(commit_alone(&commit), ST_OK);
 }
 
 /* `verify --repair` teaches the index the epochs in which another copy has written. */
-START_TEST(turns_of_another_copy_are_learnt)
+START_TEST(epochs_of_another_copy_are_learnt)
 {
     struct epoch other = {"0123456789abcdef0123456789abcdef", 70};
     struct epoch less = other;
@@ -197,23 +206,23 @@ END_TEST
 
 /* --- A master in a cluster --- */
 
-static enum status log_takes(void *arg UNUSED, uint64_t term UNUSED, uint64_t first UNUSED,
-                             uint32_t count UNUSED, const struct buf *ops UNUSED)
+static enum status accept_append(void *arg UNUSED, uint64_t term UNUSED, uint64_t first UNUSED,
+                                 uint32_t count UNUSED, const struct buf *ops UNUSED)
 {
     return ST_OK;
 }
 
-static void log_hears(void *arg UNUSED, uint64_t sequence UNUSED)
+static void ignore_applied(void *arg UNUSED, uint64_t sequence UNUSED)
 {
 }
 
-static void log_hears_of_volume(void *arg UNUSED, const char *name UNUSED, const char *value UNUSED)
+static void ignore_volume(void *arg UNUSED, const char *name UNUSED, const char *value UNUSED)
 {
 }
 
-static const struct index_log log_of_all = {log_takes, log_hears, log_hears_of_volume, NULL};
+static const struct index_log fake_log = {accept_append, ignore_applied, ignore_volume, NULL};
 
-static void begin_turn(const char *id, uint64_t term)
+static void begin_epoch(const char *id, uint64_t term)
 {
     struct commit commit;
     index_begin_term(tested, term);
@@ -223,48 +232,48 @@ static void begin_turn(const char *id, uint64_t term)
     index_hold_epoch(tested, id, term);
 }
 
-START_TEST(each_term_of_a_writer_is_a_turn)
+START_TEST(each_term_of_a_leader_is_an_epoch)
 {
     static const char *const ids[] = {"11111111111111111111111111111111",
                                       "22222222222222222222222222222222"};
-    const struct index_options options = {.path = path, .sync = true, .log = &log_of_all};
-    struct epoch turn;
+    const struct index_options options = {.path = path, .sync = true, .log = &fake_log};
+    struct epoch epoch;
     close_index();
     index_is_opened(&options);
-    ck_assert(!index_epoch(tested, &turn));
+    ck_assert(!index_epoch(tested, &epoch));
 
     /* A leader's changes count in the epoch of its term. */
-    begin_turn(ids[0], 5);
+    begin_epoch(ids[0], 5);
     ck_assert_int_eq(save("/k", "v1:1", ""), ST_OK);
-    struct epoch first = turn_now();
+    struct epoch first = current_epoch();
     ck_assert_str_eq(first.id, ids[0]);
     ck_assert_uint_eq(first.number, index_sequence(tested));
 
     /* The epoch ends with the term. */
     index_end_term(tested, 5);
-    ck_assert(!index_epoch(tested, &turn));
+    ck_assert(!index_epoch(tested, &epoch));
     index_begin_term(tested, 6);
-    ck_assert(!index_epoch(tested, &turn)); /* The new term has no epoch yet. */
+    ck_assert(!index_epoch(tested, &epoch)); /* The new term has no epoch yet. */
 
     /* The next term has a new epoch, and the index still knows the previous one. */
-    begin_turn(ids[1], 6);
-    ck_assert_str_eq(turn_now().id, ids[1]);
+    begin_epoch(ids[1], 6);
+    ck_assert_str_eq(current_epoch().id, ids[1]);
     ck_assert(knows(&first));
     index_hold_epoch(tested, ids[0], 6); /* This is a late response for the old epoch. */
-    ck_assert_str_eq(turn_now().id, ids[1]);
+    ck_assert_str_eq(current_epoch().id, ids[1]);
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {each_run_is_a_turn_and_all_are_known,
-                                  a_copy_and_its_original,
-                                  a_copy_of_one_in_use,
-                                  what_is_not_synced_is_not_told,
-                                  turns_of_another_copy_are_learnt,
-                                  each_term_of_a_writer_is_a_turn,
+    const TTest *const tests[] = {each_run_is_an_epoch_and_all_are_known,
+                                  a_copy_and_its_original_diverge,
+                                  a_copy_of_an_open_index_knows_no_later_change,
+                                  an_unsynced_change_does_not_advance_the_epoch,
+                                  epochs_of_another_copy_are_learnt,
+                                  each_term_of_a_leader_is_an_epoch,
                                   NULL};
     Suite *suite = suite_create("master_index_epoch");
-    tcase_add_checked_fixture(suite_case(suite, "turns", tests), setup, teardown);
+    tcase_add_checked_fixture(suite_case(suite, "epochs", tests), setup, teardown);
     return suite_run(suite);
 }

@@ -1,4 +1,12 @@
-/* Tests what readers see of present and missing keys in an index with a key filter. */
+/*
+ * Tests what readers see of present and missing keys in an index with a key filter.
+ *
+ * The key filter is a Bloom filter that lets most reads of missing keys skip LevelDB. It takes
+ * effect once the thread of index_warm() has added all existing keys.
+ *
+ * The index under test is `tested`, from index_fixture.h. save(KEY, RECORD, WORK) commits one key.
+ * A record such as "v:1" is the location of the object's replica, and "" removes the key.
+ */
 #include "tests/unit/master/index/index_fixture.h"
 
 #include <dirent.h>
@@ -53,7 +61,7 @@ static void save_many(void)
 
 /* --- Reading --- */
 
-static enum status look(const char *name)
+static enum status read_key(const char *name)
 {
     struct key key = key_of(name);
     struct buf text = BUF_INIT;
@@ -66,53 +74,54 @@ static enum status look(const char *name)
 
 /* Returns whether the filter rules the key out. With 3,000 keys in 16 KiB, it has about one false
  * positive in a million, so none of these names is one. */
-static bool is_told_by_the_filter(const char *name)
+static bool is_ruled_out(const char *name)
 {
     return key_filter_lacks(tested->key_filter, name, strlen(name));
 }
 
-static void wait_until_it_is_whole(void)
+static void wait_for_complete_filter(void)
 {
     uint64_t until = loop_now_ms() + WAIT_MS;
-    while (!is_told_by_the_filter("/no/1") && !is_told_by_the_filter("/no/2")) {
+    while (!is_ruled_out("/no/1") && !is_ruled_out("/no/2")) {
         ck_assert_uint_lt(loop_now_ms(), until);
         (void)nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
     }
 }
 
-static uint64_t no_stamp(void *arg UNUSED, const struct key *key UNUSED,
-                         const struct record_view *view UNUSED)
+/* index_warm() needs a callback for a value to cache with each record. */
+static uint64_t no_memo(void *arg UNUSED, const struct key *key UNUSED,
+                        const struct record_view *view UNUSED)
 {
     return 0;
 }
 
-START_TEST(keys_that_are_not_there_are_told)
+START_TEST(missing_keys_are_ruled_out_after_the_warm_up)
 {
     save_many();
     reopen();
 
     /* The filter rules out nothing before the index has been read. */
-    ck_assert(!is_told_by_the_filter("/no/1"));
-    ck_assert_int_eq(look("/no/1"), ST_NOT_FOUND);
+    ck_assert(!is_ruled_out("/no/1"));
+    ck_assert_int_eq(read_key("/no/1"), ST_NOT_FOUND);
 
     /* Afterwards, every existing key is still found. */
-    index_warm(tested, no_stamp, NULL);
-    wait_until_it_is_whole();
+    index_warm(tested, no_memo, NULL);
+    wait_for_complete_filter();
     for (int i = 0; i < MANY; i++)
-        ck_assert_int_eq(look(name_of(i)), ST_OK);
-    ck_assert_int_eq(look("/no/1"), ST_NOT_FOUND);
+        ck_assert_int_eq(read_key(name_of(i)), ST_OK);
+    ck_assert_int_eq(read_key("/no/1"), ST_NOT_FOUND);
 
     /* A new key is found at once, and stays in the filter after its deletion. */
     save_one("/no/1", "v:1");
-    ck_assert_int_eq(look("/no/1"), ST_OK);
+    ck_assert_int_eq(read_key("/no/1"), ST_OK);
     save_one("/no/1", "");
-    ck_assert_int_eq(look("/no/1"), ST_NOT_FOUND);
-    ck_assert(!is_told_by_the_filter("/no/1"));
+    ck_assert_int_eq(read_key("/no/1"), ST_NOT_FOUND);
+    ck_assert(!is_ruled_out("/no/1"));
 }
 END_TEST
 
 /* The space that the keys take on the disk says nothing about their number. */
-START_TEST(large_records_do_not_turn_it_off)
+START_TEST(long_keys_do_not_disable_the_filter)
 {
     enum { FILTER_BYTES = 4096 }; /* Eleven bits for each key. */
     struct commit commit;
@@ -129,49 +138,49 @@ START_TEST(large_records_do_not_turn_it_off)
 
     close_index();
     index_is_opened(&(struct index_options){.path = path, .key_filter_bytes = FILTER_BYTES});
-    index_warm(tested, no_stamp, NULL);
+    index_warm(tested, no_memo, NULL);
     ck_assert(tested->warmer_started);
     (void)pthread_join(tested->warmer, NULL);
     tested->warmer_started = false;
 
     /* The filter still rules out nine in ten missing keys. */
-    unsigned told = 0;
+    unsigned ruled_out = 0;
     for (int i = 0; i < MANY; i++)
-        told += is_told_by_the_filter(name_of(i));
-    ck_assert_uint_gt(told, MANY * 9 / 10);
+        ruled_out += is_ruled_out(name_of(i));
+    ck_assert_uint_gt(ruled_out, MANY * 9 / 10);
 }
 END_TEST
 
 /* A new index has nothing to read, and then grows. */
-START_TEST(it_grows_with_the_index)
+START_TEST(the_filter_grows_with_the_index)
 {
-    index_warm(tested, no_stamp, NULL);
-    wait_until_it_is_whole();
+    index_warm(tested, no_memo, NULL);
+    wait_for_complete_filter();
     save_many();
     for (int i = 0; i < MANY; i++)
-        ck_assert_int_eq(look(name_of(i)), ST_OK);
+        ck_assert_int_eq(read_key(name_of(i)), ST_OK);
 }
 END_TEST
 
 /* Keys are added before, after and at the position at which the index is being read. */
-START_TEST(none_is_lost_that_is_put_meanwhile)
+START_TEST(keys_added_during_the_warm_up_are_found)
 {
     char name[32];
     save_many();
     reopen();
 
-    index_warm(tested, no_stamp, NULL);
+    index_warm(tested, no_memo, NULL);
     for (int i = 0; i < 300; i++) {
         (void)snprintf(name, sizeof name, "/key/%04d/%d", i * 7919 % MANY, i);
         save_one(name, "v:1");
-        ck_assert_int_eq(look(name), ST_OK);
+        ck_assert_int_eq(read_key(name), ST_OK);
     }
 
     /* The keys are still found once the filter is in use. */
-    wait_until_it_is_whole();
+    wait_for_complete_filter();
     for (int i = 0; i < 300; i++) {
         (void)snprintf(name, sizeof name, "/key/%04d/%d", i * 7919 % MANY, i);
-        ck_assert_int_eq(look(name), ST_OK);
+        ck_assert_int_eq(read_key(name), ST_OK);
     }
 }
 END_TEST
@@ -226,7 +235,7 @@ START_TEST(a_block_that_cannot_be_read_hides_no_keys)
     ck_assert_uint_gt(damage_tables(), 0);
     open_index();
 
-    index_warm(tested, no_stamp, NULL);
+    index_warm(tested, no_memo, NULL);
     (void)pthread_join(tested->warmer, NULL);
     tested->warmer_started = false;
 
@@ -234,7 +243,7 @@ START_TEST(a_block_that_cannot_be_read_hides_no_keys)
 
     /* Only some reads fail, and none reports a missing key. */
     for (int i = 0; i < MANY; i++) {
-        enum status st = look(name_of(i));
+        enum status st = read_key(name_of(i));
         ck_assert_msg(st != ST_NOT_FOUND, "%s is hidden", name_of(i));
         failed += st != ST_OK;
     }
@@ -243,16 +252,16 @@ START_TEST(a_block_that_cannot_be_read_hides_no_keys)
     ck_assert_uint_eq(index_corrupt_count(tested), 1); /* The files count only once. */
 
     /* The incomplete filter is not used. */
-    ck_assert(!is_told_by_the_filter("/no/1"));
+    ck_assert(!is_ruled_out("/no/1"));
 }
 END_TEST
 
 int main(void)
 {
     const TTest *const tests[] = {
-        keys_that_are_not_there_are_told,          it_grows_with_the_index,
-        large_records_do_not_turn_it_off,          none_is_lost_that_is_put_meanwhile,
-        a_block_that_cannot_be_read_hides_no_keys, NULL};
+        missing_keys_are_ruled_out_after_the_warm_up, the_filter_grows_with_the_index,
+        long_keys_do_not_disable_the_filter,          keys_added_during_the_warm_up_are_found,
+        a_block_that_cannot_be_read_hides_no_keys,    NULL};
     Suite *suite = suite_create("master_index_filter");
     tcase_add_checked_fixture(suite_case(suite, "filter", tests), setup, place_is_removed);
     return suite_run(suite);

@@ -1,4 +1,12 @@
-/* Tests a write whose sync fails when there is too little space to reopen the index at once. */
+/*
+ * Tests a write whose sync fails when there is too little space to reopen the index at once.
+ *
+ * Such a write is hidden: readers do not see it, but it may appear when the database is reopened. A
+ * record that was read in between may thus be outdated, and must not be committed.
+ *
+ * The index under test is `tested`, from index_fixture.h. save(KEY, RECORD, WORK) commits one key.
+ * A record such as "v:1" is the location of the object's replica, and "" removes the key.
+ */
 #include "tests/unit/master/index/index_fixture.h"
 
 #include <errno.h>
@@ -45,11 +53,13 @@ static enum status write_back(const char *name, struct record *rec)
 START_TEST(a_record_that_was_read_meanwhile_cannot_undo_the_write)
 {
     struct record deleted, other;
-    free_mib = 4;
+    free_mib = 4; /* This is too little to reopen the index. */
     index_is_opened(&(struct index_options){.path = path, .sync = true});
     ck_assert_int_eq(save("/deleted", "v:1", ""), ST_OK);
     ck_assert_int_eq(save("/other", "v:1", ""), ST_OK);
     ck_assert_int_eq(read_record("/other", &other), KEY_LIVE);
+
+    /* The deletion fails and stays hidden. No later write can reopen the index yet. */
     next_sync_fails = true;
     ck_assert_int_eq(save("/deleted", "", ""), ST_IO);
     ck_assert_int_eq(read_record("/deleted", &deleted), KEY_LIVE);
@@ -58,9 +68,14 @@ START_TEST(a_record_that_was_read_meanwhile_cannot_undo_the_write)
     /* An edit that was in progress all along is not affected, and reopens the index. */
     free_mib = 100;
     ck_assert_int_eq(write_back("/other", &other), ST_OK);
+
+    /* The deletion has appeared, so the record from before is refused. ST_NOT_LEADER is the status
+     * for such an outdated change even on a single master. */
     ck_assert_int_eq(read_record("/deleted", &other), KEY_ABSENT);
     ck_assert_int_eq(write_back("/deleted", &deleted), ST_NOT_LEADER);
     ck_assert_int_eq(index_health(tested), ST_OK);
+
+    /* A record that is read again can be committed. */
     ck_assert_int_eq(read_record("/deleted", &deleted), KEY_ABSENT);
     ck_assert_int_eq(write_back("/deleted", &deleted), ST_OK);
     record_free(&other);

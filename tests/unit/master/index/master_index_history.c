@@ -1,4 +1,11 @@
-/* What the index knows about versions: finding them, caching them, and marking itself. */
+/*
+ * What the index knows about versions: finding them, caching them, and marking itself.
+ *
+ * A generation is the number of a version. The history of a key consists of the entries for its
+ * older versions, its delete markers and its sidecars, which hold later changes to tags and locks.
+ * save() commits a record such as "L1 STATE GENERATION NAMING MD5 LOCATION", or removes it if the
+ * text is "". The naming says which kind of version the record's files are named for.
+ */
 #include "master/index/cache/record_cache.h"
 #include "tests/unit/master/index/index_fixture.h"
 
@@ -14,14 +21,15 @@ static void setup(void)
     open_index();
 }
 
-static void add(const char *name, enum version_kind kind, uint64_t generation)
+static void add_history(const char *name, enum version_kind kind, uint64_t generation)
 {
     struct key key = key_of(name);
     ck_assert_int_eq(version_key(&key, &key, (struct version_id){kind, generation}), ST_OK);
     ck_assert_int_eq(save(key.bytes, "v1:1", ""), ST_OK);
 }
 
-static uint64_t before(const char *name, uint64_t generation)
+/* Returns the newest generation in the key's history that is older than `generation`, or 0. */
+static uint64_t version_before(const char *name, uint64_t generation)
 {
     struct key key = key_of(name);
     struct version_id id = {VERSION_NONE, 0};
@@ -30,8 +38,9 @@ static uint64_t before(const char *name, uint64_t generation)
     return id.generation;
 }
 
-static uint64_t no_stamp(void *arg UNUSED, const struct key *key UNUSED,
-                         const struct record_view *view UNUSED)
+/* index_warm() needs a callback for a value to cache with each record. */
+static uint64_t no_memo(void *arg UNUSED, const struct key *key UNUSED,
+                        const struct record_view *view UNUSED)
 {
     return 0;
 }
@@ -39,28 +48,29 @@ static uint64_t no_stamp(void *arg UNUSED, const struct key *key UNUSED,
 START_TEST(only_versions_of_the_same_key_are_found)
 {
     struct key other = key_of("/b/other");
-    add("/b/k", VERSION_OBJECT, 5);
+    add_history("/b/k", VERSION_OBJECT, 5);
     close_index();
     open_index();
-    index_warm(tested, no_stamp, NULL);
+    index_warm(tested, no_memo, NULL);
     while (index_warming(tested))
         (void)usleep(1000);
 
     /* After a restart, the index knows which keys have no history. */
     ck_assert(!index_may_have_history(tested, &other));
-    ck_assert_uint_eq(before("/b/k", UINT64_MAX), 5);
+    ck_assert_uint_eq(version_before("/b/k", UINT64_MAX), 5);
 
-    add("/b/k", VERSION_NULL, 0);
-    add("/b/k", VERSION_MARKER, 9);
-    add("/b/k", VERSION_SIDECAR, 7);
-    add("/b/k\001fffffffffffffff7", VERSION_OBJECT, 6);
-    add("/b/other", VERSION_OBJECT, 3);
+    add_history("/b/k", VERSION_NULL, 0);
+    add_history("/b/k", VERSION_MARKER, 9);
+    add_history("/b/k", VERSION_SIDECAR, 7);
+    /* The name of this other object begins like a history key of /b/k. */
+    add_history("/b/k\001fffffffffffffff7", VERSION_OBJECT, 6);
+    add_history("/b/other", VERSION_OBJECT, 3);
 
     /* Only this key's numbered versions and delete markers count. */
-    ck_assert_uint_eq(before("/b/k", 10), 9);
-    ck_assert_uint_eq(before("/b/k", 9), 5);
-    ck_assert_uint_eq(before("/b/k", 5), 0);
-    ck_assert_uint_eq(before("/b/other", 4), 3);
+    ck_assert_uint_eq(version_before("/b/k", 10), 9);
+    ck_assert_uint_eq(version_before("/b/k", 9), 5);
+    ck_assert_uint_eq(version_before("/b/k", 5), 0);
+    ck_assert_uint_eq(version_before("/b/other", 4), 3);
 }
 END_TEST
 
@@ -86,13 +96,15 @@ START_TEST(the_cache_keeps_every_naming)
 }
 END_TEST
 
+/* The mark makes releases without versions refuse the index. It is stored after the index's ID,
+ * which must stay the same. */
 START_TEST(the_first_version_marks_the_index_for_good)
 {
     char id[IDENTITY_SIZE + 1], again[IDENTITY_SIZE + 1];
     index_id(tested, id);
 
     /* A sidecar and an ordinary object do not mark the index. */
-    add("/b/k", VERSION_SIDECAR, 7);
+    add_history("/b/k", VERSION_SIDECAR, 7);
     ck_assert_int_eq(save("/b/k", "L1 live 7 larder - v1:1", ""), ST_OK);
     ck_assert(!index_has_versions(tested));
 

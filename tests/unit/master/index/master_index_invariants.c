@@ -1,4 +1,17 @@
-/* Tests that the index refuses records that violate the invariants in record.h. */
+/*
+ * Tests that the index refuses records that violate the invariants in record.h.
+ *
+ * 1. A LIVE or UNLINKED record has at least one replica.
+ * 2. A record in any other state has none.
+ * 3. No current file is on the garbage list, which names the files to remove.
+ * 4. No tombstone, which marks generations (versions) as deleted, covers the current generation.
+ * 5. The manifest of the current fragments has the record's MD5, and one for each fragment.
+ *
+ * save(KEY, RECORD, WORK) commits one key. The record is a location such as "a:1", which means
+ * generation 0, or "L1 STATE GENERATION NAMING MD5 LOCATION". The work has lines such as "garbage
+ * GENERATION NAMING LOCATION". The naming is the style of the file's name: minikeyvalue's (mkv) or
+ * larder's.
+ */
 #include "common/base/buf.h"
 #include "tests/unit/master/index/index_fixture.h"
 
@@ -77,6 +90,8 @@ START_TEST(a_violation_is_logged_and_nothing_is_written)
         (void)snprintf(expected, sizeof expected, "key=\"" KEY "\" invariant=%u ",
                        violate(&rec, how));
 
+        /* The violation is logged when the record is added to the change, so stderr is captured
+         * here. */
         FILE *log = tmpfile();
         int kept_stderr = dup(STDERR_FILENO);
         ck_assert_int_ge(dup2(fileno(log), STDERR_FILENO), 0);
@@ -129,10 +144,13 @@ START_TEST(an_inherited_violation_does_not_block_changes)
     open_index();
 
     read_record(&rec);
-    ck_assert_uint_eq(rec.inherited, 1U << 3 | 1U << 4);
-    ck_assert_int_eq(record_add_garbage(&rec, 9, NAMING_LARDER, replica_at("a:1")),
-                     ST_OK); /* An intent. */
+    ck_assert_uint_eq(rec.inherited, 1U << 3 | 1U << 4); /* Bit N is invariant N. */
+    /* A change that adds no violation is accepted, such as listing the file of an unfinished
+     * write. */
+    ck_assert_int_eq(record_add_garbage(&rec, 9, NAMING_LARDER, replica_at("a:1")), ST_OK);
     ck_assert_int_eq(commit_record(&rec), ST_OK);
+
+    /* A new violation is still refused, and the key can still be deleted. */
     ck_assert_int_eq(record_set_replicas(&rec, NULL, 0), ST_OK);
     ck_assert_int_eq(commit_record(&rec), ST_INTERNAL);
     record_free(&rec);

@@ -1,4 +1,9 @@
-/* The index knows which keys may have replicas in doubt, so that other reads skip their work. */
+/*
+ * The index knows which keys may be suspect, so that reads of other keys can skip the work entry.
+ *
+ * A key is suspect if one of its replicas may be missing or corrupt. Its work entry, which is the
+ * third argument of save(), then says so. `_i` chooses one of three such entries.
+ */
 #include "tests/unit/master/index/index_fixture.h"
 
 static void open_index(void)

@@ -1,5 +1,9 @@
-/* Tests the key filter. It never rules out a key that exists, and rules out most keys that do
- * not. */
+/*
+ * Tests the key filter. It never rules out a key that exists, and rules out most keys that do not.
+ *
+ * It is a Bloom filter, which takes effect once key_filter_complete() says that all existing keys
+ * have been added. lacks() returns true if the filter rules a key out.
+ */
 #include "master/index/cache/key_filter.h"
 
 #include <pthread.h>
@@ -34,7 +38,7 @@ static bool lacks(const char *key)
     return key_filter_lacks(key_filter, key, strlen(key));
 }
 
-START_TEST(it_says_nothing_before_it_is_complete)
+START_TEST(nothing_is_ruled_out_before_the_filter_is_complete)
 {
     add("/a");
     ck_assert(!lacks("/a"));
@@ -48,7 +52,7 @@ START_TEST(it_says_nothing_before_it_is_complete)
 }
 END_TEST
 
-START_TEST(it_says_nothing_of_another_index)
+START_TEST(a_disabled_filter_stays_disabled)
 {
     key_filter_complete(key_filter);
     ck_assert(lacks("/a"));
@@ -71,7 +75,7 @@ static void *add_many(void *arg)
 }
 
 /* With ten bits per key, about 1% of the missing keys should pass the filter. */
-START_TEST(it_is_seldom_wrong)
+START_TEST(false_positives_are_rare)
 {
     static const int begins[] = {0, 1};
     pthread_t thread;
@@ -97,7 +101,7 @@ START_TEST(it_is_seldom_wrong)
 END_TEST
 
 /* The filter is not told how many keys to expect, and stays useful with half of the usual bits. */
-START_TEST(it_works_beyond_its_nominal_size)
+START_TEST(the_filter_works_beyond_its_nominal_size)
 {
     char key[32];
     unsigned wrong = 0;
@@ -121,7 +125,7 @@ START_TEST(it_works_beyond_its_nominal_size)
 END_TEST
 
 /* This filter has the smallest size, which is one block. */
-START_TEST(a_full_one_says_that_all_are_there)
+START_TEST(a_full_filter_disables_itself)
 {
     key_filter_free(key_filter);
     key_filter = key_filter_new(1);
@@ -137,11 +141,11 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {it_says_nothing_before_it_is_complete,
-                                  it_says_nothing_of_another_index,
-                                  it_is_seldom_wrong,
-                                  it_works_beyond_its_nominal_size,
-                                  a_full_one_says_that_all_are_there,
+    const TTest *const tests[] = {nothing_is_ruled_out_before_the_filter_is_complete,
+                                  a_disabled_filter_stays_disabled,
+                                  false_positives_are_rare,
+                                  the_filter_works_beyond_its_nominal_size,
+                                  a_full_filter_disables_itself,
                                   NULL};
     Suite *suite = suite_create("master_key_filter");
     tcase_add_checked_fixture(suite_case(suite, "key_filter", tests), setup, teardown);
