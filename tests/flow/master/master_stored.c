@@ -1,4 +1,10 @@
-/* A lookup asks the replicas for metadata that the index lacks, and never loses a version's lock.
+/*
+ * A lookup asks the replicas for metadata that the index lacks, and never loses a version's lock.
+ *
+ * The index has the record of an object with three replicas, but not its metadata. Each replica
+ * votes with the headers of its response to a HEAD. If the replicas may have lost the lock of a
+ * version, the lookup reports a legal hold instead. The lookup saves its result in the index only
+ * if that result is final.
  */
 #include <string.h>
 
@@ -18,7 +24,15 @@
 #include "tests/unit/fake.h"
 #include "tests/unit/rows.h"
 
-enum replica { MISSING, FAILING, BARE, UNVERIFIED, COMPLIANCE, GOVERNANCE };
+enum replica {
+    MISSING,    /* The volume responds with 404. A row's omitted replicas are missing. */
+    FAILING,    /* The volume responds with 500. */
+    BARE,       /* The file has lost its attributes, which hold its MD5 and its lock. */
+    UNVERIFIED, /* The file is bare, and the volume cannot confirm its size. */
+    COMPLIANCE, /* The file has its MD5, and a retention in this mode. */
+    GOVERNANCE
+};
+/* The bucket has object lock, or has none, or the master does not know its settings. */
 enum bucket { LOCKING, PLAIN, UNKNOWN };
 
 static const struct row {
@@ -27,6 +41,7 @@ static const struct row {
     enum bucket bucket;
     enum status status;
     bool is_unversioned;
+    /* The result has a legal hold, has a retention, and is to be saved in the index. */
     bool is_held, is_retained, is_saved;
 } rows[] = {
     {"one replica has the lock", {BARE, COMPLIANCE, BARE}, .is_retained = true, .is_saved = true},
@@ -108,6 +123,7 @@ FAKE(void, sidecar_apply_eager, struct worker *worker UNUSED, struct stored *obj
     done(arg, ST_OK);
 }
 
+/* This is the first step of saving the metadata. It fails, so that the save ends there. */
 FAKE(enum status, locked_record_open, struct locked_record *entry UNUSED)
 {
     has_tried_to_save = true;
@@ -180,6 +196,7 @@ START_TEST(a_version_whose_lock_is_uncertain_gets_a_legal_hold)
         ck_row(!key_from_bytes(&object.key, "/b/k", strlen("/b/k")));
 
         stored_find_eager(&worker, &object, found, &st);
+        /* Respond to each HEAD. The callback may send the next one. */
         while (pending.done) {
             const struct http_call_spec call = pending;
             pending.done = NULL;

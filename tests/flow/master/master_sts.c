@@ -15,11 +15,12 @@
 #include "tests/unit/policy_fixture.h"
 #include "tests/unit/rows.h"
 
-#define ROLE     "Action=AssumeRole"
-#define WEB      "Action=AssumeRoleWithWebIdentity&WebIdentityToken=t"
-#define LASTS    "&DurationSeconds="
-#define READING  ALLOW(TO("GetObject") ON("b/*"))
-#define NOW_S    UINT64_C(4102444800) /* 2100-01-01 */
+#define ROLE    "Action=AssumeRole"
+#define WEB     "Action=AssumeRoleWithWebIdentity&WebIdentityToken=t"
+#define LASTS   "&DurationSeconds="
+#define READING ALLOW(TO("GetObject") ON("b/*"))
+#define NOW_S   UINT64_C(4102444800) /* 2100-01-01 */
+/* The access key "brief" expires 1200 seconds after NOW_S. */
 #define ACCOUNTS "ann secret read\nbrief secret read,expires=2100-01-01T00:20:00Z\n"
 
 static const struct row {
@@ -27,7 +28,12 @@ static const struct row {
     const char *request, *by, *scope; /* By default, ann signs "POST /" for STS. */
     const char *policy;               /* These statements are appended to the body as a policy. */
     size_t policy_len;                /* The policy is padded to this length. */
-    bool is_session, in_url, is_version2, is_open, has_issuer, has_old_server;
+    bool is_session;                  /* The signer's access key is itself temporary. */
+    bool in_url, is_version2;         /* The request is presigned, or uses Signature Version 2. */
+    bool is_open;                     /* The store has no credentials. */
+    bool has_issuer;                  /* The master has an OpenID Connect issuer. */
+    bool has_old_server; /* A server of the store is too old to enforce a session's policy. */
+    /* The expected result is either an error or a session of this duration. */
     enum s3_error error;
     uint64_t seconds;
 } rows[] = {
@@ -112,6 +118,7 @@ FAKE(enum status, session_issue, const struct account *parent, const char *descr
     return __real_session_issue(parent, description, policy, key);
 }
 
+/* A request with a web identity token ends here, before the token is verified. */
 FAKE(void, exchange_start_eager, struct exchange *exchange)
 {
     result.seconds = exchange->seconds;
@@ -123,6 +130,7 @@ FAKE(void, s3_refuse, struct s3 *s3 UNUSED, enum s3_error error, const char *why
     result.error = error;
 }
 
+/* As on AWS, a temporary access key starts with "ASIA". */
 FAKE(void, s3_respond, struct s3 *s3, int status)
 {
     ck_assert(status == 200 && strstr(buf_text(&s3->xml), "<AccessKeyId>ASIA"));
@@ -133,6 +141,7 @@ static void serve(void *s3)
     s3_sts(s3);
 }
 
+/* Returns what the check of the row's signature would have found. Nothing is really signed. */
 static struct signer sign(struct credentials *credentials, const struct row *row)
 {
     struct signer signer = {.has_key = !row->is_version2, .in_url = row->in_url};
@@ -149,6 +158,7 @@ static struct signer sign(struct credentials *credentials, const struct row *row
 
 static void send_request(struct credentials *credentials, const struct row *row)
 {
+    /* Any pointer other than NULL serves as the issuer. */
     struct master master = {.issuer = row->has_issuer ? (void *)credentials : NULL};
     struct worker worker = {.master = &master};
     struct http_request req = {0};

@@ -1,4 +1,20 @@
-/* The removal rule, as the purge applies it to garbage of the current version. */
+/*
+ * Tests when the purge of a key's garbage may delete a surplus file.
+ *
+ * A surplus file belongs to an object's current version, but is not among the replicas in its
+ * record. Before the purge deletes such a file, it sends a HEAD to the recorded replicas, because
+ * they may have been lost. Unless they are all confirmed, it usually sends a HEAD to the surplus
+ * file too. The file is then removed, or kept as garbage, or taken back into the record as a
+ * replica.
+ *
+ * The index has two entries for a key. The record is "L1 STATE GENERATION NAMING MD5 LOCATIONS".
+ * The work entry is "W1;" followed by lines such as "garbage GENERATION NAMING LOCATION;", or
+ * "corrupt 1;" for a corrupt first replica. The naming, "larder" or "mkv" (minikeyvalue), is the
+ * scheme for the file's name.
+ *
+ * The trace shows each batch of requests as "ask:METHOD(LOCATION@GENERATION,...)". volumes_answer()
+ * responds with one word per request: a status, "200=MD5", "200/LENGTH", or "-" for a timeout.
+ */
 #include "master/replicas/purge.h"
 #include "tests/flow/fakes/fake_fanout.h"
 #include "tests/flow/fakes/fake_index.h"
@@ -13,7 +29,7 @@
 #define SURPLUS "W1;garbage 7 larder v3:1;"
 
 static struct record rec;
-static unsigned ends;
+static unsigned ends; /* How often the purge has reported its end. */
 
 static void setup(void)
 {
@@ -35,6 +51,8 @@ static void ended(void *arg UNUSED)
     ends++;
 }
 
+/* Starts a purge of a key with these index entries. Background work is `careful`, whereas the purge
+ * in a client's request is not. */
 static void purge(const char *value, const char *work, bool careful)
 {
     index_holds(value, work);
@@ -45,7 +63,8 @@ static void purge(const char *value, const char *work, bool careful)
 
 enum outcome { REMOVED, KEPT, TAKEN_BACK };
 
-static void expect(const char *name, enum outcome outcome)
+/* Completes the purge, and checks what has become of the surplus file on v3:1. */
+static void finish_and_expect(const char *name, enum outcome outcome)
 {
     ck_assert_msg(strstr(trace, outcome == REMOVED ? "DELETE(v3:1@" : "DELETE()"), "%s: %s", name,
                   trace);
@@ -57,12 +76,14 @@ static void expect(const char *name, enum outcome outcome)
     ck_assert_uint_eq(record_violations(&rec, &fake_key), 0);
 }
 
-#define BOTH     SAME " " SAME
+#define BOTH SAME " " SAME
+/* An unlinked object is hidden. Before a surplus file goes, UNLINK marks the replicas as hidden. */
 #define UNLINKED "L1 unlinked 7 larder " MD5 " v1:1,v2:1"
 /* The object has generation 0, whose name is reused, and which minikeyvalue's naming shares. */
 #define FIRST        "L1 live 0 larder " MD5 " v1:1,v2:1"
 #define FIRST_NO_MD5 "L1 live 0 larder - v1:1,v2:1"
-#define OTHER_NAME   .key = "/????", .record = FIRST, .work = "W1;garbage 0 mkv v3:1;"
+/* The two namings give the key "/????" different file names, but give "/k" the same name. */
+#define OTHER_NAME .key = "/????", .record = FIRST, .work = "W1;garbage 0 mkv v3:1;"
 
 static const struct surplus_case {
     const char *name;
@@ -71,10 +92,10 @@ static const struct surplus_case {
     const char *replicas, *file, *marks;
     enum volume_state before, after; /* The first disk's state around the HEAD, unless it is up. */
     unsigned webdav;                 /* The number of a volume that is not a larder-volume. */
-    unsigned failing_request;
+    unsigned failing_request; /* The batch of requests that cannot be sent, counted from 1. */
     enum outcome outcome;
     bool is_given_up; /* The first disk's replicas no longer count. */
-    bool suspect;
+    bool suspect;     /* The record must end up flagged for a check of all its replicas. */
 } cases[] = {
     {"both match", .replicas = BOTH, .outcome = REMOVED},
     {"both lack an MD5", .replicas = "200 200/100", .outcome = REMOVED},
@@ -148,6 +169,7 @@ static const struct surplus_case {
      .marks = "204", .outcome = TAKEN_BACK, .suspect = true},
 };
 
+/* Checks that the trace has `request`, and responds to that batch. */
 static void respond(const char *name, const char *request, const char *responses)
 {
     if (!responses)
@@ -159,7 +181,7 @@ static void respond(const char *name, const char *request, const char *responses
 
 static void play(const struct surplus_case *row)
 {
-    static const struct meta meta = {.stored_size = 100};
+    static const struct meta meta = {.stored_size = 100}; /* The rows' lengths refer to this. */
     if (row->key)
         ck_assert(!key_from_bytes(&fake_key, row->key, strlen(row->key)));
     if (row->webdav)
@@ -174,12 +196,12 @@ static void play(const struct surplus_case *row)
     respond(row->name, strstr(fake_index.work, "mkv") ? "HEAD(v3:1@0mkv)" : "HEAD(v3:1@",
             row->file);
     respond(row->name, "UNLINK(", row->marks);
-    expect(row->name, row->outcome);
+    finish_and_expect(row->name, row->outcome);
     ck_assert_msg(rec.suspect == row->suspect && rec.since == (row->suspect ? WALL_MS : 0),
                   "%s: the suspicion is wrong", row->name);
 }
 
-START_TEST(the_responses_decide)
+START_TEST(the_responses_decide_what_becomes_of_a_surplus_file)
 {
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         setup();
@@ -192,6 +214,8 @@ END_TEST
 START_TEST(each_file_is_judged_separately)
 {
     purge(LIVE, SURPLUS "garbage 6 larder v1:1;garbage 7 larder v4:1;garbage 7 larder v5:1;", true);
+    /* Both replicas time out. The file on v3 times out and is kept, that on v4 is gone, and that on
+     * v5 matches and is taken back. Generation 6 is not current, so its file needs no check. */
     volumes_answer("- -");
     volumes_answer("- 404 " SAME);
     ck_trace("ask:HEAD(v1:1@7,v2:1@7) ask:HEAD(v3:1@7,v4:1@7,v5:1@7) ask:DELETE(v4:1@7,v1:1@6) ");
@@ -214,16 +238,18 @@ END_TEST
 START_TEST(a_request_of_a_client_leaves_the_file_to_the_janitor)
 {
     purge(LIVE, SURPLUS, false);
-    expect("a client's request", KEPT);
+    finish_and_expect("a client's request", KEPT);
 }
 END_TEST
 
+/* The record lists v3:1 both as a replica and as garbage. The file stays a replica, whether the
+ * second HEAD finds it or not. */
 START_TEST(a_replica_on_the_garbage_list_is_not_removed)
 {
     purge(LIVE ",v3:1", SURPLUS, true);
     volumes_all_answer("200");
     volumes_answer(_i ? "404" : "200");
-    expect("a listed replica", TAKEN_BACK);
+    finish_and_expect("a listed replica", TAKEN_BACK);
 }
 END_TEST
 
@@ -234,6 +260,7 @@ static void play_without_memory(unsigned k)
     ck_assert_int_eq(read_index(&rec, true), ST_OK);
     memory_arm(k);
     enum status st = purge_start(&fake_worker, "test", &fake_key, &rec, true, ended, NULL);
+    /* Both replicas are missing, so the surplus file is the last one, and must never be deleted. */
     while (questions.pending)
         volumes_all_answer(questions.items == 1 ? SAME : "404");
     memory.left = 0;
@@ -251,7 +278,7 @@ END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{the_responses_decide, 1},
+    const struct played tests[] = {{the_responses_decide_what_becomes_of_a_surplus_file, 1},
                                    {each_file_is_judged_separately, 1},
                                    {a_replica_does_not_protect_another_name_on_its_disk, 1},
                                    {a_request_of_a_client_leaves_the_file_to_the_janitor, 1},

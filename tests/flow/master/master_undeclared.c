@@ -1,4 +1,11 @@
-/* Which volumes without --encrypted-disks a store refuses, or leaves unclaimed. */
+/*
+ * Which volumes without --encrypted-disks a store refuses, or leaves unclaimed.
+ *
+ * Such a volume is "undeclared". While a bucket has default encryption, the store refuses to add an
+ * undeclared volume. If a new undeclared volume is listed anyway, as with --volumes, the master
+ * "holds" it: the volume stays read-only, and is not claimed. A master claims a volume by becoming
+ * the owner of its disks.
+ */
 #include <string.h>
 
 #include "master/buckets/settings.h"
@@ -12,7 +19,7 @@
 static const struct row {
     const char *name;
     const char *refusal; /* A part of the reason for refusing to add the server, or NULL. */
-    bool is_held;
+    bool is_held;        /* The master is expected to hold the volume. */
     bool no_default, is_incomplete, others_declare, is_restored; /* The store. */
     bool declares, is_down, is_owned, reports_no_owner;          /* The server. */
     bool was_claimed, was_replaced, has_other_id;                /* The volume in the index. */
@@ -22,19 +29,22 @@ static const struct row {
         {"a declared volume", .declares = true},
         {"no default encryption", .no_default = true, .others_declare = true},
         {"no response", "does not respond", .is_down = true},
-        {"no owners", "does not declare", true, .reports_no_owner = true},
+        {"no owners", "does not declare", .is_held = true, .reports_no_owner = true},
         {"a claim that is not recorded yet", "does not declare", .is_owned = true},
         {"a member without owners", "does not declare", .was_claimed = true,
          .reports_no_owner = true},
-        {"a replacement", "does not declare", true, .was_claimed = true, .was_replaced = true},
+        {"a replacement", "does not declare", .is_held = true, .was_claimed = true,
+         .was_replaced = true},
         {"an old replacement", "does not declare", .was_claimed = true, .was_replaced = true,
          .is_owned = true},
         {"a wiped member", "does not declare", .was_claimed = true, .was_replaced = true,
          .has_other_id = true},
         {"a rebuilt plain store", .no_default = true, .is_incomplete = true},
-        {"a rebuilt encrypted store", "not know yet", true, .no_default = true,
+        {"a rebuilt encrypted store", "not know yet", .is_held = true, .no_default = true,
          .is_incomplete = true, .others_declare = true},
-        {"restored, with a new volume", "does not declare", true, .is_restored = true},
+        /* A restored index may lack some of the store's volumes, so it accepts a server that has an
+         * owner or does not respond. */
+        {"restored, with a new volume", "does not declare", .is_held = true, .is_restored = true},
         {"restored, with a member", .is_restored = true, .is_owned = true},
         {"restored, with no response", .is_restored = true, .is_down = true},
 },
@@ -49,6 +59,7 @@ FAKE(const struct bucket_settings *, bucket_settings_next, const struct master *
     return !*after ? &plain : strcmp(after, plain.bucket) == 0 ? &safe : NULL;
 }
 
+/* After a rebuild of the index, the settings of the buckets are unknown for a while. */
 FAKE(bool, bucket_settings_incomplete, const struct master *master UNUSED)
 {
     return current->is_incomplete;

@@ -1,4 +1,15 @@
-/* Edits in a bucket with versioning: refusals, races, and failures at every step. */
+/*
+ * Edits in a bucket with versioning: refusals, races, and failures at every step.
+ *
+ * An edit is one change of a key: a PUT, a DELETE, or an UNLINK, which hides an object. The newest
+ * version is stored under the key itself, unless it is a delete marker. All other versions and
+ * markers are the key's history. A version's generation is its number, which follows the clock in
+ * milliseconds. The null version is the one that is written while versioning is not enabled.
+ *
+ * run() performs a complete edit of the key "/k". start() only begins it, finish_commit() completes
+ * one commit, and finish() completes the rest. `world` has the bucket's settings, the result of any
+ * check of an object lock (`lock`), and the outcome of the last edit.
+ */
 #include "common/http/http_source.h"
 #include "master/index/clock.h"
 #include "master/objects/delete_batch.h"
@@ -8,6 +19,8 @@
 static const struct edit_operation plain;
 static const struct version_id null_id = {VERSION_NULL, 0};
 
+/* Sets the bucket's versioning, and runs an edit that must succeed. Returns the ID of the version
+ * or delete marker that the edit has added. */
 static struct version_id add(const struct edit_flow *flow, enum versioning versioning)
 {
     world.settings.versioning = versioning;
@@ -15,6 +28,8 @@ static struct version_id add(const struct edit_flow *flow, enum versioning versi
     return world.result.id;
 }
 
+/* Deletes one version for good. A background job passes what it has `seen`, and the edit fails with
+ * ST_CONDITION if that is no longer true. */
 static enum status destroy(struct version_id id, const struct version_seen *seen)
 {
     return run(&delete_flow, (struct edit_operation){.version = id, .seen = seen});
@@ -42,7 +57,8 @@ static bool is_current(struct version_id id)
     return found;
 }
 
-START_TEST(only_s3_marks_a_missing_key)
+/* larder's own API sets `must_exist`, whereas S3 adds a delete marker even for a missing key. */
+START_TEST(only_s3_adds_a_delete_marker_for_a_missing_key)
 {
     world.settings.versioning = VERSIONING_ENABLED;
     ck_assert_int_eq(run(&delete_flow, (struct edit_operation){.must_exist = true}), ST_NOT_FOUND);
@@ -55,11 +71,16 @@ START_TEST(protect_refuses_to_destroy_the_current_object)
 {
     fake_config.protect = true;
     (void)add(&put_flow, VERSIONING_SUSPENDED);
+    /* While versioning is suspended, a plain DELETE would destroy the null version too. */
     ck_assert_int_eq(run(&delete_flow, plain), ST_PROTECTED);
     ck_assert_int_eq(destroy(null_id, NULL), ST_PROTECTED);
+
+    /* An UNLINK only hides the object behind a marker, whose removal brings the object back. */
     struct version_id marker = add(&unlink_flow, VERSIONING_SUSPENDED);
     ck_assert_int_eq(destroy(marker, NULL), ST_OK);
     ck_assert(is_current(null_id));
+
+    /* Once the version is no longer current, it may be destroyed. */
     (void)add(&delete_flow, VERSIONING_ENABLED);
     ck_assert_int_eq(destroy(null_id, NULL), ST_OK);
 }
@@ -79,8 +100,11 @@ END_TEST
 START_TEST(versions_survive_lost_settings)
 {
     struct version_id id = add(&put_flow, VERSIONING_ENABLED);
+    /* The bucket now seems never to have had versioning, but the edit keeps the version. */
     (void)add(_i ? &put_flow : &delete_flow, VERSIONING_NEVER);
     ck_assert(in_history(id));
+
+    /* If the master knows that it lacks the settings, it refuses the edit. */
     world.settings.unknown = true;
     ck_assert_int_eq(run(_i ? &put_flow : &delete_flow, plain), ST_LAGGING);
 }
@@ -90,6 +114,9 @@ START_TEST(a_history_stays_in_order_after_the_settings_are_cleared)
 {
     (void)add(&put_flow, VERSIONING_ENABLED);
     struct version_id marker = add(&delete_flow, VERSIONING_ENABLED);
+
+    /* A number shows that the bucket has had settings, so the PUT searches for versions. It finds
+     * the marker, and stores a null version that is newer. */
     world.settings.number = 1;
     (void)add(&put_flow, VERSIONING_NEVER);
     ck_assert_int_eq(destroy(marker, &(struct version_seen){marker.generation, .noncurrent = true}),
@@ -127,6 +154,7 @@ END_TEST
 
 START_TEST(a_hidden_object_does_not_become_a_version)
 {
+    /* The object has generation 0. The PUT deletes it, and a tombstone records that deletion. */
     struct record rec = {.state = KEY_UNLINKED};
     ck_assert_int_eq(record_add_file(&rec, replica_at("v1:1")), ST_OK);
     store_record(&fake_key, &rec);
@@ -175,11 +203,13 @@ START_TEST(conditions_apply_to_the_named_version)
 }
 END_TEST
 
+/* During the PUT, versioning is suspended (run 0), or a default retention is added (run 1) or
+ * changed (run 2). */
 START_TEST(a_put_fails_if_the_settings_change)
 {
     char lock[] = "3 days", earlier_lock[] = "2 days";
     struct version_id id = add(&put_flow, VERSIONING_ENABLED);
-    time_passes(CLOCK_UNSET_MS);
+    time_passes(CLOCK_UNSET_MS); /* A retention needs a clock that shows 2000 or later. */
     world.settings.text[SETTING_OBJECT_LOCK] = _i == 2 ? earlier_lock : NULL;
     start(&put_flow, plain);
     if (_i)
@@ -202,6 +232,7 @@ START_TEST(only_an_import_skips_the_default_retention)
 }
 END_TEST
 
+/* The system clock shows 1970, but the master's trusted clock starts in 2000. */
 START_TEST(a_version_is_dated_by_the_later_clock)
 {
     uint64_t time_ms = 0;
@@ -219,6 +250,7 @@ START_TEST(ids_rise_after_the_clock_is_set_back)
     fake_now -= 600000;
     struct version_id deleted = add(&put_flow, VERSIONING_ENABLED);
     ck_assert_uint_gt(deleted.generation, ahead.generation);
+    /* The next write could get this generation again, so the deletion has to wait. */
     ck_assert(history_could_repeat(deleted.generation, loop_wall_ms()));
     ck_assert_int_eq(destroy(deleted, NULL), ST_OK);
     ck_assert_uint_gt(add(&put_flow, VERSIONING_ENABLED).generation, deleted.generation);
@@ -230,6 +262,7 @@ START_TEST(protect_allows_what_leaves_the_current_version)
     fake_config.protect = true;
     struct version_id old = add(&put_flow, VERSIONING_ENABLED);
     struct version_id current = add(&put_flow, VERSIONING_ENABLED);
+    /* An UNLINK cannot name a version. */
     ck_assert_int_eq(run(&unlink_flow, (struct edit_operation){.version = old}), ST_BAD_REQUEST);
     ck_assert_int_eq(destroy(old, NULL), ST_OK);
     ck_assert_int_eq(destroy(current, NULL), ST_PROTECTED);
@@ -238,6 +271,8 @@ START_TEST(protect_allows_what_leaves_the_current_version)
 }
 END_TEST
 
+/* Deletes a version as a batch does, which holds the key's lock for several deletes at once. Such
+ * an edit fails with ST_CONFLICT if it might change the key's own record. */
 static enum status destroy_sharing(struct version_id id)
 {
     return run(&delete_flow, (struct edit_operation){.version = id, .shares_lock = true});
@@ -251,6 +286,7 @@ START_TEST(only_noncurrent_versions_share_the_lock)
     struct version_id current = add(&put_flow, VERSIONING_ENABLED);
 
     ck_assert_int_eq(destroy_sharing(old), ST_CONFLICT); /* The key has garbage. */
+    /* index_get() omits the garbage, so storing its result clears the garbage. */
     ck_assert_int_eq(index_get(NULL, &fake_key, &rec), ST_OK);
     store_record(&fake_key, &rec);
 
@@ -268,7 +304,8 @@ START_TEST(only_noncurrent_versions_share_the_lock)
 }
 END_TEST
 
-/* The version 9 is the newest, so it declines to share the lock. */
+/* Traces whether a delete shares the lock, and ends it at once with an arbitrary error. The version
+ * 9 is the newest, so it declines to share the lock. */
 static enum status submit_item(void *arg UNUSED, const struct edit_operation *op)
 {
     if (op->shares_lock && op->version.generation == 9)
@@ -295,7 +332,7 @@ START_TEST(deletes_that_depend_on_each_other_run_in_order)
         const char *name;
         struct version_id first, second;
         bool protect;
-        const char *trace;
+        const char *trace; /* How each delete ran, followed by its generation. */
     } rows[] = {
         {"two versions", {VERSION_OBJECT, 2}, {VERSION_OBJECT, 1}, true, "shared 2 shared 1 "},
         {"the same version", {VERSION_OBJECT, 2}, {VERSION_OBJECT, 2}, false, "alone 2 alone 2 "},
@@ -336,7 +373,7 @@ START_TEST(a_moved_version_keeps_its_repair_state)
     struct key key = key_for(add(&put_flow, VERSIONING_ENABLED));
     ck_assert_int_eq(index_get(NULL, &fake_key, &rec), ST_OK);
     rec.suspect = rec.under_replicated = true;
-    rec.bad.corrupt = 2;
+    rec.bad.corrupt = 2; /* This mask stands for the second replica. */
     rec.since = 5;
     store_record(&fake_key, &rec);
 
@@ -354,6 +391,8 @@ START_TEST(an_edit_waits_for_a_locked_version)
     struct version_id old = add(&put_flow, VERSIONING_ENABLED);
     struct version_id newer = add(&put_flow, VERSIONING_ENABLED);
     struct key key = key_for(old);
+    /* Destroying the newer version must move the old one back to the key, but a background job has
+     * locked the old one. The first attempt times out, and the second gets the lock in time. */
     ck_assert(keylock_try_background(fake_master.locks, &key));
     ck_assert_int_eq(destroy(newer, NULL), ST_BUSY);
     start(&delete_flow, (struct edit_operation){.version = newer});
@@ -371,6 +410,7 @@ START_TEST(a_moved_version_is_flagged_if_it_lacks_replicas)
     fake_config.replicas = 4;
     volumes_are(5);
     (void)add(&put_flow, VERSIONING_ENABLED);
+    /* "few 3" flags the version as under-replicated, with three replicas left. */
     ck_assert_ptr_nonnull(strstr(entry_of(INDEX_WORK, &key), "few 3\n"));
 }
 END_TEST
@@ -410,16 +450,17 @@ START_TEST(a_stalled_put_notices_a_marker_that_overtook_it)
     sink->end(sink_arg, ST_OK);
     finish_upload();
     finish_commit();
-    upload_ends(ST_OK, "SSS");
+    upload_ends(ST_OK, "SSS"); /* All three volumes have stored the object. */
     ck_assert_int_eq(finish(), ST_OK);
     ck_assert_uint_gt(world.result.id.generation, marker.generation);
     ck_assert(is_current(world.result.id) && in_history(marker));
 }
 END_TEST
 
-static unsigned scenario;
+static enum scenario { OVERWRITE, ADD_MARKER, DESTROY } scenario;
 
-/* Overwrites the newer of two versions, marks it as deleted, or destroys it. */
+/* Overwrites the newer of two versions, marks it as deleted, or destroys it. The allocation and the
+ * commit with these numbers fail, where 0 means none. */
 static void play(unsigned allocation, unsigned commit)
 {
     teardown();
@@ -428,13 +469,16 @@ static void play(unsigned allocation, unsigned commit)
     struct version_id newer = add(&put_flow, VERSIONING_ENABLED);
     world.failing_commit = commit;
     memory_arm(allocation);
-    enum status st =
-        scenario == 2 ? destroy(newer, NULL) : run(scenario ? &delete_flow : &put_flow, plain);
+    enum status st = scenario == DESTROY
+                         ? destroy(newer, NULL)
+                         : run(scenario == ADD_MARKER ? &delete_flow : &put_flow, plain);
     memory.left = 0;
+
+    /* An edit cannot succeed without its first commit. It happens entirely or not at all. */
     ck_assert(st || commit != 1);
     if (is_current(newer))
         ck_assert(st && in_history(old) && !in_history(newer));
-    else if (scenario == 2)
+    else if (scenario == DESTROY)
         ck_assert(is_current(old) && !in_history(old) && !in_history(newer));
     else
         ck_assert(!st && in_history(old) && in_history(newer));
@@ -447,7 +491,7 @@ static void play_without_memory(unsigned allocation)
 
 START_TEST(a_failure_never_leaves_half_a_move)
 {
-    scenario = (unsigned)_i;
+    scenario = (enum scenario)_i;
     play(0, 1);
     play(0, 2);
     memory_sweep(play_without_memory);
@@ -456,7 +500,7 @@ END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{only_s3_marks_a_missing_key, 1},
+    const struct played tests[] = {{only_s3_adds_a_delete_marker_for_a_missing_key, 1},
                                    {protect_refuses_to_destroy_the_current_object, 1},
                                    {a_locked_version_can_be_hidden_but_not_destroyed, 1},
                                    {versions_survive_lost_settings, 2},

@@ -2,6 +2,13 @@
  * Runs seeded sequences of edits, and compares the index with a model of the key's versions after
  * each. Some edits lose a commit or an allocation, and must then happen entirely or not at all. The
  * clock often stands still and sometimes goes back.
+ *
+ * The key's current version is stored under the key itself, and the others under version keys. A
+ * generation is a version's number. A naming says whether it is an object or a delete marker, and
+ * whether it is S3's null version. A sidecar holds later changes to a version's tags and lock. A
+ * key's work entry lists its garbage, which are files to remove, and its tombstone, which records a
+ * deletion until those files are gone. `world` has the fake index and the files on the fake
+ * volumes.
  */
 #include "tests/flow/master/versions_fixture.h"
 
@@ -22,6 +29,7 @@ struct versions {
 static struct versions model;
 static unsigned seed;
 
+/* Returns a random number below `count`. */
 static unsigned pick(unsigned count)
 {
     return (unsigned)rand_r(&seed) / 16 % count;
@@ -80,6 +88,7 @@ static struct version read_version(const struct key *key, bool *listed)
     struct version version = {rec.generation, rec.naming, false};
     struct version_id id = version_key_object(&other, key);
     ck_assert(id.kind == VERSION_NONE || version_id_equal(id, id_of(&version)));
+    /* The model does not distinguish the namings that a null object can have. */
     if (naming_is_null(rec.naming) && !naming_is_marker(rec.naming))
         version.naming = NAMING_LARDER;
     for (size_t i = 0; i < rec.location_count; i++) {
@@ -148,6 +157,7 @@ static struct versions read_index(void)
     return found;
 }
 
+/* Removes all garbage, as the master's background work eventually would. */
 static void run_janitor(void)
 {
     struct key key;
@@ -184,6 +194,8 @@ static bool run_with_faults(const struct edit_flow *flow, struct version_id id)
     return faulty;
 }
 
+/* Checks the outcome of an edit, and the event for watching clients, where -1 means none. A failed
+ * edit may have left the versions as they were. The model then adopts what was found. */
 static void compare(const struct versions *expected, const struct versions *found, bool faulty)
 {
     const struct version *before = current(&model), *after = current(found);
@@ -203,6 +215,7 @@ static void add_version(const struct edit_flow *flow, enum naming naming)
     struct versions found = read_index();
     struct version added = {found.count ? found.list[found.count - 1].generation : 0, naming,
                             false};
+    /* A new null version replaces the previous one. */
     for (size_t i = expected.count; i-- > 0;)
         if (naming_is_null(naming) && naming_is_null(expected.list[i].naming))
             drop(&expected, i);
@@ -225,6 +238,7 @@ static void destroy_version(size_t i, bool by_id)
     struct versions found = read_index();
     ck_assert(world.status || world.result.is_marker == naming_is_marker(victim.naming));
     compare(&expected, &found, faulty);
+    /* A second deletion of the same version finds nothing. */
     if (same(&found, &expected)) {
         world.failing_commit = 0;
         ck_assert_int_eq(run(&delete_flow, (struct edit_operation){.version = id_of(&victim)}),
@@ -232,12 +246,14 @@ static void destroy_version(size_t i, bool by_id)
     }
 }
 
+/* Takes one random action. The ranges of `choice` are the weights, and 19 destroys a version. */
 static void step(void)
 {
     enum versioning *versioning = &world.settings.versioning;
     bool enabled = *versioning == VERSIONING_ENABLED;
     unsigned choice = model.count >= VERSIONS_MAX ? 19 : pick(20);
     size_t some = model.count ? pick((unsigned)model.count) : 0;
+    /* The clock goes back a little in one step of 20. Otherwise it stands still or advances. */
     fake_now = pick(20) ? fake_now + (pick(2) ? pick(10) : 0) : fake_now - pick(5);
     if (choice == 0)
         *versioning = pick(2) ? VERSIONING_ENABLED : VERSIONING_SUSPENDED;

@@ -1,4 +1,16 @@
-/* Tests the draining and the removal of volumes. */
+/*
+ * Tests the draining and the removal of volumes.
+ *
+ * A change is committed to the index first, and then applied to the master's table of volumes,
+ * which facts_of() reads. Without the query "lost", a volume is removed only if it is draining and
+ * no key needs it.
+ *
+ * The tests complete each step themselves: index_commits() completes the pending commit, and
+ * pool_runs() runs the scan of the index. ck_trace() compares the steps since its last call: "read"
+ * (of the request's body), "commit", "commit-lazy" (the wait for writes in progress), "scan-work",
+ * "scan" (of the keys) and "reply:STATUS". A key's work entry lists its garbage, and the volumes
+ * that hold or may hold its tombstone.
+ */
 #include "common/base/json.h"
 #include "master/admin/admin.h"
 #include "master/index/index_cursor.h"
@@ -16,7 +28,7 @@
 /* --- The other shards --- */
 
 static const struct shard_responses *shard_counts;
-static unsigned unaware_shard;
+static unsigned unaware_shard; /* A shard with an outdated list of volumes, or 0. */
 
 bool route_to_first(struct worker *worker UNUSED, struct http_request *req UNUSED)
 {
@@ -77,6 +89,7 @@ enum status index_snapshot_scan(struct index_snapshot *snapshot UNUSED, const st
             return scanned.fails;
     }
     note("scan");
+    /* This is a record in minikeyvalue's format: an MD5, followed by the locations. */
     (void)snprintf(value, sizeof value, "HASH00000000000000000000000000000001%s",
                    scanned.locations);
     (void)fn(arg, "/k", 2, value, strlen(value));
@@ -118,7 +131,7 @@ static void teardown(void)
 }
 
 /* Sets whether a volume is draining, as an operator's request would. */
-static void drained(const char *name, bool draining)
+static void set_draining(const char *name, bool draining)
 {
     struct volume_facts facts = facts_of(name);
     facts.draining = draining;
@@ -138,13 +151,15 @@ static void operator_asks(handler *handle, const char *query, const char *body)
     client_ends(ST_OK);
 }
 
+/* These begin the volumes' entries in the index. member_is() adds each volume at the time 7. */
 #define V1 "v1:1={\"id\":\"" ID_A "\",\"added\":7"
 #define V3 "v3:1={\"id\":\"" ID_B "\",\"added\":7"
 
 static const struct {
     handler *handler;
-    const char *query, *body, *value;
-    bool draining, removed;
+    const char *query, *body;
+    const char *value;      /* The expected entry in the index. */
+    bool draining, removed; /* The expected state in the table. */
 } changes[] = {{volume_changes_drain, "", "v1:1", V1 ",\"draining\":true}", true, false},
                {volume_changes_drain, "", " http://v9:1/\r\n",
                 V3 ",\"address\":\"v9:1\",\"draining\":true}", true, false},
@@ -153,6 +168,7 @@ static const struct {
                {volume_changes_remove, "", "http://v1:1", V1 ",\"removed\":true,\"drained\":true}",
                 false, true}};
 
+/* REMOVAL is the last row, the only removal that needs a drain and a count of the keys. */
 enum { CHANGES = sizeof changes / sizeof changes[0], REMOVAL = CHANGES - 1 };
 
 static const char *name_of(int i)
@@ -165,7 +181,7 @@ static const char *name_of(int i)
 static void play_to_commit(int i)
 {
     if (i == REMOVAL)
-        drained("v1:1", true);
+        set_draining("v1:1", true);
     operator_asks(changes[i].handler, changes[i].query, changes[i].body);
     if (i == REMOVAL) {
         ck_trace("read commit-lazy ");
@@ -175,7 +191,7 @@ static void play_to_commit(int i)
     ck_trace(i == REMOVAL ? "scan-work scan commit " : "read commit ");
 }
 
-START_TEST(the_index_has_it_before_the_table)
+START_TEST(a_change_reaches_the_table_only_after_its_commit)
 {
     if (_i == REMOVAL) /* The keys of other volumes do not matter. */
         scanned.locations = "v2:1,v11:1",
@@ -202,10 +218,10 @@ static const struct commit_failure {
 
 _Static_assert(sizeof commit_failures / sizeof *commit_failures == CHANGES, "one row per change");
 
-START_TEST(the_index_cannot_be_written)
+START_TEST(a_failed_commit_changes_nothing)
 {
     const struct commit_failure *row = &commit_failures[_i];
-    fake_index.fail_at = _i == REMOVAL ? 2 : 1;
+    fake_index.fail_at = _i == REMOVAL ? 2 : 1; /* A removal's first commit only waits. */
     fake_index.fail_with = row->st;
 
     play_to_commit(_i);
@@ -223,7 +239,7 @@ START_TEST(a_volume_that_keys_need_is_not_removed)
     static const char *const locations[] = {"v1:1", "v3:1,v1:1", "v3:1,v1:1/sv07",
                                             "v1:1/sv00,v2:1"};
     scanned.locations = locations[_i];
-    drained("v1:1", true);
+    set_draining("v1:1", true);
     operator_asks(volume_changes_remove, "", "http://v1:1");
     index_commits();
     pool_runs();
@@ -238,7 +254,7 @@ START_TEST(a_volume_with_work_is_not_removed)
         "W1\ngarbage 5 larder v1:1/sv00\n", "W1\ngarbage 5 larder v2:1\ngarbage 5 larder v1:1\n",
         "W1\ntombstone 3\nholder v1:1\n", "W1\ntombstone 3\nmaybe v1:1/sv01\n"};
     scanned.work = work[_i];
-    drained("v1:1", true);
+    set_draining("v1:1", true);
     operator_asks(volume_changes_remove, "", "http://v1:1");
     index_commits();
     pool_runs();
@@ -256,22 +272,23 @@ START_TEST(a_volume_is_drained_before_it_is_removed)
     ck_trace("read commit-lazy scan-work scan reply:409 ");
 
     /* It is also refused if the drain was ended meanwhile, even if it has begun again. */
-    drained("v1:1", true);
+    set_draining("v1:1", true);
     operator_asks(volume_changes_remove, "", "http://v1:1");
     index_commits();
-    drained("v1:1", false);
-    drained("v1:1", _i);
+    set_draining("v1:1", false);
+    set_draining("v1:1", _i);
     pool_runs();
     ck_trace("read commit-lazy scan-work scan reply:409 ");
     ck_assert(!facts_of("v1:1").removed);
 }
 END_TEST
 
-START_TEST(keys_cannot_be_counted)
+START_TEST(a_removal_fails_if_the_keys_cannot_be_counted)
 {
+    /* In the first run, the scan fails. In the second, the thread pool has no capacity for it. */
     scanned.fails = ST_IO;
     fake_pool.full = _i;
-    drained("v1:1", true);
+    set_draining("v1:1", true);
     operator_asks(volume_changes_remove, "", "http://v1:1");
     index_commits();
     if (_i == 0)
@@ -292,7 +309,7 @@ static const struct absent_volume {
 
 enum { ABSENT_VOLUMES = sizeof absent_volumes / sizeof *absent_volumes };
 
-START_TEST(a_volume_that_is_not_there)
+START_TEST(an_unknown_or_removed_volume_gets_404)
 {
     const struct absent_volume *row = &absent_volumes[_i];
 
@@ -309,14 +326,14 @@ START_TEST(a_volume_that_is_not_there)
 }
 END_TEST
 
-START_TEST(what_is_added_is_asked_who_it_is)
+START_TEST(an_addition_passes_on_the_bare_address)
 {
     operator_asks(volume_changes_add, "", " http://v7:1/ \n");
     ck_trace("read join:v7:1 reply:200 ");
 }
 END_TEST
 
-START_TEST(no_name)
+START_TEST(a_body_that_names_no_single_volume_is_refused)
 {
     static const char *const bodies[] = {" ",         "\r\n",   "https://v1:1",    "v1",
                                          "v1:1,v2:1", "v1:1?x", "http://v1:1/../x"};
@@ -339,7 +356,7 @@ START_TEST(no_name)
 END_TEST
 
 /* A name that has arrived only in part is not used. */
-START_TEST(the_client_goes_away)
+START_TEST(an_interrupted_request_commits_nothing)
 {
     client.query = "lost";
     client.length = 20;
@@ -355,6 +372,8 @@ START_TEST(keys_of_a_volume_are_counted)
 {
     static const char *const queries[] = {"volume=v2:1", "volume=v3:1", "volume=v9:1",
                                           "volume=v11:1", "volume=v1:1"};
+    /* The key counts for the first four queries, because v9:1 is the address of v3:1. It does not
+     * count for v1:1, although "v11:1" looks similar. */
     scanned.locations = "v3:1,v2:1/sv01,v11:1";
     client.query = queries[_i];
     volume_changes_count(&fake_worker, client_asks());
@@ -365,7 +384,7 @@ START_TEST(keys_of_a_volume_are_counted)
 }
 END_TEST
 
-START_TEST(of_no_volume)
+START_TEST(a_count_without_a_valid_volume_gets_400)
 {
     static const char *const queries[] = {"", "volume", "volume=", "volume=v1", "volume=%zz"};
     client.query = queries[_i];
@@ -380,7 +399,7 @@ static void play_without_memory(unsigned k)
 {
     setup();
     if (change_played == REMOVAL)
-        drained("v1:1", true);
+        set_draining("v1:1", true);
     client.query = changes[change_played].query;
     client.length = 1;
     struct http_request *req = client_asks();
@@ -390,6 +409,7 @@ static void play_without_memory(unsigned k)
         (void)client_sends(changes[change_played].body, strlen(changes[change_played].body));
         client_ends(ST_OK);
     }
+    /* A change needs at most two commits, with a scan between them. */
     for (int i = 0; i < 2; i++) {
         if (fake_index.pending)
             index_commits();
@@ -417,6 +437,8 @@ START_TEST(memory_may_run_out_anywhere)
 }
 END_TEST
 
+/* These build a shard's response. It counts the keys and the work entries that name the volume, and
+ * the keys whose last replica is there. */
 #define COUNT(keys, work, draining) "{\"keys\":" #keys ",\"work\":" #work ",\"draining\":" #draining
 #define LAST(readable, unreadable)                                                                 \
     ",\"last_readable\":" #readable ",\"last_unreadable\":" #unreadable
@@ -425,6 +447,8 @@ END_TEST
 static const struct sharded_removal {
     const char *name, *query;
     const char *count; /* The first shard's response. The second does not need the volume. */
+    /* The shards have different lists of shards, or keys are moving between shards, or a shard has
+     * an outdated list of volumes. */
     bool disagrees, is_moving, is_unaware;
     enum status result;
 } sharded_removals[] = {
@@ -455,13 +479,15 @@ static void play_sharded_removal(const struct sharded_removal *row)
     unaware_shard = row->is_unaware;
     fake_master.shards = &shards;
     member_answers(0, ID_A);
-    drained("v1:1", true);
+    set_draining("v1:1", true);
     operator_asks(volume_changes_remove, row->query, "v1:1");
     fake_master.shards = NULL;
     shard_counts = NULL;
     free(shards.map);
     if (fake_index.pending)
         index_commits();
+    /* The trace has the request to the shards. It asks for the last replicas ("leaving") if the
+     * volume is lost, and otherwise for the work entries. */
     ck_assert_msg(client.status == status_http(row->result) &&
                       facts_of("v1:1").removed == !row->result &&
                       (row->is_unaware || strstr(trace, *row->query ? "&leaving=v1" : "&work")),
@@ -480,18 +506,18 @@ END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{the_index_has_it_before_the_table, CHANGES},
-                                   {the_index_cannot_be_written, CHANGES},
+    const struct played tests[] = {{a_change_reaches_the_table_only_after_its_commit, CHANGES},
+                                   {a_failed_commit_changes_nothing, CHANGES},
                                    {a_volume_that_keys_need_is_not_removed, 4},
                                    {a_volume_with_work_is_not_removed, 4},
                                    {a_volume_is_drained_before_it_is_removed, 2},
-                                   {keys_cannot_be_counted, 2},
-                                   {a_volume_that_is_not_there, ABSENT_VOLUMES},
-                                   {what_is_added_is_asked_who_it_is, 1},
-                                   {no_name, 7},
-                                   {the_client_goes_away, 1},
+                                   {a_removal_fails_if_the_keys_cannot_be_counted, 2},
+                                   {an_unknown_or_removed_volume_gets_404, ABSENT_VOLUMES},
+                                   {an_addition_passes_on_the_bare_address, 1},
+                                   {a_body_that_names_no_single_volume_is_refused, 7},
+                                   {an_interrupted_request_commits_nothing, 1},
                                    {keys_of_a_volume_are_counted, 5},
-                                   {of_no_volume, 5},
+                                   {a_count_without_a_valid_volume_gets_400, 5},
                                    {memory_may_run_out_anywhere, CHANGES},
                                    {a_volume_is_removed_only_if_every_shard_can_spare_it, 1},
                                    {NULL, 0}};

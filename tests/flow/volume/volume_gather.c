@@ -1,4 +1,11 @@
-/* A volume gathers from its own disks while each allocation fails in turn, or a disk is slow. */
+/*
+ * A volume gathers from its own disks while each allocation fails in turn, or a disk is slow.
+ *
+ * To gather is to assemble an erasure-coded object from its fragments. The query of the GET has the
+ * plan: "gather=DATA-PARITY-SIZE", the object's MD5, and "from=NUMBER-MD5-LOCATION" for each
+ * fragment. "&fragment=N" asks for one fragment instead, and "&proof" only for the MD5 of what was
+ * read. sv00 and sv01 are the volume's disks.
+ */
 #include "tests/flow/volume/volume_fixture.h"
 
 #include "common/base/hashes/md5.h"
@@ -7,6 +14,7 @@
 
 #define PATH "/sv00/54/a9/L2s=" /* of the key /k */
 
+/* WIDTH is the size of a fragment. The second data fragment is one byte shorter. */
 enum { WIDTH = 20000, SIZE = 2 * WIDTH - 1 };
 
 /* No master sends a member list. */
@@ -19,8 +27,8 @@ bool __wrap_peers_include(struct peers *peers UNUSED, const char *location UNUSE
 
 /* --- Allocations --- */
 
-static _Thread_local bool is_client;
-static atomic_long countdown; /* The allocation that takes this to 0 fails. */
+static _Thread_local bool is_client; /* The test's own allocations never fail. */
+static atomic_long countdown;        /* The allocation that takes this to 0 fails. */
 
 static bool fails(void)
 {
@@ -87,6 +95,8 @@ static const char *md5_of(const char *data, size_t len, char hex[MD5_HEX + 1])
     return hex;
 }
 
+/* Adds a fragment to the plan. Fragment 1 is only listed, on sv01. The others are also stored, on
+ * sv00, with a header that the gathered response must repeat. */
 static void add_source(struct buf *url, unsigned number, const char *data, size_t len)
 {
     char path[64], md5[MD5_HEX + 1];
@@ -151,7 +161,7 @@ START_TEST(test_each_allocation_fails)
         failures += !gather(buf_text(&url), goals[_i].len);
         left = atomic_exchange(&countdown, 0);
     }
-    ck_assert_uint_gt(failures, 5);
+    ck_assert_uint_gt(failures, 5); /* The failed allocations have had an effect. */
 
     buf_free(&url);
     volume_stop();
@@ -209,6 +219,8 @@ START_TEST(test_a_failure_names_replicas_or_fragments)
         const char *name, *code, *summary, *detail, *wrong_word;
         bool has_second_source;
     } rows[] = {
+        /* The code 1-0 says that the sources are replicas. The first source is missing in both
+         * rows. */
         {"replicas", "1-0", "intact in no replica", "; replica at 127.0.0.1:", "fragment", false},
         {"fragments", "2-1", "fewer than 2 fragments", "; fragment 1 at 127.0.0.1:", "replica",
          true},

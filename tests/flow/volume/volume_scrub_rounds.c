@@ -1,6 +1,9 @@
 /*
  * Tests the scrub's rounds through the server's API. Each object is read once, wherever it is
  * stored and even across a restart, and no faster than the requested rate.
+ *
+ * The scrub is a volume server's background check of its files, and a round is one pass over them.
+ * Its report calls objects "values". sv00 and sv01 are the volume's disks.
  */
 #include "tests/flow/volume/volume_fixture.h"
 
@@ -22,8 +25,9 @@ static void write_file(const char *path, const char *text)
     (void)fclose(file);
 }
 
-/* Returns a number from the scrub's report. */
-static uint64_t told(const char *name)
+/* Fetches the scrub's report, and returns a number from it. body_has() then searches that report.
+ */
+static uint64_t scrub_report(const char *name)
 {
     char field[32];
     size_t len;
@@ -38,13 +42,13 @@ static uint64_t told(const char *name)
 static void wait_for_the_end(void)
 {
     uint64_t until = loop_now_ms() + DEADLINE_MS;
-    while (told("finished") == 0 || body_has("\"running\":true")) {
+    while (scrub_report("finished") == 0 || body_has("\"running\":true")) {
         ck_assert_msg(loop_now_ms() < until, "the round does not end");
         (void)usleep(2000);
     }
 }
 
-static void scrub(const char *path)
+static void start_scrub(const char *path)
 {
     ck_assert_int_eq(ask("POST", path, "", 0, NULL), 200);
     ck_assert(body_has("\"running\":true") || body_has("\"finished\":1"));
@@ -64,7 +68,7 @@ static void end(void)
 
 /* The scrub covers directories of any depth and size, including the files in DIR that are outside
  * its disks. It skips links and larder's own files. */
-START_TEST(test_each_value_is_read_once)
+START_TEST(test_each_object_is_read_once)
 {
     enum { MANY = 3000 };
     char path[400], link[400];
@@ -75,6 +79,7 @@ START_TEST(test_each_value_is_read_once)
     write_file("sv00/.larder/own", "x");
     write_file("sv01/aa/bb/3", "x");
     write_file("other/4", "x");
+    /* Multiplying by a prime shuffles the order in which the files are created. */
     for (unsigned i = 0; i < MANY; i++) {
         (void)snprintf(path, sizeof path, "sv00/many/%u", i * 7919 % MANY);
         write_file(path, "");
@@ -85,10 +90,10 @@ START_TEST(test_each_value_is_read_once)
 
     /* Five files of one byte count, in addition to the many empty files. */
     volume_start(&disk_real);
-    scrub("/admin/scrub");
+    start_scrub("/admin/scrub");
     wait_for_the_end();
-    ck_assert_uint_eq(told("values"), MANY + 5);
-    ck_assert_uint_eq(told("bytes"), 5);
+    ck_assert_uint_eq(scrub_report("values"), MANY + 5);
+    ck_assert_uint_eq(scrub_report("bytes"), 5);
     end();
 }
 END_TEST
@@ -97,13 +102,13 @@ END_TEST
  * exists. */
 static const struct {
     const char *after;
-    unsigned values;
+    unsigned values; /* How many of the test's five files remain to be read. */
 } places[] = {{"", 5},          {"b/w", 3},
               {"b/x/1", 2},     {"b/x", 1}, /* "b/x" was a file then, and is a directory now. */
               {"b/wx/gone", 3}, {"a/z/nothing/here", 4},
               {"top", 0}};
 
-START_TEST(test_goes_on_after_a_place)
+START_TEST(test_a_round_resumes_after_its_saved_path)
 {
     char text[256];
     begin();
@@ -113,7 +118,8 @@ START_TEST(test_goes_on_after_a_place)
     write_file("sv00/top", "x");
     write_file("sv00/b/w", "x");
 
-    /* The saved state belongs to an interrupted round that has read 100 objects. */
+    /* The saved state belongs to an interrupted round that has read 100 objects. Its rate is
+     * UINT64_MAX, so it never pauses. */
     (void)snprintf(text, sizeof text,
                    "scrub 1\nrunning 1\nforced 1\nrate 18446744073709551615\nstarted 1000\n"
                    "finished 0\nvalues 100\nbytes 100\ndamaged 0\ntotal 0\nafter %s\n",
@@ -123,8 +129,8 @@ START_TEST(test_goes_on_after_a_place)
     /* That round continues with the objects after its saved path. */
     volume_start(&disk_real);
     wait_for_the_end();
-    ck_assert_uint_eq(told("values"), 100 + places[_i].values);
-    ck_assert_uint_eq(told("started"), 1000);
+    ck_assert_uint_eq(scrub_report("values"), 100 + places[_i].values);
+    ck_assert_uint_eq(scrub_report("started"), 1000);
     end();
 }
 END_TEST
@@ -143,45 +149,46 @@ START_TEST(test_restart_in_the_middle_of_a_slow_round)
 
     /* The server stops after at least two of the five objects. */
     volume_start(&disk_real);
-    scrub("/admin/scrub?rate=16384");
+    start_scrub("/admin/scrub?rate=16384");
     uint64_t until = loop_now_ms() + DEADLINE_MS;
-    while (told("values") < 2)
+    while (scrub_report("values") < 2)
         ck_assert(loop_now_ms() < until);
-    uint64_t started = told("started");
+    uint64_t started = scrub_report("started");
     ck_assert(body_has("\"running\":true"));
     volume_stop();
 
     /* It continues the same round at the same rate, and counts no object twice. */
     uint64_t stopped = loop_now_ms();
     volume_start(&disk_real);
-    while (told("values") == 0)
+    while (scrub_report("values") == 0)
         ck_assert(loop_now_ms() < until);
-    ck_assert_uint_eq(told("started"), started);
+    ck_assert_uint_eq(scrub_report("started"), started);
     wait_for_the_end();
-    ck_assert_uint_eq(told("values"), VALUES);
-    ck_assert_uint_eq(told("started"), started);
-    ck_assert_uint_ge(loop_now_ms() - stopped, 900);
+    ck_assert_uint_eq(scrub_report("values"), VALUES);
+    ck_assert_uint_eq(scrub_report("started"), started);
+    ck_assert_uint_ge(loop_now_ms() - stopped, 900); /* The rate allows one object per second. */
     end();
 }
 END_TEST
 
 /* A request changes the rate of a running round at once, even in the middle of a long pause. */
-START_TEST(test_faster)
+START_TEST(test_a_request_speeds_up_a_running_round)
 {
     begin();
     write_file("sv00/aa/bb/1", "x");
     write_file("sv00/aa/bb/2", "x");
     volume_start(&disk_real);
-    scrub("/admin/scrub?rate=100");
-    scrub("/admin/scrub");
+    start_scrub("/admin/scrub?rate=100");
+    start_scrub("/admin/scrub");
     wait_for_the_end();
-    ck_assert_uint_eq(told("values"), 2);
+    ck_assert_uint_eq(scrub_report("values"), 2);
     end();
 }
 END_TEST
 
 static atomic_bool hangs, is_stuck;
 
+/* Blocks the reads of the only file with four bytes, "hang", while `hangs` is set. */
 static ssize_t hanging_read(int fd, void *to, size_t len, uint64_t offset)
 {
     struct stat is;
@@ -193,7 +200,7 @@ static ssize_t hanging_read(int fd, void *to, size_t len, uint64_t offset)
 }
 
 /* /dev/shm serves as the other disk. */
-START_TEST(test_a_disk_that_hangs_stops_nobody)
+START_TEST(test_a_hanging_disk_does_not_delay_the_other_disk)
 {
     char other[] = "/dev/shm/larder-volume-XXXXXX", link[400];
     struct disk disk = disk_real;
@@ -206,16 +213,17 @@ START_TEST(test_a_disk_that_hangs_stops_nobody)
     write_file("sv00/aa/bb/1", "hang");
     write_file("sv01/aa/bb/2", "x");
     write_file("sv01/aa/bb/3", "x");
-    bool two = !stat(volume_dir, &here) && !stat(other, &there) && here.st_dev != there.st_dev;
+    bool has_two_devices =
+        !stat(volume_dir, &here) && !stat(other, &there) && here.st_dev != there.st_dev;
 
     /* While one disk hangs, the other is read. That can be checked only on two devices. */
     atomic_store(&hangs, true);
     volume_start(&disk);
-    scrub("/admin/scrub");
-    if (two) {
+    start_scrub("/admin/scrub");
+    if (has_two_devices) {
         uint64_t until = loop_now_ms() + DEADLINE_MS;
         wait_until_set(&is_stuck);
-        while (told("values") < 2)
+        while (scrub_report("values") < 2)
             ck_assert_msg(loop_now_ms() < until, "the other disk is not read");
         ck_assert(body_has("\"running\":true"));
     }
@@ -223,7 +231,7 @@ START_TEST(test_a_disk_that_hangs_stops_nobody)
     /* The round completes once the disk responds again. */
     atomic_store(&hangs, false);
     wait_for_the_end();
-    ck_assert_uint_eq(told("values"), 3);
+    ck_assert_uint_eq(scrub_report("values"), 3);
 
     volume_stop();
     (void)nftw(other, remove_one, 16, FTW_DEPTH | FTW_PHYS);
@@ -236,11 +244,12 @@ int main(void)
     Suite *suite = suite_create("volume scrub rounds");
     TCase *tcase = tcase_create("rounds");
     tcase_set_timeout(tcase, 60);
-    tcase_add_test(tcase, test_each_value_is_read_once);
-    tcase_add_loop_test(tcase, test_goes_on_after_a_place, 0, sizeof places / sizeof places[0]);
+    tcase_add_test(tcase, test_each_object_is_read_once);
+    tcase_add_loop_test(tcase, test_a_round_resumes_after_its_saved_path, 0,
+                        sizeof places / sizeof places[0]);
     tcase_add_test(tcase, test_restart_in_the_middle_of_a_slow_round);
-    tcase_add_test(tcase, test_faster);
-    tcase_add_test(tcase, test_a_disk_that_hangs_stops_nobody);
+    tcase_add_test(tcase, test_a_request_speeds_up_a_running_round);
+    tcase_add_test(tcase, test_a_hanging_disk_does_not_delay_the_other_disk);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);
 }
