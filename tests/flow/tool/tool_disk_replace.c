@@ -12,10 +12,14 @@
 
 static const struct scene {
     const char *name;
+    /* Whether the master has counted the keys whose last replica is on the disk, and how many of
+     * them are readable and unreadable. */
     struct last_keys last;
-    bool is_unexamined, is_restored, has_index, agrees;
+    bool is_unexamined;          /* No master responds. */
+    bool is_restored, has_index; /* The store's index is restored, or is on this disk. */
+    bool agrees;                 /* The user's answer to the question. */
     struct job_options options;
-    bool asks, changes;
+    bool asks, changes; /* The command must ask the user, and must begin the replacement. */
 } scenes[] = {
     {"no object depends on the disk", {true, 0, 0}, .changes = true},
     {"a last replica", {true, 0, 1}, .asks = true},
@@ -93,6 +97,7 @@ START_TEST(a_loss_needs_consent)
         members.disks[0].has_index = row->has_index;
         job.options = row->options;
 
+        /* Only a dry run succeeds, because the fakes make the first change fail. */
         ck_row(disk_replace(&job) == row->options.dry_run);
         ck_row(has_asked == row->asks);
         ck_row(has_changed == row->changes);

@@ -1,4 +1,17 @@
-/* How `larder server` changes the roster, and which role and seat a machine derives from it. */
+/*
+ * How `larder server` changes the roster, and which role and seat a machine derives from it.
+ *
+ * The code runs on the machine "a", whose state is in `self` and in its membership `record`. The
+ * machine "b" has the master b:3000 and the volume b:3001, and so on. The roster lists the store's
+ * machines, and is written as "MODE FOUNDER SEATS MACHINES", as in "cluster a abc abcd" or "single
+ * a - ab". The founder runs the sole master, or has begun the cluster. A seat is a place among the
+ * three members of etcd. A roster's `log` rises with each new cluster or sole master, and its
+ * `revision` with each change. They start as LOG (5) and REVISION (3).
+ *
+ * prepare() resets the machine with a roster. respond() sets the response to all requests that
+ * contain a text, and the last match counts. `done` records what the code has done. A spare is a
+ * machine that is up and could take a seat, but has none.
+ */
 #include <semaphore.h>
 
 #include "common/base/json.h"
@@ -10,16 +23,25 @@
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/failover/roster_client.h"
 
-enum { DOWN_AFTER_MS = 600000 };
+/* These repeat the waits in planner.c. */
+enum {
+    DOWN_AFTER_MS = 600000, /* A seat moves after its etcd has been down for this long. */
+    FORMING_MS = 60000,     /* An attempt to form a cluster is given up after this time. */
+    RETRY_MS = 60000,       /* The pause before the next attempt. */
+    GONE_MS = 5000          /* A machine counts as retired after this time without a volume. */
+};
 
 /* The roster is `before` until `ms` have passed, and then `after`, if that is given. */
 struct plan {
     const char *name, *before, *after;
     unsigned ms;
-    /* The machines that have each trouble. */
+    /* The machines that have each trouble. `down` and `lost` are states of a machine's volume, and
+     * `gone` means that the volume was removed. A `joining` master has no index yet. */
     const char *down, *lost, *gone, *etcd_down, *no_etcd, *no_master, *joining;
-    const char *down_after;
-    bool is_off, is_unset, follows, is_unready, awaits_cluster;
+    const char *down_after;   /* The option --down-after. */
+    bool is_off, is_unset;    /* Failover is turned off, or the store is older than failover. */
+    bool follows, is_unready; /* This machine's master is a follower, or is not ready. */
+    bool awaits_cluster;      /* The store is new, and is only waiting for its cluster. */
 };
 
 /* Lets the machine learn the volumes from its master, and returns that master's status. */
@@ -67,6 +89,8 @@ static struct buf *arrange(const struct plan *plan)
     return status;
 }
 
+/* Advances the clock, and lets the planner decide. `text` is the master's status, or NULL if the
+ * master does not respond. */
 static void decide_after(unsigned ms, const struct buf *text)
 {
     SCOPED_STATUS status = {0};
@@ -96,12 +120,14 @@ START_TEST(the_planner_forms_keeps_and_dissolves_a_cluster)
         {"the index is not ready", "single a - abc", .is_unready = true},
         {"a new store", "single a - abc", "forming a abc abc", .is_unready = true,
          .awaits_cluster = true},
-        {"the sole master stays", "single a - ab", "single a - a", 5000, .gone = "ab"},
+        {"the sole master stays", "single a - ab", "single a - a", GONE_MS, .gone = "ab"},
 
         {"etcd has formed", "forming a abc abc", .after = THREE},
-        {"the first member fails", "forming a abc abc", "single a - abc", 60000, .etcd_down = "a"},
-        {"the last member fails", "forming a abc abc", "single a - abc", 60000, .etcd_down = "c"},
-        {"a member has left", "forming a abc ab", "single a - ab", .ms = 60000},
+        {"the first member fails", "forming a abc abc", "single a - abc", FORMING_MS,
+         .etcd_down = "a"},
+        {"the last member fails", "forming a abc abc", "single a - abc", FORMING_MS,
+         .etcd_down = "c"},
+        {"a member has left", "forming a abc ab", "single a - ab", .ms = FORMING_MS},
         {"turned off meanwhile", "forming a abc abc", "single a - abc", .is_off = true},
 
         {"all is well", .before = FOUR},
@@ -114,16 +140,17 @@ START_TEST(the_planner_forms_keeps_and_dissolves_a_cluster)
         {"a spare is lost", FIVE, "cluster a abe abcde", DOWN_AFTER_MS, .etcd_down = "c",
          .lost = "d"},
         {"a seat has no machine", "cluster a abc abd", .after = "cluster a abd abd"},
-        {"a seat is retired", FOUR, "cluster a abd abd", 5000, .gone = "c"},
+        {"a seat is retired", FOUR, "cluster a abd abd", GONE_MS, .gone = "c"},
         {"a seat that is down moves first", FOUR, "cluster a abd abcd", DOWN_AFTER_MS, .gone = "b",
          .etcd_down = "c"},
         {"the same, in the other order", FOUR, "cluster a adc abcd", DOWN_AFTER_MS, .gone = "c",
          .etcd_down = "b"},
-        {"a spare is retired", FOUR, THREE, 5000, .gone = "d", .no_etcd = "c"},
+        {"a spare is retired", FOUR, THREE, GONE_MS, .gone = "d", .no_etcd = "c"},
 
-        {"two remain", THREE, "dissolving a abc ab", 5000, .gone = "c"},
-        {"two with etcd remain", FOUR, "dissolving a abc abd", 5000, .gone = "c", .no_etcd = "d"},
-        {"the founder is retired", THREE, "dissolving b abc bc", 5000, .gone = "a"},
+        {"two remain", THREE, "dissolving a abc ab", GONE_MS, .gone = "c"},
+        {"two with etcd remain", FOUR, "dissolving a abc abd", GONE_MS, .gone = "c",
+         .no_etcd = "d"},
+        {"the founder is retired", THREE, "dissolving b abc bc", GONE_MS, .gone = "a"},
         {"turned off", "cluster b abc abc", "dissolving b abc abc", .is_off = true},
         {"the founder has no index", "cluster b abc abc", "dissolving a abc abc", .is_off = true,
          .joining = "b"},
@@ -134,12 +161,14 @@ START_TEST(the_planner_forms_keeps_and_dissolves_a_cluster)
         const struct buf *status = arrange(row);
         bool was_single = record.roster->mode == ROSTER_SINGLE;
         decide_after(0, status);
+        /* Nothing changes a millisecond early. A row without `after` outlasts the longest wait. */
         if (row->ms || !row->after) {
             decide_after(row->after ? row->ms - 1 : DOWN_AFTER_MS, status);
             expect_roster(row->name, record.roster, row->before);
             decide_after(1, status);
         }
         expect_roster(row->name, record.roster, row->after ? row->after : row->before);
+        /* Only the start of a new cluster raises the log. */
         ck_row(record.roster->log == (was_single && record.roster->mode ? LOG + 1 : LOG));
     }
 }
@@ -147,24 +176,30 @@ END_TEST
 
 START_TEST(the_planner_restarts_its_waits)
 {
+    /* The first attempt to form a cluster times out. */
     const struct buf *status =
         arrange(&(struct plan){.before = "forming a abc abc", .etcd_down = "c"});
     decide_after(0, status);
     ck_assert(planner_expects_cluster(&record));
-    decide_after(60000, status);
+    decide_after(FORMING_MS, status);
     ck_assert(strstr(record.roster->failure, "etcd on c") && !planner_expects_cluster(&record));
+
+    /* The pause before the next attempt holds even if the master misses a check. */
     decide_after(0, NULL);
-    decide_after(59999, status);
+    decide_after(RETRY_MS - 1, status);
     ck_assert_int_eq(record.roster->mode, ROSTER_SINGLE);
+
+    /* The second attempt fails too. The third finds etcd healthy, and clears the failure. */
     for (int attempt = 0; attempt < 2; attempt++) {
-        decide_after(attempt ? 60000 : 1, status);
+        decide_after(attempt ? RETRY_MS : 1, status);
         decide_after(0, status);
         ck_assert_int_eq(record.roster->mode, ROSTER_FORMING);
         respond("kv/range", attempt ? 200 : 503, "{}");
-        decide_after(60000, status);
+        decide_after(FORMING_MS, status);
     }
     ck_assert(record.roster->remembers_options && !record.roster->failure[0]);
 
+    /* The wait for a seat that is down restarts if its etcd recovers, or if there is no status. */
     SCOPED_BUF healthy = BUF_INIT;
     buf_adds(&healthy, buf_text(arrange(&(struct plan){.before = FIVE})));
     status = arrange(&(struct plan){.before = FIVE, .etcd_down = "cd"});
@@ -174,14 +209,17 @@ START_TEST(the_planner_restarts_its_waits)
     decide_after(1, NULL);
     decide_after(DOWN_AFTER_MS, status);
     expect_roster("interrupted", record.roster, FIVE);
+
+    /* The seat moves from "c" to "d". The etcd on "d" is down too, but its wait has only begun. */
     decide_after(DOWN_AFTER_MS, status);
     decide_after(1, status);
     expect_roster("the new seat gets its own time", record.roster, "cluster a abd abcde");
 }
 END_TEST
 
-/* Runs one round, with a master that has the record's roster and responds so to a change. Returns
- * whether the master is starting. */
+/* Runs one round of the failover checks. The master has the record's roster, and responds with
+ * `status` to a change that is based on LOG and REVISION. Returns whether the master is
+ * starting. */
 static bool run_round(int status, bool has_volumes)
 {
     roster_format(record.roster, NULL, respond("/admin/machines", 200, ""));
@@ -193,6 +231,7 @@ static bool run_round(int status, bool has_volumes)
 START_TEST(the_founder_goes_alone_when_no_other_master_runs)
 {
     static const struct {
+        /* `stopped` has the machines that have confirmed that their master has stopped. */
         const char *name, *roster, *stopped;
         bool follows, has_stray, is_overtaken, lacks_volumes, goes;
     } rows[] = {
@@ -223,10 +262,11 @@ START_TEST(the_founder_goes_alone_when_no_other_master_runs)
     }
 
     /* A machine confirms a dissolution only when its master neither runs nor will start. */
+    enum { WILL_START = 1, RUNS = 2, NO_DISSOLUTION = 4 };
     for (int bits = 0; bits < 8; bits++) {
-        arrange(&(struct plan){.before = bits & 4 ? THREE : "dissolving b abc abc"});
-        programs.list[PROCESS_MASTER].wanted = bits & 1;
-        programs.list[PROCESS_MASTER].child.pid = bits & 2;
+        arrange(&(struct plan){.before = bits & NO_DISSOLUTION ? THREE : "dissolving b abc abc"});
+        programs.list[PROCESS_MASTER].wanted = bits & WILL_START;
+        programs.list[PROCESS_MASTER].child.pid = bits & RUNS;
         run_round(204, true);
         ck_assert(record.roster->machines[0].stopped == !bits);
     }
@@ -237,6 +277,8 @@ START_TEST(a_new_machine_succeeds_only_its_predecessor)
 {
     static const struct {
         const char *name, *before, *after; /* The candidate is the first machine, "d". */
+        /* The roster lists "d" with the volume or the address of "a". If "a" `clashes` with "d",
+         * its entry in the roster must say that it cannot run a master. */
         bool has_its_volume, has_its_address, is_gone, no_etcd, no_master, is_replaced, clashes;
     } rows[] = {
         {"unrelated", "cluster d dbc dbc", "cluster d dbc dbca", .is_gone = true},
@@ -280,6 +322,7 @@ START_TEST(a_new_machine_succeeds_only_its_predecessor)
 }
 END_TEST
 
+/* Each row removes the volume of "c". With `has_its_address`, "d" has taken the address of "c". */
 START_TEST(removing_a_machine_warns_if_failover_ends)
 {
     static const struct {
@@ -337,6 +380,7 @@ START_TEST(the_roster_gives_the_role)
     FOR_EACH (row, rows) {
         SCOPED_BUF masters = BUF_INIT;
         prepare(row->roster);
+        /* The token with which the machine has joined names the master t:3000. */
         memcpy(self.token.master, "t:3000", sizeof "t:3000");
         record.joined = row->has_joined;
         record.disk_count = 2;
@@ -351,7 +395,7 @@ START_TEST(the_roster_gives_the_role)
         ck_row(role_cluster_log(&record) == (row->role == ROLE_MEMBER ? LOG : 0));
     }
 
-    /* A retry chooses another master. */
+    /* The machine is as the last row left it. A retry chooses another master. */
     role_choose_master(&self, false);
     ck_assert_str_eq(self.master, "b:3000");
     role_choose_master(&self, true);
@@ -359,6 +403,10 @@ START_TEST(the_roster_gives_the_role)
 }
 END_TEST
 
+/* The machine has the roster `before`, and the master has `stored`, with the row's log and
+ * revision. ABSENCE_LEFT_OUT means that another master may have used this machine's disks, and
+ * ABSENCE_OUTRANKED that the store has also continued without its index. With `is_restored`, the
+ * machine must send its own roster to the master. */
 START_TEST(only_a_newer_roster_of_this_store_is_followed)
 {
     static const struct {
@@ -422,6 +470,7 @@ END_TEST
 static sem_t has_announced;
 __typeof__(announcer_update) __real_announcer_update;
 
+/* Records the start of each URL, which is as long as "http://a:3001". */
 FAKE(struct http_call *, http_call_start, struct http_client *client UNUSED,
      const struct http_call_spec *spec)
 {
@@ -433,8 +482,11 @@ FAKE(struct http_call *, http_call_start, struct http_client *client UNUSED,
 START_TEST(the_roster_is_announced_to_the_other_and_the_former_machines)
 {
     prepare(FOUR);
+    /* "d" becomes a former machine, and the volume of "b" moves to z:3001. */
     roster_remove(record.roster, &record.roster->machines[3]);
     ck_assert(member_volumes_add(&record.volumes, "b:3001", "z:3001", false));
+
+    /* The fixture fakes this function. With `is_quiet`, the real one starts no announcer. */
     __real_announcer_update(&state.announcer, &record, true);
     ck_assert(!state.announcer && !sem_init(&has_announced, 0, 0));
     __real_announcer_update(&state.announcer, &record, false);
@@ -450,6 +502,7 @@ START_TEST(a_member_of_etcd_never_starts_without_its_data)
 {
     static const struct {
         const char *name, *roster;
+        /* The seat in the machine's record. `has_begun` says that etcd has written data for it. */
         struct seat seat;
         bool has_data, is_valid;
     } rows[] = {
@@ -470,7 +523,7 @@ START_TEST(a_member_of_etcd_never_starts_without_its_data)
         prepare(row->roster);
         record.seat = row->seat;
         if (row->has_data)
-            put_file(ETCD_EVIDENCE, "");
+            put_file(ETCD_EVIDENCE, ""); /* This file shows that etcd's data exists. */
 
         ck_row(etcd_seat_is_valid(&self) == row->is_valid);
     }
@@ -480,7 +533,11 @@ END_TEST
 START_TEST(a_seat_is_replaced_only_beside_two_healthy_members)
 {
     static const struct {
+        /* etcd lists `members`. Requests that contain `failing` get 503, and the etcd at `foreign`
+         * has members with unknown names. */
         const char *name, *roster, *members, *failing, *foreign;
+        /* With `has_voted`, the machine has already had a seat in this log. The last three are the
+         * expected actions: it removes the member "d", adds itself, or founds the cluster. */
         bool has_voted, has_moved, removes, adds, founds;
     } rows[] = {
         {"founding", "forming a abc abc", "", .founds = true},

@@ -14,6 +14,13 @@
  *
  * Unless the service is running, "synced", "held" and "refused" each run the command with --once.
  * change_store() and change_machine() define the other words.
+ *
+ * The command copies the store SOURCE to TARGET with rclone. It follows the store's events, and
+ * sometimes compares complete listings. It deletes or overwrites a copy freely only if the store's
+ * lineage proves that the store descends from the one that was copied. The lineage has the IDs of
+ * the store and its index, the epoch (one run of a master) and the number of the last change. The
+ * command saves the last lineage in a file, the history. The stamp is the file of --stamp, whose
+ * age shows how far the copy is behind.
  */
 #include <fcntl.h>
 #include <signal.h>
@@ -37,6 +44,7 @@ struct story {
     const char *name, *words;
 };
 
+/* The lineage is unbroken, so the copy follows every change. */
 static const struct story unbroken[] = {
     {"changes between runs", COPIED "put:a2d1 delete:b synced:a2c1d1"},
     {"events need no comparison",
@@ -58,6 +66,7 @@ static const struct story unbroken[] = {
      RUNNING "+slow-rclone after:transfer-start:+lineage-fails put:d1 held:a1b1c1d1"},
     {NULL, NULL}};
 
+/* A request or a run of rclone fails. */
 static const struct story failures[] = {
     {"no lineage", COPIED "put:a2 delete:b +lineage-fails held:a1b1c1 -lineage-fails synced:a2c1"},
     {"no lineage for a batch", RUNNING "+lineage-fails held:a1b1c1 put:a2 delete:b held:a1b1c1"},
@@ -84,6 +93,7 @@ static const struct story failures[] = {
     {"the listings lack times", LOST_A "+no-times held:a2b1c1"},
     {NULL, NULL}};
 
+/* The lineage shows that the store may have lost changes. */
 static const struct story broken[] = {
     {"a rebuild", COPIED "rebuild put:a2d1 delete:bc held:a1b1c1d1 advises:2 held:a1b1c1d1"},
     {"even a newer object is withheld", COPIED "rebuild put:a2 held:a1b1c1 advises:1 held:a1b1c1"},
@@ -128,6 +138,7 @@ static const struct story broken[] = {
      RUNNING "+disk-full put:a2 synced:a2b1c1 -disk-full synced:a2b1c1 stop delete:a synced:b1c1"},
     {NULL, NULL}};
 
+/* Nothing proves or disproves the descent, so the listings and the objects' times must decide. */
 static const struct story unknown[] = {
     {"a stale copy", COPIED "forget put:a2b2c2d1 synced:a2b2c2d1 delete:a synced:b2c2d1"},
     {"an old object shows the store's age", COPIED "forget +new-bucket put:a2 synced:a2b1c1"},
@@ -168,6 +179,7 @@ static const struct story unknown[] = {
      "+master-lists-all " RUNNING "+source-list-fails delete:b synced:a1c1"},
     {NULL, NULL}};
 
+/* The follower's machine has rebooted, so its history may have been rolled back with the store. */
 static const struct story reboots[] = {
     {"only the follower reboots", COPIED "reboot delete:a synced:b1c1"},
     {"the master restarts later",
@@ -226,6 +238,7 @@ static const struct story reboots[] = {
 #define ALLOWED COPIED "rebuild delete:a --allow-deletions=1 synced:b1c1 "
 #define EMPTIED COPIED "forget delete:abc --allow-empty synced: put:a1 "
 
+/* The operator overrides the protection with --allow-deletions or --allow-empty. */
 static const struct story options[] = {
     {"too few deletions, and then enough", COPIED
      "rebuild delete:ab put:c2 --allow-deletions=1 held:a1b1c1 --allow-deletions=2 synced:c2"},
@@ -319,6 +332,7 @@ static void change_objects(const char *event, const char *objects)
     }
 }
 
+/* Applies a word that changes the store. Returns false if the word is of another kind. */
 static bool change_store(const char *verb, const char *value)
 {
     struct fake_store *store = &world.store;
@@ -326,13 +340,13 @@ static bool change_store(const char *verb, const char *value)
     if (is(verb, "put") || is(verb, "delete") || is(verb, "unlink")) {
         change_objects(verb, value);
     } else if (is(verb, "restart") || is(verb, "rollback")) {
-        if (is(verb, "rollback"))
+        if (is(verb, "rollback")) /* The master restarts from the snapshot. */
             *store = play.snapshot;
         shard->reached[shard->epoch] = shard->sequence;
         shard->epoch = ++play.epochs;
     } else if (is(verb, "rewind")) { /* The master's memory returns with its disk. */
         *store = play.snapshot;
-    } else if (is(verb, "replace")) {
+    } else if (is(verb, "replace")) { /* A new, empty store takes its place. */
         store->id++;
         store->created = now_s();
         memset(store->objects, 0, sizeof store->objects);
@@ -362,7 +376,7 @@ static void change_machine(const char *verb, const char *value)
     if (is(verb, "snapshot")) { /* It includes the store and the saved history. */
         play.snapshot = world.store;
         ck_assert(!__real_durable_read(AT_FDCWD, world.state_name, &play.saved_state));
-    } else if (is(verb, "revert")) {
+    } else if (is(verb, "revert")) { /* The history returns to the snapshot. */
         write_state(buf_text(&play.saved_state));
     } else if (is(verb, "corrupt")) {
         write_state("{");
@@ -372,7 +386,7 @@ static void change_machine(const char *verb, const char *value)
         world.boots++;
     } else if (is(verb, "pause")) {
         world.now_ms += 1000 * strtoul(value, NULL, 10);
-    } else if (is(verb, "missed")) {
+    } else if (is(verb, "missed")) { /* The watch reports that it has missed events. */
         open_watch(true);
     } else if (is(verb, "event")) {
         send_event("put", value);
@@ -494,6 +508,7 @@ FAKE(void, output_error, const char *format, ...)
 
 static void run_command(const char *word)
 {
+    /* The exit status is the index. */
     static const char *const outcomes[] = {"synced", "held", "refused"};
     char line[128], *argv[10] = {0}, *rest = NULL;
     int argc = 0;
@@ -514,6 +529,8 @@ static void run_command(const char *word)
     ck_assert_msg(!unlink("stamp") == (status == EXIT_OK), "%s: the stamp is wrong", play.name);
 }
 
+/* With `needs_staging`, TARGET is not an object store, so the command completes new versions in a
+ * staging folder first. */
 static void play_story(const struct story *story, bool needs_staging)
 {
     SCOPED_BUF words = BUF_INIT;

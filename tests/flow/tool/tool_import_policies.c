@@ -1,4 +1,10 @@
-/* When `larder import` sets, keeps or removes the policy of a bucket. */
+/*
+ * When `larder import` sets, keeps or removes the policy of a bucket.
+ *
+ * The source is MinIO, unless a row says AWS. MinIO applies a bucket policy only to unsigned
+ * requests, so the import translates a Deny by adding that condition. In a row, `source` is the
+ * source's policy, and `before` and `after` are larder's.
+ */
 #include "common/format/xml.h"
 #include "tests/unit/policy_fixture.h"
 #include "tools/larder/import/history.h"
@@ -20,12 +26,14 @@ struct row {
         *meanwhile;    /* larder's statements while the objects arrive, unless they are `after`. */
     const char *omits; /* A part of the list of what was not carried. */
     int source_status, put_status; /* These fail the source's policy, and larder's first PUT. */
-    unsigned errors, kept;
-    bool replaces, is_dry_run, is_from_aws, is_in_use, has_only_imports, trusts_source_ip;
+    unsigned errors, kept; /* The expected counts of errors, and of policies left as they are. */
+    bool replaces;         /* The user has asked for larder's settings to be replaced. */
+    bool is_in_use, has_only_imports; /* larder's bucket has objects, and all were imported. */
+    bool is_dry_run, is_from_aws, trusts_source_ip;
 };
 
 static struct row current;
-static struct buf stored;
+static struct buf stored; /* larder's policy. */
 
 FAKE(void, history_begin, struct import_job *job UNUSED)
 {
@@ -72,6 +80,7 @@ static void expect_stored(const char *statements)
                   "%s: %s", current.name, buf_text(&stored));
 }
 
+/* Runs an import for the row, and checks larder's policy, the counts and the omissions. */
 static void expect_with(void (*run)(struct import_job *job), struct row row)
 {
     struct import import = {.replaces_settings = row.replaces,
@@ -98,6 +107,7 @@ static void expect_with(void (*run)(struct import_job *job), struct row row)
     buf_free(&stored);
 }
 
+/* Runs the steps of a complete import that concern the policy, before and after the objects. */
 static void import_everything(struct import_job *job)
 {
     bool ok = import_replace_denying_policy(job) && import_settings(job, BEFORE_OBJECTS);
@@ -156,6 +166,8 @@ static void import_only_policy(struct import_job *job)
     import_policy(job, "b");
 }
 
+/* --bucket-policies-only replaces a policy that is a verbatim copy of the source's. Any other
+ * policy may have been changed on purpose, so it is kept unless the row `replaces` it. */
 START_TEST(only_an_untranslated_copy_is_corrected)
 {
     static const struct row rows[] = {

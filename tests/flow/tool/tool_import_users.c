@@ -1,4 +1,15 @@
-/* What `larder import --users` asks a master to store. Nobody may gain a permission. */
+/*
+ * What `larder import --users` asks a master to store. Nobody may gain a permission.
+ *
+ * A row describes MinIO's export file, and what the store has already. The file has policies,
+ * users, groups, service accounts (`jobs`), and the names of the policies of users (`attached`), of
+ * groups (`of_groups`) and of external identities. JSON is written with single quotes.
+ *
+ * The second member of a row lists the expected requests, such as "add ann +p in g; add job of
+ * ann". "+p" is a policy, "in g" a group, "of ann" a parent, and "without ann" a member to remove.
+ * A policy's document is shown as its Sid in parentheses, or as "(nothing)" if it denies
+ * everything.
+ */
 #include <stdarg.h>
 
 #include "tests/fuzz/users_export_checks.h"
@@ -23,7 +34,8 @@
     "}"
 
 /* These describe what the store has already. */
-#define KEY(name, more)    "{'access_key':'" name "'," more "}"
+#define KEY(name, more) "{'access_key':'" name "'," more "}"
+/* A manager is an access key that may manage other access keys. */
 #define MANAGER(name)      KEY(name, "'permissions':['keys']")
 #define OLD_ANN            KEY("ann", "'policies':[]")
 #define OLD_READING        "'document':'{\\'Sid\\':\\'read\\'}'"
@@ -40,7 +52,7 @@ struct row {
     const char *old_keys, *old_policies;
     const char *old_groups; /* If this is NULL, the master's release has no groups. */
     const char *error;      /* A part of the error, or NULL if the import succeeds. */
-    const char *says;
+    const char *says;       /* A part of the standard output. */
     bool is_dry_run, trusts_source_ip;
 };
 
@@ -176,6 +188,7 @@ FAKE(struct json *, accounts_call, struct client *client UNUSED, struct accounts
 static void expect(const struct row *row)
 {
     current = row;
+    /* The source's access key, "minio", stands for MinIO's root user. */
     ck_assert(!setenv("AWS_ACCESS_KEY_ID", "minio", 1));
     bool ok = import_users_check(NULL, "file", row->trusts_source_ip);
     ck_assert_msg(!changes.len && !output.len, "%s: the check has an effect", row->name);
@@ -246,6 +259,7 @@ START_TEST(a_policys_name_keeps_its_meaning_or_denies_everything)
 }
 END_TEST
 
+/* The file has the user ann and the policies p and q. The store has both policies already. */
 #define P_AND_Q                                                                                    \
     .policies = "'p':" READING ",'q':" READING,                                                    \
     .old_policies = POLICY("p", FROM_MINIO) POLICY("q", FROM_MINIO), .users = ANN
@@ -369,6 +383,7 @@ START_TEST(a_user_is_created_together_with_its_memberships)
 }
 END_TEST
 
+/* The group g has the policy p and the same status on both sides. On MinIO, it has this member. */
 #define SAME_G(status, member)                                                                     \
     P_AND_Q, G_HAS(status, member, "p"), .old_groups = OLD_GROUP(status, "'p'")
 
@@ -409,6 +424,7 @@ START_TEST(a_repeated_import_gives_no_member_more)
 }
 END_TEST
 
+/* A user can be in at most 32 groups. */
 START_TEST(a_user_in_too_many_groups_gets_their_policies)
 {
     SCOPED_BUF groups = BUF_INIT, expected = BUF_INIT;

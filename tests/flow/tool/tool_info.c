@@ -1,4 +1,10 @@
-/* How the larder command parses the labels and manifests in a master's record. */
+/*
+ * How the larder command parses the labels and manifests in a master's record.
+ *
+ * A label says what a file is: a "replica", or a fragment such as "3of2+1", the third of an erasure
+ * code with 2 data fragments and 1 parity fragment. A manifest is "CODE:SIZE:MD5", followed by the
+ * MD5 of each fragment. Every record here has two files, both on the volume a:1.
+ */
 #include "tests/flow/tool/tool_fixture.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
@@ -6,25 +12,26 @@
 #define MD5      "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
 #define MANIFEST "2+1:10:" MD5 ":" MD5 ":" MD5 ":" MD5
 
-/* Single quotes stand for double quotes. */
+/* Single quotes stand for double quotes. Of the items in "missing", only the first names one of the
+ * record's files. */
 static const char valid[] = "'labels':['replica','3of2+1'],'manifests':['" MANIFEST "'],"
                             "'missing':['3of2+1@a:1','1of2+1@a:1','@',7],'corrupt':['a:1'],"
                             "'garbage':[{'volume':'b:1','label':'12of8+4'}]";
 static const char *const invalid[] = {
-    "'labels':['1of2+1']",
-    "'labels':['1of2+1','2of2+1','3of2+1']",
+    "'labels':['1of2+1']",                   /* Too few labels. */
+    "'labels':['1of2+1','2of2+1','3of2+1']", /* Too many labels. */
     "'labels':'1of2+1'",
     "'labels':['1of2+1',null]",
     "'labels':['1of2+1','']",
-    "'labels':['1of2+1','0of2+1']",
-    "'labels':['1of2+1','4of2+1']",
-    "'labels':['1of2+1','1of9+1']",
+    "'labels':['1of2+1','0of2+1']", /* Fragments are numbered from 1. */
+    "'labels':['1of2+1','4of2+1']", /* 2+1 has three fragments. */
+    "'labels':['1of2+1','1of9+1']", /* Too many data fragments. */
     "'manifests':[7]",
-    ("'manifests':['2+1:10:" MD5 "']"),
-    "'manifests':['" MANIFEST ":" MD5 "']",
+    ("'manifests':['2+1:10:" MD5 "']"),     /* The fragments' MD5s are missing. */
+    "'manifests':['" MANIFEST ":" MD5 "']", /* One MD5 too many. */
     "'garbage':[{'volume':'b:1','label':2}]",
-    "'garbage':[{'volume':'b:1','label':'13of8+4'}]",
-    "'garbage':[{'label':'1of2+1'}]",
+    "'garbage':[{'volume':'b:1','label':'13of8+4'}]", /* 8+4 has twelve fragments. */
+    "'garbage':[{'label':'1of2+1'}]",                 /* The volume is missing. */
 };
 
 static struct client *client;
@@ -45,6 +52,7 @@ static void teardown(void)
     fake_clear();
 }
 
+/* Lets a fake master respond with a record that has these members, and parses it into `info`. */
 static bool parses(const char *members)
 {
     char text[1000];
@@ -67,6 +75,7 @@ static bool parses(const char *members)
 START_TEST(two_files_at_one_location_are_told_apart)
 {
     ck_assert(parses(valid));
+    /* In these masks, 1 is the replica, and 2 is the fragment. */
     ck_assert_uint_eq(info.record.bad.corrupt, 1);
     ck_assert_uint_eq(info.record.bad.missing, 2);
     ck_assert_str_eq(record_file_md5(&info.record, info.record.labels[1]), MD5);

@@ -1,4 +1,25 @@
-/* What `larder rebuild` writes into the index, when it reports a loss, and when it refuses to run.
+/*
+ * What `larder rebuild` writes into the index, when it reports a loss, and when it refuses to run.
+ *
+ * Files and records are written as clauses between commas. In "5 A a b", 5 is the generation (the
+ * version's number), A or B is the content, and "a" and "b" are replicas on the volumes a:1 and
+ * b:1. "a2" is fragment 2 of the code 2+1 on a:1. A file without A or B is bare: it has lost its
+ * attributes, which hold its MD5 and headers. An object has 10 bytes, so "size=9" is corrupt. Its
+ * time is 1000 ms, or 200000 ms if it is "new". A record starts with its state, as in "live 5 A a
+ * b". The volume d:1 is down. In an expected text, '*' matches anything.
+ *
+ * In a record, "few" means under-replicated, "suspect" that all replicas must be checked, and
+ * "garbage" lists files to remove. A tombstone records that the generations up to its number are
+ * deleted. A volume moves a corrupt file into its quarantine, and marks it as "needed" if its
+ * version is known not to have been deleted. A draft is a fragment that has never been sealed with
+ * its object's manifest.
+ *
+ * The key is "/b/k", unless a row names another. "5v" is version 5 of that key, and "5s" is that
+ * version's sidecar, which holds later changes to its tags and lock. B_SETTINGS is the internal
+ * object with the settings of the bucket "b". An owner line is "STORE EPOCH SEQUENCE DISK MASTER",
+ * and names the master that may change a disk. A shard list is "STORE VERSION LAST-SHARD
+ * SHARD=MASTER...". `responses` override those of the fake servers. `status` is the expected exit
+ * status, and `says` a part of the output. recovery_notation.h has the remaining words.
  */
 #include "common/base/json_writer.h"
 #include "common/base/loop.h"
@@ -14,15 +35,20 @@
 #include "tools/larder/server/processes/child.h"
 #include "tools/larder/server/processes/programs.h"
 
+/* These are the settings of a bucket without and with object lock. */
 #define PLAIN              "{'number':1}"
 #define LOCKING            "{'number':2,'object-lock':'x'}"
-#define LOST_TAGS          "Larder-Tags: &\n"
+#define LOST_TAGS          "Larder-Tags: &\n" /* This value marks the tags as lost. */
 #define HOLD               "Larder-Legal-Hold: ON\n"
 #define DISK(volume, json) HEALTH(volume, "'subvolumes':{'sv01':{" json "}}")
 #define SV01_GIVEN_UP                                                                              \
     MEMBERS("a:1", "'version':1,'volumes':[{'name':'a:1','address':'a:1','given_up':['sv01']}]")
 #define B_GIVEN_UP MEMBERS("a:1", "'version':2,'given_up':['b:1']")
 
+/* An entry of the index. "!i" KEY has the metadata, as "I1 GENERATION SIZE TIME MD5" followed by
+ * headers. "!w" KEY has a key's pending work, "!b" BUCKET a bucket's settings, "!v" NAME a volume,
+ * and "!t" EPOCH an epoch's last sequence number. "!mid" has the index's ID, followed by marks that
+ * keep older masters out. An expected value of "" means that the entry is absent. */
 struct entry {
     const char *key, *value;
 };
@@ -177,6 +203,7 @@ static const struct row {
      .responses = {{WEBDAV("b:1")}}, .meta = "I1 5 10 1000 \n"},
     {"markers and sidecars need no headers",
      .keys = {{"5d", .files = "5 marker a"}, {"4s", .files = "7 a"}}, .record = "absent"},
+    /* "!mclock" gets the last time before the first pause of more than 31 days (2678400000 ms). */
     {"the clock continues over 31 days",
      .keys = {{"/a", .files = "5 A a modified=1700000000000"},
               {"/b", .files = "5 A a modified=1702678400005"},
@@ -188,7 +215,7 @@ static const struct row {
               {"/c", .files = "5 A a modified=1702764800000"}},
      .entries = {{"!mclock", "1700000000000 1700000000000"}}},
 
-    /* Member lists */
+    /* Member lists, in which each volume keeps the names of the store's volumes */
     {"a member with files is not listed", .keys = {{.files = "5 A c"}},
      .responses = {{MEMBERS("a:1", "'version':1,'volumes':[" A_AND_B "]")},
                    {MEMBERS("b:1", "'version':2,'volumes':[" A_AND_B "," MEMBER("c:1") "]")}},
@@ -269,7 +296,7 @@ static const struct row {
      .old = {"!vd:1", "{\"address\":\"b:1\",\"zone\":\"east\"}"}, .options = "--without b:1",
      .entries = {{"!vd:1", "*'address':'b:1','zone':'east'*"}, {"/b/k", ""}}},
 
-    /* Owners */
+    /* Owners. "heard" means that the owner has sent a request within the last second. */
     {"two addresses reach one volume",
      .responses = {{HEALTH("a:1", "'id':'" STORE "'")}, {HEALTH("b:1", "'id':'" STORE "'")}},
      .is_refused = true, .status = 2, .says = "are the same volume"},
@@ -284,6 +311,7 @@ static const struct row {
      .responses = {{DISK("a:1", OWNER("7 a:1/sv01 -"))},
                    {DISK("b:1", "'owner':'" OTHER_STORE " " EPOCH " 7 b:1/sv01 -'")}},
      .is_refused = true, .status = 1, .says = "of only one store"},
+    /* The new index continues 2^24 numbers later, in case the disks have missed some changes. */
     {"the highest sequence number counts",
      .responses = {{DISK("a:1", OWNER("7 a:1/sv01 m:1"))},
                    {HEALTH("b:1", "'others':[{" OWNER("9000000000000000 b:1 -") "},{" OWNER(
@@ -348,7 +376,7 @@ static bool has_index(const char *name, bool is_refused)
     return exists;
 }
 
-START_TEST(volumes_give_their_index)
+START_TEST(the_index_is_rebuilt_from_what_the_volumes_hold)
 {
     FOR_EACH (row, rows) {
         SCOPED_BUF arguments = BUF_INIT;
@@ -378,6 +406,7 @@ START_TEST(sequence_numbers_continue_with_the_time_in_microseconds)
 }
 END_TEST
 
+/* Runs before each request, and raises the sequence number in the owner file of b:1. */
 static void rewrite_owner(const char *method UNUSED, const char *url UNUSED)
 {
     static unsigned number;
@@ -400,15 +429,17 @@ END_TEST
 
 enum third_shard { CURRENT, DOWN, STALE, RESTORED, FOLLOWER, OLD_INDEX, FOREIGN, MISNAMED };
 enum { SHARD_KEYS = 8 };
-static const uint64_t future =
-    9000000000000; /* Each shard's incarnation, from a clock that was ahead. */
+/* A shard's incarnation rises when its index is replaced. Each shard has this one, from a clock
+ * that was ahead. */
+static const uint64_t future = 9000000000000;
 
 static const struct shard_row {
     const char *name, *options, *says;
     struct response responses[RESPONSES_MAX];
     enum third_shard third;
     int status;
-    bool gets_keys;
+    bool gets_keys; /* The new index must have the shard's keys. Otherwise it is marked as outdated.
+                     */
 } shard_rows[] = {
     {"the shard that is down is chosen", .gets_keys = true, .says = "belongs to shard 2"},
     {"a shard is chosen by its address", .options = "--shard n:1", .gets_keys = true},
@@ -450,6 +481,8 @@ static struct shard_map *map_of(unsigned self)
     return map;
 }
 
+/* Runs before each request. It records the heartbeat of the rebuilt shard, and prepares the report
+ * of shard 1 or 3. */
 static void report_shard(const char *method UNUSED, const char *url)
 {
     SCOPED_BUF body = BUF_INIT;
@@ -483,9 +516,12 @@ static void check_shard_index(const struct shard_row *row)
 {
     struct shard_map *map = map_of(2);
     match_entry(row->name, "!mstore", STORE);
+    /* "{}" marks an outdated index. The "standing" is SHARD_NORMAL (0) or SHARD_STALE (1). */
     match_entry(row->name, "!mrestored", row->gets_keys ? "" : "{}");
     match_entry(row->name, "!shards",
                 row->gets_keys ? "*'self':2,*'standing':0*" : "*'standing':1*");
+    /* Each of the keys "/0" to "/7" has one of two replicas. Those of shard 2 therefore have a work
+     * entry that flags them as under-replicated. */
     unsigned held = 0;
     for (char work[] = "!w/0"; work[3] < '0' + SHARD_KEYS; work[3]++) {
         bool is_held = shard_map_holds(map, work + 2, 2);
@@ -495,6 +531,7 @@ static void check_shard_index(const struct shard_row *row)
     ck_assert(held && held < SHARD_KEYS && !shard_map_holds(map, B_SETTINGS, strlen(B_SETTINGS)));
     free(map);
 
+    /* The bucket's settings belong to another shard. The entry "!b" says that they are awaited. */
     SCOPED_BUF value = BUF_INIT;
     struct ldb *index;
     OK(ldb_open(&index, db, &(struct ldb_options){0}, NULL));
@@ -538,15 +575,15 @@ START_TEST(the_masters_must_know_the_shards_that_the_volumes_list)
         const char *list;
         bool has_map, is_accepted; /* The map has version 5 and three shards. */
     } lists[] = {
-        {STORE " 5 3 1=m:1 2=n:1", true, true},
-        {STORE " 6 3 1=m:1 2=n:1 3=o:1", true, true},
-        {STORE " 6 3 1=m:1 2=n:1", true, false},
-        {STORE " 6 4 1=m:1 2=n:1 3=o:1 4=p:1", true, false},
-        {STORE " 7 3 1=m:1 2=n:1 3=o:1", true, false},
-        {STORE " 0 3 1=m:1", true, false},
-        {STORE " 0 3 1=m:1", false, true},
-        {STORE " 4 2 2=n:1", false, false},
-        {STORE " 2 2 1=m:1 2=n:1", false, false},
+        {STORE " 5 3 1=m:1 2=n:1", true, true},              /* The same version. */
+        {STORE " 6 3 1=m:1 2=n:1 3=o:1", true, true},        /* One ahead, with the same shards. */
+        {STORE " 6 3 1=m:1 2=n:1", true, false},             /* A shard has left. */
+        {STORE " 6 4 1=m:1 2=n:1 3=o:1 4=p:1", true, false}, /* A shard has joined. */
+        {STORE " 7 3 1=m:1 2=n:1 3=o:1", true, false},       /* Two versions ahead. */
+        {STORE " 0 3 1=m:1", true, false},                   /* Version 0 never matches a map. */
+        {STORE " 0 3 1=m:1", false, true},                   /* Only shard 1 needs no map. */
+        {STORE " 4 2 2=n:1", false, false},                  /* Shard 1 has left. */
+        {STORE " 2 2 1=m:1 2=n:1", false, false},            /* Two shards need a map. */
     };
 
     for (size_t i = 0; i < COUNT(lists); i++) {
@@ -571,7 +608,7 @@ FAKE(bool, network_accepts, const char *host, unsigned port UNUSED)
 START_TEST(a_server_skips_only_the_volumes_that_are_lost)
 {
     static const struct {
-        const char *name, *ending;
+        const char *name, *ending; /* The expected end of the arguments of `larder rebuild`. */
         struct member_volume other;
         bool allow_loss;
     } starts[] = {
@@ -622,7 +659,7 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {volumes_give_their_index,
+    const TTest *const tests[] = {the_index_is_rebuilt_from_what_the_volumes_hold,
                                   sequence_numbers_continue_with_the_time_in_microseconds,
                                   a_changing_owner_file_shows_a_running_master,
                                   a_shard_gets_its_keys_if_all_others_are_current,

@@ -1,5 +1,16 @@
-/* Which files `larder recover` copies from an old disk, and when it allows that disk to be erased.
- * The rows supply the results of the checks, which tool_verify_rules.c tests. */
+/*
+ * Which files `larder recover` copies from an old disk, and when it allows that disk to be erased.
+ * The rows supply the results of the checks, which tool_verify_rules.c tests.
+ *
+ * Files and records are written as clauses between commas. In "5 A a b", 5 is the generation (the
+ * version's number), A or B is the content, and the small letters are the volumes or directories
+ * with a replica. "c2" is fragment 2 of the code 2+1 in "c". An object has 10 bytes, so "size=9" is
+ * corrupt. Its time is 1000 ms. A record starts with its state, as in "live 5 A a b". The volume
+ * d:1 is down. In an expected text, '*' matches anything.
+ *
+ * After the command has copied a file, it announces the file to the master with a POST. `changes`
+ * has the expected requests, `says` a part of the output, and `status` the exit status.
+ */
 #include <sys/file.h>
 #include <sys/xattr.h>
 
@@ -11,7 +22,9 @@
 #include "tools/larder/commands/maintenance/verify.h"
 #include "tools/larder/recovery/examine.h"
 
-#define HALF              ":fb0e22c79ac75679e9881e6ba183b354" /* The MD5 of five times 'x'. */
+#define HALF ":fb0e22c79ac75679e9881e6ba183b354" /* The MD5 of five times 'x'. */
+/* These are the parts of a manifest, "CODE:SIZE:MD5" followed by the MD5 of each fragment. WRONG
+ * matches no content, and MD5_A is that of the content A, which is ten times 'x'. */
 #define WRONG             ":" EPOCH
 #define MD5_A             ":336311a016184326ddbdd61edd4eeb52"
 #define A_IS(state, disk) "{'name':'a:1','state':'" state "','subvolumes':{'':{" disk "}}}"
@@ -24,10 +37,10 @@ static const struct row {
         *later_record;    /* The unreadable object's record, before and after an announcement. */
     const char *files;    /* The directory "a" is this machine's volume, and "c" is the old disk. */
     const char *manifest; /* The attribute of the old disk's fragment 2. */
-    const char *old_owner;
+    const char *old_owner; /* The old disk's owner line, which starts with the ID of its store. */
     struct response responses[RESPONSES_MAX];
-    struct verify_result last_check;
-    int refusal; /* The master's response to an announcement. */
+    struct verify_result last_check; /* The result of the check after the copying. */
+    int refusal;                     /* The master's response to an announcement. */
     bool search_fails, last_check_fails;
     /* The result. */
     const char *changes, *says;
@@ -111,6 +124,7 @@ static const struct row {
 static const struct row *row;
 static char base[100];
 
+/* The search reports generation 5 of the object as unreadable, if the row has a record. */
 FAKE(struct verify_result, verify_unreadable, const struct verify_plan *plan, verify_visit *visit,
      void *arg)
 {
@@ -178,6 +192,8 @@ static int prepare_disks(void)
     if (row->manifest)
         ck_assert(!setxattr(source.data, "user.larder.manifest", row->manifest,
                             strlen(row->manifest), 0));
+    /* Any two different IDs serve for the two disks. Some rows report OTHER_STORE as a disk's
+     * ID. */
     (void)close(create_in_base("a/.larder/id", EPOCH));
     (void)close(create_in_base("c/.larder/id", OTHER_STORE));
     (void)close(create_in_base("c/.larder/owner", row->old_owner ? row->old_owner : ""));
@@ -227,7 +243,7 @@ START_TEST(old_disks_give_their_copies_and_verdicts)
     }
 
     end_store();
-    ck_assert_uint_eq(wrong_rows, 0);
+    ck_assert_uint_eq(wrong_rows, 0); /* run_row() and match_changes() count the mismatches. */
 }
 END_TEST
 

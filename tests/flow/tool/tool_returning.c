@@ -1,12 +1,29 @@
-/* What a machine does with its master, index and volumes when it takes over a store, or returns to
- * a store that has continued without it. */
+/*
+ * What a machine does with its master, index and volumes when it takes over a store, or returns to
+ * a store that has continued without it.
+ *
+ * The code runs on the machine "a", whose state is in `self` and in its membership `record`. The
+ * machine "b" has the master b:3000 and the volume b:3001, and so on. The roster lists the store's
+ * machines, and is written as "MODE FOUNDER SEATS MACHINES", as in "cluster a abc abcd" or "single
+ * a - ab". The founder runs the sole master, or has begun the cluster. A seat is a place among the
+ * three members of etcd. A roster's `log` rises with each new cluster or sole master, and its
+ * `revision` with each change. They start as LOG (5) and REVISION (3).
+ *
+ * prepare() resets the machine with a roster. respond() sets the response to all requests that
+ * contain a text, and the last match counts. `done` records what the code has done.
+ *
+ * In a takeover, a machine makes itself the sole master. A volume is "set aside" by renaming its
+ * directory, so that an empty volume can replace it. The file "rejoining" exists until the leader
+ * has judged the volumes of a machine that has returned.
+ */
 #include "common/format/index_keys.h"
 #include "common/format/leveldb/ldb.h"
 #include "common/protocol/routes.h"
 #include "tests/flow/tool/machine_fixture.h"
 #include "tools/larder/server/failover/sole_master.h"
 
-#define CLUSTER   "cluster b abc abc"
+#define CLUSTER "cluster b abc abc"
+/* The number is WALL_S, the time of the fake clock. */
 #define SET_ASIDE "volume.old-1800000000/.larder/id"
 
 static struct ldb *open_index(void)
@@ -46,7 +63,12 @@ static bool index_has(const char *key, const char *value)
 START_TEST(a_takeover_trusts_no_index_of_a_cluster)
 {
     static const struct {
+        /* The index has the entries `keys`: "!va" is a volume, "!mcluster" shows that it has
+         * followed a cluster's log, "!mclosed" a clean shutdown, and "!mrestored" a restore. "!z"
+         * is only filler. `mark` is the value that "!mrestored" must have afterwards. */
         const char *name, *keys, *mark;
+        /* A detached index belongs to an earlier log. `lacks_list` means that the volume has no
+         * member list, because no master has used it. */
         bool is_detached, lacks_list, has_rival, no_master, is_refused, rebuilds;
     } rows[] = {
         {"it followed the log", "!va !mcluster !mclosed", INDEX_REQUESTED, .lacks_list = true},
@@ -97,8 +119,11 @@ END_TEST
 START_TEST(an_announced_roster_stops_an_outdated_master)
 {
     static const struct {
+        /* `old_mark` and `mark` are the values of INDEX_RESTORED before and afterwards. */
         const char *name, *announced, *mark, *old_mark;
         uint64_t log;
+        /* The roster is another store's, or the index has it already. This machine's master is
+         * stopped, or responds with 503. The last three are the expected results. */
         bool is_other, is_in_index, is_stopped, is_silent, is_ignored, kills, rejoins;
     } rows[] = {
         {"a takeover", "single b - abc", .log = 6, .kills = true, .rejoins = true},
@@ -122,6 +147,7 @@ START_TEST(an_announced_roster_stops_an_outdated_master)
         announced->revision++;
         announced->store[0] = row->is_other ? '1' : '0';
         roster_format(announced, NULL, &text);
+        /* A volume server stores an announced roster in this file. */
         put_file("volume/.larder/roster", buf_text(&text));
         struct buf *stored = respond("a:3000", row->is_silent ? 503 : 200, "");
         roster_format(row->is_in_index ? announced : record.roster, NULL, stored);
@@ -138,10 +164,14 @@ START_TEST(an_announced_roster_stops_an_outdated_master)
         ck_row(state.returning.awaits_judgment == row->rejoins && self.absence == ABSENCE_NONE);
         ck_row(!returning_has_news(&state.returning));
     }
+
+    /* The last row has left its roster pending. The master now responds that it has no roster at
+     * all, so its index is outdated. */
     respond("a:3000", 404, "");
     returning_listen(&state.returning);
     ck_assert(done.signal && index_has(INDEX_RESTORED, INDEX_OUTDATED));
 
+    /* A machine that was only left out of a change keeps its master, but has its volumes judged. */
     prepare(CLUSTER);
     self.absence = ABSENCE_LEFT_OUT;
     returning_give_way(&state.returning);
@@ -152,8 +182,9 @@ END_TEST
 #define VOLUME(name, address, state, more)                                                         \
     "{\"name\":\"" name "\",\"address\":\"" address "\",\"state\":\"" state "\"" more "}"
 #define OWN(state, more) VOLUME("a:3001", "a:3001", state, more)
-#define STALE            ",\"stale\":true"
-#define ID(id)           ",\"id\":\"" id "\""
+/* The leader refuses the volume, because it has changes from another history of the store. */
+#define STALE  ",\"stale\":true"
+#define ID(id) ",\"id\":\"" id "\""
 
 /* Makes "b" the leader, which has these volumes. This machine's volume has the ID "old". */
 static void prepare_leader(const char *volumes, bool is_restored)
@@ -193,7 +224,7 @@ START_TEST(only_a_volume_that_the_leader_keeps_refusing_is_set_aside)
         if (!row->has_kept_up)
             put_file("rejoining", "");
         state.returning.judgment = VOLUME_UNJUDGED;
-        state.returning.judged_ms = 1;
+        state.returning.judged_ms = 1; /* A new judgment must restart this old wait. */
 
         /* Nothing happens for three seconds. */
         returning_check_volumes(&state.returning);
@@ -216,6 +247,9 @@ START_TEST(only_a_volume_that_the_leader_keeps_refusing_is_set_aside)
 }
 END_TEST
 
+/* A volume is superseded if the store has put another one, here with the ID "new", at its address.
+ * By default, the leader reports that no object needs that successor. In its census, the first
+ * number in "copies" counts the objects that cannot be read. */
 START_TEST(a_superseded_volume_stays_while_an_object_may_need_it)
 {
     static const struct {
@@ -269,7 +303,7 @@ START_TEST(an_index_is_given_up_only_if_this_store_lacks_its_changes)
 {
     static const struct {
         const char *name;
-        int b, c; /* The masters' responses. */
+        int b, c; /* The masters' responses: 204 if the store has the changes, and 409 if not. */
         bool is_other, is_unknown, is_single, is_detached, gives_up;
     } rows[] = {
         {"the leader has them", .b = 204, .c = 409},
@@ -284,6 +318,8 @@ START_TEST(an_index_is_given_up_only_if_this_store_lacks_its_changes)
 
     FOR_EACH (row, rows) {
         prepare(row->is_single ? "single b - abc" : CLUSTER);
+        /* The last change in the index has the number 7 in the epoch "e", which is one leader's
+         * term. */
         put_in_index(INDEX_EPOCH, "e");
         put_in_index(INDEX_SEQUENCE, "7");
         respond("b:3000" ROUTE_EPOCH "?id=e&sequence=7", row->b, "");
@@ -295,6 +331,7 @@ START_TEST(an_index_is_given_up_only_if_this_store_lacks_its_changes)
         record.seat.address[0] = 'a';
 
         returning_check_divergence(&self);
+        /* A machine gives up its index and its seat by clearing them in its record. */
         ck_row(!record.index_log == row->gives_up && !record.seat.address[0] == row->gives_up);
         ck_row(done.saves == row->gives_up && !record.needs_rebuild);
     }

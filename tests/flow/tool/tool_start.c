@@ -1,5 +1,19 @@
-/* What a start of `larder server` decides about its token and about the disks that it gives up, and
- * what it announces. */
+/*
+ * What a start of `larder server` decides about its token and about the disks that it gives up, and
+ * what it announces.
+ *
+ * The code runs on the machine "a", whose state is in `self` and in its membership `record`. The
+ * machine "b" has the master b:3000 and the volume b:3001, and so on. The roster lists the store's
+ * machines, and is written as "MODE FOUNDER SEATS MACHINES", as in "cluster a abc abcd" or "single
+ * a - ab". The founder runs the sole master, or has begun the cluster. A seat is a place among the
+ * three members of etcd.
+ *
+ * prepare() resets the machine with a roster. respond() sets the response to all requests that
+ * contain a text, and the last match counts. `done` records what the code has done.
+ *
+ * A token lets a machine join a store, and has a copy of the store's roster and volumes. To give up
+ * a disk is to declare its files lost.
+ */
 #include <errno.h>
 
 #include "common/format/index_keys.h"
@@ -27,6 +41,7 @@ FAKE(bool, network_accepts, const char *host UNUSED, unsigned port UNUSED)
     return true;
 }
 
+/* Adds a volume for each letter, and marks those in `lost` as lost. */
 static void add_volumes(struct member_volumes *volumes, const char *letters, const char *lost)
 {
     for (char name[] = "?:3001"; (name[0] = *letters); letters++)
@@ -65,6 +80,7 @@ START_TEST(a_token_replaces_only_the_lost_sole_master_of_its_store)
         add_volumes(&self.token.volumes, "fbc", row->lost);
         record.joined = row->has_record;
         record.secured = false;
+        /* In these cases, the record's store ID differs from the token's. */
         if (self.is_new || row->is_other_store)
             record.store[IDENTITY_SIZE - 1] = '1';
 
@@ -77,6 +93,7 @@ START_TEST(a_token_replaces_only_the_lost_sole_master_of_its_store)
         ck_row(join_load_token(&self) == !row->is_refused);
         ck_row(record.takes_over == row->takes_over && record.needs_rebuild == row->takes_over);
         ck_row(record.joined == !row->takes_over && home->replaces == row->takes_over);
+        /* A token that is accepted supplies the cluster secret. */
         ck_row(record.secured == !row->is_refused);
         if (row->takes_over) {
             const struct member_volume *volumes = record.volumes.items;
@@ -96,6 +113,8 @@ START_TEST(a_machine_joins_only_its_store_and_hides_no_unmounted_disk)
 {
     static const struct {
         const char *name;
+        /* `peers` is the number of machines in --machines. With `is_known`, the store already has a
+         * volume at the address of this machine's empty directory. */
         unsigned peers, replicas;
         bool is_other_store, is_known, replaces;
         bool joins;
@@ -133,7 +152,8 @@ END_TEST
 
 static struct disk leaving = {.name = "g:3001"};
 
-/* The volume "d" is down, "e" is empty, "o" has other content, and "u" has an unsealed fragment. */
+/* The volume "d" is down, "e" is empty, and "o" has other content. "u" has an unsealed fragment,
+ * which lacks the manifest that describes its object. The other volumes have intact files. */
 FAKE(enum status, volume_file_head, struct http_fetcher *fetcher UNUSED,
      const struct volume_file *file, bool promptly UNUSED, struct volume_copy *copy, char *why)
 {
@@ -147,10 +167,10 @@ FAKE(enum status, volume_file_head, struct http_fetcher *fetcher UNUSED,
 }
 
 struct object_row {
-    const char *name, *volumes;
-    uint64_t corrupt, missing;
+    const char *name, *volumes; /* `volumes` has a letter for each replica or fragment. */
+    uint64_t corrupt, missing;  /* In these masks, 1 is the first volume, and 2 the second. */
     bool is_coded, is_acknowledged, has_local_file;
-    bool is_lost;
+    bool is_lost; /* Giving up "g" would lose the object, and must be refused. */
 };
 
 static void add_object(struct ldb_batch *batch, const char *name, const struct object_row *row)
@@ -229,6 +249,7 @@ START_TEST(a_disk_is_given_up_only_if_its_objects_stay_readable)
         {"a removed volume", "gr", .is_lost = true},
         {"an unknown volume", "gx", .is_lost = true},
         {"an acknowledged loss", "g", .missing = 1, .is_acknowledged = true},
+        /* The code is 2+1, so an object needs two fragments. */
         {"enough fragments", "gbc", .is_coded = true},
         {"too few fragments", "gbe", .is_coded = true, .is_lost = true},
         {"an unsealed fragment", "gbu", .is_coded = true, .is_lost = true},
@@ -266,6 +287,7 @@ START_TEST(a_machine_without_a_master_needs_the_count_of_another)
         respond("GET", 200, row->counts);
 
         ck_row(giving_up_check(&self) == row->gives_up);
+        /* The count must treat both lost volumes, "l" and "g", as leaving. */
         ck_row(has_sent("volume=g%3A3001&leaving=l%3A3001%2Cg%3A3001 "));
         master_client_close(&self);
     }

@@ -1,4 +1,31 @@
-/* What `larder verify` reports, and which changes it asks of the master, also after a restore. */
+/*
+ * What `larder verify` reports, and which changes it asks of the master, also after a restore.
+ *
+ * Files and records are written as clauses between commas. In "5 A a b", 5 is the generation (the
+ * version's number), A or B is the content, and "a" and "b" are replicas on the volumes a:1 and
+ * b:1. "a2" is fragment 2 of the code 2+1 on a:1. A file without A or B is bare: it has lost its
+ * attributes, which hold its MD5 and headers. An object has 10 bytes, so "size=9" is corrupt. Its
+ * time is 1000 ms, or 200000 ms if it is "new". A record starts with its state, as in "live 5 A a
+ * b". The volume d:1 is down. In an expected text, '*' matches anything.
+ *
+ * In a record, "few" means under-replicated, "suspect" that all replicas must be checked, and
+ * "garbage" lists files to remove. A tombstone records that the generations up to its number are
+ * deleted. A volume moves a corrupt file into its quarantine, and marks it as "needed" if its
+ * version is known not to have been deleted. A draft is a fragment that has never been sealed with
+ * its object's manifest.
+ *
+ * The key is "/b/k", unless a row names another. "5v" is version 5 of that key, and "5s" is that
+ * version's sidecar, which holds later changes to its tags and lock. B_SETTINGS is the internal
+ * object with the settings of the bucket "b". An owner line is "STORE EPOCH SEQUENCE DISK MASTER",
+ * and names the master that may change a disk. A shard list is "STORE VERSION LAST-SHARD
+ * SHARD=MASTER...". `responses` override those of the fake servers. `status` is the expected exit
+ * status, and `says` a part of the output. recovery_notation.h has the remaining words.
+ *
+ * A reconciliation brings a restored index up to date with the volumes. The backup was made at
+ * 100000 ms. `changes` has the expected requests to the master, without "/admin/". A corrected
+ * record appears as "KEY FLAGS: RECORD;". The flag "meta" says that metadata is attached, "reread"
+ * that it replaces the master's, and "known" that the master keeps its own.
+ */
 #include "tests/flow/tool/rebuild_fixture.h"
 #include "tests/flow/tool/recovery_fixture.h"
 #include "tests/unit/fake.h"
@@ -8,7 +35,9 @@
 #define ADOPT "--repair --adopt"
 #define STATUS(json)                                                                               \
     "m:1/admin/status?own", .body = "{'replicas':2,'subvolumes':1,'restored':true," json "}"
-#define TAKEOVER            STATUS("'takeover':true,'sweep':{}")
+/* In a takeover, one surviving machine has continued a cluster's store as its sole master. */
+#define TAKEOVER STATUS("'takeover':true,'sweep':{}")
+/* The lineage says when each index was created, and when it was last reconciled. */
 #define RECOVERED(json)     "m:1/?list&limit=1&lineage", .body = "{'lineage':[" json "]}"
 #define ONLY_A              MEMBERS("a:1", "'version':7,'volumes':[" MEMBER("a:1") "]")
 #define B_IS(json)          VOLUMES("{'name':'a:1'},{'name':'b:1'," json "}")
@@ -43,6 +72,7 @@ static const struct row {
     {"an unfinished deletion continues", .options = ADOPT,
      .keys = {{.files = "5 A a", .record = "deleted, tombstone 5, garbage 5 a"}},
      .changes = RECONCILED("/b/k: deleted, tombstone 5, garbage 5 a;")},
+    /* A version key ends with the inverted generation in hex, so "*9v" is 6, and "*av" is 5. */
     {"the current version has gone", .options = ADOPT,
      .keys = {{"5v", .files = "5 A version a b", .record = "live 5 A version a b"},
               {.record = "live 6 B version a b"}},
@@ -111,6 +141,7 @@ static const struct row {
     {"the master can write settings again", .options = "--repair",
      .keys = {{B_SETTINGS, .record = "live 5 A d"}}, .responses = {{TAKEOVER}},
      .changes = UNCHANGED},
+    /* After a disk is replaced, a sweep flags its keys. Until then, the disk is "unswept". */
     {"the survivor's disk is unswept", .options = "--repair", .keys = {{.record = "live 5 A b"}},
      .responses = {{TAKEOVER}, {B_IS("'unswept':true")}}, .changes = UNCHANGED, .status = 1},
     {"an older master is sweeping", .options = "--repair", .keys = {{.record = "live 5 A b"}},
@@ -143,6 +174,7 @@ static const struct row {
      .responses = {{"a:1/admin/members", .body = "{'store':'" OTHER_STORE
                                                  "','version':1,'volumes':[" MEMBER("c:1") "]}"}},
      .changes = "reconcile?begin;*"},
+    /* The member list ONLY_A has the version 7, which is compared with the time "added". */
     {"a volume has left", .options = ADOPT, .responses = {{ONLY_A}, {B_IS("'added':6")}},
      .changes = "remove-volume?lost b:1; reconcile?begin;*"},
     {"a volume may have joined after the list", .options = ADOPT,
@@ -178,7 +210,8 @@ static const struct row {
     {"a volume is foreign", .responses = {{B_IS("'state':'foreign','why':'x'")}}, .status = 2,
      .says = "cannot be compared"},
 
-    /* Repairs. This master accepts requests, but nothing changes. */
+    /* Repairs. This master accepts requests, but nothing changes. In the findings, "missing" and
+     * "corrupt" are masks, in which 1 is the record's first replica, and 2 the second. */
     {"a corrupt replica is reported before the repair", .options = "--repair",
      .keys = {{.files = "5 A a, 5 B b", .record = "live 5 A a b"}},
      .changes = "findings?generation=5&missing=0&corrupt=2&*; REBALANCE;*", .status = 1},
@@ -233,7 +266,7 @@ static const struct row {
      .keys = {{"/a", .files = "5 A a", .record = "live 5 A a b"}, {.record = "live 5 A d"}},
      .status = 1, .says = "1 key that cannot be read"},
 
-    /* Quarantined files without a record */
+    /* Quarantined files without a record. "found" is the time of the quarantine. */
     {"a rebuild may have forgotten the object", .keys = {{.files = "quarantined 5 A b found=7"}},
      .responses = {{RECOVERED("{'created':7},{'created':3}")}}, .status = 1, .says = "1 unknown"},
     {"a restore may have forgotten the object",
