@@ -1,4 +1,12 @@
-/* Credentials, signatures and bodies, from the file to the sink. The test plays the connection. */
+/*
+ * Credentials, signatures and bodies, from the file to the sink. The test plays the connection.
+ *
+ * A line of the credentials file is "ACCESS-KEY SECRET-KEY PERMISSIONS [PREFIX...]". `heads` has
+ * requests that botocore and curl signed at SIGNED_AT with the access key "K" and the secret key
+ * "secret". V4 and V2 are the signature versions, and the _URL forms are presigned for an hour.
+ * Functions that return a status return 0 on success, so `!check(...)` means that a request is
+ * accepted.
+ */
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -26,11 +34,13 @@ static struct http_head head;
 static struct buf why, got;
 static unsigned seed;
 
+/* Returns a random number below `n`. */
 static size_t below(size_t n)
 {
     return (size_t)rand_r(&seed) % n;
 }
 
+/* Makes these bytes the credentials file, and loads it. `why` gets the reason for a refusal. */
 static enum status load_bytes(const char *bytes, size_t len)
 {
     char path[40];
@@ -66,6 +76,7 @@ static void teardown(void)
     close(file);
 }
 
+/* Checks the signature of a request's head, and leaves the result in `head` and `signer`. */
 static enum status check(const char *text)
 {
     static char bytes[HTTP_HEAD_MAX];
@@ -75,6 +86,7 @@ static enum status check(const char *text)
     return signature_check(credentials, &head, &context, &signer);
 }
 
+/* Returns the text with the first `from` replaced by `to`. */
 static const char *edit(const char *text, const char *from, const char *to)
 {
     static char edited[2048];
@@ -86,6 +98,7 @@ static const char *edit(const char *text, const char *from, const char *to)
 
 START_TEST(rights_and_prefixes_outlive_a_reload)
 {
+    /* The file has a byte order mark, CRLF, a tab, mixed case, an encoded prefix and comments. */
     ck_assert(!load("\xef\xbb\xbf# who\r\n\r\nK\tsecret Read, WRITE /a/ b%20c # /d\r\n"));
     ck_assert(!check(heads[V4]));
 
@@ -109,22 +122,36 @@ START_TEST(rights_and_prefixes_outlive_a_reload)
 }
 END_TEST
 
-START_TEST(a_bad_file_leaves_the_old)
+START_TEST(an_invalid_file_leaves_the_old_credentials_in_force)
 {
     const char *const lines[] = {
-        "L hush",          "L read hush",  "A hush read", "L hush read write",  "L hush read /a/*",
-        "L hush read %00", "L hush read,", "L - read",    "anonymous hush read"};
+        "L hush",              /* The permissions are missing. */
+        "L read hush",         /* The secret key and the permissions are swapped. */
+        "A hush read",         /* Line 1 has this access key already. */
+        "L hush read write",   /* A space takes the place of the comma. */
+        "L hush read /a/*",    /* A prefix has a wildcard. */
+        "L hush read %00",     /* A prefix has a NUL. */
+        "L hush read,",        /* A permission is empty. */
+        "L - read",            /* Only "anonymous" has no secret key. */
+        "anonymous hush read", /* "anonymous" cannot have a secret key. */
+    };
+
+    /* The message names the line, but never reveals the secret key "hush". */
     for (size_t i = 0; i < COUNT(lines); i++) {
         ck_assert(load(edit("A a read\n@", "@", lines[i])));
         ck_assert(strstr(buf_text(&why), "line 2: ") && !strstr(buf_text(&why), "hush"));
     }
+
+    /* An empty file is refused too, and the account from setup() still works. */
     ck_assert(load("") && !check(heads[V4]));
+
+    /* A directory is refused as a credentials file. */
     struct credentials *none;
     ck_assert(credentials_open(&none, "/", &why) && strstr(buf_text(&why), "directory"));
 }
 END_TEST
 
-START_TEST(what_clients_sign)
+START_TEST(signatures_of_real_clients_verify_only_unchanged)
 {
     for (int i = 0; i < HEADS; i++) {
         ck_assert(!load("K secret read"));
@@ -138,7 +165,8 @@ START_TEST(what_clients_sign)
         ck_assert_int_eq(check(heads[i]), i == V4_URL || i == V2_URL ? ST_EXPIRED : ST_SKEWED);
         context.now_ms -= 3700000;
 
-        /* So are another secret key and an unknown access key. */
+        /* So are another secret key and an unknown access key. curl 7 sends no hash of its upload,
+         * so the status then says that it may have signed the body. */
         ck_assert(!load("K other read"));
         ck_assert_int_eq(check(heads[i]), i == CURL7_UPLOAD ? ST_BODY_SIGNED : ST_SIGNATURE);
         ck_assert(!load("L secret read"));
@@ -147,32 +175,33 @@ START_TEST(what_clients_sign)
 }
 END_TEST
 
-START_TEST(changed_requests)
+START_TEST(only_equivalent_changes_keep_a_signature_valid)
 {
     static const struct {
         int head;
         enum status st;
         const char *from, *to;
     } rows[] = {
-        {V4, ST_OK, "=%2F", "=/"},
+        {V4, ST_OK, "=%2F", "=/"}, /* Another encoding of the same query. */
         {V4, ST_OK, "x%20y", "x+y"},
-        {V4, ST_OK, ", Sig", ",Sig"},
-        {V4, ST_SIGNATURE, "a: 3", "a: 4"},
-        {V4, ST_HEADER_UNSIGNED, "host;", ""},
+        {V4, ST_OK, ", Sig", ",Sig"},          /* The space is optional. */
+        {V4, ST_SIGNATURE, "a: 3", "a: 4"},    /* A signed header changes. */
+        {V4, ST_HEADER_UNSIGNED, "host;", ""}, /* Host must be signed. */
         {V4, ST_UNDATED, "X-Amz-Date", "X"},
-        {V4, ST_AUTHORIZATION, "/s3/", "/"},
+        {V4, ST_AUTHORIZATION, "/s3/", "/"}, /* The scope lacks its service. */
         {V4_URL, ST_HEADER_UNSIGNED, "Host:", "x-amz-copy-source: b/c\r\nHost:"},
-        {V4_URL, ST_BAD_REQUEST, "uploadId", "%75ploadId"},
-        {V4_URL, ST_EXPIRED, "=3600", "=604801"},
+        {V4_URL, ST_BAD_REQUEST, "uploadId", "%75ploadId"}, /* A parameter's name is encoded. */
+        {V4_URL, ST_EXPIRED, "=3600", "=604801"},           /* More than a week. */
         {V4_URL, ST_SIGNATURE, "=3600", "=3601"},
-        {V2_URL, ST_OK, "x-amz-acl: private\r\n", ""},
-        {V2_URL, ST_SIGNATURE, "?", "?acl&"},
+        {V2_URL, ST_OK, "x-amz-acl: private\r\n", ""}, /* The query has this header too. */
+        {V2_URL, ST_SIGNATURE, "?", "?acl&"},          /* A subresource is added. */
     };
 
     for (size_t i = 0; i < COUNT(rows); i++)
         ck_assert_msg(check(edit(heads[rows[i].head], rows[i].from, rows[i].to)) == rows[i].st,
                       "row %zu", i);
 
+    /* With --data, curl 7 signs the hash of the body, but does not send that hash. */
     ck_assert_int_eq(check(curl7_signed_data), ST_BODY_SIGNED);
 
     /* A version 2 signature also covers a bucket that is named in the host. */
@@ -181,11 +210,15 @@ START_TEST(changed_requests)
 }
 END_TEST
 
-START_TEST(basic_and_anonymous)
+START_TEST(unsigned_and_basic_requests_need_to_be_allowed)
 {
+    /* An unsigned request needs the account "anonymous". */
     ck_assert_int_eq(check(PUT), ST_UNSIGNED);
     ck_assert(!load("K secret read\nAnonymous - read"));
     ck_assert(!check(PUT) && account_is_anonymous(signer.account));
+
+    /* Basic authentication needs `context.basic`. The Base64 texts are "K:secret" twice, "K:secr"
+     * and "anonymous:-". */
     ck_assert_int_eq(check(PUT "Authorization: Basic SzpzZWNyZXQ=\r\n"), ST_BASIC_EXPOSED);
     context.basic = true;
     ck_assert_int_eq(check(PUT "Authorization: basic SzpzZWNyZXQ=\r\n"), ST_OK);
@@ -302,7 +335,7 @@ static struct payload *payload;
 static const struct http_body_sink *reader;
 static void *reader_arg;
 static enum status outcome;
-static bool full;
+static bool full;      /* The sink has refused bytes, and must get no more until it resumes. */
 static char kept[100]; /* The checksum that the body had at its end. */
 
 void http_request_read_body(struct http_request *req, const struct http_body_sink *sink, void *arg)
@@ -364,7 +397,7 @@ static enum status upload(const char *text, const char *body)
     return outcome;
 }
 
-START_TEST(hashes_and_checksums)
+START_TEST(a_body_must_match_its_hash_or_checksum)
 {
     const char *const fields[] = {
         "x-amz-checksum-crc32:y/Q5Jg==",
@@ -387,13 +420,14 @@ START_TEST(hashes_and_checksums)
     ck_assert_int_eq(upload(PUT "x-amz-content-sha256: x\r\n", ""), ST_PAYLOAD_HASH);
     ck_assert_int_eq(upload(PUT "x-amz-checksum-crc32: AAAAAA==-2\r\n", ""), ST_CHECKSUM);
 
+    /* The last, malformed checksum is ignored if the caller says that it is not about this body. */
     const char *reason;
     ck_assert(!payload_new(&payload, NULL, &head, &signer, false, &reason));
     payload_free(payload);
 }
 END_TEST
 
-START_TEST(unsigned_chunks)
+START_TEST(unsigned_chunks_must_match_their_length_and_trailer)
 {
     const char *body = "1\r\na\r\n2\r\nbc\r\n0\r\n\r\n";
     const char *trailing = FRAMED "x-amz-trailer: x-amz-checksum-crc32\r\n";
@@ -402,7 +436,9 @@ START_TEST(unsigned_chunks)
     ck_assert_int_eq(upload(FRAMED, edit(body, "a", "!")), ST_TOO_LARGE);
     ck_assert_int_eq(upload(FRAMED "x-amz-decoded-content-length: 2\r\n", body), ST_INCOMPLETE);
     ck_assert_int_eq(upload(FRAMED "x-amz-decoded-content-length: 4\r\n", body), ST_INCOMPLETE);
+    /* The body lacks the trailer that the head announces. */
     ck_assert_int_eq(upload(trailing, body), ST_INCOMPLETE);
+    /* The CRC32 of an empty body is 0, which is "AAAAAA==" in Base64. */
     ck_assert(!upload(trailing, "0\r\nx-amz-checksum-crc32:AAAAAA==\r\n\r\n"));
     ck_assert_int_eq(upload(trailing, "0\r\nx-amz-checksum-crc32:BAAAAA==\r\n\r\n"), ST_CHECKSUM);
 }
@@ -432,10 +468,13 @@ END_TEST
 
 /* --- Times --- */
 
-START_TEST(when_a_signature_is_valid)
+START_TEST(a_signature_is_valid_only_in_its_time_and_scope)
 {
     static const struct {
         const char *name;
+        /* The check happens `after_s` seconds after the signing, and `age_s` seconds after the
+         * request arrived. If an edit from `from` to `to` gives ST_SIGNATURE, it has passed the
+         * other checks. */
         int head, after_s;
         enum status st;
         unsigned age_s;
@@ -484,17 +523,17 @@ END_TEST
 int main(void)
 {
     const TTest *const tests[] = {rights_and_prefixes_outlive_a_reload,
-                                  a_bad_file_leaves_the_old,
-                                  what_clients_sign,
-                                  changed_requests,
-                                  basic_and_anonymous,
+                                  an_invalid_file_leaves_the_old_credentials_in_force,
+                                  signatures_of_real_clients_verify_only_unchanged,
+                                  only_equivalent_changes_keep_a_signature_valid,
+                                  unsigned_and_basic_requests_need_to_be_allowed,
                                   a_cached_signing_key_serves_only_its_secret_and_day,
                                   a_reused_context_forgets_its_key,
                                   any_key_can_be_granted_and_signed_for,
-                                  hashes_and_checksums,
-                                  unsigned_chunks,
+                                  a_body_must_match_its_hash_or_checksum,
+                                  unsigned_chunks_must_match_their_length_and_trailer,
                                   signed_chunks_allow_no_change_and_no_cut,
-                                  when_a_signature_is_valid,
+                                  a_signature_is_valid_only_in_its_time_and_scope,
                                   NULL};
     Suite *suite = suite_create("access");
     tcase_add_checked_fixture(suite_case(suite, "access", tests), setup, teardown);

@@ -1,4 +1,10 @@
-/* The details of an account survive its line, and corrupt references grant nothing. */
+/*
+ * The details of an account survive its line, and corrupt references grant nothing.
+ *
+ * A line of a credentials file is "NAME SECRET-KEY PERMISSIONS [PREFIX...]". Details may follow the
+ * mark "#+iam": a user has `policies`, and a service account has a `parent`. The entry
+ * "policy#NAME" is a policy with its `document`.
+ */
 #include <stdlib.h>
 #include <string.h>
 
@@ -27,6 +33,8 @@ START_TEST(any_text_survives_the_line)
         }
 
         account_text_compose(&line, "job", &given, &given);
+        /* A line with details looks expired, so that releases without details refuse the access
+         * key. */
         ck_assert(strstr(line.data, "job secret download,expires=1970-") == line.data);
 
         ck_assert_msg(account_request_read_line(&read, line.data, &text), "%s", line.data);
@@ -42,12 +50,13 @@ START_TEST(any_text_survives_the_line)
 }
 END_TEST
 
+/* Stands in for the parser of policies, and accepts any document except "invalid". */
 static void *parse(const char *document, const char *dialect UNUSED)
 {
     return strcmp(document, "invalid") == 0 ? NULL : strdup(document);
 }
 
-START_TEST(damaged_references_grant_nothing)
+START_TEST(corrupt_references_grant_nothing)
 {
     static const struct policy_reader reader = {parse, free};
     static const char *const names[] = {"missing", "invalid", "orphan", "loop", "of-policy"};
@@ -91,7 +100,7 @@ START_TEST(a_change_of_the_parents_policy_is_noticed)
 
     /* A reload changes nothing for the service account until its parent's policy differs. */
     ck_assert(credentials_replace(set, &lines, NULL) && credentials_still_have(set, job));
-    buf_adds(&lines, "-changed");
+    buf_adds(&lines, "-changed"); /* This extends the document, which ends the last line. */
     ck_assert(credentials_replace(set, &lines, NULL) && !credentials_still_have(set, job));
 
     account_release(job);
@@ -102,7 +111,7 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {any_text_survives_the_line, damaged_references_grant_nothing,
+    const TTest *const tests[] = {any_text_survives_the_line, corrupt_references_grant_nothing,
                                   a_change_of_the_parents_policy_is_noticed, NULL};
     Suite *suite = suite_create("account_details");
     suite_case(suite, "details", tests);

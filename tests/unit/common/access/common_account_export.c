@@ -1,4 +1,15 @@
-/* An import adds only the entries that mean what they meant in the exported store. */
+/*
+ * An import adds only the entries that mean what they meant in the exported store.
+ *
+ * A line of a credentials file is "NAME SECRET-KEY PERMISSIONS [PREFIX...]". Details may follow the
+ * mark "#+iam": a user has `policies` and perhaps `groups`, and a service account has a `parent`.
+ * The entry "policy#NAME" is a policy with its `document`, and "policy#group#NAME" is a group.
+ * "#+keys" grants the permission to manage access keys.
+ *
+ * `larder key export` writes such a file, and `larder key import` reads it. The export also lists
+ * the store's guards, which are the bucket settings that restrict access keys. An override is a
+ * stored policy with the name of a built-in policy, such as "readonly".
+ */
 #include <stdlib.h>
 #include <string.h>
 
@@ -25,6 +36,8 @@ static void load(struct account_table *table, const char *lines)
     ck_assert_msg(!st, "%s", buf_text(&why));
 }
 
+/* Exports a store that has these lines and a sign-in secret. Every secret key that an export must
+ * omit is "hidden" in these tests. */
 static void export_lines(const char *lines, struct buf *file)
 {
     struct account_table table = {0};
@@ -55,6 +68,7 @@ static enum status run_import(struct account_import import, struct account_table
 START_TEST(a_name_must_mean_the_same)
 {
     static const struct {
+        /* The exported store's lines, the importing store's lines, and the names that are added. */
         const char *name, *saved, *store, *added;
     } rows[] = {
         {"any order", JOB MEMBER GROUP("policies=p") POLICY("p", "A"), "",
@@ -82,7 +96,9 @@ START_TEST(a_name_must_mean_the_same)
         {"a parent that is now root", JOB "ann secret read\n", ROOT("new"), ""},
         {"a parent that was missing", JOB, ROOT("new"), ""},
         {"the store's orphan", "ann secret read\n", JOB, ""},
+        /* A policy that depends on the tags of objects needs --force. */
         {"tags", USER POLICY("p", "s3:existingobjecttag/a"), "", ""},
+        /* The export omits the access keys of `larder offsite token`. */
         {"tokens", "a hidden ciphertext / /admin/offsite\nb hidden write / " RESTORE_KEY_MARK "\n",
          "", ""},
     };
@@ -104,10 +120,12 @@ START_TEST(force_overrides_guards_and_tags_but_no_revocation)
 {
     struct account_table table = {0};
     SCOPED_BUF file = BUF_INIT, added = BUF_INIT;
+    /* The importing store has another guard than the one that the export needs. */
     struct account_import import = {.file = &file, .guards = EXPORT_GUARD "the Deny of docs2\n"};
     export_lines("a secret read\nb secret read\n" POLICY("p", "ExistingObjectTag"), &file);
     ck_assert_int_eq(run_import(import, &table, &added), ST_CONDITION);
 
+    /* The store has removed "a", and has revoked the secret key of "b". */
     load(&table, "a secret read\n");
     account_table_import(&table, "a", NULL);
     account_table_revoke(&table, "b secret read", true);
@@ -132,6 +150,7 @@ START_TEST(an_export_may_have_any_line_ends_but_must_be_complete)
         load(&table, ROOT("new"));
         ck_assert_int_eq(run_import(import, &table, &added), ST_OK);
 
+        /* A truncated file adds nothing, so `added` has only the names from the first import. */
         buf_truncate(&file, (size_t)rand_r(&seed) % (file.len - 2));
         ck_assert_int_ne(run_import(import, &table, &added), ST_OK);
         ck_assert_str_eq(buf_text(&added), "app job");

@@ -1,4 +1,15 @@
-/* Which changes of groups a table accepts, and which policies the members then have. */
+/*
+ * Which changes of groups a table accepts, and which policies the members then have.
+ *
+ * A line of a credentials file is "NAME SECRET-KEY PERMISSIONS [PREFIX...]". Details may follow the
+ * mark "#+iam": a user has `policies` and perhaps `groups`, and a service account has a `parent`.
+ * The entry "policy#NAME" is a policy with its `document`, and "policy#group#NAME" is a group. A
+ * table holds a store's lines.
+ *
+ * Here, each policy's document is one letter. In START, ann has the policy A, and gets B from the
+ * group g. Her service account is "job". An override is a stored policy with the name of a built-in
+ * policy, such as "readonly".
+ */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,6 +28,8 @@
 #define GROUP GROUP_ENTRY "g" IAM
 #define START BASE ANN GROUP "policies=b\n"
 
+/* `others` has the user and the group "filed", from a credentials file that no request can change.
+ */
 static struct account_table table, others;
 static struct credentials *set;
 static struct buf why;
@@ -26,6 +39,7 @@ static void *parse(const char *document, const char *dialect UNUSED)
     return strcmp(document, "invalid") == 0 ? NULL : strdup(document);
 }
 
+/* Imports a credentials file. The table's `refused` then has the names that did not follow it. */
 static enum status merge(struct account_table *into, const char *lines)
 {
     SCOPED_BUF file = BUF_INIT;
@@ -37,6 +51,7 @@ static enum status merge(struct account_table *into, const char *lines)
     return st;
 }
 
+/* Resets the table to these lines. */
 static enum status start(const char *lines)
 {
     static const struct policy_reader reader = {parse, free};
@@ -69,6 +84,7 @@ static bool post(const char *action, const char *members)
     return ok;
 }
 
+/* Reloads the credentials from the table, and returns this account, or NULL. */
 static struct account *load(const char *name)
 {
     struct account *found;
@@ -91,10 +107,10 @@ static bool ann_has(const char *expected)
     return matches;
 }
 
-START_TEST(lines_are_expanded)
+START_TEST(a_member_gets_the_policies_of_its_groups_or_is_disabled)
 {
     static const struct {
-        const char *name, *lines, *expected;
+        const char *name, *lines, *expected; /* `expected` is NULL if the file must be refused. */
     } rows[] = {
         {"both", START, "AB"},
         {"each once", BASE ANN GROUP "policies=b,a\n", "AB"},
@@ -105,6 +121,8 @@ START_TEST(lines_are_expanded)
          "disabled"},
         {"lost own policy", BASE "ann" IAM "policies=c groups=g\n" GROUP "policies=b\n",
          "disabled"},
+        /* Release 1.4.0 knows no groups, so the real details follow "#+groups". The details before
+         * that mark are a disguise, with which that release grants nothing. */
         {"narrowed by 1.4.0",
          "ann" IAM "parent=/groups name=n document=D #+groups policies= groups=g\n" GROUP
          "policies=\n",
@@ -130,7 +148,7 @@ END_TEST
 START_TEST(changes_apply_and_are_noticed)
 {
     static const struct {
-        const char *action, *name, *expected;
+        const char *action, *name, *expected; /* `name` is also the request's JSON. */
     } rows[] = {
         {"add", "'group':'g','add_members':['ann','ann']", "AB"},
         {"update", "'group':'g','remove_members':['ann']", "A"},
@@ -151,6 +169,7 @@ START_TEST(changes_apply_and_are_noticed)
         ck_row(!start(START));
         struct account *job = load("job");
         ck_row(post(row->action, row->name) && ann_has(row->expected));
+        /* The service account counts as changed exactly if its parent's policies have changed. */
         ck_row(credentials_still_have(set, job) == !strcmp(row->expected, "AB"));
         account_release(job);
     }
@@ -160,7 +179,7 @@ END_TEST
 START_TEST(refusals_name_the_cause)
 {
     static const struct {
-        const char *action, *name, *why;
+        const char *action, *name, *why; /* `name` is also the request's JSON. */
     } rows[] = {
         {"delete", "'group':'g'", "'action'"},
         {"add", "'group':'g','members':['ann']", "unknown"},
@@ -202,7 +221,10 @@ END_TEST
 
 START_TEST(a_lost_line_unlocks_nobody)
 {
+    /* ann names a group whose line is lost. A new group of that name would unlock her. */
     ck_assert(!start(BASE ANN) && !post("add", "'group':'g'") && strstr(why.data, "'ann'"));
+
+    /* A group may keep a lost policy in an update, but its members stay disabled. */
     ck_assert(!start(BASE ANN GROUP "policies=lost\n"));
     ck_assert(post("update", "'group':'g','policies':['lost','b']") && ann_has("disabled"));
 }
@@ -212,7 +234,7 @@ START_TEST(members_expire_with_their_group)
 {
     ck_assert(!start(BASE ANN GROUP "policies=b expires=1970-01-02\n"));
     struct account *job = load("job");
-    ck_assert_uint_eq(account_expires_ms(job), 86400000);
+    ck_assert_uint_eq(account_expires_ms(job), 86400000); /* 1970-01-02 */
     account_release(job);
 }
 END_TEST
@@ -220,7 +242,10 @@ END_TEST
 START_TEST(a_file_ends_only_its_own_memberships)
 {
     static const char file[] = BASE GROUP "policies=b\nann" IAM "policies=a\n";
+    /* A file made ann a member, so a file can end that membership. */
     ck_assert(!start(START) && !merge(&table, file) && ann_has("A"));
+
+    /* If a request made her a member, the file is refused until a request ends the membership. */
     ck_assert(!start(BASE GROUP "policies=b\n"));
     ck_assert(post("add", "'access_key':'ann','policies':[],'groups':['g']"));
     ck_assert(!merge(&table, file) && !merge(&table, file) && ann_has("B") && table.refused.len);
@@ -231,9 +256,12 @@ END_TEST
 
 START_TEST(a_file_cannot_bring_back_a_builtin_policy)
 {
+    /* A file cannot remove an override while a group uses it. */
     ck_assert(!start(BASE ANN GROUP "policies=readonly\npolicy#readonly" IAM "document=R\n"));
     ck_assert(!merge(&table, BASE ANN GROUP "policies=readonly\n"));
     ck_assert(ann_has("AR") && table.refused.len);
+
+    /* It can remove the override together with the group. */
     ck_assert(!start("policy#readonly" IAM "document=R\n" BASE GROUP "policies=readonly\n"));
     ck_assert(!merge(&table, BASE) && !table.refused.len);
 }
@@ -243,6 +271,7 @@ END_TEST
 #define BY_GROUP  BASE ANN GROUP "policies=readonly\n"
 #define BY_MEMBER BASE GROUP "policies=b\nann" IAM "policies=readonly groups=g\n"
 
+/* Each row adds an override and loses it, which disables ann. It then sends the update `name`. */
 START_TEST(a_builtin_policy_does_not_replace_a_removed_override)
 {
     static const struct {
@@ -263,12 +292,15 @@ START_TEST(a_builtin_policy_does_not_replace_a_removed_override)
         ck_row(!start(row->lines) && post("update", "'policy':'readonly','document':'R'"));
         account_table_set(&table, "policy#readonly", NULL); /* Release 1.4.0 allows this. */
         ck_row(ann_has("disabled") && post("update", row->name) && ann_has(row->expected));
+        /* Only the line of a member may record its overrides. */
         const char *line = account_table_line(&table, "ann");
         ck_row(strstr(line, GROUPS_MARK) || !strstr(line, "overrides="));
     }
 }
 END_TEST
 
+/* The store adds "overrides=" to a member's line. A repeated request still matches that line, and
+ * the file that wrote the line can still remove it or end its membership. */
 START_TEST(a_line_with_overrides_counts_as_unchanged)
 {
     const char *ben = "'access_key':'ben','secret_key':'ben-secret','policies':['readonly'],"
@@ -343,7 +375,7 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {lines_are_expanded,
+    const TTest *const tests[] = {a_member_gets_the_policies_of_its_groups_or_is_disabled,
                                   changes_apply_and_are_noticed,
                                   refusals_name_the_cause,
                                   a_membership_ends_with_its_user,

@@ -1,4 +1,16 @@
-/* A line with a mistyped mark loads, and grants no more than the intended line. */
+/*
+ * A line with a mistyped mark loads, and grants no more than the intended line.
+ *
+ * A line of a credentials file is "NAME SECRET-KEY PERMISSIONS [PREFIX...]". Details may follow the
+ * mark "#+iam": a user has `policies` and perhaps `groups`, and a service account has a `parent`.
+ * The entry "policy#NAME" is a policy with its `document`, and "policy#group#NAME" is a group. The
+ * marks "#+groups" and "#+keys" precede a member's real details and grant the permission to manage
+ * access keys. "#root-user" marks the root access key.
+ *
+ * Marks look like comments or like prefixes, such as "/admin/metrics", so that earlier releases can
+ * read them. A line with a mistyped mark would lose its restrictions, so larder disables it
+ * instead. A mirror is a credentials file with a copy of the stored accounts.
+ */
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
@@ -68,6 +80,8 @@ static int load(const struct buf *file, struct buf *rights)
     return survey.mistyped;
 }
 
+/* Returns whether the file still grants `rights` after it has passed through the stored
+ * accounts. */
 static bool grants_same_when_stored(const struct buf *file, const struct buf *rights)
 {
     struct account_table table = {0};
@@ -85,7 +99,7 @@ static bool grants_same_when_stored(const struct buf *file, const struct buf *ri
 START_TEST(only_the_mistyped_line_is_disabled)
 {
     static const struct {
-        const char *name;
+        const char *name; /* This is also the text that follows root's line in the file. */
         bool is_mistyped;
     } rows[] = {
         {"ann s download # +iam policies= groups=g", true},
@@ -138,12 +152,14 @@ START_TEST(only_the_mistyped_line_is_disabled)
         buf_addf(&file, "root s download /a/\n%s\n", row->name);
 
         ck_row(load(&file, &rights) == row->is_mistyped);
+        /* If the line is mistyped, only root's permission remains, which is RIGHT_DOWNLOAD (1). */
         ck_row(!strcmp(buf_text(&rights), "<root /a/k 1 >\n") == row->is_mistyped);
         ck_row(grants_same_when_stored(&file, &rights));
     }
 }
 END_TEST
 
+/* Appends `c`, but sometimes inserts a character before it, drops it, or capitalizes it. */
 static void add_mistyped(struct buf *out, char c, unsigned *seed)
 {
     static const char *const insertions[] = {" ", "+", "\t", "\xc2\xa0"};
@@ -209,6 +225,7 @@ START_TEST(a_mirror_agrees_with_a_mistyped_line_that_is_stored)
 {
     struct account_table table = {0}, normalized = {0};
     SCOPED_BUF mirror = BUF_INIT, why = BUF_INIT;
+    /* This is the stored form of a table at revision 9, with one line from that revision. */
     ck_assert(account_table_parse(&table, "9 0\n9 0 0 ann s download # +iam policies=p\n"));
     account_table_add_lines(&table, false, &mirror);
     ck_assert(!account_merge(&normalized, &mirror, SOURCE_SEPARATE, &why));
@@ -222,7 +239,9 @@ START_TEST(a_mirror_agrees_with_a_mistyped_line_that_is_stored)
 }
 END_TEST
 
-START_TEST(a_comment_stays_one_without_the_keys_mark)
+/* Without the keys permission, the line loses "#+keys". The comment "/b/" after that mark must not
+ * turn into a prefix. */
+START_TEST(a_comment_stays_a_comment_without_the_keys_mark)
 {
     SCOPED_ACCOUNT_TEXT old = {.permissions = RIGHT_ADMIN | RIGHT_KEYS};
     SCOPED_BUF line = BUF_INIT;
@@ -265,7 +284,7 @@ int main(void)
     const TTest *const tests[] = {only_the_mistyped_line_is_disabled,
                                   no_spelling_of_a_mark_grants_more,
                                   a_mirror_agrees_with_a_mistyped_line_that_is_stored,
-                                  a_comment_stays_one_without_the_keys_mark,
+                                  a_comment_stays_a_comment_without_the_keys_mark,
                                   every_spelling_resembles_the_root_mark,
                                   NULL};
     Suite *suite = suite_create("account_marks");

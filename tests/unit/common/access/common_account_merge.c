@@ -1,4 +1,18 @@
-/* Mirrors that come from another time, or from another side of the store, undo nothing. */
+/*
+ * Mirrors that come from another time, or from another side of the store, undo nothing.
+ *
+ * The table has a store's accounts, as lines of the form "NAME SECRET-KEY PERMISSIONS". Every
+ * change raises its revision, which normally follows the clock. A mirror is a credentials file with
+ * a copy of the table, which an operator may edit. Its last line, the revision line or stamp, has
+ * the table's revision and digests of the accounts that the mirror was written from, its base.
+ * Whatever differs from the base is an edit. `refused` lists the names for which the table has not
+ * followed the file.
+ *
+ * `far` is the table of a part of the store that has continued separately, as after a takeover. A
+ * table may have forgotten the removals up to its horizon. A doubtful table may be outdated. A
+ * provisional table is empty, or is unchanged since a mirror filled it. A newer mirror replaces a
+ * doubtful or provisional table.
+ */
 #include <inttypes.h>
 #include <string.h>
 
@@ -24,6 +38,8 @@ static void commit(struct account_table *table, uint64_t now_ms)
     ck_assert(buf_ok(&text) && account_table_parse(table, text.data));
 }
 
+/* Sets the line of an account, or removes the account if `line` is NULL, and commits at this
+ * time. */
 static void change(struct account_table *table, const char *name, const char *line, uint64_t now_ms)
 {
     account_table_set(table, name, line);
@@ -56,6 +72,7 @@ static const char *merge(enum account_source source)
     return buf_text(&text);
 }
 
+/* Merges a file that has no revision line. */
 static const char *merge_unstamped(enum account_source source, const char *lines)
 {
     buf_clear(&mirror);
@@ -92,6 +109,8 @@ START_TEST(the_far_side_changes_nothing_whatever_the_clocks_say)
         start();
         change(&store, "app", NULL, first);
         change(&store, "new", "new 3 read", second);
+        /* Without a base, a mirror is trusted if the store has had its revision. The 500 avoids
+         * that. */
         change(&far, "far", "far 4 read", has_base ? theirs : theirs + 500);
 
         write_mirror(&far, NULL, has_base);
@@ -110,6 +129,7 @@ START_TEST(edits_on_the_far_side_revive_nothing)
     change(&store, "both", NULL, NOW_MS);
     change(&store, "app", NULL, LATER_MS);
     change(&far, "far", "far 4 read", MUCH_LATER_MS);
+    /* The editor changes "app" and adds "both", which the store has removed, and adds "hand". */
     write_mirror(&far, "admin 1 admin #+keys\napp 9 write\nboth 5 read\nhand 6 read\n", true);
     ck_assert_str_eq(merge(SOURCE_MIRROR), "admin 1 admin #+keys\nhand 6 read\n");
     ck_assert_str_eq(buf_text(&refused), "'app', 'both'");
@@ -120,6 +140,7 @@ END_TEST
 START_TEST(a_revocation_wins_over_another_change)
 {
     start();
+    /* The editor removes "app", whose permissions the store has changed meanwhile. */
     change(&store, "app", "app 2 write", LATER_MS);
     write_mirror(&far, "admin 1 admin #+keys\n", true);
     ck_assert_str_eq(merge(SOURCE_MIRROR), "admin 1 admin #+keys\n");
@@ -127,10 +148,12 @@ START_TEST(a_revocation_wins_over_another_change)
     change(&store, "app", "app 2 read", LATER_MS);
     ck_assert_str_eq(merge(SOURCE_MIRROR), START);
 
+    /* The editor rotates the secret key instead, and the store keeps its new permissions. */
     start();
     change(&store, "app", "app 2 write", LATER_MS);
     write_mirror(&far, "admin 1 admin #+keys\napp 7 read\n", true);
     ck_assert_str_eq(merge(SOURCE_MIRROR), "admin 1 admin #+keys\napp 7 write\n");
+    /* Once the store has rotated it again, neither that edit nor a removal applies. */
     change(&store, "app", "app 8 write", LATER_MS);
     ck_assert_str_eq(merge(SOURCE_MIRROR), "admin 1 admin #+keys\napp 8 write\n");
     write_mirror(&far, "admin 1 admin #+keys\n", true);
@@ -166,6 +189,8 @@ END_TEST
 
 START_TEST(mirrors_stand_in_only_until_the_store_changes)
 {
+    /* The table is lost. Each newer mirror replaces it, until the store makes a change of its
+     * own. */
     start();
     account_table_free(&store);
     write_mirror(&far, NULL, true);
@@ -199,12 +224,14 @@ END_TEST
 START_TEST(a_full_table_still_shrinks)
 {
     start();
+    /* The table is full, so the removal of "app" applies, but the addition of "more" does not. */
     store.size_limit = text.len;
     size_t limit = text.len;
     write_mirror(&far, "admin 1 admin #+keys\nmore 3 read\n", true);
     ck_assert_str_eq(merge(SOURCE_MIRROR), "admin 1 admin #+keys\n");
     commit(&store, LATER_MS);
     ck_assert_uint_le(text.len, limit);
+    /* An unedited mirror that still has "app" does not bring it back. */
     write_mirror(&far, NULL, true);
     ck_assert_str_eq(merge(SOURCE_MIRROR), "admin 1 admin #+keys\n");
     clear();
@@ -213,19 +240,23 @@ END_TEST
 
 /* --- One merge for each rule --- */
 
-#define A                  "a 1 read\n"
-#define B                  "b 2 read\n"
-#define C                  "c 3 read\n"
-#define ROOT(secret)       "root " secret " admin " ACCOUNT_ROOT_MARK "\n"
-#define GUARDED            " download,expires=1970-01-01T00:00:01Z /admin/policy #+iam "
-#define POLICY(name)       POLICY_ENTRY name " none" GUARDED "document={}\n"
-#define SIGN_IN(secret)    WEB_SECRET_ENTRY " " secret GUARDED "document={}\n"
-#define CHILD              "child 4" GUARDED "parent=b\n"
-#define LIMITED(secret)    "b " secret " read /photos/\n"
+#define A            "a 1 read\n"
+#define B            "b 2 read\n"
+#define C            "c 3 read\n"
+#define ROOT(secret) "root " secret " admin " ACCOUNT_ROOT_MARK "\n"
+/* Details follow this text. Its expiry makes releases without details refuse the access key. */
+#define GUARDED         " download,expires=1970-01-01T00:00:01Z /admin/policy #+iam "
+#define POLICY(name)    POLICY_ENTRY name " none" GUARDED "document={}\n"
+#define SIGN_IN(secret) WEB_SECRET_ENTRY " " secret GUARDED "document={}\n"
+#define CHILD           "child 4" GUARDED "parent=b\n"
+#define LIMITED(secret) "b " secret " read /photos/\n"
+/* This line grants more than it seems to, because the policy replaces the prefix. */
 #define MISLEADING(secret) "b " secret " read /photos/ #+iam policies=readonly\n"
 #define READER(secret)     "b " secret GUARDED "policies=readonly\n"
 #define WRITER             "w 8" GUARDED "policies=readwrite\n"
-/* These macros write the stored form. The last imported file had the entries that are LISTED. */
+/* These macros write the stored form. Its first line is "REVISION HORIZON". Each entry starts with
+ * the revision of its last change, and a name alone is a removed account. The last imported file
+ * had the entries that are LISTED. A table is provisional if its revision is its horizon plus 1. */
 #define AT(revision) #revision " 0 0 "
 #define LISTED       "50 0 1 "
 #define TABLE        "100 0\n" AT(50) A
@@ -233,7 +264,7 @@ END_TEST
 
 struct merge_row {
     const char *name, *table, *file, *result, *refused;
-    uint64_t revision;
+    uint64_t revision;   /* That of the file's revision line, or 0 if it has none. */
     const char *base;    /* The accounts from which the mirror was written. */
     const char *revoked; /* The table has revoked this secret key in revision 100. */
     const char *revokes; /* The merge must revoke this secret key. */
@@ -250,6 +281,8 @@ static void add_stamp(const struct merge_row *row)
 
 static void check_merge(const struct merge_row *row, enum account_source source)
 {
+    /* Sign-in sessions use these policies. No file may remove a stored policy that hides a built-in
+     * policy of these names. */
     static char *policies[] = {"readonly", "team"}, *subjects[] = {"job=writeonly"};
     static const struct oidc_options options = {.policies = {policies, 2},
                                                 .subjects = {subjects, 1}};
@@ -394,6 +427,8 @@ START_TEST(mirrors_of_other_origins)
 }
 END_TEST
 
+/* An imported file is never written, and the lines that differ from its last import count. The
+ * accounts of a separate file exist in addition to the stored ones. */
 START_TEST(imported_and_separate_files)
 {
     static const struct merge_row imported[] =
@@ -439,6 +474,8 @@ START_TEST(imported_and_separate_files)
 }
 END_TEST
 
+/* An ordinary commit never chooses the horizon plus 1 as its revision, even if the clock shows
+ * 101. */
 START_TEST(only_a_mirror_leaves_a_table_provisional)
 {
     static const uint64_t clocks[] = {0, 100, 101, 102};
