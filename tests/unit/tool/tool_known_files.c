@@ -1,4 +1,11 @@
-/* When the store's history proves that a file on an old disk belongs to a deleted object. */
+/*
+ * When the store's history proves that a file on an old disk belongs to a deleted object.
+ *
+ * A disk records its owner: a store, an epoch (one run of a master), and the sequence number of the
+ * index's last change. The index's lineage tells since when its history is unbroken. A wipe,
+ * rebuild, restore, takeover or rollback is a break. If the index has forgotten a file from the
+ * unbroken span, the file's object was deleted.
+ */
 #include <inttypes.h>
 
 #include "common/base/buf.h"
@@ -8,17 +15,20 @@
 #include "tools/larder/recovery/recover/known_files.h"
 #include "tools/larder/recovery/scan.h"
 
-#define NEVER   UINT64_MAX
+#define NEVER UINT64_MAX /* The history proves nothing about this disk. */
+/* A rebuild sets the sequence number to the time in microseconds. */
 #define REBUILT UINT64_C(1700000000000000)
-enum { HOUR = 3600000 };
+enum { HOUR = 3600000 }; /* The margin for clock skew after a break, in milliseconds. */
 
 START_TEST(every_break_ends_the_proof)
 {
     static const struct {
         const char *name, *store, *epoch; /* The disk has the store "s" and the epoch "e". */
-        uint64_t on_disk, sequence, reached, created, reconciled;
-        bool is_restored;
-        uint64_t since;
+        /* The sequence numbers on the disk, in the index now, and at the end of "e". */
+        uint64_t on_disk, sequence, reached;
+        uint64_t created, reconciled; /* When the index was created and last reconciled, or 0. */
+        bool is_restored;             /* The index still awaits its reconciliation. */
+        uint64_t since;               /* The expected start of the unbroken history. */
     } rows[] = {
         {"the same epoch", "s", "e", 7, 7, 0, 50, .since = 50},
         {"a later epoch", "s", "f", 7, 90, 7, 50, .since = 50},
@@ -50,7 +60,7 @@ START_TEST(the_file_must_be_inside_the_span)
 {
     static const struct {
         const char *name;
-        struct known_files_span span;
+        struct known_files_span span; /* The first and the last time of the unbroken history. */
         uint64_t created, modified;
         bool is_covered;
     } rows[] = {

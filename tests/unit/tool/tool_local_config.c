@@ -24,7 +24,8 @@ static bool is_text(const char *found, const char *expected)
 START_TEST(a_search_replaces_the_earlier_results)
 {
     static const struct {
-        const char *name, *file, *text, *master, *ca, *secret;
+        const char *name, *file, *text;
+        const char *master, *ca, *secret; /* The expected results, or NULL for none. */
     } rows[] = {
         {"a master", "master.conf", "port = 3100\nsecret = /first\n", "127.0.0.1:3100", NULL,
          "/first"},
@@ -33,6 +34,7 @@ START_TEST(a_search_replaces_the_earlier_results)
          "https://store.example:3000,https://127.0.0.1:3000", "/ca", NULL},
         {"a volume server", "volume.conf", "master = store.example:3100\nsecret = /second\n",
          "store.example:3100", NULL, "/second"},
+        /* The package installs master.conf everywhere, so defaults alone describe no store. */
         {"no store", "master.conf", "port = 3000\n", NULL, NULL, NULL},
     };
     char dir[] = "/tmp/larder-local-config-XXXXXX";
@@ -44,6 +46,7 @@ START_TEST(a_search_replaces_the_earlier_results)
         buf_addf(&path, "%s/%s", dir, row->file);
         write_file(buf_text(&path), row->text);
 
+        /* The second search must replace the results of the first, and not append to them. */
         local_config_discover();
         local_config_discover();
         ck_assert_int_eq(unlink(buf_text(&path)), 0);

@@ -4,6 +4,7 @@
 #include "tests/unit/suite.h"
 #include "tools/larder/console/logins.h"
 
+/* Signs in with the access key that has this number. */
 static struct login add(struct logins *logins, unsigned key, uint64_t now_ms)
 {
     struct login login = {0};
@@ -29,6 +30,8 @@ START_TEST(a_login_expires)
 }
 END_TEST
 
+/* Access key 0 signs in often enough to fill the table. Its first login ends when the key exceeds
+ * LOGINS_PER_KEY, but the older login of access key 1 stays. */
 START_TEST(one_key_displaces_only_its_own_logins)
 {
     struct logins *logins = logins_new();
@@ -56,18 +59,19 @@ END_TEST
 
 START_TEST(a_login_ends_with_its_access_key_or_after_12_hours)
 {
+    enum { NOW_MS = 5000, MINUTE_MS = 60 * 1000, HOUR_MS = 60 * MINUTE_MS };
     static const struct {
         const char *name;
-        uint64_t expires_ms, ends_ms;
-    } rows[] = {{"a permanent access key", 0, 43205000},
-                {"a session of a minute", 65000, 65000},
-                {"a session of a day", 86405000, 43205000},
-                {"an expired session", 1000, 5000}};
+        uint64_t expires_ms, ends_ms; /* When the access key expires, and when the login ends. */
+    } rows[] = {{"a permanent access key", 0, NOW_MS + 12 * HOUR_MS},
+                {"a session of a minute", NOW_MS + MINUTE_MS, NOW_MS + MINUTE_MS},
+                {"a session of a day", NOW_MS + 24 * HOUR_MS, NOW_MS + 12 * HOUR_MS},
+                {"an expired session", 1000, NOW_MS}};
 
     struct logins *logins = logins_new();
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct login login = {.key.expires_ms = rows[i].expires_ms};
-        ck_assert(logins_add(logins, &login, 5000));
+        ck_assert(logins_add(logins, &login, NOW_MS));
         ck_assert_msg(is_valid(logins, &login, rows[i].ends_ms - 1) &&
                           !is_valid(logins, &login, rows[i].ends_ms),
                       "%s", rows[i].name);
@@ -82,7 +86,11 @@ START_TEST(only_the_complete_id_finds_a_login)
     struct login login = add(logins, 0, 0), other = add(logins, 0, 0), guess = login;
     guess.id[SHA256_HEX - 1] ^= 1;
     ck_assert(!is_valid(logins, &guess, 0));
+
+    /* The CSRF token differs from the cookie's ID, and from the token of another login. */
     ck_assert(strcmp(login.token, login.id) != 0 && strcmp(login.token, other.token) != 0);
+
+    /* Signing out ends only that login. */
     logins_remove(logins, login.id);
     ck_assert(!is_valid(logins, &login, 0) && is_valid(logins, &other, 0));
     logins_free(logins);

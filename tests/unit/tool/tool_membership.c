@@ -1,4 +1,6 @@
-/* The membership record and the join token of `larder server`, with seeded random contents. */
+/* The membership record and the join token of `larder server`, with seeded random contents. The
+ * record describes a machine and its disks, and the token lets another machine join the store. Both
+ * are JSON, and must be read back as they were written. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,7 +12,7 @@ enum { ROUNDS = 200 };
 
 static unsigned seed = 1;
 
-static unsigned below(unsigned limit)
+static unsigned random_below(unsigned limit)
 {
     return (unsigned)rand_r(&seed) % limit;
 }
@@ -18,7 +20,7 @@ static unsigned below(unsigned limit)
 static void random_id(char id[IDENTITY_SIZE + 1])
 {
     for (size_t i = 0; i < IDENTITY_SIZE; i++)
-        id[i] = "0123456789abcdef"[below(16)];
+        id[i] = "0123456789abcdef"[random_below(16)];
     id[IDENTITY_SIZE] = 0;
 }
 
@@ -27,19 +29,20 @@ static void random_text(char *text)
 {
     static const char *const pieces[] = {"/", "a", " ", "\\", "\"", "\n", "ä", "盘"};
     *text = 0;
-    for (unsigned count = below(20); count; count--)
-        text = stpcpy(text, pieces[below(sizeof pieces / sizeof *pieces)]);
+    for (unsigned count = random_below(20); count; count--)
+        text = stpcpy(text, pieces[random_below(sizeof pieces / sizeof *pieces)]);
 }
 
 static void random_volumes(struct member_volumes *volumes)
 {
     char name[32], address[32];
-    for (unsigned count = below(5); count; count--) {
+    for (unsigned count = random_below(5); count; count--) {
         (void)snprintf(name, sizeof name, "store%u:3001", count);
-        (void)snprintf(address, sizeof address, "[fd00::%u]:%u", 1 + below(9), 3000 + below(99));
-        struct member_volume *volume = member_volumes_add(volumes, name, address, below(2));
+        (void)snprintf(address, sizeof address, "[fd00::%u]:%u", 1 + random_below(9),
+                       3000 + random_below(99));
+        struct member_volume *volume = member_volumes_add(volumes, name, address, random_below(2));
         ck_assert_ptr_nonnull(volume);
-        volume->removed = volume->lost && below(2);
+        volume->removed = volume->lost && random_below(2);
     }
 }
 
@@ -61,27 +64,29 @@ static struct membership *random_record(void)
         &m->joined,       &m->fixed_replicas, &m->secured,         &m->tls,
         &m->tls_declined, &m->needs_rebuild,  &m->needs_rebalance, &m->secrets_have_token};
     for (size_t i = 0; i < sizeof flags / sizeof *flags; i++)
-        *flags[i] = below(2);
+        *flags[i] = random_below(2);
     random_id(m->store);
     random_id(m->machine);
     random_text(m->host);
     random_text(m->secrets_at);
     random_id(m->revoked.hex);
     random_volumes(&m->volumes);
-    m->revision = (uint64_t)below(1000000) << 24;
-    m->replicas = 1 + below(PLACEMENT_BEST_MAX);
-    m->next_slot = below(1000);
-    m->disk_count = 1 + below(DISKS_MAX);
+    m->revision = (uint64_t)random_below(1000000) << 24;
+    m->replicas = 1 + random_below(PLACEMENT_BEST_MAX);
+    m->next_slot = random_below(1000);
+    m->disk_count = 1 + random_below(DISKS_MAX);
     for (size_t i = 0; i < SETTINGS; i++)
         random_text(m->settings[i]);
     for (struct disk *disk = m->disks; disk < m->disks + m->disk_count; disk++) {
-        *disk = (struct disk){
-            .slot = below(1000), .initialized = below(2), .replaces = below(2), .fd = -1};
+        *disk = (struct disk){.slot = random_below(1000),
+                              .initialized = random_below(2),
+                              .replaces = random_below(2),
+                              .fd = -1};
         random_id(disk->id);
         random_text(disk->path);
         random_text(disk->name);
     }
-    m->disks[below((unsigned)m->disk_count)].has_index = !m->joined;
+    m->disks[random_below((unsigned)m->disk_count)].has_index = !m->joined;
     return m;
 }
 
@@ -121,7 +126,8 @@ START_TEST(records_survive_and_truncated_ones_are_refused)
         ck_assert_str_eq(self, record->disks[0].id);
         assert_same_record(record, parsed);
 
-        ck_assert_ptr_null(membership_parse(text.data, below((unsigned)text.len - 1), self, &why));
+        ck_assert_ptr_null(
+            membership_parse(text.data, random_below((unsigned)text.len - 1), self, &why));
         ck_assert_str_eq(why, "it is corrupt");
         membership_free(record);
         membership_free(parsed);
@@ -134,17 +140,17 @@ static void random_token(struct token *token)
 {
     char text[64];
     *token = (struct token){.master = "store1:3000",
-                            .tls = below(2),
-                            .minio_root = below(2),
-                            .minio_options = below(2),
-                            .minio_openid = below(2),
-                            .minio_openid_full = below(2),
-                            .replicas = 1 + below(PLACEMENT_BEST_MAX),
-                            .fixed_replicas = below(2)};
+                            .tls = random_below(2),
+                            .minio_root = random_below(2),
+                            .minio_options = random_below(2),
+                            .minio_openid = random_below(2),
+                            .minio_openid_full = random_below(2),
+                            .replicas = 1 + random_below(PLACEMENT_BEST_MAX),
+                            .fixed_replicas = random_below(2)};
     random_id(token->store);
     random_volumes(&token->volumes);
-    for (unsigned count = 1 + below(100); count; count--)
-        buf_addc(&token->secret, (char)below(256));
+    for (unsigned count = 1 + random_below(100); count; count--)
+        buf_addc(&token->secret, (char)random_below(256));
     random_text(text);
     buf_adds(&token->ca, text);
     random_text(text);
@@ -170,9 +176,11 @@ START_TEST(tokens_survive_and_truncated_ones_are_refused)
                   buf_equal(&token.ca_key, &parsed.ca_key));
         assert_same_volumes(&token.volumes, &parsed.volumes);
         token_free(&parsed);
-        ck_assert_ptr_nonnull(token_parse(&parsed, text.data, below((unsigned)text.len - 1)));
+        ck_assert_ptr_nonnull(
+            token_parse(&parsed, text.data, random_below((unsigned)text.len - 1)));
         token_free(&parsed);
 
+        /* The token is also found between other lines of output. */
         SCOPED_BUF noisy = BUF_INIT;
         char greeting[DISK_PATH_SIZE];
         random_text(greeting);
@@ -186,6 +194,8 @@ START_TEST(tokens_survive_and_truncated_ones_are_refused)
 }
 END_TEST
 
+/* Each row replaces the first `from` in a valid token with `to`. Renaming a member to "x" removes
+ * it. `cause` is a part of the expected error, or NULL if the token must be accepted. */
 START_TEST(incomplete_and_newer_tokens_are_refused)
 {
     static const struct {

@@ -1,4 +1,10 @@
-/* The rule by which `larder rebuild` and `larder restore` suspect a separate store. */
+/*
+ * The rule by which `larder rebuild` and `larder restore` suspect a separate store.
+ *
+ * A master claims every disk that it reaches for its epoch, which is one run of that master. A
+ * volume in another epoch than the index's disk was therefore either down, or used by another
+ * master. The command runs on the host "a".
+ */
 #include "tests/unit/suite.h"
 #include "tools/larder/commands/machine/new_index_plan.h"
 
@@ -10,7 +16,7 @@ START_TEST(only_another_master_suggests_a_separate_store)
 {
     static const struct {
         const char *name;
-        struct owner home, other;
+        struct owner home, other; /* The owners of the index's disk and of another volume. */
         bool expected;
     } cases[] = {
         {"one master", OWNER("1", "a:3000"), OWNER("1", "a:3000"), false},

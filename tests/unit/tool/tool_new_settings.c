@@ -49,7 +49,7 @@ START_TEST(each_spelling_gives_the_same_lines)
 }
 END_TEST
 
-START_TEST(mistakes_and_other_jobs_are_refused)
+START_TEST(mistakes_and_settings_that_it_cannot_change_are_refused)
 {
     static const struct {
         const char *name, *arguments;
@@ -83,7 +83,7 @@ END_TEST
 
 START_TEST(a_harmful_change_needs_confirmation)
 {
-    enum { REPLICAS = 2 };
+    enum { REPLICAS = 2 }; /* The store's number of replicas before the change. */
     static const struct {
         const char *name, *arguments;
         bool has_other_machines, asks;
@@ -115,7 +115,7 @@ END_TEST
 int main(void)
 {
     const TTest *const tests[] = {each_spelling_gives_the_same_lines,
-                                  mistakes_and_other_jobs_are_refused,
+                                  mistakes_and_settings_that_it_cannot_change_are_refused,
                                   a_harmful_change_needs_confirmation, NULL};
     Suite *suite = suite_create("new_settings");
     (void)suite_case(suite, "new_settings", tests);

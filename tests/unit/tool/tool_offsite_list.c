@@ -1,4 +1,9 @@
-/* The list of an off-site copy, the rules that judge its files, and the choice of nights to keep.
+/*
+ * The list of an off-site copy, the rules that judge its files, and the choice of nights to keep.
+ *
+ * `larder offsite` copies the store's objects to a target. The list records which files the target
+ * holds, with their sizes and MD5s. A night is an earlier state of the target, which is kept as a
+ * directory of hard links.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,6 +16,7 @@
 
 /* --- The text --- */
 
+/* Writes the list as text, which begins with the entry at `first` and wraps around. */
 static void write_text(const struct copy_list *list, size_t first, struct buf *text)
 {
     FILE *file = tmpfile();
@@ -32,7 +38,7 @@ static void parse_text(struct copy_list *list, const char *text, size_t len)
     }
 }
 
-static void fill(struct copy_list *list, unsigned *state)
+static void add_random_entries(struct copy_list *list, unsigned *state)
 {
     for (int left = 1 + rand_r(state) % 2000; left; left--) {
         char name[32];
@@ -51,7 +57,7 @@ START_TEST(a_list_is_read_back_unless_it_is_cut_or_changed)
         unsigned state = seed;
         struct copy_list list = {.time_ms = seed, .is_complete = seed % 2}, parsed = {0};
         SCOPED_BUF text = BUF_INIT;
-        fill(&list, &state);
+        add_random_entries(&list, &state);
         write_text(&list, seed, &text);
 
         parse_text(&parsed, text.data, text.len);
@@ -66,6 +72,7 @@ START_TEST(a_list_is_read_back_unless_it_is_cut_or_changed)
         }
         ck_assert_uint_eq(equal, list.count);
 
+        /* A text that is truncated, or has one flipped bit, is not valid. */
         size_t at = (size_t)rand_r(&state) % text.len;
         parse_text(&parsed, text.data, at);
         ck_assert_msg(parsed.text != LIST_VALID, "seed %u", seed);
@@ -86,8 +93,29 @@ static bool has(const char *words, const char *word)
     return strstr(words, word) != NULL;
 }
 
-/* The first character is the state, or 'u' for an unlisted file. Without other words, the file is
- * present with the listed size, and the store has had the listed object throughout. */
+/*
+ * Makes an entry from a row's name. The first character is the state in the list:
+ *
+ *   =  LIST_HELD       The file has the listed content.
+ *   !  LIST_CORRUPT    The file should have that content, and awaits a repair.
+ *   ?  LIST_UNCHECKED  The file has the listed size, but perhaps another content.
+ *   ~  LIST_CUT_SHORT  The file is unchecked, and its copying seems not to have finished.
+ *   -  LIST_LACKING    The object could not be copied.
+ *   u  LIST_UNLISTED   The list does not have the name.
+ *
+ * Without other words, the file is present with the listed size, and the store has had the listed
+ * object throughout. The words change that:
+ *
+ *   absent, shorter, longer  The file is missing, or has another size.
+ *   no-md5                   The list has no MD5 for the file.
+ *   changing                 The job may have replaced or deleted the file since it was listed.
+ *   read-old, -new, -other   The file was read, and has the listed MD5, the new one, or neither.
+ *   overwritten, deleted     The store has a new object, or has no object any more.
+ *   touched                  The store's object has the same content, but a later time.
+ *   busy                     The store's object changed during the comparison.
+ *   known                    The list told the file's content when the comparison began.
+ *   copied                   rclone has copied the object, or finds no difference.
+ */
 static struct list_entry entry_of(const char *words)
 {
     const struct list_content old = {10, 1, {!has(words, "no-md5")}}, new = {10, 2, {2}};
@@ -145,13 +173,14 @@ START_TEST(a_file_is_faulty_only_if_the_list_proves_it)
 }
 END_TEST
 
+/* The word "failed" means that a change to the target has failed or was withheld. */
 START_TEST(the_next_list_says_what_the_target_holds)
 {
     static const struct {
         const char *name;
         enum list_state state;
-        unsigned char md5;
-        bool is_due;
+        unsigned char md5; /* The listed MD5: 1 is the old one, 2 the new one, and 0 none. */
+        bool is_due;       /* The file differs, is corrupt, or may have outdated metadata. */
     } rows[] = {
         {"=", LIST_HELD, 1, false},
         {"= no-md5", LIST_HELD, 0, false},
@@ -189,15 +218,19 @@ END_TEST
 
 /* --- The nights --- */
 
+/* Nights are kept for 30 days. At any age, the newest complete night stays, and so does the last
+ * night of each of the 7 latest days that have one. Nights in the future stay too, but displace no
+ * others. An incomplete night that is neither the first nor the last of its day is dropped once 7
+ * nights follow it. */
 START_TEST(pruning_never_loses_the_past)
 {
     /* Each night has its age in days, and a letter: 'c' if it is complete and otherwise 'i', in
-     * upper case if it is kept for 30 days. */
+     * upper case if it must be kept. Today is day 1000. */
     static const struct {
         const char *name, *nights;
     } rows[] = {
         {"usual", "31c 29C 7C 6C 5C 4C 3C 2C 1C 1C"},
-        {"from the drawer", "97c 96C 95C 94C 93C 92C 91c 91C 0C"},
+        {"a disk that was unused for 90 days", "97c 96C 95C 94C 93C 92C 91c 91C 0C"},
         {"long incomplete", "91c 90C 80i 7I 6I 5I 4I 3I 2I 1I"},
         {"retries", "90C 80C 1I 1i 1C 1i 1I 0I 0i 0I 0I 0I 0I 0I 0I 0I"},
         {"wrong clock", "91C 90C -1C -2C -3C -4C -5C -6C -7C"},

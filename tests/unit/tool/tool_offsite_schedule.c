@@ -1,4 +1,5 @@
-/* When the next night of a copy begins, and how long nights are kept. */
+/* When the next nightly off-site copy begins, and how long nights are kept. A night is an earlier
+ * state of the copy. */
 #include <stdlib.h>
 
 #include "common/format/iso_time.h"
@@ -13,6 +14,9 @@ static time_t time_of(const char *text)
     return (time_t)(ms / 1000);
 }
 
+/* A copy begins when the local clock next reaches 03:00. Each case has the present time and the
+ * next start. In 2027, the clock skips from 03:00 to 04:00 on March 28, and repeats that hour on
+ * October 31. */
 START_TEST(summer_time_in_helsinki_skips_no_night)
 {
     static const char *const cases[][2] = {
@@ -31,6 +35,8 @@ START_TEST(summer_time_in_helsinki_skips_no_night)
 }
 END_TEST
 
+/* --keep rounds up to complete days. It refuses a period of less than a day, such as "30" or "6m",
+ * whose author probably meant days or months. */
 START_TEST(a_period_is_whole_days)
 {
     static const struct {
@@ -48,11 +54,12 @@ START_TEST(a_period_is_whole_days)
 }
 END_TEST
 
+/* Without --keep, the period is 30 days, or the age of the oldest night if that is more. */
 START_TEST(the_default_covers_the_nights_that_exist)
 {
     enum { TODAY = 1000 };
     static const struct {
-        uint64_t count, oldest_day, days;
+        uint64_t count, oldest_day, days; /* The nights that exist, and the expected period. */
     } cases[] = {{0, 0, 30}, {1, TODAY - 5, 30}, {1, TODAY - 365, 365}, {1, TODAY + 99, 30}};
 
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {

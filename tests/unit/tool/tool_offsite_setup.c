@@ -1,4 +1,6 @@
-/* The token of `larder offsite`, and the rules by which `setup` accepts a TARGET. */
+/* The token of `larder offsite`, and the rules by which `setup` accepts a TARGET. TARGET is the
+ * directory or the rclone remote that receives the copy of the store. The token tells the copying
+ * machine how to reach the store. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -29,6 +31,7 @@ START_TEST(a_token_survives_pasting_but_not_truncation)
         for (int left = rand_r(&state) % 500; left; left--)
             buf_addc(&token.ca, (char)(1 + rand_r(&state) % 127));
 
+        /* The pasted token follows a greeting, and has line breaks at random places. */
         SCOPED_BUF text = BUF_INIT, pasted = BUF_INIT;
         offsite_token_format(&token, &text);
         buf_adds(&pasted, "Welcome to store1.\r\n" OFFSITE_TOKEN_PREFIX);
@@ -50,13 +53,16 @@ END_TEST
 START_TEST(a_token_needs_valid_members)
 {
     static const struct {
-        const char *store, *masters, *access_key, *secret_key;
+        const char *name, *store, *masters, *access_key, *secret_key;
         bool is_valid;
     } cases[] = {
-        {STORE, "a:1", "k", "s", true},     {STORE, "a:1", "", "", true},
-        {"0123", "a:1", "k", "s", false},   {STORE, "", "k", "s", false},
-        {STORE, "a:1", "k", "", false},     {STORE, "a:1", "k k", "s", false},
-        {STORE, "a:1", "k", "s\\n", false},
+        {"all members", STORE, "a:1", "k", "s", true},
+        {"no access key", STORE, "a:1", "", "", true},
+        {"a short store ID", "0123", "a:1", "k", "s", false},
+        {"no master", STORE, "", "k", "s", false},
+        {"an access key without its secret key", STORE, "a:1", "k", "", false},
+        {"a space in the access key", STORE, "a:1", "k k", "s", false},
+        {"a newline in the secret key", STORE, "a:1", "k", "s\\n", false},
     };
 
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
@@ -67,11 +73,12 @@ START_TEST(a_token_needs_valid_members)
             cases[i].store, cases[i].masters, cases[i].access_key, cases[i].secret_key);
         buf_adds(&text, OFFSITE_TOKEN_PREFIX);
         base64_add(&text, json.data, json.len);
-        ck_assert_msg(parses(text.data, text.len) == cases[i].is_valid, "case %zu", i);
+        ck_assert_msg(parses(text.data, text.len) == cases[i].is_valid, "%s", cases[i].name);
     }
 }
 END_TEST
 
+/* Each case has the TARGET as it was typed, and its normal spelling, or "" if it is refused. */
 START_TEST(a_target_has_one_spelling)
 {
     static const char *const cases[][2] = {
@@ -92,6 +99,15 @@ START_TEST(a_target_has_one_spelling)
 }
 END_TEST
 
+/*
+ * A marker in TARGET says of which store it is a copy. The words in `facts` mean:
+ *
+ *   files, folders  TARGET has these at its top.
+ *   stray           One of its folders has the name of no bucket in the store.
+ *   configured      An earlier setup on this machine has written a marker there.
+ *   empty-store     The store is empty, so TARGET may be the copy of a lost store.
+ *   take-over       The user has given --take-over.
+ */
 START_TEST(a_target_is_empty_or_a_copy_of_the_store)
 {
     static const struct {

@@ -1,4 +1,5 @@
-/* Which differences in tags and ACLs keep an old disk from being erased. */
+/* Which differences in tags and ACLs keep an old disk from being erased. They are header lines in a
+ * sidecar, which is an internal object that overrides these properties of another object. */
 #include "common/format/objects/properties.h"
 #include "common/format/objects/tags.h"
 #include "tests/unit/rows.h"
@@ -8,11 +9,12 @@
 #define TAGS(text) PROPERTY_TAGS ": " text "\n"
 #define ACL(text)  PROPERTY_ACL ": " text "\n"
 
-START_TEST(values_are_compared)
+START_TEST(missing_tags_or_another_acl_keep_the_disk)
 {
     static const struct row {
-        const char *name, *ours, *theirs;
-        bool lacks;
+        const char *name;
+        const char *ours, *theirs; /* The lines in the store, and those on the old disk. */
+        bool lacks;                /* The store lacks the old disk's tags, or has another ACL. */
     } rows[] = {
         {"another order", TAGS("t=a") ACL("ann"), ACL("ann") TAGS("t=a"), false},
         {"no tags", "", TAGS("t=a"), true},
@@ -34,7 +36,7 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {values_are_compared, NULL};
+    const TTest *const tests[] = {missing_tags_or_another_acl_keep_the_disk, NULL};
     Suite *suite = suite_create("tool/old_sidecar");
     (void)suite_case(suite, "rules", tests);
     return suite_run(suite);

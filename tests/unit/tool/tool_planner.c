@@ -1,5 +1,11 @@
-/* The planner asserts its transitions. No roster that can be read may trigger an assertion, even if
- * it has a seat twice, or a seat of an unknown machine. The rosters are seeded random ones. */
+/*
+ * Seeded random rosters must not trigger an assertion in the planner of failover.
+ *
+ * The roster lists a store's machines, and says which of them have a seat, which means that they
+ * run a member of etcd. The planner changes the roster to form a cluster, to move a seat, or to
+ * return to one master, and asserts that each transition is allowed. It must cope with any roster
+ * that can be read, even if that has a seat twice, or a seat of an unknown machine.
+ */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,7 +19,7 @@ enum { ROUNDS = 3000, MACHINES = 5, MODES = ROSTER_DISSOLVING + 1 };
 
 static unsigned seed = 1;
 
-static unsigned below(unsigned limit)
+static unsigned random_below(unsigned limit)
 {
     return (unsigned)rand_r(&seed) % limit;
 }
@@ -28,25 +34,29 @@ static struct roster *random_roster(struct member_volumes *volumes)
 {
     struct roster *roster = calloc(1, sizeof *roster);
     ck_assert(roster);
-    *roster = (struct roster){.log = 1 + below(9), .revision = 1, .replicas = 1};
-    roster->mode = below(MODES);
+    *roster = (struct roster){.log = 1 + random_below(9), .revision = 1, .replicas = 1};
+    roster->mode = random_below(MODES);
     /* A cluster that continues to form would contact etcd. */
-    roster->failover = roster->mode == ROSTER_FORMING || !below(4) ? FAILOVER_OFF : FAILOVER_ON;
+    roster->failover =
+        roster->mode == ROSTER_FORMING || !random_below(4) ? FAILOVER_OFF : FAILOVER_ON;
     set_id(roster->store, 0);
-    set_id(roster->founder, below(2) ? 0 : below(MACHINES + 1));
-    for (size_t i = 0, seats = below(2) ? ROSTER_SEATS : below(ROSTER_SEATS); i < seats; i++)
-        set_id(roster->seats[i], below(MACHINES + 1));
+    /* The ID with the number MACHINES belongs to no machine. */
+    set_id(roster->founder, random_below(2) ? 0 : random_below(MACHINES + 1));
+    for (size_t i = 0, seats = random_below(2) ? ROSTER_SEATS : random_below(ROSTER_SEATS);
+         i < seats; i++)
+        set_id(roster->seats[i], random_below(MACHINES + 1));
     for (unsigned i = 0; i < MACHINES; i++) {
         char name[32];
-        struct roster_machine machine = {.volumes = name, .no_etcd = {below(6) ? 0 : 'x'}};
+        struct roster_machine machine = {.volumes = name, .no_etcd = {random_below(6) ? 0 : 'x'}};
         set_id(machine.id, i);
         (void)snprintf(machine.address, sizeof machine.address, "m%u:3000", i);
         (void)snprintf(name, sizeof name, "m%u:3001", i);
         struct member_volume *volume = member_volumes_add(volumes, name, name, false);
         ck_assert(volume && roster_put(roster, &machine));
-        volume->responds = below(8) != 0;
-        volume->removed = below(8) == 0;
+        volume->responds = random_below(8) != 0;
+        volume->removed = random_below(8) == 0;
     }
+    /* The planner then acts on a failure without waiting. */
     ck_assert(roster_set_option(roster, SHARED_DOWN_AFTER, "0"));
     struct roster *copy = roster_copy(roster);
     roster_free(roster);
@@ -61,7 +71,7 @@ static struct json *random_status(void)
                     "\"members\":[{\"address\":\"m0:3000\",\"role\":\"writer\"}],\"etcd\":[");
     for (unsigned i = 0; i < MACHINES; i++)
         buf_addf(&text, "%s{\"url\":\"https://m%u:2998\",\"healthy\":%s}", i ? "," : "", i,
-                 below(4) ? "true" : "false");
+                 random_below(4) ? "true" : "false");
     buf_adds(&text, "]}}");
     struct json *status = json_parse(buf_text(&text), text.len, NULL);
     buf_free(&text);
@@ -86,6 +96,7 @@ START_TEST(any_readable_roster_leads_to_a_readable_one)
         struct roster *next = roster_copy(old);
         ck_assert(next);
         planner_decide(&(struct planner){0}, &machine, &status, next);
+        /* A copy succeeds only if the roster can be read back. */
         struct roster *stored = roster_copy(next);
         ck_assert(stored);
 

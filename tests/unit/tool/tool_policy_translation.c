@@ -1,4 +1,14 @@
-/* The translation of MinIO's bucket policies, and the warnings about what larder will refuse. */
+/*
+ * The translation of MinIO's bucket policies, and the warnings about what larder will refuse.
+ *
+ * A translated policy must never allow a request that MinIO refuses. If a statement cannot be
+ * translated exactly, an Allow is left out, and a Deny is widened. MinIO applies a bucket policy
+ * only to unsigned requests, so every translated Deny gets the condition IF_UNSIGNED.
+ *
+ * The macros build JSON with single quotes. For example, ALLOW(ANYONE TO("GetObject") ON("b/a"))
+ * allows everyone s3:GetObject on the object "a" in the bucket "b". AND separates actions, and
+ * WHEN(IS(operator, key, value)) is a condition, for which PROVIDED() is short.
+ */
 #include "tests/unit/policy_fixture.h"
 #include "tools/larder/import/minio_policy.h"
 #include "tools/larder/import/policy_refusals.h"
@@ -11,21 +21,21 @@
 #define OBJECTS     ON("b/*")
 #define IF_UNSIGNED WHEN(IS_UNSIGNED)
 #define LOCAL       IS("IpAddress", "aws:SourceIp", "10.0.0.0/8")
-#define ODD         IS("StringLike", "jwt:sub", "a")
-#define STORED      IS("StringLike", "s3:ExistingObjectTag/k", "v")
-#define SENT        IS("StringLike", "s3:RequestObjectTag/k", "v")
+#define UNKNOWN_KEY IS("StringLike", "jwt:sub", "a")
+#define STORED_TAG  IS("StringLike", "s3:ExistingObjectTag/k", "v")
+#define SENT_TAG    IS("StringLike", "s3:RequestObjectTag/k", "v")
 #define SOURCE      IS("StringNotLike", "s3:x-amz-copy-source", "b/*")
 #define HAS(key)    "," IS("Null", key, "false")
 #define NO_COPY     "," IS("Null", "s3:x-amz-copy-source", "true")
 
 struct row {
-    const char *name, *from;
-    const char *to;   /* NULL if the statements stay as they are. */
-    const char *note; /* A part of the reported differences, or NULL if there are none. */
+    const char *name, *from; /* `from` has the statements on MinIO. */
+    const char *to;          /* NULL if the statements stay as they are, and "" if none is left. */
+    const char *note;        /* A part of the reported differences, or NULL if there are none. */
     bool trusts_source_ip;
 };
 
-static void expect(const struct row *row)
+static void expect_translation(const struct row *row)
 {
     SCOPED_BUF from = BUF_INIT, to = BUF_INIT;
     struct policy_translation out = {0};
@@ -43,12 +53,16 @@ static void expect(const struct row *row)
     buf_free(&out.differences);
 }
 
+/* MinIO checks most requests for a version as if they were for the object, and lacks some actions,
+ * such as those for ACLs. Each row puts its actions into an Allow and a Deny. `allowed` and
+ * `denied` are the translated actions, or NULL if the statement is dropped. */
 START_TEST(a_deny_gains_actions_and_an_allow_loses_them)
 {
     static const struct {
         const char *actions, *allowed, *denied;
     } rows[] = {
         {TO("GetObject"), "GetObject", "GetObject" AND "GetObjectVersion"},
+        /* On MinIO, this exact name also covers GetObject, but a pattern for it does not. */
         {TO("GetObjectVersion"), "GetObject" AND "GetObjectVersion",
          "GetObject" AND "GetObjectVersion" AND "GetObjectVersionAttributes"},
         {TO("GetObjectVersio?"), NULL, "GetObjectVersion" AND "GetObjectVersionAttributes"},
@@ -78,11 +92,13 @@ START_TEST(a_deny_gains_actions_and_an_allow_loses_them)
             buf_addf(&to, ALLOW(ANYONE TO("%s") OBJECTS), row->allowed);
         if (row->denied)
             buf_addf(&to, DENY(ANYONE TO("%s") OBJECTS IF_UNSIGNED), row->denied);
-        expect(&(struct row){row->actions, from.data, .to = buf_text(&to)});
+        expect_translation(&(struct row){row->actions, from.data, .to = buf_text(&to)});
     }
 }
 END_TEST
 
+/* "s3:*" becomes a list of DeleteBucketPolicy, the `names`, and a Get and a Put for each
+ * setting. */
 START_TEST(a_wildcard_allows_only_what_minio_has)
 {
     static const char *const names[] = {"GetObject",
@@ -125,10 +141,13 @@ START_TEST(a_wildcard_allows_only_what_minio_has)
     FOR_EACH (name, settings)
         buf_addf(&list, AND "Get%s" AND "Put%s", *name, *name);
     buf_addf(&to, ALLOW(ANYONE TO("%s") OBJECTS), list.data);
-    expect(&(struct row){"s3:*", ALLOW(ANYONE TO("*") OBJECTS), .to = to.data});
+    expect_translation(&(struct row){"s3:*", ALLOW(ANYONE TO("*") OBJECTS), .to = to.data});
 }
 END_TEST
 
+/* If a request lacks the key, a condition may hold on MinIO and not on AWS, and then gains
+ * "IfExists". In the opposite case, it gains a test that the request has the key. `to` is NULL if
+ * the condition stays as it is. */
 START_TEST(a_condition_keeps_minios_result_for_an_absent_key)
 {
     static const struct {
@@ -157,7 +176,9 @@ START_TEST(a_condition_keeps_minios_result_for_an_absent_key)
         {"'StringLike':{'s3:x-amz-metadata-directive':'a','s3:x-amz-storage-class':'a','s3:x-amz-"
          "server-side-encryption':'a','s3:x-amz-content-sha256':'a'}",
          NULL},
+        /* On MinIO, aws:Referer is never null, so this test of it is always true. */
         {LOCAL HAS("aws:Referer"), LOCAL},
+        /* MinIO takes these variables for plain text, so "${$}" escapes their dollar signs. */
         {IS("StringLike", "s3:prefix", "$a/${jwt:sub}${ldap:user}${aws:userid}"),
          IS("StringLike", "s3:prefix", "$a/${$}{jwt:sub}${$}{ldap:user}${$}{aws:userid}")},
     };
@@ -169,7 +190,7 @@ START_TEST(a_condition_keeps_minios_result_for_an_absent_key)
         SCOPED_BUF from = BUF_INIT, to = BUF_INIT;
         buf_addf(&from, ALLOW(READ OBJECTS WHEN("%s")), row->from);
         buf_addf(&to, ALLOW(READ OBJECTS WHEN("%s")), or_else(row->to, row->from));
-        expect(&(struct row){row->from, from.data, to.data, .trusts_source_ip = true});
+        expect_translation(&(struct row){row->from, from.data, to.data, .trusts_source_ip = true});
     }
 
     /* A condition on the sender's identity is limited to anonymous clients. */
@@ -180,7 +201,7 @@ START_TEST(a_condition_keeps_minios_result_for_an_absent_key)
                  ALLOW(READ OBJECTS WHEN(
                      "'StringEquals':{'%s':'a','aws:PrincipalType':'Anonymous'}," SOURCE)),
                  *key);
-        expect(&(struct row){*key, from.data, .to = to.data});
+        expect_translation(&(struct row){*key, from.data, .to = to.data});
     }
 }
 END_TEST
@@ -200,11 +221,11 @@ START_TEST(a_statement_never_allows_more_than_on_minio)
          .note = "2 was left out, because MinIO ignores"},
         {"a key that is never absent",
          ALLOW(READ OBJECTS WHEN("'Null':{'aws:Referer':true,'aws:UserAgent':false}"))
-             DENY(READ OBJECTS WHEN(IS("Null", "aws:Referer", "true") "," ODD)),
+             DENY(READ OBJECTS WHEN(IS("Null", "aws:Referer", "true") "," UNKNOWN_KEY)),
          .to = ""},
-        {"an unknown key", ALLOW(READ OBJECTS WHEN(ODD)), "",
+        {"an unknown key", ALLOW(READ OBJECTS WHEN(UNKNOWN_KEY)), "",
          .note = "1 was left out, because larder cannot evaluate its jwt:sub"},
-        {"an unknown key in a Deny", DENY(WRITE OBJECTS WHEN(ODD "," SOURCE)),
+        {"an unknown key in a Deny", DENY(WRITE OBJECTS WHEN(UNKNOWN_KEY "," SOURCE)),
          DENY(WRITE OBJECTS WHEN(SOURCE "," IS_UNSIGNED)), .note = "1 denies more"},
         {"an unknown operator", ALLOW(READ OBJECTS PROVIDED("BinaryEquals", "s3:prefix", "a")), "",
          .note = "BinaryEquals"},
@@ -215,7 +236,7 @@ START_TEST(a_statement_never_allows_more_than_on_minio)
          ALLOW(READ OBJECTS PROVIDED("StringLike", "s3:prefix", "a','${jwt:a}${aws:Referer}")), "",
          .note = "s3:prefix"},
         {"two tests that become one",
-         ALLOW(READ OBJECTS WHEN(STORED
+         ALLOW(READ OBJECTS WHEN(STORED_TAG
                                  "," IS("ForAnyValue:StringLike", "s3:RequestObjectTag/k", "w"))),
          "", .note = "ObjectTag/k"},
         {"a contradiction",
@@ -237,7 +258,7 @@ START_TEST(a_statement_never_allows_more_than_on_minio)
     };
 
     FOR_EACH (row, rows)
-        expect(row);
+        expect_translation(row);
 }
 END_TEST
 
@@ -245,35 +266,40 @@ END_TEST
     ANYONE TO("GetObjectTagging" AND "GetObjectVersionTagging" AND "DeleteObjectTagging" AND       \
               "DeleteObjectVersionTagging")
 
+/* Whichever key a condition names, MinIO tests the stored tags for downloads and for reading or
+ * deleting tags, and otherwise the request's tags. It does not see the tags of a copy's source, so
+ * those never allow a copy (NO_COPY). */
 START_TEST(both_keys_for_tags_test_the_tags_that_minio_tests)
 {
     static const struct row rows[] = {
-        {"a download", ALLOW(READ_ANY OBJECTS WHEN(SENT "," LOCAL)),
-         ALLOW(READ_ANY OBJECTS WHEN(STORED "," LOCAL NO_COPY)), .trusts_source_ip = true},
-        {"stored tags", ALLOW(OF_TAGS OBJECTS WHEN(SENT)),
-         .to = ALLOW(OF_TAGS OBJECTS WHEN(STORED))},
-        {"a Deny for stored tags", DENY(OF_TAGS OBJECTS WHEN(SENT)),
-         .to = DENY(OF_TAGS OBJECTS WHEN(STORED "," IS_UNSIGNED))},
+        {"a download", ALLOW(READ_ANY OBJECTS WHEN(SENT_TAG "," LOCAL)),
+         ALLOW(READ_ANY OBJECTS WHEN(STORED_TAG "," LOCAL NO_COPY)), .trusts_source_ip = true},
+        {"stored tags", ALLOW(OF_TAGS OBJECTS WHEN(SENT_TAG)),
+         .to = ALLOW(OF_TAGS OBJECTS WHEN(STORED_TAG))},
+        {"a Deny for stored tags", DENY(OF_TAGS OBJECTS WHEN(SENT_TAG)),
+         .to = DENY(OF_TAGS OBJECTS WHEN(STORED_TAG "," IS_UNSIGNED))},
         {"both kinds of action",
-         ALLOW(ANYONE TO("GetObject" AND "PutObjectTagging") OBJECTS WHEN(STORED)),
-         .to = ALLOW(READ OBJECTS WHEN(STORED NO_COPY))
-             ALLOW(ANYONE TO("PutObjectTagging") OBJECTS WHEN(SENT))},
-        {"a Deny covers every copy", DENY(READ OBJECTS WHEN(SENT "," SOURCE)),
-         .to = DENY(READ_ANY OBJECTS WHEN(STORED "," SOURCE "," IS_UNSIGNED))
+         ALLOW(ANYONE TO("GetObject" AND "PutObjectTagging") OBJECTS WHEN(STORED_TAG)),
+         .to = ALLOW(READ OBJECTS WHEN(STORED_TAG NO_COPY))
+             ALLOW(ANYONE TO("PutObjectTagging") OBJECTS WHEN(SENT_TAG))},
+        {"a Deny covers every copy", DENY(READ OBJECTS WHEN(SENT_TAG "," SOURCE)),
+         .to = DENY(READ_ANY OBJECTS WHEN(STORED_TAG "," SOURCE "," IS_UNSIGNED))
              DENY(READ_ANY OBJECTS WHEN(IS_UNSIGNED HAS("s3:x-amz-copy-source")))},
-        {"a download that tests the source", ALLOW(READ OBJECTS WHEN(SOURCE "," STORED)), "",
+        {"a download that tests the source", ALLOW(READ OBJECTS WHEN(SOURCE "," STORED_TAG)), "",
          .note = "copy-source"},
-        {"an upload that tests the source", .from = ALLOW(WRITE OBJECTS WHEN(SOURCE "," SENT))},
+        {"an upload that tests the source", .from = ALLOW(WRITE OBJECTS WHEN(SOURCE "," SENT_TAG))},
     };
 
     FOR_EACH (row, rows)
-        expect(row);
+        expect_translation(row);
 }
 END_TEST
 
 #define LOCAL_DENY(on) DENY(WRITE on WHEN(LOCAL))
 #define TRANSLATED(on) DENY(WRITE on WHEN(LOCAL "," IS_UNSIGNED))
 
+/* Unless aws:SourceIp is trusted, an Allow is left out if it tests the address, or if a Deny that
+ * may limit it does. A number in a note is the position of the statement. */
 START_TEST(an_allow_that_depends_on_addresses_is_withheld)
 {
     static const struct row rows[] = {
@@ -302,7 +328,7 @@ START_TEST(an_allow_that_depends_on_addresses_is_withheld)
     };
 
     FOR_EACH (row, rows)
-        expect(row);
+        expect_translation(row);
 }
 END_TEST
 
@@ -320,6 +346,8 @@ START_TEST(patterns_overlap_unless_their_starts_differ)
 }
 END_TEST
 
+/* The translation has space for 31 conditions in a statement, apart from two that it adds
+ * itself. */
 START_TEST(an_allow_with_too_many_conditions_is_left_out)
 {
     SCOPED_BUF keys = BUF_INIT;
@@ -327,8 +355,8 @@ START_TEST(an_allow_with_too_many_conditions_is_left_out)
         SCOPED_BUF from = BUF_INIT;
         buf_addf(&keys, ",'s3:RequestObjectTag/%d':'v'", count);
         buf_addf(&from, ALLOW(WRITE OBJECTS WHEN("'StringLike':{%s}")), keys.data + 1);
-        expect(&(struct row){"many tags", from.data, count < 32 ? NULL : "",
-                             .note = count < 32 ? NULL : "left out"});
+        expect_translation(&(struct row){"many tags", from.data, count < 32 ? NULL : "",
+                                         .note = count < 32 ? NULL : "left out"});
     }
 }
 END_TEST
@@ -340,11 +368,25 @@ struct warnings {
     const char *topics; /* A phrase from each expected line, separated by commas. */
 };
 
+/*
+ * Checks the warnings about requests that MinIO allows, but larder may refuse. The buckets "safe"
+ * and "vault" have object lock. The topics stand for these requests:
+ *
+ *   versions   requests for versions
+ *   missing    downloads of missing objects, which get 403 instead of 404
+ *   with tags  uploads with tags
+ *   tagged     copies of tagged objects
+ *   lock       requests that set a lock
+ *   ACLs       requests for ACLs, and for settings such as logging
+ *   on tags    requests under a condition on tags
+ *   lack       requests that lack a value which a condition tests
+ */
 static void expect_warnings(const struct warnings *row, bool is_of_user)
 {
     static const char *const topics[] = {"versions", "missing", "with tags", "tagged",
                                          "lock",     "ACLs",    "on tags",   "lack"};
     SCOPED_BUF text = BUF_INIT, lines = BUF_INIT, found = BUF_INIT;
+    /* A user has a list of policies. Here, an empty policy precedes the row's. */
     add_json(&text, is_of_user ? "[{'Statement':[]}," : "");
     add_policy(&text, row->statements);
     add_json(&text, is_of_user ? "]" : "");
@@ -379,7 +421,7 @@ START_TEST(the_refusals_of_anonymous_requests_are_named)
         {ALLOW(ANYONE TO("DeleteObjectVersion") OBJECTS), ""},
         {DENY(LIST ON("b")), ""},
         {ALLOW(WRITE OBJECTS), "with tags, tagged"},
-        {ALLOW(ANYONE TO("PutObject*") ON("vault/*") WHEN(SENT)), "tagged, lock, on tags"},
+        {ALLOW(ANYONE TO("PutObject*") ON("vault/*") WHEN(SENT_TAG)), "tagged, lock, on tags"},
         {ALLOW(ANYONE TO("PutObjectRetention") ON("safe/*")), "lock"},
         {ALLOW(ANYONE TO("GetBucket*") ON("b")), "ACLs"},
         {ALLOW(LIST ON("b") PROVIDED("Null", "s3:versionid", "false")), "versions"},
@@ -420,7 +462,7 @@ START_TEST(the_refusals_of_a_users_requests_are_named)
         {ALLOW(TO("*") OBJECTS), ""},
         {ALLOW(TO("GetBucketPolicy") OBJECTS), "ACLs"},
         {ALLOW(TO("GetBucketPolicy") ON("b/a*")), ""},
-        {ALLOW(READ OBJECTS WHEN(STORED "," LOCAL)), "on tags"},
+        {ALLOW(READ OBJECTS WHEN(STORED_TAG "," LOCAL)), "on tags"},
         {ALLOW(READ OBJECTS PROVIDED("StringLike", "aws:Referer", "*")), "lack"},
         {ALLOW(READ OBJECTS PROVIDED("StringNotLike", "aws:Referer", "a")), ""},
         {ALLOW(READ OBJECTS PROVIDED("ForAnyValue:StringLike", "aws:Referer", "*")), ""},

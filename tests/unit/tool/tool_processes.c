@@ -15,12 +15,16 @@ START_TEST(a_start_after_the_signal_to_stop_leaves_no_process_behind)
     ck_assert(processes_start(process));
     pid_t first = process->child.pid;
 
+    /* The supervisor receives this signal through a signalfd, and marks every process as
+     * unwanted. */
     ck_assert_int_eq(raise(SIGTERM), 0);
     ck_assert(!processes_wait(processes, 0));
     ck_assert(!process->wanted);
+
+    /* The first child still runs. If a second child took its place, nothing would stop it. */
     ck_assert(processes_start(process));
     processes_stop(processes);
-    ck_assert_int_eq(kill(first, 0), -1);
+    ck_assert_int_eq(kill(first, 0), -1); /* The first child no longer exists. */
     processes_free(processes);
 }
 END_TEST

@@ -1,4 +1,11 @@
-/* How `larder bucket --public` reads and changes a policy that other clients may have written. */
+/*
+ * How `larder bucket --public` reads and changes a policy that other clients may have written.
+ *
+ * To open a bucket is to let everyone download every object. To close it is to take downloads and
+ * listings out of the statements for everyone. The macros build JSON with single quotes. For
+ * example, ALLOW(ANYONE TO("GetObject") ON("b/a")) allows everyone to download the object "a" in
+ * the bucket "b", and PROVIDED(operator, key, value) adds a condition.
+ */
 #include "common/base/json.h"
 #include "tests/unit/policy_fixture.h"
 #include "tools/larder/api/buckets/public_policy.h"
@@ -8,7 +15,7 @@
 #define DOWNLOADS TO("GetObject") OBJECTS
 #define OPEN      ALLOW(ANYONE DOWNLOADS)
 #define OWN_ID    ",'Sid':'LarderPublicDownloads'"
-#define OWN       ALLOW(OWN_ID ",'Principal':'*'" DOWNLOADS)
+#define OWN       ALLOW(OWN_ID ",'Principal':'*'" DOWNLOADS) /* The statement that larder adds. */
 #define IF_LOCAL  PROVIDED("IpAddress", "aws:SourceIp", "10.0.0.1")
 
 static struct json *parse(const char *statements)
@@ -20,6 +27,7 @@ static struct json *parse(const char *statements)
     return policy;
 }
 
+/* Opens (`on`) or closes the bucket, and checks that the policy then has the statements `to`. */
 static void expect_change(const char *name, const struct json *policy, bool on, const char *to)
 {
     SCOPED_BUF out = BUF_INIT, wanted = BUF_INIT;
@@ -33,7 +41,7 @@ START_TEST(public_downloads_are_recognized_and_closed)
     static const struct {
         const char *name, *statements;
         bool is_public;
-        const char *closed; /* NULL if closing changes nothing. */
+        const char *closed; /* The statements after closing, or NULL if nothing changes. */
     } rows[] = {
         {"larder's own", OWN, true, ""},
         {"another spelling",
@@ -99,7 +107,7 @@ START_TEST(a_deny_stays_and_may_shut_the_bucket)
 {
     static const struct {
         const char *deny;
-        bool shuts;
+        bool shuts; /* The Deny forbids all anonymous downloads, despite the Allow. */
     } rows[] = {
         {DENY(ANYONE DOWNLOADS), true},
         {DENY(ANYONE DOWNLOADS PROVIDED("StringEquals", "aws:principaltype", "Anonymous")), true},
@@ -123,6 +131,9 @@ START_TEST(a_deny_stays_and_may_shut_the_bucket)
 }
 END_TEST
 
+/* `on` is the wanted value of --public. RULES_BESIDE selects the statements that this value does
+ * not express, RULES_IN_THE_WAY those that would keep it from taking effect, and RULES_REPLACED
+ * those of other clients that it changes. */
 START_TEST(the_statements_that_matter_are_described)
 {
 #define SECOND "The policy statement at position 2 "

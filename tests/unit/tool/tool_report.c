@@ -1,16 +1,25 @@
-/* When a setting in the report of `larder server` counts as left over from a deleted line. */
+/*
+ * When a setting in the report of `larder server` counts as left over from a deleted line.
+ *
+ * The report lists the settings in force, and where each comes from. The disks or the store
+ * remember some settings, so deleting a line from a file may leave its value in force. larder warns
+ * of that. Each case has a setting's row in the previous report, and its row at this start.
+ */
 #include "tests/unit/suite.h"
 #include "tools/larder/server/settings/report.h"
 
 struct state {
     enum setting_origin origin;
-    const char *value, *place, *file;
+    const char *value;
+    const char *place; /* The FILE:LINE that gives the setting, or "command line". */
+    const char *file;  /* The file that has the line, or had it before it was deleted. */
 };
 
 static const struct {
     struct state before, now;
     bool is_left_over;
 } cases[] = {
+    /* The line was deleted, but the disks or the store remember its value. */
     {{FROM_FILE, "a", "/f:1", "/f"}, {FROM_DISK, "a", "", ""}, true},
     {{FROM_FILE, "a", "/f:1", "/f"}, {FROM_STORE, "a", "", ""}, true},
     /* The warning outlasts further starts, until another machine changes the value. */

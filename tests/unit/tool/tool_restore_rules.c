@@ -1,4 +1,5 @@
-/* The rules by which `larder offsite` saves and restores a bucket's settings. */
+/* The rules by which `larder offsite` saves and restores a bucket's settings. A bucket's protection
+ * consists of the Deny statements in its policy, and of its public access block. */
 #include <stdlib.h>
 
 #include "common/base/json_writer.h"
@@ -17,6 +18,7 @@
     "<AccessControlPolicy>" owner "<AccessControlList>" grants                                     \
     "</AccessControlList></AccessControlPolicy>"
 
+/* Returns a bucket as it is saved if the store has this document for the setting `name`. */
 static struct json *bucket_with(const char *name, const char *document)
 {
     SCOPED_BUF text = BUF_INIT;
@@ -45,6 +47,8 @@ START_TEST(only_what_has_an_effect_is_saved)
 }
 END_TEST
 
+/* The restored policy must allow no more than the saved one, whichever tags an object has had. An
+ * Allow that tests stored tags is therefore dropped, and a Deny loses that condition. */
 START_TEST(lost_tags_open_nothing)
 {
     static const struct {
@@ -66,11 +70,13 @@ START_TEST(lost_tags_open_nothing)
         ck_row(restore_depends_on_tags(saved) == (strcmp(row->saved, row->restored) != 0));
     }
 
+    /* A lifecycle rule with a filter on tags depends on them too. */
     SCOPED_JSON *expiring = bucket_with("lifecycle", "<L><Filter><Tag ></Tag></Filter></L>");
     ck_assert(restore_depends_on_tags(expiring));
 }
 END_TEST
 
+/* `saved` is the document in the copy, and `present` is the one that the store has now. */
 START_TEST(missing_protection_is_found)
 {
     static const struct {
@@ -98,6 +104,8 @@ START_TEST(missing_protection_is_found)
 }
 END_TEST
 
+/* The present document replaces the saved one only if it has gained protection, and has lost
+ * none. */
 START_TEST(an_incomplete_copy_saves_only_gains_in_protection)
 {
     static const struct {
@@ -133,12 +141,12 @@ START_TEST(a_file_is_understood_completely_or_refused)
     } rows[] = {
         {"[]", true},
         {"[{\"bucket\":\"My_Files\",\"cors\":\"<a/>\"}]", true},
-        {"[{\"bucket\":\"docs\"}", false},
+        {"[{\"bucket\":\"docs\"}", false}, /* no closing bracket */
         {"[{\"bucket\":\"..\"}]", false},
         {"[{\"bucket\":\"a/b\"}]", false},
-        {"[{\"bucket\":\"docs\",\"later\":\"<a/>\"}]", false},
-        {"[{\"bucket\":\"docs\",\"cors\":\"<a>\"}]", false},
-        {"[{\"bucket\":\"docs\",\"policy\":{}}]", false},
+        {"[{\"bucket\":\"docs\",\"later\":\"<a/>\"}]", false}, /* an unknown setting */
+        {"[{\"bucket\":\"docs\",\"cors\":\"<a>\"}]", false},   /* malformed XML */
+        {"[{\"bucket\":\"docs\",\"policy\":{}}]", false},      /* a document that is no string */
     };
 
     FOR_EACH (row, rows) {
@@ -148,6 +156,9 @@ START_TEST(a_file_is_understood_completely_or_refused)
 }
 END_TEST
 
+/* Each round changes one byte of a valid file. If the file is still accepted, the bucket's name
+ * must be one component of a path, the restored policy must test no stored tags, and the policy
+ * must not seem to lack its own Deny statements. */
 START_TEST(altered_files_keep_the_properties)
 {
     SCOPED_JSON *saved = bucket_with("policy", POLICY(ALLOW(BY_TAG) "," DENY(BY_TAG)));

@@ -1,4 +1,10 @@
-/* Which cluster secrets ask for a new CA, and which secrets and tokens count as revoked. */
+/*
+ * Which cluster secrets ask for a new CA, and which secrets and tokens count as revoked.
+ *
+ * After a leak, an administrator sets a cluster secret that begins with NEW_CA_PREFIX. That
+ * replaces the CA, and revokes the former secret and CA, so that join tokens with either are
+ * refused. The list of revocations holds fingerprints of 16 hexadecimal digits.
+ */
 #include <string.h>
 
 #include "common/base/json.h"
@@ -6,6 +12,7 @@
 #include "tools/larder/server/joining/token.h"
 #include "tools/larder/server/security/certificates.h"
 
+/* At least 32 characters must follow NEW_CA_PREFIX, and this is half of them. */
 #define HALF       "0123456789abcdef"
 #define TEXT(text) ((struct buf){.data = (char *)(text), .len = strlen(text)})
 
@@ -20,7 +27,7 @@ START_TEST(a_secret_asks_for_a_new_ca)
         {"the prefix in the middle", "x" NEW_CA_PREFIX HALF HALF, CA_KEPT},
         {"the shortest request", NEW_CA_PREFIX HALF HALF, CA_REPLACED},
         {"an editor's marks", "\xef\xbb\xbf Larder-New-CA: " HALF HALF "\r\n", CA_REPLACED},
-        {"openssl was missing", NEW_CA_PREFIX "\n", CA_SECRET_TOO_SHORT},
+        {"only the prefix", NEW_CA_PREFIX "\n", CA_SECRET_TOO_SHORT},
         {"white space does not count", NEW_CA_PREFIX HALF "0123456789abcde\n", CA_SECRET_TOO_SHORT},
     };
 
@@ -82,6 +89,7 @@ START_TEST(a_full_list_forgets_the_oldest)
 }
 END_TEST
 
+/* b076fe048aa220c9 is the fingerprint of the secret "old". */
 START_TEST(the_stored_list_is_checked)
 {
     static const struct {

@@ -1,4 +1,11 @@
-/* Which names a search finds, and which items a ranking keeps. */
+/*
+ * Which names a search finds, and which items a ranking keeps.
+ *
+ * A search's text matches a name that contains it, or that matches it as a shell pattern. As a
+ * glob, it matches the last components of a path. A hint is the same text on the master, which may
+ * leave out of a listing the names that match in neither way. The work for one page is limited, and
+ * a hint that has used it up keeps all further names.
+ */
 #include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
@@ -78,6 +85,8 @@ START_TEST(a_hint_keeps_the_matches_of_a_name_and_of_a_glob)
 }
 END_TEST
 
+/* The text is a '*', then `filler` repeatedly, and then `last`. The key consists of the letter 'a',
+ * and never matches, so it is kept only if the comparison costs too much or exceeds a limit. */
 START_TEST(a_costly_hint_filters_only_a_part_of_a_page)
 {
     static const struct row {
@@ -174,6 +183,8 @@ START_TEST(a_glob_matches_the_last_components)
 }
 END_TEST
 
+/* Normalization turns U+FB2C into three characters, and U+0344 into two. The pattern with many
+ * stars must fail without trying every way to split the name. */
 START_TEST(the_longest_names_fit)
 {
     static const char *const pieces[] = {"\ufb2c", "\u0344", "\xff", "a"};

@@ -1,4 +1,12 @@
-/* Which source gives a setting of `larder server` its value, and which lines have no effect. */
+/*
+ * Which source gives a setting of `larder server` its value, and which lines have no effect.
+ *
+ * `larder server` passes settings as arguments to the master and the volume servers, which are the
+ * recipients. Each recipient also reads its "own file", whose lines an argument overrides. Some
+ * settings are remembered by the machine's membership record on its disks, or by the roster, which
+ * is the store's list of machines. A start's "choice" is the value that this machine's sources
+ * give.
+ */
 #include <string.h>
 
 #include "common/base/text.h"
@@ -17,7 +25,7 @@ enum store {
     NO_MASTER   /* This machine runs only volume servers. */
 };
 
-enum ignored { NONE, OPTION, OWN_LINE };
+enum ignored { NONE, OPTION, OWN_LINE }; /* Which source is reported as having no effect. */
 
 static const struct row {
     const char *name, *setting;
@@ -25,12 +33,14 @@ static const struct row {
     const char *text;
     enum setting_origin origin;
     enum ignored ignored;
-    /* The sources. */
+    /* The sources: the command line, the file of --config, the recipient's own file, the
+     * environment, and the record or the roster. */
     const char *option, *line, *own_line, *variable, *remembered;
     enum store store;
-    enum recipient to;
-    bool is_dropped, is_from_minio;
-    bool is_omitted; /* The result is not an argument. */
+    enum recipient to;  /* The recipient, if it is not the setting's usual one. */
+    bool is_dropped;    /* `larder config unset` has dropped the setting. */
+    bool is_from_minio; /* The record has the flag `minio_openid_full`. */
+    bool is_omitted;    /* The recipient must get no argument, although there is a text. */
 } rows[] = {
     {"no source", "cache", NULL, .origin = FROM_DEFAULT},
     {"a line", "cache", "8M", FROM_FILE, .line = "8M"},
@@ -95,6 +105,7 @@ static const struct row {
      .is_dropped = true},
 };
 
+/* Adds the value to a source, unless it is NULL. `file` is NULL for an option or a variable. */
 static void give(struct given **list, const char *name, enum option_kind kind, const char *value,
                  const char *file)
 {
@@ -162,6 +173,7 @@ START_TEST(the_table_agrees_with_the_record_and_the_roster)
     for (enum roster_option i = 0; i < ROSTER_OPTIONS; i++)
         ck_assert(setting_belongs_to_store(settings_find(roster_option_names[i])));
 
+    /* A setting is remembered exactly if the record or the roster has a place for it. */
     bool has_left_command_line = false;
     for (const struct setting_spec *row = settings_table(); row->name; row++) {
         bool has_place = shared_options_find(row->name) != ROSTER_OPTIONS ||
@@ -170,6 +182,7 @@ START_TEST(the_table_agrees_with_the_record_and_the_roster)
             has_place |= strcmp(setting_names[i], row->name) == 0;
         ck_row(has_place == (row->memory != BY_NOTHING));
 
+        /* Names are unique, and the settings that only files accept come last. */
         ck_row(settings_find(row->name) == row);
         ck_row(!has_left_command_line || row->scope >= SCOPE_FILES);
         has_left_command_line = row->scope >= SCOPE_FILES;

@@ -1,4 +1,9 @@
-/* A machine may go only if no object and no client depends on it, and a refusal has fitting advice.
+/*
+ * `larder ok-to-stop` lets a machine stop only if no object and no client depends on it, and a
+ * refusal has fitting advice.
+ *
+ * The store has four volumes on the machines "a", "b" and "c", and the question is always whether
+ * "a" may stop. A zone is a group of volumes that may fail together.
  */
 #include "tools/larder/commands/maintenance/stop_rules.h"
 
@@ -15,7 +20,7 @@
 static struct listed_volume volumes[4];
 static struct chosen_volume chosen[] = {{.entry = &volumes[0]}, {.entry = &volumes[1]}};
 static const struct volume_choice machine = {chosen, 2};
-static char error[1024];
+static char error[1024]; /* The last message that was printed. */
 
 __typeof__(output_error) __wrap_output_error PRINTF_LIKE(1, 2);
 void __wrap_output_error(const char *format, ...)
@@ -40,12 +45,13 @@ static struct departure store_of(const char *zones)
 }
 
 static const struct {
-    const char *name, *layout;
-    int64_t zones, volumes;
+    const char *name, *layout; /* See store_of(). */
+    int64_t zones, volumes;    /* How many may fail without losing an object, or -1 if unknown. */
     enum stop_obstacle expected;
-    uint64_t readable, unreadable;
-    const char *critical;
-    bool is_uncounted, is_restored, is_partial, writes_one;
+    uint64_t readable, unreadable; /* The objects that have no available replica outside "a". */
+    const char *critical;          /* A machine without which the store may stop. */
+    bool is_uncounted;             /* The master has not counted those objects. */
+    bool is_restored, is_partial, writes_one;
 } obstacles[] = {
     {"a spare zone", "aabc", 1, 1, .expected = STOP_NONE},
     {"two spare volumes", "aabc", -1, 2, .expected = STOP_NONE},
@@ -53,8 +59,8 @@ static const struct {
     {"a machine in two zones", "axbc", 1, 1, .expected = STOP_NO_MARGIN},
     {"a dead machine", "--bc", 0, 0, STOP_NONE, .writes_one = true},
     {"a dead machine with objects", "--bc", 0, 0, STOP_LAST_REPLICAS, .unreadable = 1},
-    {"an outdated census", "aabc", 1, 1, STOP_LAST_REPLICAS, .readable = 1},
-    {"no census", "aabc", -1, -1, .expected = STOP_UNKNOWN},
+    {"last replicas despite a spare zone", "aabc", 1, 1, STOP_LAST_REPLICAS, .readable = 1},
+    {"an unknown margin", "aabc", -1, -1, .expected = STOP_UNKNOWN},
     {"no count", "aabc", 1, 1, STOP_UNKNOWN, .is_uncounted = true},
     {"a restored index", "aabc", 1, 1, STOP_UNKNOWN, .is_restored = true},
     {"a shard is down", "aabc", 1, 1, STOP_UNKNOWN, .is_partial = true},
@@ -86,7 +92,7 @@ START_TEST(the_other_members_of_etcd_must_form_a_quorum)
 {
     static const struct {
         const char *name;
-        enum seat_state own, second, third;
+        enum seat_state own, second, third; /* The members of etcd on "a", "b" and "c". */
         enum stop_obstacle expected;
     } rows[] = {
         {"all are up", SEAT_UP, SEAT_UP, SEAT_UP, STOP_NONE},
@@ -125,16 +131,20 @@ START_TEST(masters_that_have_crashed_do_not_count)
         .min_replicas = 2};
     ck_assert(stop_rules_obstacle(&store, &machine, &last) == STOP_NONE);
 
+    /* This tries to connect to the follower and marks it as down, so only "a" is left to serve. */
     departure_check_masters(&store);
     ck_assert(stop_rules_obstacle(&store, &machine, &last) == STOP_CRITICAL);
 }
 END_TEST
 
+/* A scrub checks the stored data for corruption. It is needed if a coded object could not survive
+ * the loss of the machine and of one more volume, because a corrupt block could then not be
+ * repaired. */
 START_TEST(a_scrub_is_needed_without_a_spare_fragment)
 {
     static const struct {
         const char *name, *layout, *code;
-        int64_t zones, volumes;
+        int64_t zones, volumes; /* How many may fail without losing an object. */
         bool expected;
     } rows[] = {
         {"nothing to spare", "aabc", "4+2", 1, 2, true},
@@ -154,6 +164,9 @@ START_TEST(a_scrub_is_needed_without_a_spare_fragment)
 }
 END_TEST
 
+/* Without "a", two volumes remain for objects with the three fragments of 2+1. The advice is to
+ * turn erasure coding off. If the roster, which has the shared settings, shows that this has been
+ * done, the advice is to wait. */
 START_TEST(a_code_that_was_just_set_is_not_advised)
 {
     static char old[] = "2+1", off[] = "off";

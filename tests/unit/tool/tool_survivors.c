@@ -1,4 +1,10 @@
-/* The rule that says whether a store needs a takeover. */
+/*
+ * The rule that says whether a store needs a takeover.
+ *
+ * In a takeover, one surviving machine becomes the only master. A machine has a seat if it runs one
+ * of the three members of etcd, and two of those form a quorum. Each macro describes a machine. If
+ * no takeover is needed, the witness is a machine that shows why.
+ */
 #include <string.h>
 
 #include "tests/unit/rows.h"
@@ -17,14 +23,17 @@
     {                                                                                              \
         .has_seat = true, .responds = true                                                         \
     }
+/* The machine has a quorum, and knows a leader. */
 #define LED                                                                                        \
     {                                                                                              \
         .has_seat = true, .responds = true, .has_index = true, .has_leader = true                  \
     }
+/* Its master runs without a cluster. */
 #define SOLE                                                                                       \
     {                                                                                              \
         .responds = true, .has_index = true, .is_sole = true                                       \
     }
+/* The machine runs, but has no seat. */
 #define FOURTH                                                                                     \
     {                                                                                              \
         .responds = true, .has_index = true                                                        \

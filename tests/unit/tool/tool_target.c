@@ -10,6 +10,14 @@
         fault, fault, fault, fault                                                                 \
     }
 
+/*
+ * `name` is the destination as the user types it, and `source` is the first file or key that goes
+ * there. `faults` has the results for `put` to a key, `put` to a folder, `sync` and `cp`. An
+ * omitted result is TARGET_FINE.
+ *
+ * TARGET_DASH, TARGET_URL and TARGET_DOTS are refused, and the other faults get a warning.
+ * TARGET_LOCAL means that the user may have meant a path on this machine.
+ */
 START_TEST(what_each_command_makes_of_a_target)
 {
     static const struct {
@@ -42,12 +50,13 @@ START_TEST(what_each_command_makes_of_a_target)
         {"usr/", "docs/a", {[TARGET_COPY] = TARGET_LOCAL}},
         {"a.txt", "docs/a", {[TARGET_COPY] = TARGET_LOCAL}},
     };
-    ck_assert_int_eq(chdir("/"), 0);
+    ck_assert_int_eq(chdir("/"), 0); /* This makes "usr/" an existing local directory. */
     FOR_EACH (row, rows)
         for (enum target_use use = TARGET_PUT_KEY; use <= TARGET_COPY; use++) {
             struct target target = {use, row->name, row->name, row->source, false};
             ck_row(target_judge(&target) == row->faults[use]);
 
+            /* --raw turns all checks off. */
             target.raw = true;
             ck_row(target_judge(&target) == TARGET_FINE);
         }

@@ -1,11 +1,18 @@
-/* Tests that the console aborts an upload whose pieces stop arriving. */
+/*
+ * Tests how the console ends uploads, whose pieces arrive in separate requests: it aborts an upload
+ * whose pieces stop arriving, limits their number, and remembers those that were stored.
+ *
+ * upload_begin() gets an upload's ID and size, and upload_end() the HTTP status of its result.
+ */
 #include <pthread.h>
 
 #include "tests/unit/suite.h"
 #include "tools/larder/console/objects/uploads.h"
 
-enum { PAUSE_MS = 1000 };
+enum { PAUSE_MS = 1000 }; /* An upload is aborted if no piece arrives for this long. */
 
+/* Sends "abc" as the piece at `offset` of the upload "id". An accepted piece waits until it is
+ * read. */
 static enum upload_outcome feed(struct uploads *all, uint64_t offset)
 {
     struct buf piece = BUF_INIT, page = BUF_INIT;
@@ -75,9 +82,11 @@ START_TEST(only_a_stored_upload_is_remembered)
     ck_assert_int_eq(uploads_state(all, "id"), UPLOAD_BUSY);
     ck_assert_ptr_null(upload_begin(all, "id", 0));
 
+    /* A failed upload is forgotten, so its ID can be used again. */
     upload_end(upload, 503, &page);
     ck_assert_int_eq(uploads_state(all, "id"), UPLOAD_UNKNOWN);
 
+    /* The ID of a stored upload stays taken, because a browser may repeat its request. */
     upload_end(upload_begin(all, "id", 0), 201, &page);
     ck_assert_int_eq(uploads_state(all, "id"), UPLOAD_STORED);
     ck_assert_int_eq(uploads_state(all, ""), UPLOAD_UNKNOWN);

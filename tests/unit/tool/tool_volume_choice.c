@@ -1,4 +1,6 @@
-/* Which volume an address names if several volumes of the store have it. */
+/* Which volume an address names if several volumes of the store have it. A volume keeps its name in
+ * the store when its address changes. A volume is foreign if the server at its address has the
+ * wrong identity or owner. */
 #include "tools/larder/api/volume_choice.h"
 
 #include <string.h>
@@ -15,7 +17,8 @@ static ptrdiff_t choose(struct listed_volume first, struct listed_volume second,
     ck_assert(volume_choice_find(&choice, &list, text));
     ck_assert_ptr_nonnull(choice.items[0].entry);
     ptrdiff_t position = choice.items[0].entry - items;
-    /* The master gets the name, so it cannot choose the other volume. */
+    /* The master gets the name, so it cannot choose the other volume. A disk such as "/sv01" stays
+     * appended. */
     ck_assert_mem_eq(choice.items[0].name, items[position].name, strlen(items[position].name));
     ck_assert_str_eq(choice.items[0].name + strlen(items[position].name), text + strlen("c:3001"));
     volume_choice_free(&choice);

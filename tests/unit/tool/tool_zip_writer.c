@@ -21,6 +21,7 @@ static void start(struct zip_writer *zip)
     *zip = (struct zip_writer){.send = write_piece, .arg = zip};
 }
 
+/* Adds an entry whose content is its name. */
 static bool add_own_name(struct zip_writer *zip, const char *name)
 {
     return zip_writer_begin(zip, name, false, strlen(name), 0) &&
@@ -41,6 +42,9 @@ static zip_t *finish(struct zip_writer *zip, const char *name)
     return archive;
 }
 
+/* `pattern` is the expected name in the archive, as a pattern of fnmatch(). In an unsafe component,
+ * '_' replaces each offending byte, and a checksum and '~' are put in front. The checksum of an
+ * empty component is 00000000. A final slash makes a directory only if the object `is_empty`. */
 START_TEST(names_stay_in_their_folder)
 {
     static const struct {
@@ -69,6 +73,8 @@ START_TEST(names_stay_in_their_folder)
 }
 END_TEST
 
+/* The number of entries also exceeds 65,535, which is the limit without ZIP64. The buffers must
+ * stay below 3 MiB. */
 START_TEST(many_entries_take_bounded_memory)
 {
     struct zip_writer zip;
@@ -111,6 +117,7 @@ START_TEST(sizes_and_offsets_exceed_32_bits)
 }
 END_TEST
 
+/* The entry is announced with two bytes, but gets only one. */
 START_TEST(a_short_entry_fails)
 {
     struct zip_writer zip = {0};
