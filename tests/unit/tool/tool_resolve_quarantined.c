@@ -1,4 +1,12 @@
-/* What a rebuild makes of quarantined files, and which of them stay uncertain. */
+/*
+ * What a rebuild makes of quarantined files, and which of them stay uncertain.
+ *
+ * A rebuild computes a key's record from the files on the volumes. A quarantined file is a replica
+ * that its volume found corrupt. It is "needed" if its version is known not to have been deleted.
+ * An earlier release did not record that, so its files stay uncertain unless the record explains
+ * them. A generation is the number of a version. A tombstone records that all generations up to its
+ * own are deleted. Garbage is the list of files that the master will remove.
+ */
 #include "tests/unit/tool/resolve_fixture.h"
 
 #include "tools/larder/recovery/uncertain.h"
@@ -12,10 +20,13 @@ static void setup(void)
 
 /* Volume 1 has a quarantined file of generation 500. Volume 0 may have a replica or a tombstone. */
 static const struct {
-    int generation, written, tombstone;
-    int served; /* The generation of the record. */
-    unsigned garbage;
-    bool is_needed, is_lost, is_reported;
+    int generation, written; /* The replica's generation and time. */
+    int tombstone;           /* The tombstone's generation. */
+    int served;              /* The expected generation of the record. */
+    unsigned garbage;        /* The expected number of garbage files. */
+    bool is_needed;          /* This is an input. */
+    bool is_lost;            /* The record lists the quarantined version, which cannot be read. */
+    bool is_reported;        /* The result says that the newest version is in quarantine. */
 } cases[] = {
     /* The file is known to be needed. */
     {NONE, 0, NONE, 500, 0, true, true, true},
@@ -34,7 +45,7 @@ static const struct {
     {NONE, 0, 500, NONE, 1, false, false, false},
 };
 
-START_TEST(a_quarantined_replica)
+START_TEST(only_a_needed_file_in_quarantine_makes_a_record)
 {
     add_mark(&group.quarantined, 1, 500);
     struct scan_file *file = group.quarantined.items;
@@ -55,6 +66,7 @@ START_TEST(a_quarantined_replica)
     ck_assert_int_eq(strcmp(record->md5, MD5_A) == 0, cases[_i].is_lost);
     ck_assert_int_eq(got.quarantined, cases[_i].is_reported);
     ck_assert_uint_eq(record_violations(record, &group.key), 0);
+    /* The record explains the file if it has that generation or a later one, or lists garbage. */
     ck_assert_int_eq(
         uncertain_is_explained(&group.key, (struct version_records){record, NULL}, file),
         cases[_i].served >= 500 || cases[_i].garbage > 0);
@@ -67,6 +79,7 @@ int main(void)
     Suite *suite = suite_create("tool/resolve_quarantined");
     TCase *tcase = suite_case(suite, "quarantined", tests);
     tcase_add_checked_fixture(tcase, setup, end_key);
-    tcase_add_loop_test(tcase, a_quarantined_replica, 0, sizeof cases / sizeof cases[0]);
+    tcase_add_loop_test(tcase, only_a_needed_file_in_quarantine_makes_a_record, 0,
+                        sizeof cases / sizeof cases[0]);
     return suite_run(suite);
 }

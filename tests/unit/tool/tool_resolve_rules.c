@@ -1,5 +1,32 @@
-/* The rules of resolve.h and resolve_forms.h at their boundaries, in a store with two replicas.
- * Each row gives the complete result, in the notation of recovery_notation.h. */
+/*
+ * The rules by which a rebuild or a reconciliation computes a key's record from its files, at their
+ * boundaries (resolve.h and resolve_forms.h).
+ *
+ * The store wants two replicas, and has the volumes a to d. A reconciliation also has the record
+ * from an earlier index, whose backup was made at the time 100000. Each row gives the complete
+ * result, in clauses between commas (recovery_notation.h):
+ *
+ *   5 A a b        Generation (version) 5 with the content A, with replicas on a and b. B is
+ *                  another content, and E the empty one. A "bare" file has no letter, because it
+ *                  lacks the attributes with its MD5 and size.
+ *   a2             Fragment 2 of the code 2+1, on a. If it is "unsealed", it lacks its manifest.
+ *   size=9         The file's size. An object has 10 bytes, unless expected=N gives another size.
+ *                  From 8388608 bytes on, its MD5 may be computed later (md5-pending).
+ *   new            The file's times are 200000 instead of 1000. created= and modified= set one.
+ *   mkv            The file has minikeyvalue's name. "version" and "marker" are the names of a
+ *                  version and of a delete marker.
+ *   tombstone 5 c  Volume c records that all generations up to 5 are deleted.
+ *   quarantined    The volume has found the file corrupt. "needed" means the same, and that the
+ *                  version is known not to have been deleted.
+ *
+ * A record begins with its state. "few" means under-replicated, and "suspect" that all files must
+ * be checked. "garbage" lists the files to remove, and "holder" and "maybe" the volumes that have
+ * or may have a tombstone file. A file is "spared" if the record does not list it at all.
+ *
+ * The key is "/b/k", unless the row names another. "5v" and "5d" are the keys of that object's
+ * version and delete marker 5. "5s" is the key of its sidecar, which holds its tags, ACL and lock.
+ * Keys below /admin/s3 are internal objects.
+ */
 #include "common/base/options/options.h"
 #include "common/protocol/volume_list.h"
 #include "tests/unit/tool/recovery_notation.h"
@@ -10,11 +37,14 @@
 
 static const struct row {
     const char *name, *key, *files;
-    const char *known;              /* The record in the earlier index, or NULL for a rebuild. */
-    const char *without;            /* The volume that is not scanned. */
-    const char *record, *notes;     /* The result; see describe_notes(). */
-    bool webdav, unswept, draining; /* These apply to all volumes. */
-    bool d_has_left, takeover, undated_backup;
+    const char *known;          /* The record in the earlier index, or NULL for a rebuild. */
+    const char *without;        /* The volume that is not scanned. */
+    const char *record, *notes; /* The result; see describe_notes(). */
+    /* All volumes are plain WebDAV servers such as nginx, or are being refilled or drained. */
+    bool webdav, unswept, draining;
+    bool d_has_left;     /* Volume d is no longer part of the store. */
+    bool takeover;       /* The earlier index is that of a cluster's surviving machine. */
+    bool undated_backup; /* The time of the backup is unknown. */
 } rows[] = {
     /* Empty files */
     {"an empty object", .files = "5 E a b", .record = "live 5 E a b"},
@@ -419,7 +449,22 @@ static const struct row {
      .record = "live 5 A a b c", .notes = "moved"},
 };
 
-/* Appends a space and a word for the change, if there is an earlier index, and for each finding. */
+/*
+ * Appends a space and a word for the change, if there is an earlier index, and for each finding.
+ *
+ * Among the changes, "moved" means that only the replicas differ, "work" that only the pending work
+ * may differ, and "kept" that the earlier record stays because the result is uncertain. These
+ * findings are not evident from their names:
+ *
+ *   unproven    This many fragments have lost their attributes.
+ *   reread      The master must read the object's headers from a volume again.
+ *   fell-back   A newer version was skipped, because all its replicas are corrupt.
+ *   may-be-old  The earlier index may have overwritten or deleted this version.
+ *   remembered  The record was made from quarantined files.
+ *   lost        No replica is left of a sidecar or of a bucket's settings.
+ *   presumed    The earlier version is dropped although no tombstone covers it.
+ *   may-hide    A file that may be the latest object is spared, or stays unlinked.
+ */
 static void describe_notes(struct buf *out, const struct resolution *got, bool has_index)
 {
     static const char *const changes[] = {" same",    " new",   " overwritten", " unlinked",
