@@ -1,4 +1,11 @@
-/* Seeded property tests of the attribute user.larder.info. */
+/*
+ * Seeded property tests of the attribute user.larder.info.
+ *
+ * This extended attribute holds a small object's MD5, size and creation time, and must fit into an
+ * ext4 inode. Its text form is "MD5 SIZE CREATED". Its packed form is binary, and also holds an S3
+ * checksum and the Content-Type. Both record whether the write had an epoch, which only a master of
+ * larder sends.
+ */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -41,6 +48,7 @@ START_TEST(test_written_attribute_fits_the_inode_and_is_read_back)
     for (unsigned round = 0; round < ROUNDS; round++) {
         char md5[MD5_HEX + 1], text[COMPACT_ATTRIBUTE_SIZE];
         random_md5(&seed, md5);
+        /* The first rounds have the largest size that is allowed, and one byte more. */
         uint64_t size = round < 4 ? COMPACT_OBJECT_MAX + round / 2 : random_number(&seed);
         uint64_t before_ms = loop_wall_ms();
         bool has_epoch = round % 2;
@@ -107,7 +115,9 @@ END_TEST
 #define TEXT  "5d41402abc4b2a76b9719d911017c592 4096 1798421472307"
 #define CRC32 "Larder-Checksum: CRC32 y/Q5Jg==\n"
 
-/* These bytes are on disks, so they must never change. */
+/* These bytes are on disks, so they must never change. They are a zero, the algorithm (1 for
+ * CRC32), the MD5 in 16 bytes, the size in 3, the creation time in 6, the checksum in 4, and the
+ * Content-Type. Numbers are big-endian. */
 START_TEST(test_layout_of_the_packed_form)
 {
     static const char expected[] =
@@ -123,7 +133,7 @@ START_TEST(test_every_checksum_is_packed_with_any_type_that_fits)
 {
     static const struct {
         const char *headers;
-        size_t type_max;
+        size_t type_max; /* What 27 fixed bytes and the checksum leave of the 60. */
     } cases[] = {{CRC32, 29},
                  {"Larder-Checksum: CRC32C AAAAAA==\n", 29},
                  {"Larder-Checksum: CRC64NVME rosUhgp5mIg=\n", 25},
@@ -146,6 +156,8 @@ START_TEST(test_every_checksum_is_packed_with_any_type_that_fits)
         if (!len)
             continue;
 
+        /* The second byte numbers the algorithms in the order of `cases`. Its top bit is for the
+         * epoch. */
         ck_assert(len <= INODE_VALUE_MAX && value[0] == '\0' && (value[1] & 127) == 1 + round % 5);
         compact_attribute_decode(&got, value, len);
         ck_assert(got.packed);
@@ -160,6 +172,7 @@ START_TEST(test_every_checksum_is_packed_with_any_type_that_fits)
 }
 END_TEST
 
+/* The headers must be exactly one checksum of the complete object, in its canonical spelling. */
 START_TEST(test_other_headers_and_large_numbers_are_not_packed)
 {
     static const char *const headers[] = {"",
@@ -168,9 +181,9 @@ START_TEST(test_other_headers_and_large_numbers_are_not_packed)
                                           ("x-amz-meta-a: b\n" CRC32),
                                           "Larder-Checksum: CRC32\n",
                                           "Larder-Checksum: CRC32 FULL_OBJECT\n",
-                                          "Larder-Checksum: CRC32 y/Q5Jg==-1\n",
-                                          "Larder-Checksum: CRC32 y/Q5Jh==\n",
-                                          "Larder-Checksum: CRC32 y/Q5JgAA\n",
+                                          "Larder-Checksum: CRC32 y/Q5Jg==-1\n", /* of parts */
+                                          "Larder-Checksum: CRC32 y/Q5Jh==\n",   /* stray bits */
+                                          "Larder-Checksum: CRC32 y/Q5JgAA\n",   /* too long */
                                           "Larder-Checksum: CRC16 y/Q5Jg==\n"};
 
     char value[COMPACT_INODE_MAX];

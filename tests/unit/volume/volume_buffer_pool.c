@@ -10,7 +10,13 @@
 
 #include "tests/unit/suite.h"
 
-enum { BYTES = 8192, ALIGNMENT = 4096, MOST = 3, TURNS = 10000, ROOM = 10 * BYTES };
+enum {
+    BYTES = 8192, /* Only buffers of this size are aligned and kept. */
+    ALIGNMENT = 4096,
+    KEPT_MAX = 3, /* A buffer is kept only if fewer than this many others are kept or in use. */
+    ROUNDS = 10000,
+    LIMIT = 10 * BYTES /* The most bytes that the pool hands out at a time. */
+};
 
 static struct buffer_pool *buffer_pool;
 static atomic_uint allocated; /* The number of buffers that were allocated rather than reused. */
@@ -26,7 +32,7 @@ void *__wrap_aligned_alloc(size_t alignment, size_t bytes)
 
 static void set_up(void)
 {
-    buffer_pool = buffer_pool_new(BYTES, ALIGNMENT, MOST, ROOM);
+    buffer_pool = buffer_pool_new(BYTES, ALIGNMENT, KEPT_MAX, LIMIT);
     ck_assert_ptr_nonnull(buffer_pool);
 }
 
@@ -44,14 +50,14 @@ static char *take(void)
     return piece;
 }
 
-START_TEST(the_last_that_came_back_leaves_first)
+START_TEST(the_last_returned_buffer_is_reused_first)
 {
     char *a = take();
     char *b = take();
     ck_assert_ptr_ne(a, b);
     buffer_pool_return(buffer_pool, a, BYTES);
     buffer_pool_return(buffer_pool, b, BYTES);
-    buffer_pool_return(buffer_pool, NULL, BYTES);
+    buffer_pool_return(buffer_pool, NULL, BYTES); /* This has no effect. */
     ck_assert_ptr_eq(take(), b);
     ck_assert_ptr_eq(take(), a);
     buffer_pool_return(buffer_pool, a, BYTES);
@@ -62,15 +68,15 @@ END_TEST
 /* Further buffers are freed, which the sanitizer's leak check confirms. */
 START_TEST(no_more_are_kept_than_asked)
 {
-    char *pieces[MOST + 2];
-    for (int i = 0; i < MOST + 2; i++)
+    char *pieces[KEPT_MAX + 2];
+    for (int i = 0; i < KEPT_MAX + 2; i++)
         pieces[i] = take();
-    for (int i = 0; i < MOST + 2; i++)
+    for (int i = 0; i < KEPT_MAX + 2; i++)
         buffer_pool_return(buffer_pool, pieces[i], BYTES);
 
     /* The most recently returned buffers are reused, newest first. */
     unsigned before = allocated;
-    for (int i = MOST; i-- > 0;)
+    for (int i = KEPT_MAX; i-- > 0;)
         ck_assert_ptr_eq(take(), pieces[i + 2]);
     ck_assert_uint_eq(allocated, before);
 
@@ -78,7 +84,7 @@ START_TEST(no_more_are_kept_than_asked)
     pieces[1] = take();
     ck_assert_uint_eq(allocated, before + 1);
 
-    for (int i = 1; i < MOST + 2; i++)
+    for (int i = 1; i < KEPT_MAX + 2; i++)
         buffer_pool_return(buffer_pool, pieces[i], BYTES);
 }
 END_TEST
@@ -87,7 +93,7 @@ END_TEST
  * back. */
 static unsigned count_kept(void)
 {
-    void *taken[MOST + 1];
+    void *taken[KEPT_MAX + 1];
     unsigned kept = 0;
     for (unsigned before = allocated; allocated == before; kept++)
         taken[kept] = take();
@@ -99,43 +105,43 @@ static unsigned count_kept(void)
 /* While slow clients hold many buffers, a returned buffer is freed and not reused. */
 START_TEST(none_are_kept_while_many_are_used)
 {
-    char *slow[MOST];
-    for (int i = 0; i < MOST; i++)
+    char *slow[KEPT_MAX];
+    for (int i = 0; i < KEPT_MAX; i++)
         slow[i] = take();
     unsigned before = allocated;
     buffer_pool_return(buffer_pool, take(), BYTES);
     buffer_pool_return(buffer_pool, take(), BYTES);
     ck_assert_uint_eq(allocated, before + 2);
-    for (int i = 0; i < MOST; i++)
+    for (int i = 0; i < KEPT_MAX; i++)
         buffer_pool_return(buffer_pool, slow[i], BYTES);
-    ck_assert_uint_eq(count_kept(), MOST);
+    ck_assert_uint_eq(count_kept(), KEPT_MAX);
 }
 END_TEST
 
-START_TEST(what_nobody_needs_is_freed)
+START_TEST(shrinking_frees_the_buffers_that_were_not_needed)
 {
-    char *pieces[MOST];
-    for (int i = 0; i < MOST; i++)
+    char *pieces[KEPT_MAX];
+    for (int i = 0; i < KEPT_MAX; i++)
         pieces[i] = take();
-    for (int i = 0; i < MOST; i++)
+    for (int i = 0; i < KEPT_MAX; i++)
         buffer_pool_return(buffer_pool, pieces[i], BYTES);
 
     buffer_pool_shrink(buffer_pool); /* All buffers were needed since the start. */
     buffer_pool_return(buffer_pool, take(), BYTES);
     buffer_pool_shrink(buffer_pool); /* Only one was needed, so the others are freed. */
 
-    ck_assert_ptr_eq(take(), pieces[MOST - 1]);
+    ck_assert_ptr_eq(take(), pieces[KEPT_MAX - 1]);
     unsigned before = allocated;
     char *new = take();
     ck_assert_uint_eq(allocated, before + 1);
 
     buffer_pool_return(buffer_pool, new, BYTES);
-    buffer_pool_return(buffer_pool, pieces[MOST - 1], BYTES);
+    buffer_pool_return(buffer_pool, pieces[KEPT_MAX - 1], BYTES);
     ck_assert_uint_eq(count_kept(), 2);
 }
 END_TEST
 
-START_TEST(all_are_freed_in_the_end)
+START_TEST(two_shrinks_empty_an_idle_pool)
 {
     buffer_pool_return(buffer_pool, take(), BYTES);
     ck_assert_uint_eq(count_kept(), 1);
@@ -146,7 +152,7 @@ START_TEST(all_are_freed_in_the_end)
 END_TEST
 
 /* Buffers of all sizes share one limit, and a request that exceeds it is refused at once. */
-START_TEST(there_is_an_end_to_it)
+START_TEST(a_request_beyond_the_limit_is_refused)
 {
     char *all = take();
     void *small[9];
@@ -171,6 +177,7 @@ START_TEST(there_is_an_end_to_it)
         buffer_pool_return(buffer_pool, small[i], BYTES - 1);
     buffer_pool_return(buffer_pool, all, BYTES);
 
+    /* After all returns, nine full buffers fit again. */
     for (int i = 0; i < 9; i++)
         small[i] = take();
     for (int i = 0; i < 9; i++)
@@ -181,7 +188,7 @@ END_TEST
 static void *take_and_give(void *arg)
 {
     char mark = *(char *)arg;
-    for (int i = 0; i < TURNS; i++) {
+    for (int i = 0; i < ROUNDS; i++) {
         char *piece = buffer_pool_take(buffer_pool, BYTES);
         if (!piece)
             return "no memory";
@@ -196,7 +203,7 @@ static void *take_and_give(void *arg)
     return NULL;
 }
 
-START_TEST(threads_never_share_a_piece)
+START_TEST(threads_never_share_a_buffer)
 {
     static char marks[] = "abcd";
     pthread_t threads[4];
@@ -212,13 +219,13 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {the_last_that_came_back_leaves_first,
+    const TTest *const tests[] = {the_last_returned_buffer_is_reused_first,
                                   no_more_are_kept_than_asked,
                                   none_are_kept_while_many_are_used,
-                                  what_nobody_needs_is_freed,
-                                  all_are_freed_in_the_end,
-                                  there_is_an_end_to_it,
-                                  threads_never_share_a_piece,
+                                  shrinking_frees_the_buffers_that_were_not_needed,
+                                  two_shrinks_empty_an_idle_pool,
+                                  a_request_beyond_the_limit_is_refused,
+                                  threads_never_share_a_buffer,
                                   NULL};
     Suite *suite = suite_create("volume spares");
     tcase_add_checked_fixture(suite_case(suite, "spares", tests), set_up, tear_down);

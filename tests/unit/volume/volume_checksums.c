@@ -1,4 +1,10 @@
-/* Block checksums, for random sizes and random ways of cutting an object into pieces. */
+/*
+ * Block checksums, for random sizes and random ways of cutting an object into pieces.
+ *
+ * Each block of an object has a checksum. The encoded checksums consist of pages and a trailer,
+ * which names the object's MD5 and size. A page also has a checksum of its own, which depends on
+ * the page's number.
+ */
 #include "volume/objects/checksums.h"
 
 #include <string.h>
@@ -6,6 +12,7 @@
 #include "common/base/buf.h"
 #include "tests/unit/suite.h"
 
+/* PAGE_BYTES is the part of an object that one page covers. */
 enum { PAGE_BYTES = CHECKSUM_PAGE_BLOCKS * CHECKSUM_BLOCK, LARGEST = 2 * PAGE_BYTES + 1 };
 
 static const char md5[] = "0123456789abcdef0123456789abcdef";
@@ -43,6 +50,7 @@ static bool block_is_good(const char *encoded, size_t size, size_t block)
            checksums_block_matches(page, block, object + start, len);
 }
 
+/* The first runs have the sizes in `edges`, and the others have random sizes. */
 START_TEST(test_every_flipped_bit_is_found)
 {
     char trailer[CHECKSUM_TRAILER_MAX];
@@ -50,6 +58,8 @@ START_TEST(test_every_flipped_bit_is_found)
     size_t size = _i < EDGES ? edges[_i] : 1 + random_below(LARGEST);
     for (size_t i = 0; i < size; i++)
         object[i] = (char)random_below(256);
+
+    /* The encoding ends with the trailer, and does not depend on the size of the pieces. */
     struct checksums *sums = compute(size, LARGEST), *in_pieces = compute(size, 5000);
     struct buf *encoded = checksums_output(sums);
     size_t pages_len = (size_t)checksums_trailer_offset(size);
@@ -58,11 +68,13 @@ START_TEST(test_every_flipped_bit_is_found)
     ck_assert_uint_eq(checksums_output(in_pieces)->len, encoded->len);
     ck_assert_mem_eq(checksums_output(in_pieces)->data, encoded->data, encoded->len);
 
+    /* A flipped bit in the object fails only its own block. */
     size_t flipped = random_below(size);
     object[flipped] = (char)(object[flipped] ^ 1 << random_below(8));
     for (size_t block = 0; block * CHECKSUM_BLOCK < size; block++)
         ck_assert(block_is_good(encoded->data, size, block) == (block != flipped / CHECKSUM_BLOCK));
 
+    /* A page is corrupt under another number, and after one of its bits has flipped. */
     flipped = random_below(pages_len);
     size_t page = flipped / CHECKSUM_PAGE;
     ck_assert(!checksums_page_is_intact(encoded->data + page * CHECKSUM_PAGE, page + 1));

@@ -1,4 +1,14 @@
-/* Tests the ownership of disks, with the claims and changes of two masters on a real directory. */
+/*
+ * Tests the ownership of disks, with the claims and changes of two masters on a real directory.
+ *
+ * An epoch is one run of a master. It has an ID, and the sequence number of its index's last
+ * change. A master claims a disk for its epoch, and other epochs then cannot change the disk. A
+ * claim must name the owner that its sender last saw, and fails while another owner is active,
+ * which means that it was seen within the last second.
+ *
+ * Subvolume 0 is the volume's own directory, 1 is the disk sv00, and 2 is sv01. The helpers use
+ * sv00. `all` holds the open subvolumes, and write_file() writes a file without their knowledge.
+ */
 #include "volume/disk/owner.h"
 
 #include <fcntl.h>
@@ -13,7 +23,7 @@
 
 enum { SOON_MS = 30000 };
 
-static const struct epoch nobody;
+static const struct epoch nobody; /* No epoch, or no owner. */
 static const struct epoch first = {"11111111111111111111111111111111", 5};
 static const struct epoch second = {"22222222222222222222222222222222", 9};
 static char why[OWNERS_WHY];
@@ -29,7 +39,8 @@ static void volume_stops(void)
     dir_close();
 }
 
-/* Starts with an empty sv00. */
+/* Starts with an sv00 that has no objects and no owner. A disk gets its identity file with its
+ * first write, so this stores one object, and removes the file while the volume is stopped. */
 static void begin(void)
 {
     dir_make();
@@ -49,33 +60,33 @@ static void end(void)
     dir_remove();
 }
 
-static struct owner_claim claim_for(const struct epoch *turn, const struct epoch *saw)
+static struct owner_claim claim_for(const struct epoch *epoch, const struct epoch *last_seen)
 {
     struct owner_claim claim = {
-        .owner = {.epoch = *turn, .location = "v1:1/sv00", .master = "m1:1"},
-        .epoch = *turn,
-        .expected = *saw};
+        .owner = {.epoch = *epoch, .location = "v1:1/sv00", .master = "m1:1"},
+        .epoch = *epoch,
+        .expected = *last_seen};
     memcpy(claim.owner.store, STORE, sizeof claim.owner.store);
     return claim;
 }
 
-static enum status claim(const struct epoch *turn, const struct epoch *saw)
+static enum status claim(const struct epoch *epoch, const struct epoch *last_seen)
 {
-    const struct owner_claim one = claim_for(turn, saw);
+    const struct owner_claim one = claim_for(epoch, last_seen);
     return owners_claim(all, 1, &one, why);
 }
 
 /* Claims the disk as soon as its previous owner is no longer active. */
-static void claim_soon(const struct epoch *turn, const struct epoch *saw)
+static void claim_soon(const struct epoch *epoch, const struct epoch *last_seen)
 {
     uint64_t until = loop_now_ms() + SOON_MS;
     enum status st;
-    while ((st = claim(turn, saw)) == ST_CONFLICT && loop_now_ms() < until)
+    while ((st = claim(epoch, last_seen)) == ST_CONFLICT && loop_now_ms() < until)
         (void)usleep(20000);
     ck_assert_msg(st == ST_OK, "%s: %s", status_text(st), why);
 }
 
-static struct store_op at_by(const char *file, const struct epoch *by)
+static struct store_op op_by(const char *file, const struct epoch *by)
 {
     struct store_op where = at(file);
     where.epoch = *by;
@@ -84,13 +95,13 @@ static struct store_op at_by(const char *file, const struct epoch *by)
 
 static enum status put_by(const char *file, const struct epoch *by)
 {
-    const struct store_op where = at_by(file, by);
+    const struct store_op where = op_by(file, by);
     return put_at(&where, "text", NULL);
 }
 
 static enum status delete_by(const char *file, const struct epoch *by)
 {
-    const struct store_op where = at_by(file, by);
+    const struct store_op where = op_by(file, by);
     return store_delete(&where);
 }
 
@@ -128,6 +139,8 @@ START_TEST(only_its_owner_changes_a_disk)
     ck_assert_int_eq(put_by("b", &second), ST_NOT_LEADER);
     ck_assert_int_eq(delete_by("a", &second), ST_NOT_LEADER);
     ck_assert(exists("sv00/a") && !exists("sv00/b") && !exists("sv00/early"));
+
+    /* The check at the arrival of a request refuses only another epoch. */
     ck_assert(owners_note_request(all, 1, &first));
     ck_assert(!owners_note_request(all, 1, &second));
     ck_assert(owners_note_request(all, 1, &nobody));
@@ -136,7 +149,7 @@ START_TEST(only_its_owner_changes_a_disk)
 END_TEST
 
 /* Plain curl and minikeyvalue write without an epoch. */
-START_TEST(without_a_turn)
+START_TEST(a_request_without_an_epoch_cannot_change_an_owners_file)
 {
     ck_assert_int_eq(claim(&first, &nobody), ST_OK);
     ck_assert_int_eq(put_by("owned", &first), ST_OK);
@@ -147,6 +160,7 @@ START_TEST(without_a_turn)
     ck_assert_int_eq(delete_by("loose", &nobody), ST_OK);
     ck_assert(exists("sv00/owned"));
 
+    /* After a release, the files of the former owner are no longer protected. */
     struct owner_claim gone = claim_for(&first, &nobody);
     ck_assert_int_eq(owners_release(all, &gone, why), ST_OK);
     const struct owner left = owner_on_disk("sv00");
@@ -156,7 +170,7 @@ START_TEST(without_a_turn)
 }
 END_TEST
 
-START_TEST(one_that_is_heard_keeps_it)
+START_TEST(an_active_owner_keeps_its_disk)
 {
     struct epoch seen = first;
     ck_assert_int_eq(claim(&first, &nobody), ST_OK);
@@ -195,7 +209,7 @@ START_TEST(a_claim_names_what_was_written_last)
 }
 END_TEST
 
-START_TEST(only_if_it_is_empty)
+START_TEST(a_claim_for_an_empty_disk_fails_if_it_has_objects)
 {
     struct owner_claim empty = claim_for(&first, &nobody);
     empty.only_if_empty = true;
@@ -217,7 +231,7 @@ static enum status claim_with_unreadable(const char *locked)
     empty.only_if_empty = true;
     (void)snprintf(path, sizeof path, "%s/%s", dir, locked);
     ck_assert_int_eq(mkdir(path, 0), 0);
-    if (user == 0) { /* Root can read any directory. */
+    if (user == 0) { /* Root can read any directory, so act as the user "nobody". */
         char own[128];
         (void)snprintf(own, sizeof own, "%s/.larder", dir);
         ck_assert_int_eq(chown(dir, 65534, 65534), 0);
@@ -230,6 +244,8 @@ static enum status claim_with_unreadable(const char *locked)
     return st;
 }
 
+/* An unreadable directory may hold objects, so the volume does not count as empty. The exception is
+ * lost+found. */
 START_TEST(lost_and_found_holds_no_objects)
 {
     ck_assert_int_eq(claim_with_unreadable("sv01"), ST_CONFLICT);
@@ -239,7 +255,7 @@ START_TEST(lost_and_found_holds_no_objects)
 }
 END_TEST
 
-START_TEST(a_subvolume_may_be_a_link)
+START_TEST(a_linked_subvolume_must_be_mounted_and_empty)
 {
     char link[128], target[128];
     struct owner_claim empty = claim_for(&first, &nobody);
@@ -271,7 +287,7 @@ START_TEST(a_claim_waits_for_changes)
     pthread_t thread;
     void *failed;
     char path[80];
-    const struct store_op where = at_by("a", &first);
+    const struct store_op where = op_by("a", &first);
 
     ck_assert_int_eq(claim(&first, &nobody), ST_OK);
     (void)snprintf(path, sizeof path, "%s/sv00", dir);
@@ -321,10 +337,10 @@ START_TEST(a_restart_keeps_owner_and_number)
 END_TEST
 
 /* The volume's owner also owns the subvolumes that a first object creates, but no others. */
-START_TEST(a_new_subvolume)
+START_TEST(a_new_subvolume_inherits_the_volumes_owner)
 {
     struct owner_claim root = claim_for(&first, &nobody);
-    struct store_op where = at_by("a", &second);
+    struct store_op where = op_by("a", &second);
     memcpy(root.owner.location, "v1:1", sizeof "v1:1");
     ck_assert_int_eq(owners_claim(all, 0, &root, why), ST_OK);
     where.subvolume = 2;
@@ -358,6 +374,7 @@ START_TEST(another_disk_has_its_own_owner)
     ck_assert_ptr_nonnull(fgets(id, sizeof id, file));
     (void)fclose(file);
     write_file("copy/.larder/id", id);
+    /* The fields are the store, the epoch's ID and number, the disk's location, and the master. */
     write_file("copy/.larder/owner", OTHER " 22222222222222222222222222222222 9 v7:1/sv00 m7:1\n");
 
     /* The copy's own owner applies while the copy is mounted. */
@@ -376,7 +393,7 @@ START_TEST(another_disk_has_its_own_owner)
 }
 END_TEST
 
-START_TEST(one_that_is_given_up)
+START_TEST(a_release_without_a_store_removes_the_owner)
 {
     struct owner_claim none = {.epoch = first};
     ck_assert_int_eq(claim(&first, &nobody), ST_OK);
@@ -390,17 +407,17 @@ END_TEST
 int main(void)
 {
     const TTest *const tests[] = {only_its_owner_changes_a_disk,
-                                  without_a_turn,
-                                  one_that_is_heard_keeps_it,
+                                  a_request_without_an_epoch_cannot_change_an_owners_file,
+                                  an_active_owner_keeps_its_disk,
                                   a_claim_names_what_was_written_last,
-                                  only_if_it_is_empty,
+                                  a_claim_for_an_empty_disk_fails_if_it_has_objects,
                                   lost_and_found_holds_no_objects,
-                                  a_subvolume_may_be_a_link,
+                                  a_linked_subvolume_must_be_mounted_and_empty,
                                   a_claim_waits_for_changes,
                                   a_restart_keeps_owner_and_number,
-                                  a_new_subvolume,
+                                  a_new_subvolume_inherits_the_volumes_owner,
                                   another_disk_has_its_own_owner,
-                                  one_that_is_given_up,
+                                  a_release_without_a_store_removes_the_owner,
                                   NULL};
     Suite *suite = suite_create("volume_claims");
     tcase_add_checked_fixture(suite_case(suite, "owner", tests), begin, end);

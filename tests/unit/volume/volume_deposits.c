@@ -1,4 +1,6 @@
-/* Deposits are limited in number and in age, and their files go with them. */
+/* Deposits are limited in number and in age, and their files go with them. A deposit is a complete
+ * upload from a follower that is still a temporary file. It becomes an object only if the leader
+ * adopts it. */
 #include <glob.h>
 #include <semaphore.h>
 #include <sys/resource.h>
@@ -47,7 +49,7 @@ static size_t temp_files(void)
     return count;
 }
 
-START_TEST(expiry)
+START_TEST(a_deposit_expires_unless_it_is_being_adopted)
 {
     struct deposits *deposits = deposits_new();
     const struct store_op op = at("adopted");
@@ -71,8 +73,9 @@ START_TEST(expiry)
 }
 END_TEST
 
-START_TEST(limit)
+START_TEST(the_number_of_deposits_is_limited)
 {
+    /* Each deposit keeps files open, so the usual limit on descriptors is too low. */
     struct rlimit files;
     ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &files), 0);
     files.rlim_cur = files.rlim_max;
@@ -97,6 +100,8 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("volume deposits");
-    dir_case(suite, "deposits", (const TTest *const[]){expiry, limit, NULL});
+    dir_case(suite, "deposits",
+             (const TTest *const[]){a_deposit_expires_unless_it_is_being_adopted,
+                                    the_number_of_deposits_is_limited, NULL});
     return suite_run(suite);
 }

@@ -1,5 +1,5 @@
-/* Tests which calls succeed on real file systems. A test is skipped without root, loop devices and
- * xfsprogs. */
+/* Tests the volume server's system calls (`disk_real`) on real file systems. Without root, loop
+ * devices and xfsprogs, the test with XFS passes without checking a sync. */
 #include "volume/disk/disk.h"
 
 #include <errno.h>
@@ -25,7 +25,7 @@ static bool run(const char *command)
 }
 
 /* XFS shuts down between a rename and the fsync of its directory, so the rename is lost. */
-START_TEST(sync_of_a_directory_after_a_shutdown)
+START_TEST(the_sync_of_a_directory_fails_after_a_shutdown)
 {
     ck_assert_ptr_nonnull(mkdtemp(dir));
     bool mounted = run("command -v xfs_io && truncate -s 320M image && mkfs.xfs -q image && "
@@ -61,7 +61,7 @@ END_TEST
 /* Makes cachestat(2) fail in this process, as it does before Linux 6.5. */
 static void remove_cachestat(void)
 {
-    enum { CACHESTAT = 451 };
+    enum { CACHESTAT = 451 }; /* The number of the system call. */
     struct sock_filter filter[] = {
         BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
         BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, CACHESTAT, 0, 1),
@@ -72,8 +72,9 @@ static void remove_cachestat(void)
     ck_assert_int_eq(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program), 0);
 }
 
-/* A hole that nobody has read is not in the page cache. */
-START_TEST(page_cache_without_cachestat)
+/* cached() returns 1 if the entire range is in the page cache. The byte that was just written is
+ * there, but a hole that nobody has read is not. */
+START_TEST(cached_pages_are_found_without_cachestat)
 {
     enum { SIZE = 1024 * 1024 };
     FILE *file = tmpfile();
@@ -90,8 +91,8 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {sync_of_a_directory_after_a_shutdown,
-                                  page_cache_without_cachestat, NULL};
+    const TTest *const tests[] = {the_sync_of_a_directory_fails_after_a_shutdown,
+                                  cached_pages_are_found_without_cachestat, NULL};
     Suite *suite = suite_create("volume disk");
     suite_case(suite, "disk", tests);
     return suite_run(suite);

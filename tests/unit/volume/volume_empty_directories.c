@@ -1,4 +1,6 @@
-/* Which empty directories are removed, and when that is safe. */
+/* Which empty directories are removed, and when that is safe. A disk that is short of inodes
+ * removes the empty directories of its two trees of the form aa/bb. The objects are in the tree at
+ * its top, and the markers of deletions are in .larder/tombstones. */
 #include <fcntl.h>
 
 #include "tests/unit/volume/volume_dir.h"
@@ -6,7 +8,8 @@
 
 static struct subvolume *sub;
 
-/* Opens sv00, which then has the empty directory `path`. */
+/* Opens sv00, which then has the empty directory `path`. On the way, it checks that the directory
+ * is not removed while it holds a file. */
 static int open_with(const char *path)
 {
     char file[256];
@@ -22,7 +25,9 @@ static int open_with(const char *path)
     return root;
 }
 
-START_TEST(test_shortage)
+/* A disk is short if fewer than 2^13 inodes are available, or fewer than both half of all and 2^21.
+ * A total of 0 means that the file system has no fixed number. */
+START_TEST(test_when_a_disk_is_short_of_inodes)
 {
     static const struct {
         uint64_t available, total;
@@ -41,7 +46,7 @@ START_TEST(test_shortage)
 }
 END_TEST
 
-START_TEST(test_only_the_two_trees)
+START_TEST(test_only_directories_in_the_two_trees_are_removed)
 {
     static const struct {
         const char *path;
@@ -68,6 +73,7 @@ START_TEST(test_only_the_two_trees)
 }
 END_TEST
 
+/* An operation has the directory of `open_file` open while the test tries to remove 0a/ff. */
 START_TEST(test_an_open_directory_stays)
 {
     static const struct {
@@ -92,7 +98,8 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {test_shortage, test_only_the_two_trees,
+    const TTest *const tests[] = {test_when_a_disk_is_short_of_inodes,
+                                  test_only_directories_in_the_two_trees_are_removed,
                                   test_an_open_directory_stays, NULL};
     Suite *suite = suite_create("volume empty directories");
     (void)dir_case(suite, "empty directories", tests);

@@ -1,4 +1,10 @@
-/* Which parts are written in place, and the line of their stubs. */
+/*
+ * Which parts are written in place, and the line of their stubs.
+ *
+ * The parts of a multipart upload can be written straight to their places in one shared file, so
+ * that completing the upload need not copy them. The part's own file is then a stub, whose line has
+ * the offset of the place and the stub's path.
+ */
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,6 +13,8 @@
 
 #define MIB (UINT64_C(1) << 20)
 
+/* A part sets its upload's part size only if it has at least 5 MiB, and a whole number of MiB. Any
+ * other part is probably the last, which may be shorter. */
 START_TEST(only_whole_mebibytes_set_the_size)
 {
     ck_assert(in_place_sets_size(5 * MIB));
@@ -15,6 +23,9 @@ START_TEST(only_whole_mebibytes_set_the_size)
 }
 END_TEST
 
+/* A part must be larger than 1 MiB, so that it has block checksums, and no larger than the part
+ * size. Its place must end within 2 TiB. To avoid a huge hole, its number may be at most 64 plus
+ * twice the number of parts that fit into `used`, the bytes that the shared file takes so far. */
 START_TEST(a_part_must_fit_its_place)
 {
     static const struct {
@@ -62,7 +73,7 @@ END_TEST
 
 START_TEST(a_place_counts_as_used_if_that_cannot_be_checked)
 {
-    ck_assert(part_is_in_use(-1, 1, PART_WRITING));
+    ck_assert(part_is_in_use(-1, 1, PART_WRITING)); /* The descriptor is invalid. */
 }
 END_TEST
 

@@ -1,4 +1,11 @@
-/* ISA-L's results, compared with stored vectors and with the definition in plain C. */
+/*
+ * The parity of erasure coding, which the library ISA-L computes, compared with stored vectors and
+ * with the definition in plain C.
+ *
+ * A code k+m has k data fragments and m parity fragments. Counting from 0, parity fragment p is the
+ * sum of 2^(p*d) times data fragment d, in GF(256) modulo 0x11d. The product numbers the fragments
+ * from 1, and in a set, bit N stands for fragment N + 1.
+ */
 #include <stdlib.h>
 #include <string.h>
 
@@ -47,6 +54,7 @@ static bool compute(struct code code, unsigned set, unsigned wanted, size_t from
     return true;
 }
 
+/* Computes every fragment from every set of exactly k fragments, from a random offset on. */
 static void check_all_losses(struct code code)
 {
     unsigned char out[WIDTH];
@@ -82,6 +90,7 @@ START_TEST(the_matrix_is_fixed)
         fragments[d][d] = 1;
 
     for (unsigned p = 0; p < 4; p++) {
+        /* The set has the eight data fragments, and the parity fragments are 9 to 12. */
         ck_assert(compute((struct code){8, 4}, 0xff, 9 + p, 0, out));
         hex_encode(hex, out, 8);
         ck_assert_str_eq(hex, rows[p]);

@@ -1,5 +1,11 @@
-/* Tests how a disk's jobs are batched into runs: which thread runs each job, and which loop
- * completes it. */
+/*
+ * Tests how a disk's jobs are batched into runs: which thread runs each job, and which loop
+ * completes it.
+ *
+ * A run is one batch of jobs, which a thread of the disk's queue performs. It first works on files,
+ * and then waits for the disk, at which point the next run may start. Each job then completes on
+ * its event loop. A test stops the runs at either stage with a gate.
+ */
 #include "volume/disk/disk_queue.h"
 
 #include <pthread.h>
@@ -27,14 +33,14 @@ struct job {
 
 /* A run passes two gates of a fake disk. At each, it waits until the test lets that many runs
  * pass. */
-struct place {
+struct gate {
     unsigned may_pass;
-    unsigned come; /* The number of runs that have arrived. */
+    unsigned arrived; /* The number of runs that have arrived. */
 };
-struct disk_twin {
-    struct place files; /* The run is working on files. */
-    struct place disk;  /* The run is waiting for the disk. */
-    unsigned inside, most_inside;
+struct fake_disk {
+    struct gate files;            /* The run is working on files. */
+    struct gate disk;             /* The run is waiting for the disk. */
+    unsigned inside, most_inside; /* The runs in progress, now and at most. */
 };
 
 struct run {
@@ -45,10 +51,11 @@ struct run {
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* This guards the next variables. */
 static pthread_cond_t changed;
-static struct disk_twin disks[DEVICES];
+static struct fake_disk disks[DEVICES];
 static struct run runs[JOBS];
-static unsigned begun, ended, misled; /* Runs; jobs; jobs that ended on the wrong loop's thread. */
-static unsigned order[LOOPS][JOBS], ended_of[LOOPS];
+static unsigned begun;                /* The number of runs that have begun. */
+static unsigned ended, on_wrong_loop; /* The jobs that have ended, and those on a wrong thread. */
+static unsigned order[LOOPS][JOBS], ended_of[LOOPS]; /* Each loop's completed jobs. */
 
 static struct job jobs[JOBS];
 static struct loop *loops[LOOPS];
@@ -58,13 +65,13 @@ static struct disk_queues *queues;
 /* --- What the queue calls --- */
 
 /* The caller holds the lock. */
-static void pass(struct place *place)
+static void pass(struct gate *gate)
 {
-    place->come++;
+    gate->arrived++;
     (void)pthread_cond_broadcast(&changed);
-    while (place->may_pass == 0)
+    while (gate->may_pass == 0)
         (void)pthread_cond_wait(&changed, &lock);
-    place->may_pass--;
+    gate->may_pass--;
 }
 
 /* The caller holds the lock. A run with jobs of several devices is recorded as having no device. */
@@ -86,7 +93,7 @@ static void note_run(void *const *args, unsigned count)
 static void run_jobs(void *const *args, unsigned count, struct disk_queue *queue)
 {
     const struct job *first = args[0];
-    struct disk_twin *disk = &disks[first->device];
+    struct fake_disk *disk = &disks[first->device];
     (void)pthread_mutex_lock(&lock);
     note_run(args, count);
     if (++disk->inside > disk->most_inside)
@@ -107,7 +114,7 @@ static void job_ended(void *arg)
     unsigned mine = number % LOOPS;
     (void)pthread_mutex_lock(&lock);
     if (!pthread_equal(pthread_self(), loop_threads[mine]))
-        misled++;
+        on_wrong_loop++;
     if (job->ended++ == 0)
         order[mine][ended_of[mine]++] = number;
     ended++;
@@ -133,14 +140,16 @@ static void submit_all(unsigned first, unsigned count, unsigned device)
         ck_assert(submit(i, device));
 }
 
-static void let_pass(struct place *place, unsigned count)
+/* Lets the next `count` runs pass the gate. 0 closes it, and FREELY opens it for good. */
+static void let_pass(struct gate *gate, unsigned count)
 {
     (void)pthread_mutex_lock(&lock);
-    place->may_pass = count;
+    gate->may_pass = count;
     (void)pthread_cond_broadcast(&changed);
     (void)pthread_mutex_unlock(&lock);
 }
 
+/* Waits until the counter has reached `value`. */
 static void await(const unsigned *number, unsigned value)
 {
     const struct timespec until = thread_deadline(PATIENCE_MS);
@@ -175,7 +184,7 @@ static void setup(void)
     memset(disks, 0, sizeof disks);
     memset(jobs, 0, sizeof jobs);
     memset(ended_of, 0, sizeof ended_of);
-    begun = ended = misled = 0;
+    begun = ended = on_wrong_loop = 0;
     for (unsigned i = 0; i < DEVICES; i++)
         disks[i].files.may_pass = disks[i].disk.may_pass = FREELY;
     for (unsigned i = 0; i < LOOPS; i++) {
@@ -186,8 +195,9 @@ static void setup(void)
 }
 
 /* Sets the most threads that may run a disk's jobs, and the most jobs that may wait. */
-static void use(unsigned threads, size_t waiting)
+static void create_queues(unsigned threads, size_t waiting)
 {
+    /* Only a quarter of a queue's threads may run batches. */
     queues = disk_queues_new(4 * threads, waiting, run_jobs);
     ck_assert_ptr_nonnull(queues);
 }
@@ -203,15 +213,15 @@ static void teardown(void)
     }
     for (unsigned i = 0; i < JOBS; i++)
         ck_assert_uint_eq(jobs[i].ended, jobs[i].taken);
-    ck_assert_uint_eq(misled, 0);
+    ck_assert_uint_eq(on_wrong_loop, 0);
     (void)pthread_cond_destroy(&changed);
 }
 
 /* Jobs that arrive while one thread works on files go to the next thread, once the first thread
  * waits for the disk. */
-START_TEST(those_that_wait_are_run_together)
+START_TEST(waiting_jobs_form_one_run)
 {
-    use(2, JOBS);
+    create_queues(2, JOBS);
     let_pass(&disks[0].files, 0);
     let_pass(&disks[0].disk, 0);
 
@@ -229,19 +239,21 @@ START_TEST(those_that_wait_are_run_together)
     let_pass(&disks[0].disk, FREELY);
     await(&ended, 10);
     ck_assert_uint_eq(begun, 2);
+    /* Loop 1 has the five jobs with odd numbers. */
     ck_assert_uint_eq(ended_of[1], 5);
     for (unsigned i = 0; i < 5; i++) /* A loop also completes a run's jobs in order. */
         ck_assert_uint_eq(order[1][i], 1 + i * LOOPS);
 }
 END_TEST
 
+/* A job's kind is its `run` function, which the queue compares but does not call. */
 static void other_kind(void *arg UNUSED)
 {
 }
 
 START_TEST(kinds_of_jobs_are_not_mixed)
 {
-    use(1, JOBS);
+    create_queues(1, JOBS);
     struct disk_queue *queue = disk_queue_of(queues, 0);
     static const unsigned arrival[] = {0, 3, 1, 4, 2};
 
@@ -268,14 +280,14 @@ START_TEST(kinds_of_jobs_are_not_mixed)
 END_TEST
 
 /* A long queue gets a second thread, even if the first thread is not waiting for the disk yet. */
-START_TEST(much_is_shared_by_threads)
+START_TEST(a_long_queue_gets_a_second_thread)
 {
-    use(2, JOBS);
+    create_queues(2, JOBS);
     let_pass(&disks[0].files, 0);
     submit_all(0, 1, 0);
     check_run(0, 0, 1);
     submit_all(1, 4 * DISK_QUEUE_BATCH, 0);
-    await(&disks[0].files.come, 2);
+    await(&disks[0].files.arrived, 2);
     let_pass(&disks[0].files, FREELY);
     await(&ended, 1 + 4 * DISK_QUEUE_BATCH);
     ck_assert_uint_eq(disks[0].most_inside, 2);
@@ -286,14 +298,14 @@ END_TEST
  * run. */
 START_TEST(threads_are_bounded)
 {
-    use(2, JOBS);
+    create_queues(2, JOBS);
     let_pass(&disks[0].disk, 0);
 
     /* Both threads wait for the disk. */
     submit_all(0, 1, 0);
-    await(&disks[0].disk.come, 1);
+    await(&disks[0].disk.arrived, 1);
     submit_all(1, 1, 0);
-    await(&disks[0].disk.come, 2);
+    await(&disks[0].disk.arrived, 2);
 
     submit_all(2, 7, 0);
     let_pass(&disks[0].disk, 1);
@@ -306,9 +318,9 @@ START_TEST(threads_are_bounded)
 END_TEST
 
 /* A disk that hangs holds up no other disk, however many jobs wait for it. */
-START_TEST(others_go_on_while_a_disk_hangs)
+START_TEST(other_disks_continue_while_a_disk_hangs)
 {
-    use(2, JOBS);
+    create_queues(2, JOBS);
 
     let_pass(&disks[0].disk, 0);
     let_pass(&disks[1].files, 0);
@@ -325,14 +337,14 @@ START_TEST(others_go_on_while_a_disk_hangs)
     let_pass(&disks[1].files, FREELY);
     await(&ended, 300);
     for (unsigned n = 0; n < begun; n++)
-        ck_assert_uint_lt(runs[n].device, DEVICES);
+        ck_assert_uint_lt(runs[n].device, DEVICES); /* No run has jobs of several disks. */
 }
 END_TEST
 
-START_TEST(waiting_has_a_bound)
+START_TEST(a_job_beyond_the_bound_is_refused)
 {
     enum { WAITING = 5 };
-    use(2, WAITING);
+    create_queues(2, WAITING);
     let_pass(&disks[0].files, 0);
     submit_all(0, 1, 0);
     check_run(0, 0, 1); /* This job has left the queue. */
@@ -352,7 +364,7 @@ START_TEST(waiting_has_a_bound)
     /* The bound still applies afterwards. */
     let_pass(&disks[0].files, 0);
     submit_all(10 + WAITING, 1, 0);
-    await(&disks[0].files.come, 4);
+    await(&disks[0].files.arrived, 4); /* This is the disk's fourth run. */
     submit_all(11 + WAITING, WAITING, 0);
     ck_assert(!submit(11 + 2 * WAITING, 0));
     let_pass(&disks[0].files, FREELY);
@@ -360,9 +372,9 @@ START_TEST(waiting_has_a_bound)
 }
 END_TEST
 
-START_TEST(too_many_for_one_run_are_several)
+START_TEST(a_long_queue_is_split_into_full_runs)
 {
-    use(1, JOBS);
+    create_queues(1, JOBS);
     let_pass(&disks[0].files, 0);
     submit_all(0, 1, 0);
     check_run(0, 0, 1);
@@ -388,9 +400,9 @@ static void *submit_half(void *arg)
 
 /* Two threads submit jobs to three disks, for two loops. teardown() checks that each job completes
  * once. */
-START_TEST(every_job_once)
+START_TEST(every_job_completes_exactly_once)
 {
-    use(3, JOBS);
+    create_queues(3, JOBS);
     pthread_t threads[2];
     unsigned halves[2] = {0, 1};
 
@@ -416,14 +428,14 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {those_that_wait_are_run_together,
+    const TTest *const tests[] = {waiting_jobs_form_one_run,
                                   kinds_of_jobs_are_not_mixed,
-                                  much_is_shared_by_threads,
+                                  a_long_queue_gets_a_second_thread,
                                   threads_are_bounded,
-                                  others_go_on_while_a_disk_hangs,
-                                  waiting_has_a_bound,
-                                  too_many_for_one_run_are_several,
-                                  every_job_once,
+                                  other_disks_continue_while_a_disk_hangs,
+                                  a_job_beyond_the_bound_is_refused,
+                                  a_long_queue_is_split_into_full_runs,
+                                  every_job_completes_exactly_once,
                                   NULL};
     Suite *suite = suite_create("volume queue");
     tcase_add_checked_fixture(suite_case(suite, "queue", tests), setup, teardown);

@@ -1,4 +1,10 @@
-/* A disk fails its read test only if several files fail, and none can be read. */
+/*
+ * A disk fails its read test only if several files fail, and none can be read.
+ *
+ * The read test finds a dead disk by reading past the kernel's caches. It reads the identity file,
+ * .larder/id, and searches for another file if that fails. The file that has worked is the
+ * `substitute`, with which the next read test begins.
+ */
 #include "volume/disk/read_test.h"
 
 #include <errno.h>
@@ -8,9 +14,9 @@
 #include "tests/unit/volume/volume_dir.h"
 #include "volume/disk/subvolume.h"
 
-static const char *bad_paths; /* Opening a file fails if its path contains this text. */
-static int error;
-static unsigned failures;
+static const char *bad_paths; /* A direct read fails if the path contains this, so "" fails all. */
+static int error;             /* The errno of those failures. */
+static unsigned failures;     /* Their number, without those for EINVAL and ENOENT. */
 
 /* Drops O_DIRECT, which the file system of the test may lack. */
 int __real_openat(int dir_fd, const char *path, int flags, ...);
@@ -76,7 +82,7 @@ START_TEST(only_a_disk_that_reads_nothing_fails)
 
         failures = 0;
         ck_row(read_test_run(fd, ".", &substitute) == row->expected);
-        ck_row(failures <= 8);
+        ck_row(failures <= 8); /* The search stops at FAILURES_MAX in read_test.c. */
 
         /* The next test avoids the bad sectors. */
         failures = 0;
@@ -109,6 +115,7 @@ START_TEST(a_search_that_gives_up_does_not_prove_a_disk_empty)
 }
 END_TEST
 
+/* Runs the periodic check of a disk, and returns the time of its last valid read test, or 0. */
 static uint64_t time_of_test(void)
 {
     struct subvolume_report report;

@@ -1,19 +1,22 @@
-/* A volume's name in the store survives restarts, and is never stored in part. */
+/* A volume's name in the store survives restarts, and is never stored in part. A master assigns the
+ * name, and the volume keeps it in a file called "name". */
 #include "volume/masters/store_name.h"
 
 #include <fcntl.h>
 
+#include "tests/unit/rows.h"
 #include "tests/unit/volume/volume_dir.h"
 
 static int fd;
-static struct store_name *called;
+static struct store_name *stored;
 static char name[VOLUME_NAME_MAX + 1];
 
-static void open_called(void)
+/* Reads the file as a starting server does, and copies the result to `name`. */
+static void load_name(void)
 {
-    called = store_name_new(fd);
-    ck_assert_ptr_nonnull(called);
-    store_name_get(called, name);
+    stored = store_name_new(fd);
+    ck_assert_ptr_nonnull(stored);
+    store_name_get(stored, name);
 }
 
 static void store_name_begins(void)
@@ -21,18 +24,18 @@ static void store_name_begins(void)
     dir_make();
     fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     ck_assert_int_ge(fd, 0);
-    open_called();
+    load_name();
 }
 
 static void store_name_ends(void)
 {
-    store_name_free(called);
-    store_name_free(NULL);
+    store_name_free(stored);
+    store_name_free(NULL); /* NULL is allowed. */
     (void)close(fd);
     dir_remove();
 }
 
-static void holds(const char *text)
+static void write_name_file(const char *text)
 {
     int file = openat(fd, "name", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
     ck_assert_int_ge(file, 0);
@@ -40,42 +43,49 @@ static void holds(const char *text)
     (void)close(file);
 }
 
-START_TEST(it_is_kept)
+START_TEST(the_last_name_survives_a_restart)
 {
     ck_assert_str_eq(name, "");
-    ck_assert_int_eq(store_name_set(called, "a:1/b"), ST_OK);
-    ck_assert_int_eq(store_name_set(called, "host:3001"), ST_OK);
-    store_name_get(called, name);
+    ck_assert_int_eq(store_name_set(stored, "a:1/b"), ST_OK);
+    ck_assert_int_eq(store_name_set(stored, "host:3001"), ST_OK);
+    store_name_get(stored, name);
     ck_assert_str_eq(name, "host:3001");
-    store_name_free(called);
-    open_called();
+    store_name_free(stored);
+    load_name();
     ck_assert_str_eq(name, "host:3001");
 }
 END_TEST
 
-START_TEST(what_is_no_name_is_none)
+static const char *const invalid_files[] = {
+    "",           /* an empty file */
+    "\n",         /* an empty line */
+    "no-port\n",  /* a host without a port */
+    "a:1,b:1\n",  /* a list */
+    "a:1\nb:1\n", /* two lines */
+    "a:1/..\n",   /* a path that leads upwards */
+};
+
+START_TEST(an_invalid_file_is_ignored_and_can_be_replaced)
 {
-    static const char *const texts[] = {"",          "\n",         "no-port\n",
-                                        "a:1,b:1\n", "a:1\nb:1\n", "a:1/..\n"};
-    store_name_free(called);
-    holds(texts[_i]);
-    open_called();
+    store_name_free(stored);
+    write_name_file(invalid_files[_i]);
+    load_name();
     ck_assert_str_eq(name, "");
-    ck_assert_int_eq(store_name_set(called, "a:1"), ST_OK);
-    store_name_free(called);
-    open_called();
+    ck_assert_int_eq(store_name_set(stored, "a:1"), ST_OK);
+    store_name_free(stored);
+    load_name();
     ck_assert_str_eq(name, "a:1");
 }
 END_TEST
 
 /* A directory is in the place of the file. */
-START_TEST(it_cannot_be_written)
+START_TEST(a_failed_write_keeps_the_old_name)
 {
-    ck_assert_int_eq(store_name_set(called, "a:1"), ST_OK);
+    ck_assert_int_eq(store_name_set(stored, "a:1"), ST_OK);
     (void)unlinkat(fd, "name", 0);
     ck_assert_int_eq(mkdirat(fd, "name", 0755), 0);
-    ck_assert_int_ne(store_name_set(called, "b:1"), ST_OK);
-    store_name_get(called, name);
+    ck_assert_int_ne(store_name_set(stored, "b:1"), ST_OK);
+    store_name_get(stored, name);
     ck_assert_str_eq(name, "a:1");
 }
 END_TEST
@@ -83,11 +93,12 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("volume_store_name");
-    TCase *tcase = tcase_create("called");
+    TCase *tcase = tcase_create("name");
     tcase_add_checked_fixture(tcase, store_name_begins, store_name_ends);
-    tcase_add_test(tcase, it_is_kept);
-    tcase_add_loop_test(tcase, what_is_no_name_is_none, 0, 6);
-    tcase_add_test(tcase, it_cannot_be_written);
+    tcase_add_test(tcase, the_last_name_survives_a_restart);
+    tcase_add_loop_test(tcase, an_invalid_file_is_ignored_and_can_be_replaced, 0,
+                        ROW_COUNT(invalid_files));
+    tcase_add_test(tcase, a_failed_write_keeps_the_old_name);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);
 }

@@ -1,5 +1,10 @@
-/* Tests shared syncs: when one syncfs serves many files, and which result each file gets, and
- * when. */
+/*
+ * Tests shared syncs: when one syncfs serves many files, and which result each file gets, and when.
+ *
+ * If at least four files of one file system need a sync, the disk's queue normally calls syncfs
+ * once instead of fsync for each. syncfs can miss errors, so the queue then checks each file's
+ * writeback, and ends with one fsync.
+ */
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -22,11 +27,12 @@ static struct {
     unsigned written[WRITERS], durable[WRITERS]; /* The last number of each writer. */
     int fds[WRITERS];
     dev_t devices[WRITERS]; /* The device of each file. */
-    unsigned alls, syncs;
-    int all_error, own_error; /* The errno of the next syncfs, and of writer 0's writeback. */
-    int refused_fd;           /* An fsync of this descriptor fails with EIO. */
-    bool lead_fails;          /* The fsync after a syncfs fails with EIO. */
-    bool held;                /* All syncs wait. */
+    unsigned syncfs_calls, fsync_calls;
+    int syncfs_error;    /* The errno of every syncfs. */
+    int writeback_error; /* The errno of the writeback of writer 0's file. */
+    int refused_fd;      /* An fsync of this descriptor fails with EIO. */
+    bool fsyncs_fail;    /* Every fsync fails with EIO, also the one after a syncfs. */
+    bool held;           /* All syncs wait. */
     enum disk_syncfs_use sharing;
 } disk_state = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
@@ -60,11 +66,11 @@ static int fake_sync(int fd)
     (void)usleep(500);
     lock();
     wait_while_held();
-    disk_state.syncs++;
+    disk_state.fsync_calls++;
     for (unsigned i = 0; i < WRITERS; i++)
         if (disk_state.fds[i] == fd)
             disk_state.durable[i] = disk_state.written[i];
-    if (disk_state.lead_fails || fd == disk_state.refused_fd) {
+    if (disk_state.fsyncs_fail || fd == disk_state.refused_fd) {
         errno = EIO;
         result = -1;
     }
@@ -84,14 +90,14 @@ static int fake_sync_all(int fd)
     unsigned seen[WRITERS];
     dev_t device = device_of(fd);
     lock();
-    disk_state.alls++;
+    disk_state.syncfs_calls++;
     for (unsigned i = 0; i < WRITERS; i++)
         seen[i] = disk_state.devices[i] == device ? disk_state.written[i] : 0;
     wait_while_held();
     unlock();
     (void)usleep(500);
     lock();
-    errno = disk_state.all_error;
+    errno = disk_state.syncfs_error;
     for (unsigned i = 0; i < WRITERS && !errno; i++)
         if (disk_state.durable[i] < seen[i])
             disk_state.durable[i] = seen[i];
@@ -99,10 +105,10 @@ static int fake_sync_all(int fd)
     return errno ? -1 : 0;
 }
 
-static int fake_written(int fd)
+static int fake_wait_writeback(int fd)
 {
     lock();
-    int err = fd == disk_state.fds[0] ? disk_state.own_error : 0;
+    int err = fd == disk_state.fds[0] ? disk_state.writeback_error : 0;
     unlock();
     errno = err;
     return err ? -1 : 0;
@@ -138,12 +144,12 @@ static void setup(void)
     disk = disk_real;
     disk.sync = fake_sync;
     disk.sync_all = fake_sync_all;
-    disk.wait_writeback = fake_written;
+    disk.wait_writeback = fake_wait_writeback;
     disk.syncfs_use = fake_sharing;
-    disk_state.alls = disk_state.syncs = 0;
-    disk_state.all_error = disk_state.own_error = 0;
+    disk_state.syncfs_calls = disk_state.fsync_calls = 0;
+    disk_state.syncfs_error = disk_state.writeback_error = 0;
     disk_state.refused_fd = -1;
-    disk_state.lead_fails = disk_state.held = false;
+    disk_state.fsyncs_fail = disk_state.held = false;
     disk_state.sharing = DISK_SYNCFS_ALWAYS;
     for (unsigned i = 0; i < WRITERS; i++) {
         disk_state.written[i] = disk_state.durable[i] = 0;
@@ -166,11 +172,11 @@ static void teardown(void)
 enum { EACH = 40, ALL = WRITERS * EACH, PATIENCE_MS = 20000 };
 
 /* Syncs one file, and returns an errno or 0. */
-static int sync_one(int fd, bool *everything)
+static int sync_one(int fd, bool *used_syncfs)
 {
     struct disk_sync file = {.fd = fd};
     disk_queue_sync(queue, &disk, &file, 1);
-    *everything = file.whole_fs;
+    *used_syncfs = file.whole_fs;
     return file.err;
 }
 
@@ -178,8 +184,8 @@ struct writer {
     pthread_barrier_t *begin; /* All writers start together. */
     unsigned number;
     unsigned failures;
-    unsigned lost;       /* The writes that were reported as durable, but were not. */
-    unsigned everything; /* How often a sync covered the entire file system. */
+    unsigned lost;        /* The writes that were reported as durable, but were not. */
+    unsigned used_syncfs; /* How often a sync covered the entire file system. */
 };
 
 static void *write_values(void *arg)
@@ -187,16 +193,16 @@ static void *write_values(void *arg)
     struct writer *w = arg;
     (void)pthread_barrier_wait(w->begin);
     for (unsigned n = 1; n <= EACH; n++) {
-        bool everything;
+        bool used_syncfs;
         lock();
         disk_state.written[w->number] = n;
         unlock();
-        int failed = sync_one(disk_state.fds[w->number], &everything);
+        int failed = sync_one(disk_state.fds[w->number], &used_syncfs);
         lock();
         w->lost += !failed && disk_state.durable[w->number] < n;
         unlock();
         w->failures += failed != 0;
-        w->everything += everything;
+        w->used_syncfs += used_syncfs;
     }
     return NULL;
 }
@@ -218,45 +224,46 @@ static struct writer run_writers(unsigned count)
         ck_assert_int_eq(pthread_join(threads[i], NULL), 0);
         sum.failures += writers[i].failures;
         sum.lost += writers[i].lost;
-        sum.everything += writers[i].everything;
+        sum.used_syncfs += writers[i].used_syncfs;
     }
     (void)pthread_barrier_destroy(&begin);
     return sum;
 }
 
-START_TEST(many_share)
+START_TEST(many_threads_share_syncfs_calls)
 {
     struct writer sum = run_writers(WRITERS);
     ck_assert_uint_eq(sum.lost, 0);
     ck_assert_uint_eq(sum.failures, 0);
-    ck_assert_uint_gt(sum.everything, ALL / 2);
-    ck_assert_uint_lt(disk_state.alls, ALL / 4);
+    /* The numbers depend on timing. Most writes must be served by syncfs, in far fewer calls. */
+    ck_assert_uint_gt(sum.used_syncfs, ALL / 2);
+    ck_assert_uint_lt(disk_state.syncfs_calls, ALL / 4);
 }
 END_TEST
 
-START_TEST(few_do_not)
+START_TEST(three_threads_use_fsync)
 {
     struct writer sum = run_writers(3);
-    ck_assert_uint_eq(sum.lost + sum.failures + sum.everything, 0);
-    ck_assert_uint_eq(disk_state.alls, 0);
-    ck_assert_uint_eq(disk_state.syncs, (uintmax_t)3 * EACH);
+    ck_assert_uint_eq(sum.lost + sum.failures + sum.used_syncfs, 0);
+    ck_assert_uint_eq(disk_state.syncfs_calls, 0);
+    ck_assert_uint_eq(disk_state.fsync_calls, (uintmax_t)3 * EACH);
 }
 END_TEST
 
 /* If the file system already merges the fsyncs of different threads, they need no syncfs. */
-START_TEST(threads_are_left_to_what_shares_by_itself)
+START_TEST(threads_use_fsync_if_the_file_system_merges_them)
 {
     disk_state.sharing = DISK_SYNCFS_PER_THREAD;
     struct writer sum = run_writers(WRITERS);
-    ck_assert_uint_eq(sum.lost + sum.failures + sum.everything, 0);
-    ck_assert_uint_eq(disk_state.alls, 0);
+    ck_assert_uint_eq(sum.lost + sum.failures + sum.used_syncfs, 0);
+    ck_assert_uint_eq(disk_state.syncfs_calls, 0);
 }
 END_TEST
 
 /* Every writer that shared the failed syncfs gets its error. */
 START_TEST(failed_syncfs_fails_all)
 {
-    disk_state.all_error = EIO;
+    disk_state.syncfs_error = EIO;
     struct writer sum = run_writers(WRITERS);
     ck_assert_uint_eq(sum.lost, 0);
     ck_assert_uint_gt(sum.failures, 0);
@@ -264,9 +271,9 @@ START_TEST(failed_syncfs_fails_all)
 END_TEST
 
 /* syncfs can succeed on a file system whose journal was aborted. */
-START_TEST(failed_fsync_behind_it_fails_all)
+START_TEST(a_failed_fsync_after_syncfs_fails_all)
 {
-    disk_state.lead_fails = true;
+    disk_state.fsyncs_fail = true;
     struct writer sum = run_writers(WRITERS);
     ck_assert_uint_eq(sum.failures, ALL);
 }
@@ -275,19 +282,19 @@ END_TEST
 /* A failed writeback is an error only for its own file. */
 START_TEST(lost_bytes_fail_their_file)
 {
-    disk_state.own_error = EIO;
+    disk_state.writeback_error = EIO;
     struct writer sum = run_writers(WRITERS);
     ck_assert_uint_gt(sum.failures, 0);
     ck_assert_uint_le(sum.failures, EACH);
-    bool everything;
-    ck_assert_int_eq(sync_one(disk_state.fds[1], &everything), 0);
+    bool used_syncfs;
+    ck_assert_int_eq(sync_one(disk_state.fds[1], &used_syncfs), 0);
 }
 END_TEST
 
 /* If the kernel cannot report a file's writeback errors, an fsync does. */
-START_TEST(who_cannot_tell_is_synced)
+START_TEST(an_unknown_writeback_status_is_no_failure)
 {
-    disk_state.own_error = EOPNOTSUPP;
+    disk_state.writeback_error = EOPNOTSUPP;
     ck_assert_uint_eq(run_writers(WRITERS).failures, 0);
 }
 END_TEST
@@ -295,33 +302,33 @@ END_TEST
 /* Writes and syncs the file of writer 0. Returns NULL on success. */
 static void *sync_first(void *arg)
 {
-    bool everything;
+    bool used_syncfs;
     lock();
     disk_state.written[0] = 1;
     unlock();
-    return sync_one(disk_state.fds[0], &everything) ? arg : NULL;
+    return sync_one(disk_state.fds[0], &used_syncfs) ? arg : NULL;
 }
 
 static void *sync_other(void *arg)
 {
-    bool everything;
-    return sync_one(disk_state.fds[1], &everything) ? arg : NULL;
+    bool used_syncfs;
+    return sync_one(disk_state.fds[1], &used_syncfs) ? arg : NULL;
 }
 
 static void await_syncfs(void)
 {
-    unsigned alls = 0;
-    for (unsigned ms = 0; ms < PATIENCE_MS && alls == 0; ms++) {
+    unsigned syncfs_calls = 0;
+    for (unsigned ms = 0; ms < PATIENCE_MS && syncfs_calls == 0; ms++) {
         (void)usleep(1000);
         lock();
-        alls = disk_state.alls;
+        syncfs_calls = disk_state.syncfs_calls;
         unlock();
     }
-    ck_assert_uint_eq(alls, 1);
+    ck_assert_uint_eq(syncfs_calls, 1);
 }
 
 /* A write that arrives during a syncfs must wait for the next syncfs. */
-START_TEST(late_ones_wait_for_the_next)
+START_TEST(a_late_write_waits_for_the_next_syncfs)
 {
     pthread_t threads[WRITERS];
 
@@ -357,16 +364,16 @@ static void sync_many(unsigned count)
         disk_state.written[i]++;
         files[i] = (struct disk_sync){.fd = disk_state.fds[i], .err = ENOTTY, .whole_fs = i % 2};
     }
-    disk_state.alls = disk_state.syncs = 0;
+    disk_state.syncfs_calls = disk_state.fsync_calls = 0;
     disk_queue_sync(queue, &disk, files, count);
 }
 
 /* Checks the results of `count` files from `first` on, and that each success is durable. */
-static void check_files(unsigned first, unsigned count, int err, bool everything)
+static void check_files(unsigned first, unsigned count, int err, bool used_syncfs)
 {
     for (unsigned i = first; i < first + count; i++) {
         ck_assert_int_eq(files[i].err, err);
-        ck_assert(files[i].whole_fs == everything);
+        ck_assert(files[i].whole_fs == used_syncfs);
         ck_assert(err || disk_state.durable[i] == disk_state.written[i]);
     }
 }
@@ -378,8 +385,8 @@ START_TEST(files_of_one_thread_are_one_syncfs)
     disk_state.sharing = _i == 0 ? DISK_SYNCFS_ALWAYS : DISK_SYNCFS_PER_THREAD;
     sync_many(WRITERS);
     check_files(0, WRITERS, 0, true);
-    ck_assert_uint_eq(disk_state.alls, 1);
-    ck_assert_uint_eq(disk_state.syncs, 1); /* This is the fsync after the syncfs. */
+    ck_assert_uint_eq(disk_state.syncfs_calls, 1);
+    ck_assert_uint_eq(disk_state.fsync_calls, 1); /* This is the fsync after the syncfs. */
 }
 END_TEST
 
@@ -388,56 +395,56 @@ START_TEST(few_files_are_fsyncs)
     disk_state.sharing = _i == 0 ? DISK_SYNCFS_ALWAYS : DISK_SYNCFS_PER_THREAD;
     sync_many(3);
     check_files(0, 3, 0, false);
-    ck_assert_uint_eq(disk_state.alls, 0);
-    ck_assert_uint_eq(disk_state.syncs, 3);
+    ck_assert_uint_eq(disk_state.syncfs_calls, 0);
+    ck_assert_uint_eq(disk_state.fsync_calls, 3);
 }
 END_TEST
 
 /* A large upload may pause for minutes, and must not rule out syncfs for that long. */
-START_TEST(large_values_that_pause_are_forgotten)
+START_TEST(a_large_write_suspends_syncfs_only_for_a_while)
 {
     disk_queue_note_large_write(queue);
     sync_many(WRITERS);
-    ck_assert_uint_eq(disk_state.alls, 0);
-    for (int i = 0; i < 2000 && disk_state.alls == 0; i++) {
+    ck_assert_uint_eq(disk_state.syncfs_calls, 0);
+    for (int i = 0; i < 2000 && disk_state.syncfs_calls == 0; i++) {
         (void)usleep(10000);
         sync_many(WRITERS);
     }
-    ck_assert_uint_eq(disk_state.alls, 1);
+    ck_assert_uint_eq(disk_state.syncfs_calls, 1);
 }
 END_TEST
 
 /* The writeback of one file in the middle has failed. */
 START_TEST(lost_bytes_fail_one_of_many)
 {
-    disk_state.own_error = EIO;
+    disk_state.writeback_error = EIO;
     for (unsigned i = 0; i < WRITERS; i++)
         files[i] = (struct disk_sync){.fd = disk_state.fds[(i + 4) % WRITERS]};
     disk_queue_sync(queue, &disk, files, WRITERS);
     for (unsigned i = 0; i < WRITERS; i++)
         ck_assert_int_eq(files[i].err, files[i].fd == disk_state.fds[0] ? EIO : 0);
-    disk_state.own_error = 0;
+    disk_state.writeback_error = 0;
     sync_many(WRITERS); /* The error does not last. */
     check_files(0, WRITERS, 0, true);
 }
 END_TEST
 
 /* Only the file whose writeback status is unknown gets an fsync of its own. */
-START_TEST(who_cannot_tell_of_many_is_synced)
+START_TEST(an_unknown_writeback_status_costs_one_fsync)
 {
-    disk_state.own_error = EOPNOTSUPP;
+    disk_state.writeback_error = EOPNOTSUPP;
     sync_many(WRITERS);
     check_files(0, WRITERS, 0, true);
-    ck_assert_uint_eq(disk_state.syncs, 2);
+    ck_assert_uint_eq(disk_state.fsync_calls, 2); /* The other follows the syncfs. */
 }
 END_TEST
 
 /* A directory has no data whose writeback could be checked. */
-START_TEST(directories_are_not_asked)
+START_TEST(the_writeback_of_a_directory_is_not_checked)
 {
     (void)close(disk_state.fds[0]);
     use_file(0, open("/tmp", O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-    disk_state.own_error = EIO;
+    disk_state.writeback_error = EIO;
     sync_many(WRITERS);
     check_files(0, WRITERS, 0, true);
 }
@@ -451,6 +458,7 @@ START_TEST(unknown_file_fails_alone)
         files[i] = (struct disk_sync){.fd = i == 3 ? -2 : disk_state.fds[i]};
     disk_queue_sync(queue, &disk, files, WRITERS);
     check_files(3, 1, EIO, false);
+    /* The later files succeed, each with its own fsync. */
     check_files(4, WRITERS - 4, 0, false);
 }
 END_TEST
@@ -462,7 +470,7 @@ START_TEST(failed_fsync_fails_one_of_few)
     check_files(0, 1, 0, false);
     check_files(1, 1, EIO, false);
     check_files(2, 1, 0, false);
-    ck_assert_uint_eq(disk_state.syncs, 3);
+    ck_assert_uint_eq(disk_state.fsync_calls, 3);
     disk_state.refused_fd = -1;
     sync_many(WRITERS);
     check_files(0, WRITERS, 0, true);
@@ -472,10 +480,10 @@ END_TEST
 START_TEST(failed_syncfs_fails_all_files)
 {
     disk_state.sharing = _i == 0 ? DISK_SYNCFS_ALWAYS : DISK_SYNCFS_PER_THREAD;
-    disk_state.all_error = EIO;
+    disk_state.syncfs_error = EIO;
     sync_many(WRITERS);
     check_files(0, WRITERS, EIO, false);
-    disk_state.all_error = 0;
+    disk_state.syncfs_error = 0;
     sync_many(WRITERS); /* The failure may have lost earlier changes to these files. */
     check_files(0, WRITERS, EIO, false);
     sync_many(1); /* A single file fails too. */
@@ -525,7 +533,7 @@ START_TEST(without_syncfs_each_is_synced)
     check_files(0, 7, 0, false);
     check_files(7, 1, EIO, false);
     check_files(8, WRITERS - 8, 0, false);
-    ck_assert_uint_eq(disk_state.syncs, WRITERS);
+    ck_assert_uint_eq(disk_state.fsync_calls, WRITERS);
 }
 END_TEST
 
@@ -535,42 +543,42 @@ START_TEST(unknown_file_systems_have_fsyncs)
     disk_state.sharing = DISK_SYNCFS_NEVER;
     sync_many(WRITERS);
     check_files(0, WRITERS, 0, false);
-    ck_assert_uint_eq(disk_state.alls, 0);
-    ck_assert_uint_eq(disk_state.syncs, WRITERS);
+    ck_assert_uint_eq(disk_state.syncfs_calls, 0);
+    ck_assert_uint_eq(disk_state.fsync_calls, WRITERS);
 }
 END_TEST
 
 /* With more than 64 file systems, some share a queue, whose syncfs may be for another file
  * system. */
-START_TEST(guests_of_a_queue_have_fsyncs)
+START_TEST(files_on_another_file_systems_queue_use_fsync)
 {
     for (unsigned i = 0; i < WRITERS; i++)
         files[i] = (struct disk_sync){.fd = disk_state.fds[i]};
     disk_queue_sync(disk_queue_of(queues, disk_state.devices[0] + 1), &disk, files, WRITERS);
-    ck_assert_uint_eq(disk_state.alls, 0);
-    ck_assert_uint_eq(disk_state.syncs, WRITERS);
+    ck_assert_uint_eq(disk_state.syncfs_calls, 0);
+    ck_assert_uint_eq(disk_state.fsync_calls, WRITERS);
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {many_share,
-                                  few_do_not,
-                                  threads_are_left_to_what_shares_by_itself,
+    const TTest *const tests[] = {many_threads_share_syncfs_calls,
+                                  three_threads_use_fsync,
+                                  threads_use_fsync_if_the_file_system_merges_them,
                                   failed_syncfs_fails_all,
-                                  failed_fsync_behind_it_fails_all,
+                                  a_failed_fsync_after_syncfs_fails_all,
                                   lost_bytes_fail_their_file,
-                                  who_cannot_tell_is_synced,
-                                  late_ones_wait_for_the_next,
+                                  an_unknown_writeback_status_is_no_failure,
+                                  a_late_write_waits_for_the_next_syncfs,
                                   unknown_file_systems_have_fsyncs,
-                                  large_values_that_pause_are_forgotten,
+                                  a_large_write_suspends_syncfs_only_for_a_while,
                                   lost_bytes_fail_one_of_many,
-                                  who_cannot_tell_of_many_is_synced,
-                                  directories_are_not_asked,
+                                  an_unknown_writeback_status_costs_one_fsync,
+                                  the_writeback_of_a_directory_is_not_checked,
                                   unknown_file_fails_alone,
                                   failed_fsync_fails_one_of_few,
                                   mixed_file_systems_are_all_durable,
-                                  guests_of_a_queue_have_fsyncs,
+                                  files_on_another_file_systems_queue_use_fsync,
                                   without_syncfs_each_is_synced,
                                   NULL};
     Suite *suite = suite_create("volume syncs");

@@ -21,6 +21,7 @@ static int fake_unlink(int root, const char *path)
     return read_only ? -1 : disk_unsynced.unlink(root, path);
 }
 
+/* Restarts the volume with the fake renames and removals. */
 static void reopen(void)
 {
     char *error;
@@ -33,6 +34,7 @@ static void reopen(void)
     subvolumes_check(all);
 }
 
+/* The first object creates the subvolume sv00. */
 static void begin(void)
 {
     reopen();
@@ -52,7 +54,8 @@ static unsigned temp_files(void)
     return count;
 }
 
-/* One temporary file must stay until the disk is writable. The `others` must stay after that. */
+/* One temporary file must stay until the disk is writable. The `others` must stay after that. This
+ * makes the disk writable again. */
 static void check_one_is_removed(unsigned others)
 {
     subvolumes_check(all);
@@ -62,7 +65,7 @@ static void check_one_is_removed(unsigned others)
     ck_assert_uint_eq(temp_files(), others);
 }
 
-START_TEST(test_failed_put_during_another_upload)
+START_TEST(test_a_failed_puts_file_is_removed_but_not_another_uploads)
 {
     struct writing *upload;
     struct writing_end end = {0};
@@ -78,7 +81,8 @@ START_TEST(test_failed_put_during_another_upload)
 }
 END_TEST
 
-START_TEST(test_failed_tombstone)
+/* A tombstone is a file that records the deletion of a key. It too begins as a temporary file. */
+START_TEST(test_a_failed_tombstones_file_is_removed)
 {
     const struct key key = {.bytes = "/k", .len = 2};
     begin();
@@ -89,7 +93,7 @@ START_TEST(test_failed_tombstone)
 }
 END_TEST
 
-START_TEST(test_start_on_a_read_only_disk)
+START_TEST(test_a_file_from_before_a_read_only_start_is_removed)
 {
     begin();
     write_file("sv00/.larder/tmp/0123456789abcdef-1", "left");
@@ -103,7 +107,8 @@ int main(void)
 {
     Suite *suite = suite_create("volume temp files");
     dir_case(suite, "removal",
-             (const TTest *const[]){test_failed_put_during_another_upload, test_failed_tombstone,
-                                    test_start_on_a_read_only_disk, NULL});
+             (const TTest *const[]){test_a_failed_puts_file_is_removed_but_not_another_uploads,
+                                    test_a_failed_tombstones_file_is_removed,
+                                    test_a_file_from_before_a_read_only_start_is_removed, NULL});
     return suite_run(suite);
 }

@@ -1,4 +1,12 @@
-/* When a file is synced after its rename instead of before it, and what a failure then leaves. */
+/*
+ * When a file is synced after its rename instead of before it, and what a failure then leaves.
+ *
+ * The usual order is to sync a temporary file, rename it, and sync the directory. A write-out only
+ * sends the file's data to the disk, and can replace the first sync if three conditions hold. The
+ * file system's journal must make that data durable before the rename. The write must have an
+ * intent, which means that the master removes the file unless it is acknowledged. And the write
+ * must not replace a file.
+ */
 #include <errno.h>
 #include <fcntl.h>
 
@@ -13,6 +21,7 @@ static bool is_ordered;
 /* One letter for each call: Write-out, Rename, File sync, Directory sync. */
 static char calls[32], failing;
 
+/* Records a call, and fails it if it is the `failing` one. */
 static int note(char call)
 {
     size_t len = strlen(calls);
@@ -54,6 +63,7 @@ static void open_with_noted_calls(void)
     disk.orders_data = fake_orders_data;
     dir_make();
     write_file("sv00/aa/bb/old", "old");
+    /* This makes EPOCH, which identifies a run of a master, the owner of the disk. */
     write_file("sv00/.larder/" OWNER_FILE, EPOCH " " EPOCH " 1 volume:1/sv00 master:1\n");
     struct subvolumes_options options = {.dir = dir, .disk = &disk, .queues = queues};
     ck_assert_int_eq(subvolumes_open(&all, &options, &error), ST_OK);
@@ -71,8 +81,8 @@ static struct store_op from_master(const char *file)
 }
 
 static const struct {
-    const char *calls;
-    bool unordered, no_intent, replaces;
+    const char *calls;                   /* The expected calls, in order. */
+    bool unordered, no_intent, replaces; /* Each breaks one of the three conditions. */
     char failing;
 } writes[] = {
     {"WRFD", .failing = 0},    {"FRD", .unordered = true}, {"FRD", .no_intent = true},
@@ -80,7 +90,7 @@ static const struct {
     {"WRF", .failing = 'F'},   {"WRFD", .failing = 'D'},
 };
 
-START_TEST(order_of_calls)
+START_TEST(a_write_makes_its_calls_in_order)
 {
     const char *file = writes[_i].replaces ? "aa/bb/old" : "aa/bb/new";
     struct store_op op = from_master(file);
@@ -89,6 +99,7 @@ START_TEST(order_of_calls)
     failing = writes[_i].failing;
     ck_assert_int_eq(put_at(&op, "data", NULL), failing ? ST_IO : ST_OK);
     ck_assert_str_eq(calls, writes[_i].calls);
+    /* Any failure marks the disk as failed. The new file exists if its rename has succeeded. */
     ck_assert_int_eq(subvolume_failed(subvolumes_find(all, 1)), failing != 0);
     ck_assert_int_eq(exists("sv00/aa/bb/new"),
                      !writes[_i].replaces && failing != 'W' && failing != 'R');
@@ -101,6 +112,8 @@ START_TEST(fast_calls_do_not_end_a_slow_series)
 {
     struct disk_queue *queue = subvolume_queue(subvolumes_find(all, 1));
     struct disk_sync directory = {.fd = open(dir, O_RDONLY), .is_committed = true};
+    /* A backdated wait counts as a slow sync. The disk needs a probe as long as that series
+     * lasts. */
     disk_queue_wait_end(queue, disk_queue_wait_begin(queue) - SLOW_SYNC_MS);
     ck_assert_int_eq(disk_queue_write_out(queue, &disk, directory.fd), 0);
     disk_queue_sync(queue, &disk, &directory, 1);
@@ -111,6 +124,8 @@ END_TEST
 
 #define NO_FAST_COMMITS "fc stats:\n0 commits\n0 ineligible\n0 numblks\n"
 
+/* The texts are those of `options` and `fc_info` in /proc/fs/ext4/DEVICE. A write-out needs
+ * barriers and data=ordered, and neither asynchronous commits nor any count of fast commits. */
 static const struct {
     const char *options, *fast_commits;
     bool suits;
@@ -127,7 +142,7 @@ static const struct {
     {"", NO_FAST_COMMITS, false},
 };
 
-START_TEST(options_of_ext4)
+START_TEST(only_some_ext4_options_allow_a_write_out)
 {
     ck_assert_int_eq(journal_ext4_options_suit(mounts[_i].options, mounts[_i].fast_commits),
                      mounts[_i].suits);
@@ -140,7 +155,8 @@ int main(void)
     Suite *suite = suite_create("volume write-out");
     TCase *tcase = suite_case(suite, "write-out", tests);
     tcase_add_checked_fixture(tcase, open_with_noted_calls, teardown);
-    tcase_add_loop_test(tcase, order_of_calls, 0, sizeof writes / sizeof *writes);
-    tcase_add_loop_test(tcase, options_of_ext4, 0, sizeof mounts / sizeof *mounts);
+    tcase_add_loop_test(tcase, a_write_makes_its_calls_in_order, 0, sizeof writes / sizeof *writes);
+    tcase_add_loop_test(tcase, only_some_ext4_options_allow_a_write_out, 0,
+                        sizeof mounts / sizeof *mounts);
     return suite_run(suite);
 }
