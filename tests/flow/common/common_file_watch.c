@@ -24,7 +24,7 @@ static void teardown(void)
         (void)unlink(paths[i]);
 }
 
-/* Appends a byte, and returns the descriptor. */
+/* Appends a byte, polls so that the watch notices it, and returns the open descriptor. */
 static int begin_writing(size_t file)
 {
     int fd = open(paths[file], O_WRONLY | O_APPEND | O_CLOEXEC);
@@ -50,7 +50,7 @@ START_TEST(one_reload_follows_the_quiet_time)
     append_to(0);
     ck_assert(!is_due_after(FILE_WATCH_QUIET_MS - 1));
     ck_assert(is_due_after(1));
-    file_watch_mark(&watch);
+    file_watch_mark(&watch); /* A server does this when it reloads the files. */
     ck_assert(!is_due_after(FILE_WATCH_QUIET_MS));
 }
 END_TEST
@@ -75,7 +75,7 @@ START_TEST(a_stalled_server_waits_again)
 }
 END_TEST
 
-START_TEST(a_writer_that_pauses_delays_the_reload)
+START_TEST(the_reload_waits_until_the_writer_closes_the_file)
 {
     int fd = begin_writing(1);
     ck_assert(!is_due_after(60000));
@@ -90,7 +90,7 @@ int main(void)
     const struct played tests[] = {{one_reload_follows_the_quiet_time, 1},
                                    {a_slow_writer_of_either_file_delays_the_reload, 1},
                                    {a_stalled_server_waits_again, 1},
-                                   {a_writer_that_pauses_delays_the_reload, 1},
+                                   {the_reload_waits_until_the_writer_closes_the_file, 1},
                                    {NULL, 0}};
     return play_all("common_file_watch", tests, setup, teardown);
 }

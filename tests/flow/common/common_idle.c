@@ -1,6 +1,12 @@
-/* When a process is idle, and which ticks of a periodic job then make their check. */
+/*
+ * When a process is idle, and which ticks of a periodic job then make their check.
+ *
+ * A process is idle after IDLE_AFTER_MS without work. Its jobs may then skip their checks, but each
+ * job must still check once in IDLE_CHECK_MS.
+ */
 #include "common/base/idle.h"
 #include "tests/flow/fakes/fake_loop.h"
+#include "tests/unit/rows.h"
 #include "tests/unit/suite.h"
 
 enum { NEVER = -1, PERIOD_MS = 500 };
@@ -8,33 +14,35 @@ enum { NEVER = -1, PERIOD_MS = 500 };
 START_TEST(only_an_idle_process_skips_checks)
 {
     static const struct {
+        const char *name;
         int worked_ms, checked_ms; /* how long ago */
         bool is_idle, skips;
-    } cases[] = {
-        {NEVER, PERIOD_MS, false, false}, /* This must come first. */
-        {0, PERIOD_MS, false, false},
-        {19999, PERIOD_MS, false, false},
-        {20100, PERIOD_MS, true, true},
-        {20100, NEVER, true, false},
-        {20100, 14999, true, true},
-        {20100, 15000, true, false},
-        {600000, PERIOD_MS, true, true},
-        {0, 0, false, false}, /* The first work ends idleness at once. */
+    } rows[] = {
+        /* This row must come first, because the module remembers the work of any other row. */
+        {"no work so far", NEVER, PERIOD_MS, .is_idle = false},
+        {"work just now", 0, PERIOD_MS, .is_idle = false},
+        {"almost idle", IDLE_AFTER_MS - 1, PERIOD_MS, .is_idle = false},
+        {"idle", IDLE_AFTER_MS + 100, PERIOD_MS, .is_idle = true, .skips = true},
+        {"the job's first check", IDLE_AFTER_MS + 100, NEVER, .is_idle = true},
+        {"a check is almost due", IDLE_AFTER_MS + 100, IDLE_CHECK_MS - 1, .is_idle = true,
+         .skips = true},
+        {"a check is due", IDLE_AFTER_MS + 100, IDLE_CHECK_MS, .is_idle = true},
+        {"idle for ten minutes", 600000, PERIOD_MS, .is_idle = true, .skips = true},
+        {"new work ends idleness at once", 0, 0, .is_idle = false},
     };
 
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    FOR_EACH (row, rows) {
         fake_now += 100000;
-        if (cases[i].worked_ms != NEVER) {
+        if (row->worked_ms != NEVER) {
             idle_note_work();
-            fake_now += (unsigned)cases[i].worked_ms;
+            fake_now += (unsigned)row->worked_ms;
         }
-        uint64_t before =
-            cases[i].checked_ms == NEVER ? 0 : fake_now - (unsigned)cases[i].checked_ms;
+        uint64_t before = row->checked_ms == NEVER ? 0 : fake_now - (unsigned)row->checked_ms;
         uint64_t checked_ms = before;
 
-        ck_assert_msg(idle_now() == cases[i].is_idle, "case %zu", i);
-        ck_assert_msg(idle_may_skip(&checked_ms) == cases[i].skips, "case %zu", i);
-        ck_assert_uint_eq(checked_ms, cases[i].skips ? before : fake_now);
+        ck_row(idle_now() == row->is_idle);
+        ck_row(idle_may_skip(&checked_ms) == row->skips);
+        ck_assert_uint_eq(checked_ms, row->skips ? before : fake_now);
     }
 }
 END_TEST

@@ -1,4 +1,35 @@
-/* Who may send which request, on both APIs (larder-policies(7), larder-minio-policies(7)). */
+/*
+ * Who may send which request, on both APIs (larder-policies(7), larder-minio-policies(7)).
+ *
+ * expect() sends one request through the real routing and access decision. A row has a name, the
+ * expected outcome, the request, and optionally the sender. The outcome is ALLOWED, REFUSED,
+ * MISSING, LATER (try again), an error code of S3, or the text that the request stores. Requests
+ * come from 10.1.2.3, and use the S3 API unless `api` is NATIVE or BOTH.
+ *
+ * The sender (`by`) is anonymous by default. The access keys have these permissions:
+ *
+ *   root      manages access keys   writer    reads and writes /b/   cdn       downloads from /b/
+ *   admin     admin of the store    uploader  writes /b/             home      uses only /b/home/
+ *   owner     admin of /b/          reader    reads and lists /b/    stranger  admin of /other/
+ *   monitor   reads the metrics
+ *
+ * The other members of a row are:
+ *
+ *   aws, minio     The sender is "ann", who has these policies in the dialect of AWS or MinIO.
+ *   job, session   The sender's service account "job", or a session, signs instead. It has this
+ *                  policy of its own, or none if the text is empty.
+ *   anonymous      The permissions of the access key "anonymous", which unsigned requests use.
+ *   policy, acl, ownership, block   The settings of the bucket "b". `block` is its public access
+ *                  block. An ACL is written "OWNER PERMISSION:GRANTEE ...".
+ *   object         The stored headers of every object. The version "null" has none.
+ *   lookup         The result of looking up the object, or the marker that records the bucket.
+ *   then           The handler that continues an S3 request after it has been authorized.
+ *   why            A part of the expected message or response body.
+ *   logged         The expected denial in the access log, as "ACTION,POLICY,STATEMENT".
+ *
+ * ALLOW() and DENY() make a policy's statements, with TO() for the actions, ON() for the resource,
+ * and PROVIDED() or WHEN() for a condition.
+ */
 #include "common/format/objects/lost_label.h"
 #include "common/format/objects/properties.h"
 #include "common/format/objects/tags.h"
@@ -9,22 +40,27 @@
 #include "master/s3/objects/versions.h"
 #include "tests/flow/master/access_fixture.h"
 
-#define GET         "GET /b/k"
-#define PUT         "PUT /b/k"
-#define DELETE      "DELETE /b/k"
-#define VERSION     "versionId=1v"
-#define COPY        "PUT /b/copy?from=/b/k"
-#define PUBLIC      "\nx-amz-acl: public-read"
-#define PRIVATE     "\nx-amz-acl: private"
-#define GRANT       "\nx-amz-grant-read: id=cdn"
-#define WITH_TAG    "\nx-amz-tagging: team=red"
-#define TAGGED      "Larder-Tags: team=red\n"
-#define SHARED      "Larder-Acl: owner READ:*all\n"
-#define ALL         TO("*") ON("*")
-#define ONLY(a)     ALLOW(TO(a) ON("*"))
-#define EXCEPT(a)   ALLOW(ALL) DENY(TO(a) ON("*"))
-#define OPEN(a)     ALLOW(ANYONE TO(a) ON("*"))
-#define SHUT(a)     DENY(ANYONE TO(a) ON("*"))
+#define GET      "GET /b/k"
+#define PUT      "PUT /b/k"
+#define DELETE   "DELETE /b/k"
+#define VERSION  "versionId=1v"
+#define COPY     "PUT /b/copy?from=/b/k"
+#define PUBLIC   "\nx-amz-acl: public-read"
+#define PRIVATE  "\nx-amz-acl: private"
+#define GRANT    "\nx-amz-grant-read: id=cdn"
+#define WITH_TAG "\nx-amz-tagging: team=red"
+#define TAGGED   "Larder-Tags: team=red\n"
+#define SHARED   "Larder-Acl: owner READ:*all\n"
+
+/* ONLY and EXCEPT are policies of an access key. OPEN and SHUT are bucket policies, which allow or
+ * deny an action to everyone. */
+#define ALL       TO("*") ON("*")
+#define ONLY(a)   ALLOW(TO(a) ON("*"))
+#define EXCEPT(a) ALLOW(ALL) DENY(TO(a) ON("*"))
+#define OPEN(a)   ALLOW(ANYONE TO(a) ON("*"))
+#define SHUT(a)   DENY(ANYONE TO(a) ON("*"))
+
+/* Conditions, and other settings of a row. */
 #define IF_RED      PROVIDED("StringEquals", "s3:ExistingObjectTag/team", "red")
 #define LOST_TAGS   PROPERTY_TAGS ": " TAGS_LOST "\n"
 #define IF_SENT_RED PROVIDED("StringEquals", "s3:RequestObjectTag/team", "red")
@@ -79,6 +115,8 @@ static void handle(struct s3 *s3)
     s3->operation->start(s3);
 }
 
+/* For a request on the bucket itself, also asks for the full permission that some handlers
+ * require. */
 static void check_fully(struct s3 *s3)
 {
     conclude(s3->key.len > s3->bucket_len || s3_allows_fully(s3) ? ALLOWED : REFUSED, NULL);
@@ -104,6 +142,7 @@ static void tag_red(struct s3 *s3)
         conclude(ALLOWED, NULL);
 }
 
+/* Concludes whether ListBuckets would show the bucket "b". */
 static void show(struct s3 *s3)
 {
     conclude(s3_policies_show(s3, "/b/", 3) ? "shown" : "hidden", NULL);
@@ -120,6 +159,7 @@ static void import(struct s3 *s3)
     conclude(s3_may_import(s3) ? ALLOWED : REFUSED, NULL);
 }
 
+/* Concludes with the ACL header that an upload would store, or with "" if it would store none. */
 static void upload(struct s3 *s3)
 {
     SCOPED_BUF lines = BUF_INIT;
@@ -127,6 +167,7 @@ static void upload(struct s3 *s3)
         conclude(buf_text(&lines), NULL);
 }
 
+/* Concludes with the ACL of a new bucket. The message is its ownership setting. */
 static void create(struct s3 *s3)
 {
     struct settings_change change = {0};
@@ -400,6 +441,8 @@ START_TEST(some_requests_need_more_or_less_than_their_action)
 }
 END_TEST
 
+/* The internal key /admin/s3/c/BUCKET holds the settings of a bucket, and /admin/s3/c/admin holds
+ * the access keys. "%61" is an escaped "a". */
 START_TEST(the_native_port_guards_the_store)
 {
     static const struct {
@@ -550,6 +593,9 @@ START_TEST(a_buckets_policy_allows_and_denies)
 }
 END_TEST
 
+/* `is_unknown` means that the master does not know the bucket's settings, and `is_restored` that
+ * they may be outdated. With `is_revoked`, a follower learns only during the request that the
+ * access key was removed. */
 START_TEST(a_master_grants_nothing_on_doubtful_settings)
 {
     static const struct row rows[] = {
@@ -779,6 +825,7 @@ START_TEST(a_copy_reads_its_source_and_moves_its_tags)
 {
 #define COPYING(read)                                                                              \
     ALLOW(TO(read) ON("b/source")) ALLOW(TO("PutObject" AND "PutObjectTagging") ON("b/k"))
+    /* A row's request is only the query, which may name the source's version. */
     static const struct row rows[] = {
         {"a writer", ALLOWED, "", "writer", .object = TAGGED},
         {"an uploader", REFUSED, "", .by = "uploader"},
@@ -827,6 +874,8 @@ START_TEST(a_copy_reads_its_source_and_moves_its_tags)
 }
 END_TEST
 
+/* A ticket is a signature in a redirect URL, which authorizes that one request. `ticket` names the
+ * access key that holds it, and the ticket of "forger" is invalid. */
 START_TEST(a_ticket_does_not_cover_tags_that_its_holder_may_not_copy)
 {
     static const struct row rows[] = {
@@ -841,6 +890,8 @@ START_TEST(a_ticket_does_not_cover_tags_that_its_holder_may_not_copy)
          .then = copy_natively},
         {"an anonymous holder", ALLOWED, PUT, .ticket = "", .anonymous = "read,write",
          .object = TAGGED, .then = copy_natively},
+
+        /* This request has no ticket. A browser sends a password for a page of another origin. */
         {"a foreign page's password", REFUSED,
          "POST /admin/repair\nOrigin: null\nAuthorization: Basic eDp5", "root",
          .why = "another origin", .api = NATIVE},
@@ -961,6 +1012,7 @@ static void expect_with(void (*then)(struct s3 *s3), struct row row)
     expect(&row);
 }
 
+/* OWNED is an ACL that also gives its owner full control. STORED is an ACL as a stored header. */
 #define OWNED(by, grants) by " " grants " FULL_CONTROL:" by
 #define STORED(acl)       "Larder-Acl: " acl "\n"
 
@@ -1092,6 +1144,7 @@ START_TEST(only_an_admin_creates_a_shared_bucket)
 }
 END_TEST
 
+/* Each row has the settings of the bucket after a change, and then those before the change. */
 START_TEST(a_block_refuses_only_new_public_settings)
 {
 #define NO_POLICY .block = BLOCK("BlockPublicPolicy")

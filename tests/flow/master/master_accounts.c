@@ -1,4 +1,15 @@
-/* Which accounts are in force on a master, and how it stores revocations and the sign-in secret. */
+/*
+ * Which accounts are in force on a master, and how it stores revocations and the sign-in secret.
+ *
+ * The accounts come from a table that is stored encrypted in the index, and from the master's
+ * credentials file. The file's role says how they relate: its accounts are additional
+ * (SOURCE_SEPARATE, the default), it is a copy of the table (SOURCE_MIRROR), or its changes are
+ * imported into the table (SOURCE_IMPORT).
+ *
+ * A line of a file is "ACCESS_KEY SECRET_KEY PERMISSIONS". A table begins with "REVISION HORIZON".
+ * Each further line has the revision of the account's last change, two numbers about imports, and
+ * then a line of a file, or only the name of a removed account.
+ */
 #include "common/access/web_session.h"
 #include "master/accounts/accounts.h"
 #include "master/buckets/encrypted_accounts.h"
@@ -18,11 +29,19 @@
 #include "tests/unit/common/access/token_fixture.h"
 #include "tests/unit/fake.h"
 
+/* This table has the accounts "a" and "b". The account "gone" was removed at revision 100. */
 #define TABLE    "100 0\n50 0 0 a 1 read\n50 0 0 b 2 read\n100 0 0 gone\n"
 #define OWN_FILE "own 3 read\n"
 
 /* What is wrong with the master's index. */
-enum flaw { INTACT, RESTORED, INCOMPLETE, UNREAD, OTHER_SECRET, PREVIOUS_SECRET };
+enum flaw {
+    INTACT,
+    RESTORED,       /* It was restored, so its table may be outdated. */
+    INCOMPLETE,     /* It may lack some buckets' settings, among which the table is stored. */
+    UNREAD,         /* The table cannot be read. */
+    OTHER_SECRET,   /* The table was encrypted with an unknown cluster secret. */
+    PREVIOUS_SECRET /* It was encrypted with the previous cluster secret, which the master has. */
+};
 
 static enum flaw flaw;
 static struct config config;
@@ -169,6 +188,7 @@ static void stop(void)
     fake_master = (struct master){.config = &config};
 }
 
+/* Restarts the master with this table and this credentials file. Either may be NULL. */
 static void start(const char *table, enum flaw with, const char *file, enum account_source role)
 {
     SCOPED_BUF why = BUF_INIT;
@@ -188,6 +208,7 @@ static void start(const char *table, enum flaw with, const char *file, enum acco
     flaw = with;
 }
 
+/* `expected` lists the access keys that exist and have not expired. */
 static void assert_in_force(const char *name, const char *expected)
 {
     static const char *const access_keys[] = {"a", "b", "gone", "own"};
@@ -208,7 +229,8 @@ static void assert_in_force(const char *name, const char *expected)
 START_TEST(accounts_that_may_be_outdated_grant_nothing)
 {
     static const struct {
-        const char *name, *table, *file, *in_force, *cause;
+        const char *name, *table, *file, *in_force;
+        const char *cause; /* A part of the reason why some accounts may be missing. */
         enum flaw flaw;
         enum account_source role;
     } rows[] = {
@@ -352,8 +374,9 @@ START_TEST(a_revocation_succeeds_only_if_it_is_stored)
         const char *name, *table, *in_force;
         const char *rival; /* Another change stores this table first. */
         enum flaw flaw;
-        bool discards;
-        enum status stored, st;
+        bool discards;      /* The change asks to replace a table that cannot be read. */
+        enum status stored; /* The result of each attempt to store the table. */
+        enum status st;     /* The expected result of the revocation. */
     } rows[] = {
         {"the usual case", TABLE, .in_force = "b own"},
         {"another revocation comes first", TABLE, "own", .rival = "200 0\n50 0 0 a 1 read\n"},
@@ -395,6 +418,9 @@ START_TEST(a_revocation_succeeds_only_if_it_is_stored)
 }
 END_TEST
 
+/* The reserve is space for a table beyond ACCOUNTS_TABLE_MAX. This table is that large, and "a" is
+ * removed already. The request changes nothing, but must fail until the other shard has accepted
+ * the table. */
 START_TEST(a_repeated_revocation_fails_while_a_shard_refuses_the_reserve)
 {
     SCOPED_BUF table = BUF_INIT;
@@ -413,7 +439,7 @@ START_TEST(a_repeated_revocation_fails_while_a_shard_refuses_the_reserve)
 }
 END_TEST
 
-static unsigned old_shard;
+static unsigned old_shard; /* A shard whose release has no reserve, or 0 if there is none. */
 
 FAKE(unsigned, old_servers_shard_without, const struct master *master UNUSED, unsigned needed)
 {
@@ -421,6 +447,7 @@ FAKE(unsigned, old_servers_shard_without, const struct master *master UNUSED, un
     return old_shard;
 }
 
+/* Gives every account a secret key of 32 characters, which makes the table grow. */
 static enum status rotate_all(void *arg UNUSED, struct account_table *table, struct buf *why UNUSED)
 {
     for (struct account_entry *entry = table->first; entry; entry = entry->next) {
@@ -436,7 +463,7 @@ START_TEST(the_table_stays_within_the_limit_of_an_old_shard)
 {
     static const struct {
         const char *name;
-        size_t percent;
+        size_t percent; /* The table's size, relative to ACCOUNTS_TABLE_MAX. */
         unsigned old_shard;
         bool rotates;
         enum status st;
@@ -472,6 +499,9 @@ START_TEST(the_table_stays_within_the_limit_of_an_old_shard)
 }
 END_TEST
 
+/* Replacing the sign-in secret ends all OpenID Connect sessions. The table "0 0" is empty. A table
+ * whose revision is its horizon plus one is provisional: it was restored from a mirror, and a newer
+ * mirror may still replace it. */
 START_TEST(when_the_sign_in_secret_is_replaced)
 {
 #define OLD_SECRET WEB_SECRET_ENTRY " old download"

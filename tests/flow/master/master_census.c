@@ -1,4 +1,15 @@
-/* Tests the census: its pages, its pauses, volumes that come and go, and an unreadable index. */
+/*
+ * Tests the census: its pages, its pauses, volumes that come and go, and an unreadable index.
+ *
+ * The census is a background job that counts the keys, their sizes, and the available replicas of
+ * each key. Its report is `complete` if it covers all keys and is current, and `exact` if it has
+ * the size of every key.
+ *
+ * The fake index has KEYS keys of 7 bytes, each with replicas on three volumes. Every 1000th key
+ * has the record `fake_cursor.other` instead, which by default is unlinked (soft-deleted).
+ * `fake_cursor.read` is the number of keys read so far, and so shows whether the census has counted
+ * again.
+ */
 #include "master/repair/census/census.h"
 
 #include "common/base/buf.h"
@@ -15,7 +26,7 @@
 
 enum { KEYS = 12000, MANY_KEYS = 120000, LONG_MS = 600000 };
 
-static uint64_t changes_made;
+static uint64_t changes_made; /* A test raises this to tell the census that the index changed. */
 
 /* The census calls this so that the index notes a corrupt record. */
 enum status index_get_all(struct index *index UNUSED, const struct key *key,
@@ -55,6 +66,7 @@ bool conversion_wants_view(const struct config *config UNUSED, const char *key U
     return false;
 }
 
+/* A sweep is the check of the index after a disk was replaced. */
 static uint64_t sweeps_ended;
 
 uint64_t redundancy_sweep_fingerprint(struct volumes *volumes UNUSED)
@@ -98,7 +110,7 @@ void index_recheck_suspects(struct index *index UNUSED)
 
 static void setup(void)
 {
-    meta_of_all = "I1 0 7 1 \n";
+    meta_of_all = "I1 0 7 1 \n"; /* The generation is 0, and the size is 7. */
     job_ms = 0;
     jobs[0] = jobs[1] = NULL;
     master_is_new();
@@ -127,7 +139,7 @@ static struct census_report report(void)
 }
 
 /* Advances the clock, and runs the pool's jobs meanwhile. */
-static void lives_for(uint64_t ms)
+static void run_for(uint64_t ms)
 {
     for (uint64_t until = fake_now + ms; fake_now < until;) {
         time_passes(10);
@@ -136,10 +148,10 @@ static void lives_for(uint64_t ms)
     }
 }
 
-START_TEST(counted_in_pages)
+START_TEST(a_count_reads_each_key_once)
 {
     ck_assert(!report().complete);
-    lives_for(5000);
+    run_for(5000);
     struct census_report is = report();
     ck_assert(is.complete);
     ck_assert_uint_eq(is.keys, KEYS - KEYS / 1000);
@@ -150,10 +162,11 @@ START_TEST(counted_in_pages)
 }
 END_TEST
 
-START_TEST(sizes_are_missing_or_of_another_version)
+START_TEST(missing_or_outdated_sizes_are_not_counted)
 {
+    /* The keys have generation 0, so metadata for generation 5 does not describe them. */
     meta_of_all = _i ? "I1 5 7 1 \n" : NULL;
-    lives_for(5000);
+    run_for(5000);
     ck_assert(report().complete && !report().exact);
     ck_assert_uint_eq(report().sized, 0);
     ck_assert_uint_eq(report().bytes, 0);
@@ -162,13 +175,13 @@ END_TEST
 
 START_TEST(not_read_again_without_changes)
 {
-    lives_for(LONG_MS);
+    run_for(LONG_MS);
     ck_assert_uint_eq(fake_cursor.read, KEYS);
     ck_assert_uint_eq(report().age_ms, 0); /* The count is still current. */
     changes_made++;
     fake_cursor.count++;
     ck_assert_uint_ge(report().age_ms, LONG_MS / 2);
-    lives_for(5000);
+    run_for(5000);
     ck_assert_uint_eq(fake_cursor.read, KEYS + KEYS + 1);
     ck_assert_uint_eq(report().keys, KEYS + 1 - KEYS / 1000 - 1); /* The new key is unlinked. */
 }
@@ -185,22 +198,22 @@ static void assert_all_have(unsigned replicas)
 
 START_TEST(volumes_fail_and_return_without_a_new_count)
 {
-    lives_for(5000);
+    run_for(5000);
 
     /* The counts follow each volume that fails or returns. */
     fake_volumes[0].state = VOLUME_DOWN;
     ck_assert(!report().complete); /* The old count is outdated at once. */
-    lives_for(1100);
+    run_for(1100);
     assert_all_have(2);
     fake_volumes[1].state = VOLUME_FOREIGN;
-    lives_for(1100);
+    run_for(1100);
     assert_all_have(1);
     volumes_are(3);
-    lives_for(1100);
+    run_for(1100);
     assert_all_have(3);
 
     /* The index was read only once. */
-    lives_for(LONG_MS);
+    run_for(LONG_MS);
     ck_assert_uint_eq(fake_cursor.read, KEYS);
 }
 END_TEST
@@ -208,10 +221,10 @@ END_TEST
 START_TEST(the_first_count_continues_after_a_failure)
 {
     while (!report().count.keys)
-        lives_for(10);
+        run_for(10);
     ck_assert(!report().complete);
     fake_volumes[0].state = VOLUME_DOWN;
-    lives_for(5000);
+    run_for(5000);
     assert_all_have(2);
     ck_assert_uint_eq(fake_cursor.read, KEYS);
 }
@@ -219,12 +232,12 @@ END_TEST
 
 START_TEST(a_small_index_that_has_changed_is_counted_again)
 {
-    lives_for(1500);
+    run_for(1500);
     changes_made++;
     fake_cursor.count += 1000;
     fake_volumes[0].state = VOLUME_DOWN;
     while (!report().complete)
-        lives_for(10);
+        run_for(10);
     assert_all_have(2);
 }
 END_TEST
@@ -239,20 +252,22 @@ START_TEST(a_follower_does_not_vouch_for_a_count_from_before_a_repair)
 {
     fake_worker.master->cluster = (struct cluster *)&census;
     fake_worker.master->may_write = never_leads;
+
+    /* The replicas on a replaced disk count as doubtful until they are repaired. */
     fake_volumes[0].replaced = true;
-    lives_for(1500);
+    run_for(1500);
     ck_assert(report().complete && report().count.doubtful);
     fake_volumes[0].replaced = false;
     changes_made++;
     ck_assert(!report().complete);
-    lives_for(1000);
+    run_for(1000);
     assert_all_have(3);
     changes_made++;
     ck_assert(report().complete);
 
     /* Nothing can repair a key that has lost all its replicas. */
     fake_volumes[0].replaced = fake_volumes[1].replaced = fake_volumes[2].replaced = true;
-    lives_for(5000);
+    run_for(5000);
     changes_made++;
     ck_assert(report().complete && report().count.doubtful);
 }
@@ -264,14 +279,14 @@ START_TEST(a_repair_waits_for_a_count_that_has_found_a_shortage)
     bool is_short = _i;
     fake_config.replicas = 3;
     job_ms = 100;
-    lives_for(3000);
+    run_for(3000);
 
     /* The index changes, and a second count begins. */
     changes_made++;
     if (is_short)
         fake_cursor.other = "v2:1,v3:1";
     while (fake_cursor.read == KEYS)
-        lives_for(10);
+        run_for(10);
     assert_all_have(3);
 
     /* If that count has found a shortage, the old result no longer counts as complete. */
@@ -279,7 +294,7 @@ START_TEST(a_repair_waits_for_a_count_that_has_found_a_shortage)
     ck_assert_int_eq(report().complete, !is_short);
 
     /* The second count ends, and reports any shortage. */
-    lives_for(20000);
+    run_for(20000);
     ck_assert(report().complete);
     ck_assert_uint_eq(report().count.replicas[2], is_short ? KEYS / 1000 : 0);
 }
@@ -291,23 +306,23 @@ START_TEST(only_the_first_count_runs_at_full_speed)
     job_ms = 100;
 
     /* The first count ends within three seconds. */
-    lives_for(3000);
+    run_for(3000);
     assert_all_have(3);
 
     /* The second count is less than half done after 20 seconds. */
     changes_made++;
-    lives_for(20000);
+    run_for(20000);
     ck_assert_uint_gt(fake_cursor.read, MANY_KEYS);
     ck_assert_uint_lt(fake_cursor.read, MANY_KEYS + MANY_KEYS / 2);
 
     /* A failure shows at once, although the second count is far from its end. */
     fake_volumes[0].state = VOLUME_DOWN;
-    lives_for(1100);
+    run_for(1100);
     assert_all_have(2);
     ck_assert_uint_gt(report().age_ms, 20000);
 
     /* The second count ends without having to start again. */
-    lives_for(20000);
+    run_for(20000);
     assert_all_have(2);
     ck_assert_uint_eq(report().age_ms, 0);
     ck_assert_uint_eq(fake_cursor.read, MANY_KEYS + MANY_KEYS);
@@ -318,14 +333,15 @@ END_TEST
  * repair queue has three, as during a drain, or there is none. */
 START_TEST(keys_written_during_an_outage_are_not_overlooked)
 {
+    /* An entry "few N" in the repair queue stands for a key that has N replicas left. */
     static const char *const work[] = {"W1\nfew 2\n", "W1\nfew 3\n", ""};
     fake_config.replicas = 3;
     fake_cursor.count = MANY_KEYS;
     job_ms = 100;
-    lives_for(3000);
+    run_for(3000);
 
     fake_volumes[0].state = VOLUME_DOWN;
-    lives_for(1100);
+    run_for(1100);
     assert_all_have(2);
 
     /* A new count is needed only if the repair queue has an under-replicated key. */
@@ -335,7 +351,7 @@ START_TEST(keys_written_during_an_outage_are_not_overlooked)
         fake_cursor.other = "v2:1,v3:1";
     volumes_are(3);
     while (!report().complete)
-        lives_for(10);
+        run_for(10);
     ck_assert_uint_eq(report().count.replicas[2], _i == 0 ? MANY_KEYS / 1000 : 0);
     ck_assert_int_eq(fake_cursor.read >= MANY_KEYS + MANY_KEYS, _i == 0);
 }
@@ -345,11 +361,11 @@ END_TEST
 START_TEST(counted_again_if_the_counts_cannot_be_updated)
 {
     /* After a sweep, the failure of a volume starts a new count. */
-    lives_for(5000);
+    run_for(5000);
     sweeps_ended++;
     fake_volumes[0].state = VOLUME_DOWN;
     while (!report().count.replicas[2])
-        lives_for(10);
+        run_for(10);
     struct census_report is = report();
     ck_assert(!is.complete && is.exact);
     ck_assert_uint_eq(is.keys, KEYS - KEYS / 1000);
@@ -360,7 +376,7 @@ START_TEST(counted_again_if_the_counts_cannot_be_updated)
     /* Another failure during that count still leads to the right result. */
     sweeps_ended++;
     fake_volumes[1].state = VOLUME_FOREIGN;
-    lives_for(5000);
+    run_for(5000);
     assert_all_have(1);
     ck_assert_uint_eq(census_below(&is.count, 3), is.count.keys);
 }
@@ -376,7 +392,7 @@ static struct totals_page totals(void)
 START_TEST(totals_are_current_until_the_index_changes)
 {
     ck_assert(!totals().complete);
-    lives_for(5000);
+    run_for(5000);
     ck_assert(totals().current && !totals().age_ms);
     ck_assert_uint_eq(totals().total[TOTAL_BYTES], report().bytes);
     changes_made++;
@@ -385,33 +401,33 @@ START_TEST(totals_are_current_until_the_index_changes)
 }
 END_TEST
 
-START_TEST(a_record_is_damaged)
+START_TEST(a_corrupt_record_is_skipped_and_reported_to_the_index)
 {
     fake_cursor.every = KEYS;
-    fake_cursor.other = "L1 ?";
-    lives_for(5000);
+    fake_cursor.other = "L1 ?"; /* Only the first key has this record, which cannot be parsed. */
+    run_for(5000);
     ck_assert(report().complete);
     ck_assert_uint_eq(report().keys, KEYS - 1);
     ck_trace("get/k000000 ");
 }
 END_TEST
 
-START_TEST(the_index_cannot_be_read)
+START_TEST(an_unreadable_index_leaves_the_last_count)
 {
-    lives_for(5000);
+    run_for(5000);
     changes_made++;
     fake_cursor.fails = ST_IO;
-    lives_for(LONG_MS);
+    run_for(LONG_MS);
     ck_assert(report().complete); /* The last complete count stays, and reports its age. */
     ck_assert_uint_ge(report().age_ms, LONG_MS);
     ck_assert_uint_le(fake_cursor.begun / 3, LONG_MS / 1000); /* Each count uses three cursors. */
     fake_cursor.fails = ST_OK;
-    lives_for(5000);
+    run_for(5000);
     ck_assert_uint_eq(report().age_ms, 0);
 }
 END_TEST
 
-START_TEST(stopped_while_it_reads)
+START_TEST(a_stop_waits_for_the_page_in_progress)
 {
     while (!jobs[0])
         time_passes(100);
@@ -424,12 +440,13 @@ START_TEST(stopped_while_it_reads)
 }
 END_TEST
 
+/* memory_sweep() calls this with k = 1, 2 and so on, and the k-th allocation fails. */
 static void play_without_memory(unsigned k)
 {
     memory_arm(k);
     census = census_new(&fake_worker);
     if (census)
-        lives_for(5000);
+        run_for(5000);
     memory.left = 0;
     census_free(census);
     census = NULL;
@@ -445,8 +462,8 @@ END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{counted_in_pages, 1},
-                                   {sizes_are_missing_or_of_another_version, 2},
+    const struct played tests[] = {{a_count_reads_each_key_once, 1},
+                                   {missing_or_outdated_sizes_are_not_counted, 2},
                                    {not_read_again_without_changes, 1},
                                    {volumes_fail_and_return_without_a_new_count, 1},
                                    {the_first_count_continues_after_a_failure, 1},
@@ -457,9 +474,9 @@ int main(void)
                                    {keys_written_during_an_outage_are_not_overlooked, 3},
                                    {counted_again_if_the_counts_cannot_be_updated, 1},
                                    {totals_are_current_until_the_index_changes, 1},
-                                   {a_record_is_damaged, 1},
-                                   {the_index_cannot_be_read, 1},
-                                   {stopped_while_it_reads, 1},
+                                   {a_corrupt_record_is_skipped_and_reported_to_the_index, 1},
+                                   {an_unreadable_index_leaves_the_last_count, 1},
+                                   {a_stop_waits_for_the_page_in_progress, 1},
                                    {memory_may_run_out_anywhere, 1},
                                    {NULL, 0}};
     return play_all("master_census", tests, setup, teardown);

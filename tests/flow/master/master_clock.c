@@ -1,5 +1,12 @@
-/* The trusted time (index/clock.h): how it follows the system clock and the volume servers, and how
- * it is saved. */
+/*
+ * The trusted time (index/clock.h): how it follows the system clock and the volume servers, and how
+ * it is saved.
+ *
+ * The trusted time advances with the monotonic clock, so it does not jump with the system clock.
+ * Expiry uses the earlier of the two times, earliest(), and new objects are dated with the later
+ * time, latest(). The trusted time drifts towards a system clock that is at most an hour away, by 5
+ * ms in each tick of 500 ms.
+ */
 #include <stdint.h>
 #include <time.h>
 
@@ -20,11 +27,10 @@ static uint64_t wall_ms;
 #include "tests/unit/fake.h"
 #include "tests/unit/rows.h"
 
-#define ORIGIN                                                                                     \
-    INT64_C(1798761600000) /* 2027-01-01. The times in the tables are relative to it.              \
-                            */
-#define HOUR INT64_C(3600000)
-#define DAY  (24 * HOUR)
+/* 2027-01-01. The times in the tables are relative to it. */
+#define ORIGIN INT64_C(1798761600000)
+#define HOUR   INT64_C(3600000)
+#define DAY    (24 * HOUR)
 
 static struct store {
     char saved[48];
@@ -142,9 +148,11 @@ static void setup(void)
 }
 
 /* The master stops at the time 0, while its system clock shows `stop`. It starts when that clock
- * shows `start`. The clock then jumps by `jump`, and one tick follows. */
+ * shows `start`. The clock then jumps by `jump`, and one tick follows. `volumes` is the time on the
+ * volume servers, or 0 if none has responded. */
 START_TEST(a_wrong_clock_never_hastens_expiry)
 {
+    enum { LATER_MS = 1234 }; /* Both times must keep advancing during this arbitrary pause. */
     static const struct row {
         const char *name;
         int64_t stop, start, jump, volumes;
@@ -180,6 +188,10 @@ START_TEST(a_wrong_clock_never_hastens_expiry)
         {"an hour ahead before the stop", .stop = HOUR, .start = DAY, .earliest = DAY,
          .latest = DAY},
         {"behind before the stop", .stop = -DAY, .start = DAY, .earliest = DAY, .latest = DAY},
+
+        /* If the clock is behind at a start, the master adds 2000 ms to the saved time, because
+         * objects may be dated that much later. In the second row, two ticks then subtract 10
+         * ms. */
         {"behind since the start", .start = -DAY, .earliest = -DAY, .latest = 2000,
          .state = CLOCK_BEHIND, .refuses_retention = true},
         {"slightly behind since the start", .start = -9000, .earliest = -9000, .latest = 1990},
@@ -204,10 +216,11 @@ START_TEST(a_wrong_clock_never_hastens_expiry)
         set_system_clock(row->start + row->jump);
         clock_tick(&fake_master);
         clock_set_volumes(&fake_master, row->volumes ? (uint64_t)(ORIGIN + row->volumes) : 0);
-        time_passes(1234);
+        time_passes(LATER_MS);
 
-        ck_assert_msg(earliest() - 1234 == row->earliest && latest() - 1234 == row->latest,
-                      "%s: %" PRId64 " to %" PRId64, row->name, earliest() - 1234, latest() - 1234);
+        ck_assert_msg(earliest() - LATER_MS == row->earliest && latest() - LATER_MS == row->latest,
+                      "%s: %" PRId64 " to %" PRId64, row->name, earliest() - LATER_MS,
+                      latest() - LATER_MS);
         ck_assert_msg(clock_state(&fake_master) == row->state, "%s", row->name);
         ck_assert_msg(clock_retention_start_ms(&fake_master) ==
                           (row->refuses_retention ? 0 : clock_latest_ms(&fake_master)),
@@ -243,6 +256,7 @@ START_TEST(the_median_of_the_volumes_counts)
 {
     static const struct row {
         const char *name;
+        /* Each volume reports this hour of the first day. The system clock is a day ahead. */
         int hours[5]; /* 0 is a volume that does not respond. The last volume has been removed. */
         int median;
     } rows[] = {
@@ -341,7 +355,7 @@ START_TEST(the_time_is_saved_after_a_change_and_hourly)
     store.is_full = false;
     job_runs(10000);
     job_runs(10000);
-    ck_trace("saved ");
+    ck_trace("saved "); /* The two runs have saved it only once. */
 
     timed_job_free(job);
 }

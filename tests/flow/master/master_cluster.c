@@ -1,5 +1,24 @@
-/* The decisions of a master in a cluster: when it leads, steps down, serves a request, trusts its
- * index, and trims the log. */
+/*
+ * The decisions of a master in a cluster: when it leads, steps down, serves a request, trusts its
+ * index, and trims the log.
+ *
+ * The master "a:1" runs with all its threads on a fake clock. `node` is its state, `db` is its
+ * index, `server` and `fake_etcd` are etcd, and `others` sets how the other masters respond.
+ * prepare() resets all of them, so that the index and the log end at the change HEAD (100), and
+ * --session-ttl is 3 seconds. elapse() runs the threads for some milliseconds, hold() freezes a
+ * thread, and poll_now() runs the election thread at once. put() writes these keys of etcd:
+ *
+ *   /writer            The leader's address. The leader "b:1" has the lease OTHER_LEASE (7).
+ *   /head              The number of the last change in the log.
+ *   /store             The ID of the store to which the log belongs.
+ *   /members/MASTER    The status of a running master, as JSON.
+ *   /positions/MASTER  The last change on that master's disk, and the abilities of its release.
+ *
+ * A term is one period of leadership, and `db.term` is 0 unless this master has one. A read lease
+ * lets the leader serve reads without asking etcd, for 250 ms after it sent a successful poll or
+ * append. A leader is parked if its term has ended while etcd is full: it keeps the leader key, but
+ * refuses writes.
+ */
 #include "common/format/index_keys.h"
 #include "master/cluster/peer_check.h"
 #include "tests/flow/master/cluster_fixture.h"
@@ -57,7 +76,7 @@ START_TEST(only_a_master_with_the_complete_log_leads)
     static const struct {
         const char *name, *before, *after; /* The leader key. */
         enum follower_state state;
-        enum fake_fault writes;
+        enum fake_fault writes; /* With FAULT_DONE, a write succeeds, but its response is lost. */
         bool lags, lags_later, races, leads;
     } rows[] = {
         {"complete", .state = FOLLOWER_ACTIVE, .after = "a:1", .leads = true},
@@ -96,6 +115,8 @@ END_TEST
 
 START_TEST(leases_count_from_the_request_and_end_by_the_clock)
 {
+    /* The lease is rounded up to 3 seconds. The master relies on 90% of that time, counted from its
+     * request, and not from the response 40 ms later. */
     prepare();
     options.session_ttl_ms = 2001;
     start();
@@ -104,9 +125,11 @@ START_TEST(leases_count_from_the_request_and_end_by_the_clock)
     elapse(40);
     ck_assert(server.ttl_s == 3 && node->lease_until_ms == began_ms + 2700);
 
+    /* The read lease ends 250 ms after the poll was sent, which is 40 ms after the keepalive. It
+     * counts only if all masters know about read leases. */
     prepare();
     start_as_leader();
-    elapse(450);
+    elapse(450); /* A keepalive is now due. */
     server.delay_ms = 40;
     began_ms = fake_now;
     node->read_lease_wanted = true;
@@ -120,6 +143,9 @@ START_TEST(leases_count_from_the_request_and_end_by_the_clock)
     node->abilities = ABILITIES_ALL;
     fake_now++;
     ck_assert(!election_has_read_lease(node) && !handover_may_skip(node));
+
+    /* The lease in etcd ends 2700 ms after the keepalive was sent. Neither a new read lease nor
+     * parking outlasts it. */
     fake_now = began_ms + 2699;
     ck_assert(cluster_may_write(node));
     election_extend_read_lease(node, clock_boot_ms());
@@ -133,6 +159,8 @@ END_TEST
 
 START_TEST(a_keepalive_gives_no_read_lease_and_proves_no_quorum)
 {
+    /* `leader` is the member that leads etcd. That member renews leases without a quorum, so only a
+     * keepalive through another member may briefly count as a poll. */
     for (size_t leader = 0; leader < 2; leader++) { /* This master uses member 0 of etcd. */
         prepare();
         options.cluster.count = MEMBERS;
@@ -151,6 +179,7 @@ START_TEST(a_keepalive_gives_no_read_lease_and_proves_no_quorum)
 }
 END_TEST
 
+/* A poll is valid for three seconds, and for longer while the link to etcd is congested. */
 START_TEST(a_leader_that_was_last_seen_long_ago_is_unknown)
 {
     char leader[CLUSTER_ADDRESS_MAX];
@@ -197,7 +226,7 @@ START_TEST(a_term_ends_unless_a_full_etcd_could_elect_nobody)
         else if (row->event == INDEX_ENDS_TERM)
             db.term = 0;
         else
-            put("/head", "99", 0);
+            put("/head", "99", 0); /* The log now ends before the index does. */
         poll_now();
 
         /* The master keeps its lease and the leader key only if it leads or is parked. */
@@ -229,6 +258,8 @@ START_TEST(a_term_ends_unless_a_full_etcd_could_elect_nobody)
 }
 END_TEST
 
+/* Appends an entry that counts as two changes. For the key INDEX_SEQUENCE, the value makes it a
+ * long skip of sequence numbers, which old releases cannot decode. */
 static enum status append(uint64_t term, const char *key)
 {
     SCOPED_BUF ops = BUF_INIT;
@@ -257,10 +288,11 @@ START_TEST(an_append_is_fenced)
 
     FOR_EACH (row, rows) {
         prepare();
-        put("/positions/b:1", "100", 0);
+        put("/positions/b:1", "100", 0); /* A position without abilities is from an old release. */
         start_as_leader();
         hold(ELECTION, true);
 
+        /* The master relies on its lease for 2700 ms, of which the start has used 300. */
         fake_now += row->has_expired ? 2400 : 10;
         uint64_t term = db.term, sent_ms = clock_boot_ms(), until_ms = node->read_lease_until_ms;
         db.term += row->has_ended;
@@ -321,7 +353,8 @@ START_TEST(a_symptom_that_lasts_makes_a_master_sick)
         fake_posts.wait = row->blocks_loop;
         fake_etcd.reads = row->lacks_etcd ? FAULT_AWAY : FAULT_NONE;
 
-        /* A symptom is reported only after it has lasted for a while. */
+        /* Most symptoms must last for five seconds, or for --session-ttl if that is longer. I/O
+         * errors count sooner, after three probes. */
         elapse(row->db.sync_error ? 3600 : 4600);
         ck_row(row->kind == SICK_DISK_FULL || !self_check_result(self.self_check).kind);
         elapse(row->db.sync_error ? 100 : 2100);
@@ -363,6 +396,8 @@ START_TEST(each_sickness_has_its_severity)
 }
 END_TEST
 
+/* These make a follower's status in /members/. A witness is a follower that reports, with MISSES_A,
+ * that it cannot reach this master. */
 #define FOLLOWS(members) "{\"role\":\"follower\"" members "}"
 #define SICK(name)       ",\"sick\":\"" name "\""
 #define REACHES_ALL      ",\"unreachable\":[]"
@@ -371,7 +406,8 @@ END_TEST
 START_TEST(a_leader_gives_way_only_to_a_better_master)
 {
     static const struct {
-        const char *name, *b, *c;
+        const char *name;
+        const char *b, *c; /* The status of the other masters, or NULL if they are not running. */
         bool is_full, etcd_is_full, steps_down;
     } rows[] = {
         {"all are healthy", .b = FOLLOWS("")},
@@ -430,6 +466,9 @@ static void list_as(const char *own)
     poll_now();
 }
 
+/* The rows run in order. Each has this master's status, a pause before it, and the seconds until
+ * the master steps down. The wait is 3 seconds, and doubles if the same sickness recurs within 30
+ * minutes. Load cannot cause a disk to be full, to hang or to fail. */
 START_TEST(a_sickness_that_load_can_cause_doubles_the_wait)
 {
     static const struct {
@@ -466,6 +505,8 @@ START_TEST(a_sickness_that_load_can_cause_doubles_the_wait)
 }
 END_TEST
 
+/* Runs the checks of other masters for some ticks of 500 ms, and ends each check with `st`. Any
+ * HTTP response, even 503, shows that a master is reachable. */
 static void end_checks(unsigned ticks, enum status st)
 {
     while (ticks--) {
@@ -520,7 +561,7 @@ END_TEST
 
 /* --- Requests that wait --- */
 
-#define WAITS ST_INTERNAL
+#define WAITS ST_INTERNAL /* The outcome of a request that has not ended yet. */
 
 static struct read_index_wait pending;
 static enum status outcome;
@@ -530,6 +571,8 @@ static void record_outcome(void *arg UNUSED, enum status st)
     outcome = st;
 }
 
+/* Objects are hashed to slots, and a read of one object needs only the last change of its slot.
+ * Slot 0 is for any other request. */
 static struct read_index_wait *new_request(unsigned slot)
 {
     outcome = WAITS;
@@ -537,6 +580,7 @@ static struct read_index_wait *new_request(unsigned slot)
     return &pending;
 }
 
+/* Returns whether the request waits for `ms`, and then ends with `st` within 100 ms. */
 static bool ends_after(unsigned ms, enum status st)
 {
     elapse(ms ? ms - 1 : 0);
@@ -545,6 +589,9 @@ static bool ends_after(unsigned ms, enum status st)
     return has_waited && outcome == st;
 }
 
+/* A write is held for 10 seconds at most. `ms` is the expected wait. It is shorter if the write has
+ * waited before (`waited_ms`), or if etcd failed 300 ms plus `earlier_ms` before the write
+ * arrived. */
 START_TEST(a_write_waits_for_a_leader_that_is_confirmed)
 {
     static const struct {
@@ -591,6 +638,7 @@ START_TEST(each_read_of_a_batch_waits_for_its_own_slot)
     start_as_follower();
     hold(FOLLOWER, true);
 
+    /* The leader responds with its lease, and the last change of each slot, separated by dots. */
     others.head = "7 101.102";
     read_index_pass(node, new_request(5), 0);
     read_index_pass(node, &other, 0);
@@ -601,6 +649,8 @@ START_TEST(each_read_of_a_batch_waits_for_its_own_slot)
 }
 END_TEST
 
+/* The leader responds with "LEASE CHANGE", or with "LEASE -" if the slot is just being changed.
+ * Without a usable response, the follower needs the head of the log in etcd. */
 START_TEST(a_read_on_a_follower_waits_for_what_it_must_see)
 {
     static const struct {
@@ -664,7 +714,8 @@ START_TEST(a_read_on_the_leader_waits_for_its_own_append)
     prepare();
     start_as_leader();
 
-    /* An append that is not applied yet affects only its own slot, and reads without a slot. */
+    /* An append that is not applied yet affects only its own slot, and reads without a slot.
+     * Followers are told this master's lease, 8, and "-" for the busy slot. */
     ck_assert(read_index_is_current(node, 0) && !append(db.term, "/key"));
     ck_assert(!read_index_is_current(node, 0) && !read_index_is_current(node, slot));
     ck_assert(read_index_is_current(node, slot + 1));
@@ -697,6 +748,10 @@ END_TEST
 
 /* --- Attaching and catching up --- */
 
+/* The log belongs to the store "ours". Its only entry has the changes 91 to 100, from term 1, and
+ * `mark` is the first change and the term of the last entry that the index has applied.
+ * `is_managed` sets --cluster-maintain. Member 0 of etcd is on this machine, and member 1 is
+ * elsewhere. */
 START_TEST(an_index_must_belong_to_the_log)
 {
     static const struct {
@@ -772,6 +827,7 @@ START_TEST(only_the_first_master_creates_the_log)
         {"first", "{\"id\":\"ours\",\"base\":100,\"born\":0}", "100", .state = FOLLOWER_ACTIVE},
         {"empty", "\"blank\":true", "100", .state = FOLLOWER_ACTIVE, .is_blank = true},
         {"lost response", "ours", "100", FAULT_DONE, .state = FOLLOWER_ACTIVE},
+        /* Another master runs create_another_log() just before this master's write. */
         {"second", "other", "7", FAULT_USURPED, .state = FOLLOWER_REFUSED},
         {"--cluster-join", "", "", .joins = true},
     };
@@ -829,6 +885,9 @@ START_TEST(a_follower_that_misses_entries_loads_a_checkpoint)
                cluster_ready(node) == (is_active ? ST_OK : ST_LAGGING));
         ck_row(follower_role(node) == (is_active ? CLUSTER_ROLE_FOLLOWER : CLUSTER_ROLE_JOINING));
         ck_row(cluster_awaits_index(node) == row->is_blank && !cluster_is_behind(node));
+
+        /* If there is a gap, the master asks the follower "c" for a checkpoint before the leader
+         * "b", and never asks "d", which is joining. */
         ck_row(!strcmp(others.sources, row->first == 101 ? "" : "http://c:1 http://b:1 "));
         ck_row(db.volumes_set == (row->checkpoint > HEAD) && !node->unsynced_bytes == !row->first);
 
@@ -912,6 +971,8 @@ END_TEST
 
 /* --- Trimming the log --- */
 
+/* `position` is that of "b:1", and `is_dropped` means that the leader deletes this position.
+ * `trimmed` is the last change that must be deleted from the log. */
 START_TEST(the_log_keeps_what_a_master_needs)
 {
     static const struct {
@@ -940,6 +1001,9 @@ START_TEST(the_log_keeps_what_a_master_needs)
             put("/positions/b:1", row->position, 0);
         if (row->follows)
             put("/writer", "b:1", OTHER_LEASE);
+
+        /* Each change counts as twice 50 bytes, so the 3100 bytes of --log-retain hold 31
+         * changes. */
         for (uint64_t half = 2; half < 2 * HEAD + 2 && !row->has_restarted; half++)
             log_gc_count(node, half / 2, 50);
         db.unsynced = row->unsynced;
@@ -974,6 +1038,8 @@ START_TEST(the_log_keeps_what_a_master_needs)
 }
 END_TEST
 
+/* The trace has "OPERATION@MEMBER" for each request to etcd. Member 1 has no quorum, and is
+ * skipped. */
 START_TEST(a_full_etcd_is_defragmented_before_the_log_is_given_up)
 {
     for (int leads = 0; leads < 2; leads++) {
@@ -997,6 +1063,8 @@ START_TEST(a_full_etcd_is_defragmented_before_the_log_is_given_up)
 }
 END_TEST
 
+/* The members 0, 1 and 2 of etcd run on "a", "b" and "c", and have the IDs 1, 2 and 3. Only "b" has
+ * a healthy disk. */
 START_TEST(the_leader_of_etcd_leaves_a_slow_disk)
 {
     for (size_t leader = 0; leader < 2; leader++) {
@@ -1004,7 +1072,7 @@ START_TEST(the_leader_of_etcd_leaves_a_slow_disk)
         options.cluster.count = MEMBERS;
         options.cluster_maintain = true;
         server.leader = leader;
-        db.sync_ms = 600;
+        db.sync_ms = 600; /* A disk is slow from 500 ms. */
         put("/members/c:1", FOLLOWS(SICK("disk-hangs")), OTHER_LEASE);
 
         /* Leadership moves after a while, and only if this machine's member of etcd has it. */

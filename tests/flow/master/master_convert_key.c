@@ -1,4 +1,15 @@
-/* The conversion of one object, with a failure or an interruption at each step. */
+/*
+ * The conversion of one object, with a failure or an interruption at each step.
+ *
+ * The object begins with the erasure code 2+1 (two data fragments and one parity fragment), and
+ * must end with 3+1. It is first decoded to three replicas. The new data fragments are then cut
+ * from a replica, and the parity is encoded. A proof reads the object from the new fragments, and a
+ * seal gives each fragment the manifest, which lists the MD5s. Both halves commit twice: first to
+ * list the new files as garbage, and then to make them the object's files.
+ *
+ * A record is "FORMAT STATE GENERATION NAMING MD5 FILES [MANIFEST]", where "1of2+1@v1:1" is
+ * fragment 1 on the volume v1. Its work entry, "W1;...", lists garbage and needed repairs.
+ */
 #include "master/repair/erasure/conversion_need.h"
 #include "master/repair/erasure/convert_key.h"
 #include "master/replicas/fragment_calls.h"
@@ -15,7 +26,9 @@
     "L2 live 7 larder " MD5 " 1of2+1@v1:1,2of2+1@v2:1,3of2+1@v3:1 2+1:100:" MD5 ":" MD5 ":" MD5    \
     ":" MD5
 
-/* The object goes from 2+1 to 3+1. An event is the end of a commit or of a request. */
+/* An event is the end of a commit or of a request. The requests are a decode per replica, a write
+ * per new fragment, the proof, and a seal per fragment. The first three tests run once for each
+ * event, and interfere after `_i` events. */
 enum { OLD_FILES = 3, REPLICAS = 3, NEW_FILES = 4, COMMITS = 4 };
 enum { CALLS = REPLICAS + NEW_FILES + 1 + NEW_FILES, EVENTS = CALLS + COMMITS };
 
@@ -84,7 +97,7 @@ static const char *const tasks[] = {[FRAGMENT_CUT] = "cut",
                                     [FRAGMENT_SEAL] = "seal",
                                     [FRAGMENT_DECODE] = "decode"};
 
-/* The trace gets the task, and the volumes of the sources and the target. */
+/* Traces "TASK:SOURCES>TARGET", with a digit for each volume, as in "encode:123>4". */
 enum status fragment_call_start(const struct fragment_call_spec *spec, struct fragment_call **call)
 {
     if (memory_is_short())
@@ -144,6 +157,7 @@ static bool start(void)
     return convert_key_start(&fake_worker, "test", &fake_key, finished, NULL);
 }
 
+/* Ends the pending commit, or otherwise the oldest request. */
 static void next_event(bool fails)
 {
     if (fake_index.pending) {
@@ -199,7 +213,7 @@ END_TEST
 START_TEST(an_edit_waits_only_for_a_commit_in_progress)
 {
     start_and_advance(_i);
-    world.is_contended = true;
+    world.is_contended = true; /* An edit wants the key's lock. */
     if (fake_index.pending)
         index_commits();
     time_passes(100);
@@ -211,6 +225,9 @@ END_TEST
 START_TEST(after_the_loss_of_a_volume_new_files_are_suspect)
 {
     start_and_advance(_i);
+
+    /* Only the second and the fourth commit change the object's files. If neither is in progress,
+     * the conversion stops, and the record stays as long as it was. */
     bool may_change = fake_index.pending && fake_index.commits % 2;
     size_t before = strlen(fake_index.value);
     world.losses++;
@@ -230,6 +247,7 @@ START_TEST(a_replaced_disk_is_left_to_repairs)
 }
 END_TEST
 
+/* memory_sweep() calls this with k = 1, 2 and so on, and the k-th allocation fails. */
 static void play_without_memory(unsigned k)
 {
     setup();
@@ -250,6 +268,9 @@ START_TEST(unreadable_metadata_does_not_pass_for_a_small_object)
 {
     const struct record rec = {
         .state = KEY_LIVE, .md5 = MD5, .locations = (char *[]){NULL}, .location_count = 1};
+
+    /* If reading the metadata fails, the object stays a candidate. Without any metadata, it does
+     * not. */
     memory_arm(1);
     ck_assert(conversion_wants(&fake_master, &fake_key, &rec));
     fake_index.meta = NULL;
@@ -261,6 +282,7 @@ END_TEST
 START_TEST(replicas_become_garbage_only_after_the_proof_and_the_seals)
 {
     const struct meta *meta = fake_index.meta;
+    /* The object has two replicas, and the first is corrupt. */
     index_holds("L1 live 7 larder " MD5 " v1:1,v2:1", "W1;corrupt 1;");
     fake_index.meta = meta;
     world.files = 2;
@@ -268,6 +290,8 @@ START_TEST(replicas_become_garbage_only_after_the_proof_and_the_seals)
     finish_and_check();
     ck_trace("lock commit cut:2>1 cut:2>2 cut:2>3 encode:123>4 prove:234>4 "
              "seal:>1 seal:>2 seal:>3 seal:>4 commit unlock ");
+
+    /* The replicas stay for the grace period, which ends 3000 ms from now. */
     ck_assert_str_eq(fake_index.work,
                      "W1;due 1700003000;garbage 7 larder v1:1;garbage 7 larder v2:1;");
 }
@@ -277,7 +301,7 @@ START_TEST(nothing_is_converted_without_a_current_record_and_a_complete_form)
 {
     static const struct {
         const char *name;
-        struct fake_volume last;
+        struct fake_volume last; /* The fourth volume, without which 3+1 does not fit. */
         bool is_outdated;
         enum conversion_outcome outcome;
     } rows[] = {{"an outdated record",
@@ -307,7 +331,9 @@ START_TEST(nothing_is_converted_without_a_current_record_and_a_complete_form)
 }
 END_TEST
 
-START_TEST(an_unlinked_object_is_decoded_with_its_mark)
+/* An unlinked object is soft-deleted. The fake fragment_call_start() checks the mark in each
+ * request. The conversion ends after the first half. */
+START_TEST(the_replicas_of_an_unlinked_object_are_marked_unlinked)
 {
     (void)snprintf(fake_index.value, sizeof fake_index.value, "L2 unlinked %s",
                    strchr(OLD_CODE, '7'));
@@ -327,7 +353,7 @@ int main(void)
         {unreadable_metadata_does_not_pass_for_a_small_object, 1},
         {replicas_become_garbage_only_after_the_proof_and_the_seals, 1},
         {nothing_is_converted_without_a_current_record_and_a_complete_form, 1},
-        {an_unlinked_object_is_decoded_with_its_mark, 1},
+        {the_replicas_of_an_unlinked_object_are_marked_unlinked, 1},
         {NULL, 0}};
     return play_all("master_convert_key", tests, setup, teardown);
 }

@@ -1,6 +1,17 @@
 /*
  * Tests what an administrator's request may discard: a superseded file, a stray tombstone, a lost
  * object, and a volume that may have last replicas.
+ *
+ * A superseded file is one that no record lists, and whose object a later write has replaced. A
+ * tombstone file keeps a rebuild of the index from reviving a deleted key, and is stray if no
+ * record needs it. A surplus file belongs to the current version, but is not among the record's
+ * files.
+ *
+ * A record is "FORMAT STATE GENERATION NAMING MD5 FILES", and the current generation is 7. Its work
+ * entry, "W1;...", lists garbage and known faults. The number after "missing" or "corrupt" is a bit
+ * mask of the record's files, "suspect" means that the files must be checked, and "since 0" marks
+ * an acknowledged loss. The fake clock shows 1700000000. A disk that the leader has not claimed has
+ * the state VOLUME_READ_ONLY.
  */
 #include "common/base/hashes/block_digest.h"
 #include "common/format/index_keys.h"
@@ -174,6 +185,8 @@ static void expect_result(const char *name, enum status st)
 
 /* --- Superseded files and stray tombstones --- */
 
+/* These are queries with which `larder verify --repair` reports a file on v2. A generation is also
+ * a time, so OLDER has a lower generation, and was not written after the current version. */
 #define EXTRA(generation, written) "key=/k&extra=v2:1&generation=" #generation "&written=" #written
 #define OLDER                      EXTRA(6, 7)
 #define TOMBSTONE                  "key=/k&tombstone=v2:1"
@@ -182,7 +195,9 @@ static void expect_result(const char *name, enum status st)
 static const struct finding {
     const char *name, *query;
     struct scene scene;
-    const char *heads, *deletion; /* The responses. Without them, the request must not be sent. */
+    /* The responses to the HEADs for the current files, and to the DELETE. Each word is a status
+     * with an optional "=MD5", or "-" for a timeout. If NULL, the request must not be sent. */
+    const char *heads, *deletion;
     enum status result;
 } findings[] = {
     {"a replica is confirmed", OLDER, {CURRENT}, "- 200", "204", ST_OK},
@@ -329,7 +344,8 @@ END_TEST
 static const struct loss {
     const char *name;
     struct scene scene;
-    enum status repair, result;
+    enum status repair; /* The result of the repair that the request attempts first. */
+    enum status result;
 } losses[] = {
     {"the only replica is missing", {MISSING("")}, ST_NOT_FOUND, ST_OK},
     {"it is corrupt", {LIVE("v1:1"), .work = "W1;corrupt 1;"}, ST_CORRUPT, ST_OK},
@@ -382,6 +398,8 @@ START_TEST(a_loss_is_acknowledged_only_if_no_file_can_help)
         client.query = "key=/k";
         losses_acknowledge(&fake_worker, client_asks());
 
+        /* If the request has started a purge of the garbage, the purge ends without removing a
+         * file. */
         if (burial.rec) {
             ck_assert(burial.careful);
             burial_is_over();
@@ -401,6 +419,8 @@ END_TEST
 
 #define PAIR .record = LIVE("v1:1,v2:1")
 
+/* Whether the `leaving` volumes have files that the object cannot do without, and whether those
+ * files can be read. */
 enum last { NOT_LAST, READABLE, UNREADABLE };
 
 static const struct departure {
@@ -450,6 +470,8 @@ static const struct departure {
      "v1:1",
      {PAIR, "W1;corrupt 1;", .state = VOLUME_DOWN},
      .last = NOT_LAST},
+    /* The last number is the object's size. Only a file above CHECKSUMS_ABOVE has block checksums,
+     * with which its intact blocks can be salvaged. */
     {"corrupt, without block checksums",
      "v1:1",
      {LIVE("v1:1"), .work = "W1;corrupt 1;"},

@@ -1,5 +1,11 @@
-/* Tests when a request may change a key. It waits for brief obstacles, and its conditions must
- * hold. */
+/*
+ * Tests when a request may change a key. It waits for brief obstacles, and its conditions must
+ * hold.
+ *
+ * The request is an edit that changes nothing, and only notes "begin" when it may run. ck_trace()
+ * compares the calls that the fakes have noted since the previous comparison. A test that main()
+ * runs several times gets the number of the run as `_i`.
+ */
 #include "master/objects/edit.h"
 
 #include "master/api/api.h"
@@ -13,7 +19,9 @@
 #include "tests/flow/fakes/fake_master.h"
 #include "tests/flow/fakes/fake_route.h"
 #include "tests/flow/fakes/fake_volumes.h"
+#include "tests/unit/rows.h"
 
+/* The key's record, with an MD5 and replicas on the volumes v1 and v2. */
 #define VALUE "HASH00000000000000000000000000000001v1:1,v2:1"
 
 static enum status check(void *arg UNUSED)
@@ -56,14 +64,14 @@ static void write_arrives(void)
     memset(&key, 'x', sizeof key);
 }
 
-START_TEST(nothing_is_in_its_way)
+START_TEST(a_write_without_obstacles_runs_at_once)
 {
     write_arrives();
     ck_trace("lock begin unlock reply:204 ");
 }
 END_TEST
 
-START_TEST(waits_for_what_passes)
+START_TEST(a_write_waits_for_brief_obstacles)
 {
     /* The write waits while the disks are being claimed, and while the janitor has the lock. */
     fake_settling = true;
@@ -85,8 +93,10 @@ START_TEST(waits_for_what_passes)
 }
 END_TEST
 
-START_TEST(does_not_wait_for_ever)
+START_TEST(a_write_gives_up_on_a_lasting_obstacle)
 {
+    /* In run 0, the janitor keeps the lock, and the write waits for 20 seconds. In run 1, it waits
+     * 10 seconds for the disks to be claimed, and then finds that another request has the lock. */
     fake_lock.quiet = !_i;
     fake_lock.taken = fake_settling = _i;
     write_arrives();
@@ -97,7 +107,7 @@ START_TEST(does_not_wait_for_ever)
 }
 END_TEST
 
-START_TEST(the_disks_know_more_than_the_index)
+START_TEST(a_restored_index_refuses_a_write_that_has_waited)
 {
     fake_settling = true;
     write_arrives();
@@ -108,29 +118,35 @@ START_TEST(the_disks_know_more_than_the_index)
 }
 END_TEST
 
-/* The client's conditions, the requests to the volumes, their responses, and the resulting
- * status. */
+/* `match`, `none_match` and `unmodified` are the headers If-Match, If-None-Match and
+ * If-Unmodified-Since. The master sends a HEAD per condition to each replica. `asked` is the trace
+ * of these requests, and `answer` has their statuses, with "-" for a timeout. */
 static const struct {
-    const char *match, *none_match, *unmodified, *asked, *answer;
+    const char *name;
     int status;
+    const char *match, *none_match, *unmodified, *asked, *answer;
 } conditions[] = {
-    {"*", NULL, NULL, NULL, NULL, 204},
-    {NULL, "*", NULL, NULL, NULL, 412},
-    {"\"a\"", NULL, NULL, "ask:HEAD(v1:1@0mkv[If-Match: \"a\"],v2:1@0mkv[If-Match: \"a\"]) ",
-     "412 200", 204}, /* The client may have seen the ETag of the second replica. */
-    {"\"a\"", NULL, "then", NULL, "412 -", 412},
-    {"\"a\"", NULL, NULL, NULL, "- -", 503},
-    {NULL, "\"a\"", NULL, NULL, "200 304", 412},
-    {NULL, "\"a\"", NULL, NULL, "200 -", 204},
-    {NULL, NULL, "then", NULL, "200 200", 204},
-    {"\"a\"", "\"b\"", NULL,
-     "ask:HEAD(v1:1@0mkv[If-Match: \"a\"],v2:1@0mkv[If-Match: \"a\"],"
-     "v1:1@0mkv[If-None-Match: \"b\"],v2:1@0mkv[If-None-Match: \"b\"]) ",
-     "200 412 200 304", 412},
-    {NULL, "\"b\"", "then", NULL, "412 200 200 200", 204},
+    {"the object must exist", 204, .match = "*"},
+    {"the object must not exist", 412, .none_match = "*"},
+    /* The client may have seen the ETag of the second replica. */
+    {"one replica matches", 204, .match = "\"a\"",
+     .asked = "ask:HEAD(v1:1@0mkv[If-Match: \"a\"],v2:1@0mkv[If-Match: \"a\"]) ",
+     .answer = "412 200"},
+    {"If-Match overrides the date, and fails", 412, .match = "\"a\"", .unmodified = "then",
+     .answer = "412 -"},
+    {"no replica responds", 503, .match = "\"a\"", .answer = "- -"},
+    {"one replica has the unwanted ETag", 412, .none_match = "\"a\"", .answer = "200 304"},
+    {"the only response has another ETag", 204, .none_match = "\"a\"", .answer = "200 -"},
+    {"both replicas are unmodified", 204, .unmodified = "then", .answer = "200 200"},
+    {"If-Match holds, but If-None-Match fails", 412, .match = "\"a\"", .none_match = "\"b\"",
+     .asked = "ask:HEAD(v1:1@0mkv[If-Match: \"a\"],v2:1@0mkv[If-Match: \"a\"],"
+              "v1:1@0mkv[If-None-Match: \"b\"],v2:1@0mkv[If-None-Match: \"b\"]) ",
+     .answer = "200 412 200 304"},
+    {"one replica is unmodified, and If-None-Match holds", 204, .none_match = "\"b\"",
+     .unmodified = "then", .answer = "412 200 200 200"},
 };
 
-START_TEST(conditions_hold_or_not)
+START_TEST(a_write_runs_only_if_its_conditions_hold)
 {
     client.match = conditions[_i].match;
     client.none_match = conditions[_i].none_match;
@@ -141,12 +157,13 @@ START_TEST(conditions_hold_or_not)
     ck_assert_int_eq(questions.pending, conditions[_i].answer != NULL);
     if (questions.pending)
         volumes_answer(conditions[_i].answer);
-    ck_assert_int_eq(client.status, conditions[_i].status);
+    ck_assert_msg(client.status == conditions[_i].status, "%s: %d", conditions[_i].name,
+                  client.status);
     ck_assert_uint_eq(count_words(trace, "begin"), client.status == 204);
 }
 END_TEST
 
-START_TEST(conditions_without_a_value)
+START_TEST(the_index_alone_decides_conditions_on_a_missing_key)
 {
     index_holds("", "");
     client.match = _i ? "\"a\"" : NULL;
@@ -157,6 +174,7 @@ START_TEST(conditions_without_a_value)
 }
 END_TEST
 
+/* memory_sweep() calls this with k = 1, 2 and so on, and the k-th allocation fails. */
 static void play_without_memory(unsigned k)
 {
     setup();
@@ -183,12 +201,12 @@ END_TEST
 int main(void)
 {
     const struct played tests[] = {
-        {nothing_is_in_its_way, 1},
-        {waits_for_what_passes, 1},
-        {does_not_wait_for_ever, 2},
-        {the_disks_know_more_than_the_index, 1},
-        {conditions_hold_or_not, sizeof conditions / sizeof conditions[0]},
-        {conditions_without_a_value, 2},
+        {a_write_without_obstacles_runs_at_once, 1},
+        {a_write_waits_for_brief_obstacles, 1},
+        {a_write_gives_up_on_a_lasting_obstacle, 2},
+        {a_restored_index_refuses_a_write_that_has_waited, 1},
+        {a_write_runs_only_if_its_conditions_hold, ROW_COUNT(conditions)},
+        {the_index_alone_decides_conditions_on_a_missing_key, 2},
         {memory_may_run_out_anywhere, 1},
         {NULL, 0}};
     return play_all("master_edit", tests, setup, teardown);

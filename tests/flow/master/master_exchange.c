@@ -1,4 +1,11 @@
-/* Which tokens and codes of the issuer yield a session, and how long the issuer's keys are cached.
+/*
+ * Which tokens and codes of the issuer yield a session, and how long the issuer's keys are cached.
+ *
+ * The issuer is an OpenID Connect provider. A workload exchanges the issuer's token for a session,
+ * and the web console (`is_console`) redeems an authorization code instead. For each row,
+ * run_exchange() builds a token, runs one exchange, and checks the result. The default token is
+ * valid, and has the subject "ann" and the group "readonly". A row expects a session, unless it has
+ * a `result`, in which case `cause` is a part of the message. JSON is written with single quotes.
  */
 #define WALL_MS UINT64_C(1000000) /* The claims in the tables are checked at the second 1000. */
 
@@ -23,7 +30,7 @@
 #define NO_ISSUER(text) .result = EXCHANGE_NO_ISSUER, .cause = (text)
 #define NO_POLICY       REFUSED("no valid policy")
 
-enum { MINUTE_MS = 60 * 1000, DAY_MS = 24 * 60 * MINUTE_MS };
+enum { MINUTE_MS = 60 * 1000, DAY_MS = 24 * 60 * MINUTE_MS, SESSION_SECONDS = 900 };
 
 /* web_credentials() does not parse its policies. */
 FAKE(unsigned, policy_claims, const struct policy *policy UNUSED)
@@ -47,6 +54,8 @@ struct row {
         *display_name; /* A session has "readonly" unless `grants` is set. */
 };
 
+/* A group grants the policy of the same name if `policies` lists it, and `subjects` has entries of
+ * the form "SUBJECT=POLICY". The store lacks the policies "absent" and "limits". */
 static const struct oidc_options usual = {
     .issuer = ISSUER,
     .client_id = "larder",
@@ -96,7 +105,8 @@ bool accounts_catch_up(struct worker *worker UNUSED, enum status st, void (*retr
     return true;
 }
 
-/* A valid signature is the name of the key. master_oidc.c tests the real function. */
+/* A valid signature is the name of the key, and the issuer's key is called "first" by default.
+ * master_oidc.c tests the real function. */
 FAKE(enum jws_result, jws_verify, const struct jws *jws, const struct json *key_set)
 {
     if (!strcmp(jws->signature, "forged"))
@@ -195,6 +205,8 @@ static void add_token(struct buf *token, const struct row *row)
                                               {"'exp'", "1001"},           {"'nonce'", "'once'"},
                                               {"'groups'", "['readonly']"}};
     SCOPED_BUF quoted = BUF_INIT, header = BUF_INIT, claims = BUF_INIT;
+
+    /* This 'jti' gives the token both characters in which base64url differs from base64. */
     buf_addf(&quoted, "{%s", or_else(row->claims, "'jti':'?????~~~~~'"));
     for (size_t i = 0; i < sizeof defaults / sizeof *defaults; i++)
         if (!strstr(quoted.data, defaults[i][0]) &&
@@ -215,7 +227,7 @@ static void check_session(const struct row *row, const struct session_key *key)
         session_open(fake_master.credentials, key->access_key, key->token.data);
     ck_assert_msg(session, "%s", row->name);
     ck_assert_str_eq(account_secret(session), key->secret);
-    ck_assert_uint_eq(account_expires_ms(session), WALL_MS + 900000);
+    ck_assert_uint_eq(account_expires_ms(session), WALL_MS + (uint64_t)SESSION_SECONDS * 1000);
     ck_assert_msg(account_is_console_session(session) == row->is_console, "%s", row->name);
     add_grants(&grants, account_parent(session));
     assert_text(row->name, grants.data, or_else(row->grants, "readonly"));
@@ -225,6 +237,7 @@ static void check_session(const struct row *row, const struct session_key *key)
     account_release(session);
 }
 
+/* A sign-in to the console also yields a second session, the key for tools. */
 static void check_tools_key(const struct row *row, const struct session_key *key)
 {
     struct row tools = *row;
@@ -242,7 +255,7 @@ static void done(void *arg, enum exchange_result result)
     note("done");
 }
 
-static void play(const struct row *row)
+static void run_exchange(const struct row *row)
 {
     static const struct sign_on_code code = {"c&d", "v", "once", "uri"};
     SCOPED_BUF token = BUF_INIT;
@@ -257,7 +270,7 @@ static void play(const struct row *row)
                                 .code = row->is_console ? &code : NULL,
                                 .policy = or_else(row->session_policy, ""),
                                 .role = row->role,
-                                .seconds = 900,
+                                .seconds = SESSION_SECONDS,
                                 .done = done,
                                 .arg = &result};
     trace[0] = 0;
@@ -282,7 +295,7 @@ static void play(const struct row *row)
 }
 
 /* Lets the background job tick once, at the end of this time. */
-static void wait_for(uint64_t ms)
+static void tick_after(uint64_t ms)
 {
     fake_now += ms;
     loop_turns();
@@ -355,7 +368,7 @@ START_TEST(which_tokens_are_valid)
     };
 
     FOR_EACH (row, rows)
-        play(row);
+        run_exchange(row);
 }
 END_TEST
 
@@ -411,22 +424,23 @@ START_TEST(what_a_token_is_granted)
     };
 
     FOR_EACH (row, rows)
-        play(row);
+        run_exchange(row);
 
     /* If paths are allowed, the group "/p0" names the policy p0, but a nested path names none. */
     any_policy = (struct option_list)LIST("*", "/*");
-    play(&(struct row){"paths", "'groups':['/p0','/a/p1','//p2','/*','/readwrite','p3']",
-                       .allows_any_policy = true, .grants = "p0,p3"});
+    run_exchange(&(struct row){"paths", "'groups':['/p0','/a/p1','//p2','/*','/readwrite','p3']",
+                               .allows_any_policy = true, .grants = "p0,p3"});
 
     /* An exchange is refused while policies may be missing. */
     load_policies(true, "policies may be missing");
-    play(&(struct row){"incomplete", .result = EXCHANGE_NOT_READY, .cause = "may be missing"});
+    run_exchange(
+        &(struct row){"incomplete", .result = EXCHANGE_NOT_READY, .cause = "may be missing"});
 
     /* An exchange waits for the sign-in secret, but not for ever. */
     load_policies(false, NULL);
-    play(&(struct row){"no secret", .waits_ms = 10000, .result = EXCHANGE_NOT_READY,
-                       .cause = "no sign-in secret"});
-    play(&(struct row){"a late secret", .waits_ms = 2000, .gets_secret = true});
+    run_exchange(&(struct row){"no secret", .waits_ms = 10000, .result = EXCHANGE_NOT_READY,
+                               .cause = "no sign-in secret"});
+    run_exchange(&(struct row){"a late secret", .waits_ms = 2000, .gets_secret = true});
 }
 END_TEST
 
@@ -448,11 +462,11 @@ START_TEST(who_gets_a_role)
 
     config.oidc.role_policies = (struct option_list)LIST("p1");
     FOR_EACH (row, rows)
-        play(row);
+        run_exchange(row);
 
     /* A role is refused if one of its policies is missing. */
     config.oidc.role_policies = (struct option_list)LIST("p1", "limits");
-    play(
+    run_exchange(
         &(struct row){"a missing policy", .is_console = true, REFUSED("'limits', which does not")});
 }
 END_TEST
@@ -479,7 +493,7 @@ START_TEST(each_issuer_has_its_own_keys_and_grants)
     };
 
     SCOPED_BUF why = BUF_INIT;
-    teardown();
+    teardown(); /* The issuer is created again below, with the new options. */
     config.oidc.extra_issuers =
         (struct option_list)LIST("https://ci audience=builds subject=ann=p1 ca=a",
                                  (ISSUER " client-id=app role-policies=p2 ca=a"));
@@ -487,7 +501,7 @@ START_TEST(each_issuer_has_its_own_keys_and_grants)
     fake_master.issuer = issuer_new(&fake_worker);
 
     FOR_EACH (row, rows)
-        play(row);
+        run_exchange(row);
     ck_assert(web_session_grants_to_subject("p1") && web_session_grants_to_subject("p2"));
 }
 END_TEST
@@ -498,25 +512,28 @@ START_TEST(the_limits_of_a_session)
     SCOPED_BUF names = BUF_INIT, claims = BUF_INIT, policy = BUF_INIT;
     for (int i = 0; i < 32; i++)
         buf_addf(&names, "%sp%d", i ? "," : "", i);
+
+    /* A session may have 32 policies. The repeated p0 counts only once. */
     buf_addf(&claims, "'groups':'%s,p0'", names.data);
-    play(
+    run_exchange(
         &(struct row){"32 policies", claims.data, .allows_any_policy = true, .grants = names.data});
     buf_adds(&claims, ",'sub':'job'");
-    play(&(struct row){"a 33rd from the subject", claims.data, .allows_any_policy = true,
-                       NO_POLICY});
+    run_exchange(&(struct row){"a 33rd from the subject", claims.data, .allows_any_policy = true,
+                               NO_POLICY});
     replace(&claims, ",p0'", ",p32'");
-    play(&(struct row){"33 policies", claims.data, .allows_any_policy = true,
-                       .result = EXCHANGE_TOO_LARGE, .cause = "more than 32"});
+    run_exchange(&(struct row){"33 policies", claims.data, .allows_any_policy = true,
+                               .result = EXCHANGE_TOO_LARGE, .cause = "more than 32"});
 
+    /* A subject may have 255 bytes, and a session policy 2048, but both together do not fit. */
     buf_clear(&claims);
     buf_addf(&claims, "'sub':'%255s'", "x");
     buf_addf(&policy, "%2048s", "{}");
-    play(&(struct row){"the longest subject", .claims = claims.data});
-    play(&(struct row){"the longest policy", .session_policy = policy.data});
-    play(&(struct row){"both", claims.data, .session_policy = policy.data,
-                       .result = EXCHANGE_TOO_LARGE, .cause = "too long"});
+    run_exchange(&(struct row){"the longest subject", .claims = claims.data});
+    run_exchange(&(struct row){"the longest policy", .session_policy = policy.data});
+    run_exchange(&(struct row){"both", claims.data, .session_policy = policy.data,
+                               .result = EXCHANGE_TOO_LARGE, .cause = "too long"});
     replace(&claims, "x", "xx");
-    play(&(struct row){"a longer subject", claims.data, INVALID("('sub')")});
+    run_exchange(&(struct row){"a longer subject", claims.data, INVALID("('sub')")});
 }
 END_TEST
 
@@ -557,19 +574,21 @@ START_TEST(who_signs_in_to_the_console)
     };
 
     /* Nobody signs in before the issuer's configuration has been fetched. */
-    play(&(struct row){"before the first fetch", .is_console = true, NO_ISSUER("is not known")});
+    run_exchange(
+        &(struct row){"before the first fetch", .is_console = true, NO_ISSUER("is not known")});
 
-    wait_for(0);
+    tick_after(0); /* The background job fetches it. */
     FOR_EACH (row, rows) {
         struct row sign_in = *row;
         sign_in.is_console = true;
-        play(&sign_in);
+        run_exchange(&sign_in);
     }
 
     /* Without --oidc-admin, the group "operators" makes nobody an admin. */
     config.oidc.admin = NULL;
-    play(&(struct row){"userinfo without --oidc-admin", .without = "'groups'", .is_console = true,
-                       .userinfo = "'sub':'ann','groups':['operators','readonly']"});
+    run_exchange(&(struct row){"userinfo without --oidc-admin", .without = "'groups'",
+                               .is_console = true,
+                               .userinfo = "'sub':'ann','groups':['operators','readonly']"});
 }
 END_TEST
 
@@ -590,9 +609,9 @@ START_TEST(how_the_client_authenticates)
     FOR_EACH (row, rows) {
         config.oidc.client_secret_file = row->secret ? file_with(row->secret) : NULL;
         remote.auth_methods = row->methods;
-        wait_for(DAY_MS);
+        tick_after(DAY_MS); /* The master fetches the issuer's methods again. */
 
-        play(&(struct row){row->name, .is_console = true});
+        run_exchange(&(struct row){row->name, .is_console = true});
         assert_text(row->name, remote.redemption, row->sent);
     }
 }
@@ -600,7 +619,10 @@ END_TEST
 
 START_TEST(how_long_keys_are_cached)
 {
-    /* Each step begins `after_ms` after the one before. The issuer is down if it has no `key`. */
+    /* Each step begins `after_ms` after the one before. The issuer then offers `key`, or is down if
+     * that is NULL, and must be asked `fetches` times. The master fetches the keys every five
+     * minutes, and for an unknown key, but at most once in five seconds. During an outage, it uses
+     * the cached keys for a day. */
     static const struct {
         struct row exchange;
         const char *key;
@@ -625,15 +647,16 @@ START_TEST(how_long_keys_are_cached)
         remote.key = row->key;
         remote.is_down = !row->key;
         remote.fetches = 0;
-        wait_for(row->after_ms);
-        play(&row->exchange);
+        tick_after(row->after_ms);
+        run_exchange(&row->exchange);
         ck_assert_msg(remote.fetches == row->fetches, "%s", row->exchange.name);
     }
 
     /* While the thread pool is full, tokens and codes are refused. */
     fake_pool.full = true;
-    play(&(struct row){"a flood of tokens", NO_ISSUER("too many tokens")});
-    play(&(struct row){"a flood of codes", .is_console = true, NO_ISSUER("too many sign-ins")});
+    run_exchange(&(struct row){"a flood of tokens", NO_ISSUER("too many tokens")});
+    run_exchange(
+        &(struct row){"a flood of codes", .is_console = true, NO_ISSUER("too many sign-ins")});
 }
 END_TEST
 

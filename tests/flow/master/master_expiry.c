@@ -1,5 +1,14 @@
-/* Which deletions the lifecycle job and the job for abandoned uploads ask for, given a bucket's
- * listing. master_lifecycle.c runs such deletions. */
+/*
+ * Which deletions the lifecycle job and the job for abandoned uploads ask for, given a bucket's
+ * listing. master_lifecycle.c runs such deletions.
+ *
+ * A row has a name, one lifecycle rule, the bucket's items, and the expected deletions. For
+ * example, "current:1 " means that item 1, counted from 0, is deleted as a current version. The
+ * other roles are "noncurrent", "marker" (a delete marker), "upload" and "part".
+ *
+ * A rule's days end at the following midnight, so an item that is exactly 2 days old has not
+ * expired under a rule of 2 days. An upload counts as abandoned after more than 7 days.
+ */
 #define WALL_MS 1900000000000 /* The system clock is years ahead of the trusted time. */
 
 #include "common/format/objects/properties.h"
@@ -33,7 +42,8 @@ struct item {
     bool tagged;
     bool first_generation; /* It has generation 0, as in a bucket without versioning. */
     bool replaced;         /* A client overwrites it after the listing. */
-    enum status lookup_error, refusal;
+    enum status lookup_error;
+    enum status refusal; /* The item's deletion fails with this status. */
 };
 
 enum obstacle {
@@ -51,11 +61,12 @@ static const struct row {
     const char *name;
     struct lifecycle_rule rule;
     struct item items[ITEMS_MAX];
-    const char *deleted; /* For each deletion, its role and the position of its item. */
-    bool by_tag, lists_only_names;
+    const char *deleted;   /* For each deletion, its role and the position of its item. */
+    bool by_tag;           /* The rule selects only the items that are `tagged`. */
+    bool lists_only_names; /* A listing with metadata fails, so the job looks up each item. */
     enum obstacle obstacle;
     enum obstacle later; /* This arises with the first deletion or check of an upload. */
-    unsigned failed, locked, protected_objects;
+    unsigned failed, locked, protected_objects; /* The expected counts of the lifecycle job. */
 } * row;
 
 static enum obstacle obstacle;
@@ -279,6 +290,9 @@ enum status edit_submit_eager(struct worker *worker UNUSED, const struct key *ke
     size_t i = find_item(key->bytes, op->version);
     ck_assert(flow == &delete_flow && op->exclusive && op->is_expiry && !op->bypass_governance);
     const char *role = check_role(op, i);
+
+    /* Like the real edit, this refuses to delete a marker whose older versions are on the next
+     * page. */
     if (op->seen && op->seen->alone && page_size == 1 && !strcmp(keys[i + 1].bytes, key->bytes))
         return ST_CONDITION;
     if (row->items[i].refusal)
@@ -286,7 +300,7 @@ enum status edit_submit_eager(struct worker *worker UNUSED, const struct key *ke
     note("%s:%zu", role, i);
     removed++;
     if (row->items[i].kind == UPLOAD)
-        keys[i].bytes[1] = 0;
+        keys[i].bytes[1] = 0; /* Listings and lookups no longer find the upload. */
     obstacle = row->later ? row->later : obstacle;
     return ST_OK;
 }
@@ -309,6 +323,8 @@ void removal_start(struct removal *removal)
 
 /* --- Running the jobs --- */
 
+/* Sets the item's key. The key of an upload or a part continues with the byte 1 and the upload's
+ * ID, whose first 12 hex digits are its start time. A part's key ends with its number. */
 static void name_item(size_t i)
 {
     const struct item *item = &row->items[i];
@@ -528,6 +544,7 @@ START_TEST(uploads_end_by_the_rule_or_after_a_week)
                    {"a", 7, .kind = UPLOAD},
                    {"b", 8, .kind = UPLOAD}},
          "part:1 part:2 upload:4 "},
+        /* The uploads of "a" and "c" have ended, so their parts are removed whatever their age. */
         {"ended",
          .items =
              {{"a", .kind = PART}, {"b", .kind = PART}, {"c", .kind = PART}, {"b", .kind = UPLOAD}},
@@ -547,6 +564,8 @@ START_TEST(uploads_end_by_the_rule_or_after_a_week)
 }
 END_TEST
 
+/* A rule and its items: an abandoned upload, a current version, and two expired noncurrent
+ * versions. */
 #define OVERDUE                                                                                    \
     {.noncurrent_days = 1},                                                                        \
     {                                                                                              \
