@@ -1,4 +1,11 @@
-/* What an access key can do in a bucket, and what the edit of a policy gains. */
+/*
+ * What an access key can do in a bucket, and what the edit of a policy gains.
+ *
+ * A use is a kind of access, such as reading. Its extent in a bucket is "yes" for all keys,
+ * "partly" for some keys or under conditions, or "no". The master finds the extent by trying a few
+ * invented keys, called samples. A gain is a use that an edit would newly allow. The tests ask
+ * about the bucket "b", at five seconds after the start of 1970.
+ */
 #include <inttypes.h>
 
 #include "common/access/accounts/account_request.h"
@@ -80,7 +87,8 @@ START_TEST(the_extent_of_a_use)
     static const struct {
         const char *name;
         enum use_extent extent;
-        const char *statements, *own;
+        const char *statements; /* The policy of the parent, "bob". */
+        const char *own;        /* The service account's policy. NULL allows all reads. */
     } rows[] = {
         {"the bucket", EXTENT_YES, READ("b/*"), NULL},
         {"a longer name", EXTENT_NO, READ("bb/*"), NULL},
@@ -118,6 +126,7 @@ START_TEST(the_extent_of_a_use)
 }
 END_TEST
 
+/* A row's name is also the policy, of both the service account and its parent. */
 START_TEST(a_single_action_counts_for_its_use)
 {
     static const struct {
@@ -142,7 +151,7 @@ START_TEST(a_single_action_counts_for_its_use)
 }
 END_TEST
 
-/* Asks about every key that has up to five of the characters "xy/". */
+/* Asks about each of the 363 keys that consist of one to five of the characters "xy/". */
 static enum use_extent extent_by_trying(const struct account *account)
 {
     static const struct http_head head;
@@ -183,6 +192,8 @@ START_TEST(the_samples_stand_for_all_keys)
 }
 END_TEST
 
+/* A row's name is also the credentials file. The broken access keys refer to a parent "bob" or a
+ * policy "p" that does not exist. */
 START_TEST(the_state_of_an_access_key)
 {
     static const struct {
@@ -244,6 +255,9 @@ static enum status find_gains(struct reach reach, const char *before, const char
     return st;
 }
 
+/* A gain is written "BUCKET EXTENT USERS;", where "*" stands for all other buckets, and 0 users
+ * means that only a future user would gain. "drops" means that users gain buckets from which the
+ * policy had kept them by name. */
 START_TEST(the_gains_of_an_edit)
 {
     static const struct {
@@ -297,6 +311,7 @@ END_TEST
 START_TEST(a_report_ends_at_its_deadline)
 {
     SCOPED_BUF gains = BUF_INIT;
+    /* The deadline in a zeroed struct has already passed. */
     ck_assert_int_eq(find_gains((struct reach){0}, NOTHING, READ("*"), &gains), ST_TIMEOUT);
 }
 END_TEST

@@ -1,4 +1,10 @@
-/* Clients change a key between the lifecycle job's decision to delete a version and its edit. */
+/*
+ * Clients change a key between the lifecycle job's decision to delete a version and its edit.
+ *
+ * The real deletion runs on a fake index. The job pauses at its listing and at each lookup of tags,
+ * so that a test can act as a client before it calls continue_job() or finish_job(). A sidecar is
+ * an internal object that holds a version's tags once they have been changed.
+ */
 #define WALL_MS 1700000000000
 
 #include "common/format/objects/properties.h"
@@ -160,7 +166,8 @@ static const struct tag_race {
     const char *name;
     enum versioning versioning;
     int versions;
-    bool had_sidecar, changes;
+    bool had_sidecar; /* The tags were changed once before the job started. */
+    bool changes;     /* They change after the job has read them. */
 } tag_races[] = {
     {"no versioning", VERSIONING_NEVER, 1, false, false},
     {"no versioning, changed", VERSIONING_NEVER, 1, false, true},
@@ -200,13 +207,15 @@ START_TEST(a_version_stays_if_its_tags_have_changed)
 
     /* It removes the version only if the tags have not changed meanwhile. */
     if (row->changes)
-        change_tags(row->had_sidecar);
+        change_tags(row->had_sidecar); /* A second sidecar gets generation 1. */
     ck_row(finish_job() == (row->changes ? 0 : 1));
 }
 END_TEST
 
 START_TEST(a_version_stays_if_it_has_become_one_to_keep)
 {
+    /* The rule keeps two noncurrent versions, so the oldest of four has expired. The second newest
+     * is the null version, which is written while versioning is suspended. */
     for (int i = 0; i < 4; i++)
         add_version(i == 2 ? VERSIONING_SUSPENDED : VERSIONING_ENABLED);
     add_rule()->noncurrent_kept = 2;
@@ -226,6 +235,8 @@ START_TEST(a_version_stays_if_it_has_become_one_to_keep)
 }
 END_TEST
 
+/* One rule removes the newest noncurrent version, because it is large. The other rule keeps the
+ * next two versions, and must still remove the oldest. */
 START_TEST(the_job_continues_after_its_own_deletions)
 {
     for (int i = 0; i < VERSIONS_MAX; i++)

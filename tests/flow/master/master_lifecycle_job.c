@@ -1,4 +1,12 @@
-/* The order in which the lifecycle job visits the buckets "a", "b" and "c". */
+/*
+ * The order in which the lifecycle job visits the buckets "a", "b" and "c".
+ *
+ * The job visits each bucket that has rules once an hour, and when its settings change. A visit
+ * lists the bucket in pages, and the trace has "a0" for page 0 of the bucket "a". That bucket has
+ * five pages, and the others have two. Each test begins while only "a" has rules, and after its
+ * first two pages are done. ck_trace() compares the calls that the fakes have noted since the
+ * previous comparison.
+ */
 #include "master/buckets/table.h"
 #include "master/s3/lifecycle/lifecycle_job.h"
 #include "master/s3/lifecycle/lifecycle_page.h"
@@ -39,7 +47,8 @@ void catalog_free(struct catalog *page)
     buf_free(&page->next);
 }
 
-/* A page's start is its number. It must get the history with which the previous page ended. */
+/* A page's start is its number. Each page must get the state with which the previous page ended,
+ * for which the length of a key stands in here. */
 void lifecycle_page_start(struct lifecycle_page *page)
 {
     unsigned long number = strtoul(buf_text(&page->catalog.start), NULL, 10);
@@ -52,7 +61,9 @@ void lifecycle_page_start(struct lifecycle_page *page)
     started = page;
 }
 
-static void pages_pass(unsigned count)
+/* Runs the job for `count` ticks, and after each tick completes the page that it has started, if
+ * any. */
+static void run_ticks(unsigned count)
 {
     while (count--) {
         time_passes(TICK_MS);
@@ -63,6 +74,7 @@ static void pages_pass(unsigned count)
     }
 }
 
+/* This counts as a change of the bucket's settings, even if the rules stay the same. */
 static void set_rules(size_t bucket, struct lifecycle *to)
 {
     settings[bucket].parsed[SETTING_LIFECYCLE] = to;
@@ -84,7 +96,7 @@ static void setup(void)
     }
     job = lifecycle_job_new(&fake_worker);
     set_rules(0, rules);
-    pages_pass(2);
+    run_ticks(2);
     ck_trace("a0 a1 ");
 }
 
@@ -99,13 +111,17 @@ START_TEST(buckets_take_turns)
 {
     set_rules(1, rules);
     set_rules(2, rules);
-    pages_pass(20);
+    run_ticks(20);
     ck_trace("b0 c0 a2 b1 c1 a3 a4 ");
+
+    /* A change causes another visit to that bucket only. */
     set_rules(2, rules);
-    pages_pass(20);
+    run_ticks(20);
     ck_trace("c0 c1 ");
+
+    /* After an hour, all buckets are visited again. */
     time_passes(HOUR_MS);
-    pages_pass(20);
+    run_ticks(20);
     ck_trace("a0 b0 c0 a1 b1 c1 a2 a3 a4 ");
 }
 END_TEST
@@ -113,27 +129,29 @@ END_TEST
 START_TEST(new_rules_apply_to_the_pages_that_are_done)
 {
     set_rules(0, rules);
-    pages_pass(20);
+    run_ticks(20);
     ck_trace("a2 a3 a4 a0 a1 a2 a3 a4 ");
 }
 END_TEST
 
-START_TEST(a_visit_ends_with_its_rules)
+START_TEST(a_visit_ends_when_its_rules_are_removed)
 {
     set_rules(0, NULL);
-    pages_pass(20);
+    run_ticks(20);
     ck_trace("");
 }
 END_TEST
 
-START_TEST(a_new_term_starts_over)
+START_TEST(a_master_that_leads_again_starts_over)
 {
     is_follower = true;
-    pages_pass(2);
+    run_ticks(2);
     ck_trace("");
     is_follower = false;
-    pages_pass(20);
+    run_ticks(20);
     ck_trace("a0 a1 a2 a3 a4 ");
+
+    /* No further visit begins until an hour has passed. */
     time_passes(HOUR_MS - 30 * TICK_MS);
     ck_trace("");
 }
@@ -143,8 +161,8 @@ int main(void)
 {
     const struct played tests[] = {{buckets_take_turns, 1},
                                    {new_rules_apply_to_the_pages_that_are_done, 1},
-                                   {a_visit_ends_with_its_rules, 1},
-                                   {a_new_term_starts_over, 1},
+                                   {a_visit_ends_when_its_rules_are_removed, 1},
+                                   {a_master_that_leads_again_starts_over, 1},
                                    {NULL, 0}};
     return play_all("master_lifecycle_job", tests, setup, teardown);
 }

@@ -1,5 +1,13 @@
-/* What S3 requests make of locks: the headers of an upload, later changes, the bypass, and the
- * headers that report a lock or an expiry. */
+/*
+ * What S3 requests make of locks: the headers of an upload, later changes, the bypass, and the
+ * headers that report a lock or an expiry.
+ *
+ * A row has a name and the handler to run, which is optionally followed by the request's XML body,
+ * the object's stored headers, and the expected trace. The trace shows what the handler stores and
+ * responds, such as "NAME=VALUE 200 ". `error` is the expected refusal. The bucket has object lock
+ * unless `plain_bucket` is set. A stored retention ends at a time in milliseconds, so 5001 is SOON.
+ * A lock is LOST if the internal object that held it cannot be recovered.
+ */
 #include "common/format/objects/properties.h"
 #include "master/buckets/lifecycle.h"
 #include "master/config.h"
@@ -55,7 +63,9 @@ static const struct row {
     struct http_header headers[HEADERS_MAX];
     enum s3_error error;
     enum action denied; /* By default, this is an action that no row needs. */
-    enum status old_servers, edit_error;
+    enum status
+        old_servers; /* ST_CONFLICT if a server is too old, ST_UNAVAILABLE if one is down. */
+    enum status edit_error;
     uint64_t receipt_age_ms;
     bool plain_bucket, is_admin, has_failed_write, is_noncurrent;
 } * row;
@@ -379,7 +389,9 @@ START_TEST(a_lock_is_reported_to_those_who_may_read_it)
 }
 END_TEST
 
-/* The row's body is a lifecycle rule. An object of five bytes and an upload date from 2 January. */
+/* Adds the headers that announce the expiry of an object of five bytes, and the abort of an upload.
+ * Both date from 2 January 1970. The row's body is a lifecycle rule, whose days end at the
+ * following midnight. An upload is abandoned after 7 days in any case. */
 static void expiry(struct s3 *s3)
 {
     const struct stored object = {.meta = {.stored_size = 5, .time_ms = DAY_MS, .headers = ""},

@@ -1,6 +1,12 @@
 /*
  * These tests check when an upload that only one machine has stored may be published. The machines
  * "a" and "b" have two volumes each, "c" has one, and all three run a master.
+ *
+ * An orchestrator such as Kubernetes could wipe that machine before it notices the risk. The upload
+ * therefore waits, and the leader warns the masters on the other machines. These fail their
+ * readiness probe, and reply for how long they have been failing it. The upload is published once a
+ * reply reports at least 38 seconds. A reply is valid for 3 seconds, and an upload fails after
+ * waiting for 55 seconds. one_machine_release() tells the module that an upload has ended.
  */
 #include "master/cluster/cluster.h"
 #include "master/cluster/one_machine_uploads.h"
@@ -53,17 +59,18 @@ START_TEST(an_upload_waits_until_a_probe_has_failed_long_enough)
     ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_WAIT);
     ck_assert(one_machine_warns(&master, "b:3000") && !one_machine_warns(&master, "a:3000"));
 
-    /* It is published once a reply reports an outage of 40 seconds, but not of 30 seconds. */
+    /* It is published once a reply reports a failing probe for 40 seconds, but not for 30
+     * seconds. */
     fake_now += 45000;
     one_machine_note_reply(30000);
     ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_WAIT);
     one_machine_note_reply(40000);
     ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_PUBLISH);
 
-    fake_now += 15000; /* The reply is out of date. */
+    fake_now += 15000; /* The reply is out of date, and the upload has waited for 60 seconds. */
     ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_FAIL);
 
-    /* The warning ends some time after the last upload. */
+    /* The warning ends 10 seconds after the last upload. */
     one_machine_release();
     fake_now += 15000;
     ck_assert(!one_machine_warns(&master, "b:3000"));
@@ -81,6 +88,7 @@ START_TEST(a_reply_counts_only_for_the_machine_of_its_warning)
     ck_assert_int_eq(judge(&first, on_a), ONE_MACHINE_PUBLISH);
     one_machine_release();
 
+    /* Once the first upload has ended, a new warning about "b" begins, without the old reply. */
     ck_assert_int_eq(judge(&second, on_b), ONE_MACHINE_WAIT);
     ck_assert(one_machine_warns(&master, "a:3000") && !one_machine_warns(&master, "b:3000"));
     one_machine_note_reply(0);
@@ -109,6 +117,7 @@ START_TEST(an_upload_fails_if_its_machine_was_wiped_meanwhile)
 }
 END_TEST
 
+/* Masters of earlier releases do not reply. */
 START_TEST(a_warning_without_a_reply_counts_after_38_seconds)
 {
     struct one_machine_upload upload = {0};
@@ -117,12 +126,17 @@ START_TEST(a_warning_without_a_reply_counts_after_38_seconds)
     ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_WAIT);
     fake_now++;
     ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_PUBLISH);
+
+    /* The warning lasts for 10 more seconds. A machine without volumes, such as "d", is not
+     * warned. */
     one_machine_release();
     fake_now += 9999;
     ck_assert(one_machine_warns(&master, "b:3000") && !one_machine_warns(&master, "d:3000"));
 }
 END_TEST
 
+/* A received warning lasts for 6 seconds. The argument of one_machine_note_probe() says whether the
+ * probe passes. */
 START_TEST(a_warned_master_reports_only_an_unbroken_failure)
 {
     one_machine_note_warning();

@@ -1,4 +1,16 @@
-/* The repair of coded records, and the removal rule for their files. */
+/*
+ * The repair of coded records, and the removal rule for their files.
+ *
+ * The object has 100 bytes and the code 2+1, so any two (K) of its three fragments suffice. F(3, 4)
+ * is fragment 3 on the volume v4. A form is either the object's replicas or its fragments. A
+ * fragment is sealed once it has the manifest, which lists the MD5s of the object and of all
+ * fragments. By the removal rule, a garbage file of the current version is deleted only if the
+ * recorded files can do without it. Otherwise it stays, or is taken back into the record.
+ *
+ * load() sets the record and its work entry, "W1;...". There, "suspect" means that the files must
+ * be checked, "few N" that N more losses would make the object unreadable, and "corrupt 1" that the
+ * first file is corrupt. A disk that the leader has not claimed has the state VOLUME_READ_ONLY.
+ */
 #include "master/replicas/fragment_calls.h"
 #include "master/replicas/place_fragments.h"
 #include "master/replicas/purge.h"
@@ -7,6 +19,7 @@
 #include "tests/flow/fakes/fake_loop.h"
 #include "tests/flow/fakes/fake_master.h"
 #include "tests/flow/fakes/fake_volumes.h"
+#include "tests/unit/rows.h"
 
 #define MD5(digit)   "0000000000000000000000000000000" #digit
 #define MANIFEST     "2+1:100:" MD5(0) ":" MD5(1) ":" MD5(2) ":" MD5(3)
@@ -43,6 +56,7 @@ enum status fragment_call_start(const struct fragment_call_spec *spec,
 {
     char file[64];
     (void)snprintf(file, sizeof file, "%uof2+1@%s", spec->number, spec->location);
+    /* The index must list a file before it is written. */
     ck_assert_msg(strstr(fake_index.value, file) || strstr(fake_index.work, file), "no intent");
     if (memory_is_short())
         return ST_NO_MEMORY;
@@ -139,16 +153,22 @@ static void repair(const char *responses, unsigned failures)
 }
 
 static const struct {
-    const char *before, *responses, *steps, *after;
+    const char *before;    /* The record. */
+    const char *responses; /* See respond(). */
+    const char *steps;     /* The expected writes, and the result. */
+    const char *after;
     enum volume_state third; /* The state of the third volume. */
-    unsigned failures;
-    bool flagged;
+    unsigned failures;       /* See repair(). */
+    bool flagged;            /* The record still needs a repair afterwards. */
 } repairs[] = {
+    /* Nothing is written if all fragments are intact, or if a volume is only down. */
     {CODED(ALL), "123", "done ", CODED(ALL), VOLUME_UP, 0, false},
     {CODED(ALL), "12", "done ", CODED(ALL), VOLUME_DOWN, 0, true},
+    /* A wrong or missing fragment is computed again, on another volume if its own is full. */
     {CODED(ALL), "12o", "compute:" F(3, 3) " done ", CODED(ALL), VOLUME_UP, 0, false},
     {CODED(ALL), "12x", "compute:" F(3, 3) " failed ", CODED(ALL), VOLUME_UP, 1, true},
     {CODED(ALL), "12x", "compute:" F(3, 4) " done ", CODED(TWO "," F(3, 4)), VOLUME_FULL, 0, false},
+    /* One fragment is too few to compute the others. */
     {CODED(ALL), "1xx", "failed ", CODED(ALL), VOLUME_UP, 0, true},
     /* Unsealed fragments are a last resort. */
     {CODED(ALL), "1xu", "compute:" F(2, 2) " compute:" F(3, 3) " done ", CODED(ALL), VOLUME_UP, 0,
@@ -197,6 +217,8 @@ START_TEST(the_only_free_volume_gets_the_missing_fragment)
     volumes_are(3);
     fake_volumes[0] = (struct fake_volume){.state = VOLUME_DRAINING, .discounted = true};
     load(CODED(TWO), "W1;few 1;");
+
+    /* volumes_are() has reset the features, so v3 cannot store fragments at first. */
     ck_assert(!place_fragments_would_help(&fake_worker, &fake_key, &rec));
     fake_volumes[2].features = FEATURE_FRAGMENTS;
     ck_assert(place_fragments_would_help(&fake_worker, &fake_key, &rec));
@@ -233,6 +255,7 @@ START_TEST(a_moved_fragment_stays_for_the_grace_period)
 }
 END_TEST
 
+/* memory_sweep() calls this with k = 1, 2 and so on, and the k-th allocation fails. */
 static void play_without_memory(unsigned k)
 {
     setup();
@@ -254,6 +277,7 @@ END_TEST
 
 /* --- Removal --- */
 
+/* A_REPLICA and A_FRAGMENT are work entries with one garbage file of the current version, on v4. */
 #define REPLICATED "L1 live 7 larder " MD5(0) " v1:1,v2:1"
 #define A_REPLICA  "W1;garbage 7 larder v4:1;"
 #define A_FRAGMENT "W2;garbage 7 larder " F(3, 4) ";"
@@ -262,7 +286,7 @@ END_TEST
 
 static const struct removal {
     const char *name, *record, *work;
-    const char *recorded, *surplus; /* The responses. */
+    const char *recorded, *surplus; /* The responses for the record's files, and for the garbage. */
     const char *after;              /* The record, if the file is taken back. */
     uint64_t size;                  /* The object's size in the index, unless it is 100. */
     bool is_unclaimed;              /* That applies to the first disk. */
@@ -305,6 +329,7 @@ static void purged(void *arg UNUSED)
 
 static void play_removal(const struct removal *row)
 {
+    /* The index dates the object in the same second as respond() does, except for 't'. */
     static struct meta meta = {.time_ms = 5999};
     meta.stored_size = row->size ? row->size : 100;
     load(row->record, row->work);
@@ -357,15 +382,14 @@ END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {
-        {a_repair_completes_the_best_form, sizeof repairs / sizeof *repairs},
-        {the_only_free_volume_gets_the_missing_fragment, 1},
-        {a_missing_fragment_makes_the_repair_urgent, 1},
-        {a_corrupt_fragment_does_not_replace_its_duplicate, 1},
-        {a_moved_fragment_stays_for_the_grace_period, 1},
-        {memory_may_run_out_anywhere, 1},
-        {a_file_goes_only_if_a_form_can_do_without_it, 1},
-        {a_disk_counts_only_if_it_was_claimed_before_the_head, 1},
-        {NULL, 0}};
+    const struct played tests[] = {{a_repair_completes_the_best_form, ROW_COUNT(repairs)},
+                                   {the_only_free_volume_gets_the_missing_fragment, 1},
+                                   {a_missing_fragment_makes_the_repair_urgent, 1},
+                                   {a_corrupt_fragment_does_not_replace_its_duplicate, 1},
+                                   {a_moved_fragment_stays_for_the_grace_period, 1},
+                                   {memory_may_run_out_anywhere, 1},
+                                   {a_file_goes_only_if_a_form_can_do_without_it, 1},
+                                   {a_disk_counts_only_if_it_was_claimed_before_the_head, 1},
+                                   {NULL, 0}};
     return play_all("master_place_fragments", tests, setup, teardown);
 }

@@ -1,5 +1,18 @@
-/* Tests the removal of garbage and tombstones, with volumes that are offline, refuse, or are
- * foreign. */
+/*
+ * Tests the removal of garbage and tombstones, with volumes that are offline, refuse, or are
+ * foreign.
+ *
+ * A purge deletes the files that a key's work entry lists as "garbage GENERATION NAMING VOLUME".
+ * "due TIME" delays the files after it, and the fake clock shows 1700000000. "tombstone N" records
+ * that the generations up to N are deleted. While garbage remains, some volumes keep a tombstone
+ * file, so that a rebuild of the index does not revive the key. A "holder" has that file, and a
+ * "maybe" may have it.
+ *
+ * A careful purge is the janitor's, and any other is for a client's DELETE. A volume has settled
+ * once it has been up for a few seconds. The trace shows each batch of requests as
+ * "ask:DELETE(VOLUME@GENERATION[HEADER],...)", even if it is empty. volumes_answer() gives a status
+ * for each request, or "-" for a timeout.
+ */
 #include "common/format/objects/record.h"
 #include "master/replicas/purge.h"
 #include "tests/flow/fakes/fake_fanout.h"
@@ -8,8 +21,10 @@
 #include "tests/flow/fakes/fake_master.h"
 #include "tests/flow/fakes/fake_volumes.h"
 
+enum purge_kind { FOR_CLIENT, CAREFUL };
+
 static struct record rec;
-static unsigned buried;
+static unsigned purges_ended;
 
 static void setup(void)
 {
@@ -18,7 +33,7 @@ static void setup(void)
     memset(&questions, 0, sizeof questions);
     index_holds("", "");
     record_init(&rec);
-    buried = 0;
+    purges_ended = 0;
 }
 
 static void teardown(void)
@@ -28,10 +43,10 @@ static void teardown(void)
     record_free(&rec);
 }
 
-static void has_buried(void *arg)
+static void count_end(void *arg)
 {
     ck_assert_ptr_eq(arg, &rec);
-    buried++;
+    purges_ended++;
 }
 
 /* Sets the record from its work entry, whose lines end with ';' here. */
@@ -45,22 +60,23 @@ static void record_is(const char *work)
     ck_assert_int_eq(record_decode(&rec, NULL, 0, text, strlen(text)), ST_OK);
 }
 
-static void bury(bool careful)
+static void start_purge(enum purge_kind kind)
 {
-    buried = 0;
-    ck_assert_int_eq(purge_start(&fake_worker, "test", &fake_key, &rec, careful, has_buried, &rec),
-                     ST_OK);
-    ck_assert_uint_eq(buried, 0);
+    purges_ended = 0;
+    ck_assert_int_eq(
+        purge_start(&fake_worker, "test", &fake_key, &rec, kind == CAREFUL, count_end, &rec),
+        ST_OK);
+    ck_assert_uint_eq(purges_ended, 0);
 }
 
 START_TEST(garbage_that_is_gone_leaves_the_list)
 {
     record_is("W1;garbage 1 larder v1:1;garbage 2 mkv v1:1;garbage 1 larder v2:1;"
               "garbage 1 larder v3:1;garbage 1 larder v4:1;");
-    bury(false);
+    start_purge(FOR_CLIENT);
     ck_trace("ask:DELETE(v1:1@1,v1:1@2mkv,v2:1@1,v3:1@1,v4:1@1) ");
     volumes_answer("204 404 500 - 200");
-    ck_assert_uint_eq(buried, 1);
+    ck_assert_uint_eq(purges_ended, 1);
     ck_assert_uint_eq(rec.garbage.count, 2); /* One volume refused, and one did not respond. */
     ck_assert_str_eq(rec.garbage.list[0].location, "v2:1");
     ck_assert_str_eq(rec.garbage.list[1].location, "v3:1");
@@ -68,11 +84,11 @@ START_TEST(garbage_that_is_gone_leaves_the_list)
 END_TEST
 
 /* Garbage that is not due yet stays, because readers were redirected to it a moment ago. */
-START_TEST(only_what_is_due)
+START_TEST(only_garbage_that_is_due_is_removed)
 {
     record_is("W1;garbage 1 larder v1:1;due 1699999999;garbage 2 larder v1:1;due 1700000000;"
               "garbage 3 larder v1:1;due 1700000001;garbage 4 larder v1:1;");
-    bury(_i);
+    start_purge(_i ? CAREFUL : FOR_CLIENT);
     ck_trace("ask:DELETE(v1:1@1,v1:1@2,v1:1@3) ");
     volumes_answer("204 204 204");
     ck_assert_uint_eq(rec.garbage.count, 1);
@@ -82,16 +98,17 @@ END_TEST
 
 /* A key that is overwritten all the time must not occupy the volumes, or block its writers, for
  * long. */
-START_TEST(a_few_dozen_at_a_time)
+START_TEST(a_careful_purge_removes_at_most_64_files)
 {
     record_is("W1;garbage 1 larder v1:1;");
     for (unsigned i = 2; i <= 70; i++)
         ck_assert_int_eq(record_add_garbage(&rec, i, NAMING_LARDER, replica_at("v1:1")), ST_OK);
 
     /* A careful purge (1) removes only 64 of the 70 files. A client's DELETE removes them all. */
-    bury(_i);
+    start_purge(_i ? CAREFUL : FOR_CLIENT);
     ck_assert_uint_eq(questions.items, _i ? 64 : 70);
 
+    /* Every deletion succeeds with 204. */
     char answers[70 * 4 + 1] = "";
     for (unsigned i = 0; i < questions.items; i++)
         memcpy(answers + (size_t)4 * i, i + 1 < questions.items ? "204 " : "204",
@@ -112,30 +129,31 @@ START_TEST(volumes_that_cannot_delete_are_not_asked)
     fake_volumes[3].settled = false;
 
     /* A careful purge asks only a volume that is writable or full, and has settled. */
-    bury(true);
+    start_purge(CAREFUL);
     ck_trace("ask:DELETE(v3:1@1) ");
     volumes_answer("204");
     ck_assert_uint_eq(rec.garbage.count, 3);
 
-    bury(false); /* A client's DELETE does not wait for the volume to settle. */
+    start_purge(FOR_CLIENT); /* A client's DELETE does not wait for the volume to settle. */
     ck_trace("ask:DELETE(v4:1@1) ");
     volumes_answer("204");
     ck_assert_uint_eq(rec.garbage.count, 2);
 }
 END_TEST
 
-/* An abandoned upload may still complete on a volume that has just resumed. */
-START_TEST(what_was_not_there_may_come_yet)
+/* An abandoned upload may still complete on a volume that has just resumed, so the 404 from v1 does
+ * not count. */
+START_TEST(a_404_from_an_unsettled_volume_keeps_the_garbage)
 {
     record_is("W1;tombstone 1;garbage 1 larder v1:1;garbage 1 larder v2:1;garbage 1 larder v3:1;");
     fake_volumes[0].settled = fake_volumes[1].settled = false;
-    bury(false);
+    start_purge(FOR_CLIENT);
     volumes_answer("404 204 404");
     ck_assert_uint_eq(rec.garbage.count, 1);
     ck_assert_str_eq(rec.garbage.list[0].location, "v1:1");
     index_commits();
     volumes_all_answer("204");
-    ck_assert_uint_eq(buried, 1);
+    ck_assert_uint_eq(purges_ended, 1);
     ck_assert(rec.has_tombstone);
 }
 END_TEST
@@ -143,11 +161,11 @@ END_TEST
 START_TEST(a_tombstone_ends_with_the_last_copy)
 {
     record_is("W1;tombstone 7;garbage 7 larder v1:1;");
-    bury(false);
+    start_purge(FOR_CLIENT);
     ck_trace("ask:DELETE(v1:1@7) ");
     volumes_answer("404");
     ck_assert(!rec.has_tombstone);
-    ck_assert_uint_eq(buried, 1);
+    ck_assert_uint_eq(purges_ended, 1);
 }
 END_TEST
 
@@ -158,9 +176,9 @@ START_TEST(a_tombstone_goes_to_volumes_while_copies_remain)
     fake_volumes[2].kind = VOLUME_WEBDAV;
 
     /* The file on v2 cannot be removed, so the tombstone goes to other larder volumes. */
-    bury(false);
+    start_purge(FOR_CLIENT);
     volumes_answer("204");
-    ck_assert_uint_eq(buried, 0);
+    ck_assert_uint_eq(purges_ended, 0);
     ck_trace("ask:DELETE(v1:1@7) commit ");
     index_commits(); /* The volumes are recorded first, so that a crash cannot forget them. */
     ck_index("", "W1;tombstone 7;garbage 7 larder v2:1;maybe v1:1;maybe v4:1;maybe v5:1;");
@@ -169,16 +187,16 @@ START_TEST(a_tombstone_goes_to_volumes_while_copies_remain)
 
     /* Only a volume that responds with 204 counts as a holder. */
     volumes_answer("204 - 404");
-    ck_assert_uint_eq(buried, 1);
+    ck_assert_uint_eq(purges_ended, 1);
     ck_assert(rec.has_tombstone);
     ck_assert_uint_eq(rec.holder_count, 1); /* A 404 is no promise to keep the tombstone. */
     ck_assert_str_eq(rec.holders[0], "v1:1");
     ck_assert_uint_eq(rec.maybe_count, 2);
 
-    bury(true); /* A volume keeps the tombstone already, so it is not sent again. */
+    start_purge(CAREFUL); /* A volume keeps the tombstone already, so it is not sent again. */
     ck_trace("ask:DELETE() ");
     volumes_answer("");
-    ck_assert_uint_eq(buried, 1);
+    ck_assert_uint_eq(purges_ended, 1);
 }
 END_TEST
 
@@ -188,17 +206,17 @@ START_TEST(a_tombstone_is_taken_off_volumes_in_the_end)
     fake_volumes[2].state = VOLUME_DOWN;
 
     /* Once the last file is gone, the holders that are up drop the tombstone. */
-    bury(true);
+    start_purge(CAREFUL);
     volumes_answer("204");
     ck_trace("ask:DELETE(v2:1@7) ask:DELETE(v1:1@0[Larder-Tombstone: drop]) ");
     volumes_answer("404"); /* A 404 counts as removed. */
-    ck_assert_uint_eq(buried, 1);
+    ck_assert_uint_eq(purges_ended, 1);
     ck_assert_uint_eq(rec.holder_count, 1);
     ck_assert(rec.has_tombstone); /* It stays while any volume keeps it. */
 
     /* The record loses the tombstone when the last holder has returned and dropped it. */
     fake_volumes[2].state = VOLUME_UP;
-    bury(true);
+    start_purge(CAREFUL);
     volumes_answer("");
     ck_trace("ask:DELETE() ask:DELETE(v3:1@0[Larder-Tombstone: drop]) ");
     volumes_answer("204");
@@ -213,7 +231,7 @@ START_TEST(a_tombstone_is_taken_off_volumes_that_may_have_it)
     fake_volumes[2].state = VOLUME_DOWN;
 
     /* The record keeps the tombstone while v3, which may have it, is offline. */
-    bury(true);
+    start_purge(CAREFUL);
     volumes_answer("204");
     ck_trace("ask:DELETE(v2:1@7) ask:DELETE(v1:1@0[Larder-Tombstone: drop]) ");
     volumes_answer("404");
@@ -222,7 +240,7 @@ START_TEST(a_tombstone_is_taken_off_volumes_that_may_have_it)
 
     /* The tombstone goes once v3 has returned and dropped it. */
     fake_volumes[2].state = VOLUME_UP;
-    bury(true);
+    start_purge(CAREFUL);
     volumes_answer("");
     ck_trace("ask:DELETE() ask:DELETE(v3:1@0[Larder-Tombstone: drop]) ");
     volumes_answer("204");
@@ -233,11 +251,11 @@ END_TEST
 
 /* The index already lists the volumes that may have the older tombstone, so sending them the newer
  * tombstone needs no commit. */
-START_TEST(a_tombstone_that_has_grown_is_marked_again)
+START_TEST(a_newer_tombstone_is_sent_again)
 {
     record_is("W1;tombstone 9;garbage 9 larder v2:1;maybe v1:1;maybe v3:1;maybe v4:1;maybe v6:1;");
     fake_volumes[1].state = VOLUME_DOWN;
-    bury(true);
+    start_purge(CAREFUL);
     volumes_answer("");
     ck_trace("ask:DELETE() ask:DELETE(v1:1@0[Larder-Tombstone: 9],"
              "v3:1@0[Larder-Tombstone: 9],v4:1@0[Larder-Tombstone: 9]) ");
@@ -248,17 +266,17 @@ START_TEST(a_tombstone_that_has_grown_is_marked_again)
 }
 END_TEST
 
-START_TEST(an_index_that_fails_marks_nothing)
+START_TEST(no_tombstone_is_sent_if_the_commit_fails)
 {
     record_is("W1;tombstone 7;garbage 7 larder v2:1;");
     fake_volumes[1].state = VOLUME_DOWN;
     fake_index.fail_at = 1;
     fake_index.fail_with = ST_NO_SPACE;
-    bury(false);
+    start_purge(FOR_CLIENT);
     volumes_answer("");
     index_commits();
     ck_trace("ask:DELETE() commit ");
-    ck_assert_uint_eq(buried, 1);
+    ck_assert_uint_eq(purges_ended, 1);
     ck_assert_uint_eq(rec.holder_count, 0);
     ck_assert(rec.has_tombstone);
 }
@@ -269,30 +287,30 @@ START_TEST(without_a_tombstone_none_is_made)
 {
     record_is("W1;garbage 7 larder v2:1;");
     fake_volumes[1].state = VOLUME_DOWN;
-    bury(true);
+    start_purge(CAREFUL);
     ck_trace("ask:DELETE() ");
     volumes_answer("");
-    ck_assert_uint_eq(buried, 1);
+    ck_assert_uint_eq(purges_ended, 1);
     ck_assert_uint_eq(rec.garbage.count, 1);
 }
 END_TEST
 
-START_TEST(questions_that_cannot_be_asked)
+START_TEST(requests_that_cannot_start_lose_nothing)
 {
     record_is("W1;tombstone 7;garbage 7 larder v1:1;");
 
     /* If the first fanout cannot start, the purge fails without a callback. */
     questions.fail_at = 1;
-    ck_assert_int_eq(purge_start(&fake_worker, "test", &fake_key, &rec, false, has_buried, &rec),
+    ck_assert_int_eq(purge_start(&fake_worker, "test", &fake_key, &rec, false, count_end, &rec),
                      ST_NO_MEMORY);
-    ck_assert_uint_eq(buried, 0);
+    ck_assert_uint_eq(purges_ended, 0);
 
     /* If a later fanout cannot start, the purge ends, and the record forgets nothing. */
     questions.fail_at = 3; /* This fanout would store the tombstone. */
-    bury(false);
+    start_purge(FOR_CLIENT);
     volumes_answer("500");
     index_commits();
-    ck_assert_uint_eq(buried, 1);
+    ck_assert_uint_eq(purges_ended, 1);
     ck_assert(rec.has_tombstone);
     ck_assert_uint_eq(rec.garbage.count, 1);
 }
@@ -301,6 +319,7 @@ END_TEST
 /* The responses to the deletions: either all replicas are gone, or one is not. */
 static const char *first_answer;
 
+/* memory_sweep() calls this with k = 1, 2 and so on, and the k-th allocation fails. */
 static void play_without_memory(unsigned k)
 {
     setup();
@@ -308,7 +327,7 @@ static void play_without_memory(unsigned k)
     if (strcmp(first_answer, "204 204") == 0)
         ck_assert_int_eq(record_add_holder(&rec, "v3:1"), ST_OK);
     memory_arm(k);
-    enum status st = purge_start(&fake_worker, "test", &fake_key, &rec, false, has_buried, &rec);
+    enum status st = purge_start(&fake_worker, "test", &fake_key, &rec, false, count_end, &rec);
     if (questions.pending)
         volumes_answer(first_answer);
     if (fake_index.pending)
@@ -316,7 +335,7 @@ static void play_without_memory(unsigned k)
     if (questions.pending)
         volumes_all_answer("204");
     memory.left = 0;
-    ck_assert_uint_eq(buried, st == ST_OK);
+    ck_assert_uint_eq(purges_ended, st == ST_OK);
     /* No file is wrongly taken for removed, and the tombstone stays as long as there is garbage. */
     ck_assert(st == ST_OK || rec.garbage.count == 2);
     ck_assert(rec.garbage.count == 0 || rec.has_tombstone);
@@ -334,10 +353,11 @@ START_TEST(only_removed_volumes_are_forgotten)
 {
     record_is("W1;tombstone 7;garbage 7 larder v1:1;garbage 7 larder v2:1;"
               "holder v3:1;holder v4:1;maybe v5:1;maybe v6:1;");
+    /* All volumes are lost, but only v1, v3 and v5 were removed from the store. */
     for (size_t i = 0; i < FAKE_VOLUMES; i++)
         fake_volumes[i] =
             (struct fake_volume){.state = VOLUME_LOST, .discounted = true, .removed = i % 2 == 0};
-    bury(true);
+    start_purge(CAREFUL);
     volumes_answer("");
     SCOPED_BUF work = BUF_INIT;
     ck_assert(record_encode_work(&rec, &work));
@@ -351,8 +371,10 @@ START_TEST(a_tombstone_is_remembered_until_its_removal_is_confirmed)
     record_is("W1;tombstone 7;holder v1:1;holder v2:1;holder v3:1;maybe v4:1;maybe v5:1;");
     fake_volumes[2].state = VOLUME_READ_ONLY;
     fake_volumes[3].state = VOLUME_FULL;
-    bury(true);
+    start_purge(CAREFUL);
     volumes_answer("");
+
+    /* The read-only v3 is not asked. Of v1, v2, v4 and v5, only v4 confirms the removal. */
     volumes_answer("- 409 204 500");
     ck_assert(rec.has_tombstone && rec.holder_count == 3 && rec.maybe_count == 1);
     ck_assert_str_eq(rec.maybes[0], "v5:1");
@@ -362,9 +384,9 @@ END_TEST
 START_TEST(a_full_disk_accepts_a_tombstone_but_an_unclaimed_disk_does_not)
 {
     record_is("W1;tombstone 7;garbage 7 larder v1:1;");
-    fake_volumes[0].state = VOLUME_READ_ONLY;
+    fake_volumes[0].state = VOLUME_READ_ONLY; /* An unclaimed disk has this state. */
     fake_volumes[1].state = VOLUME_FULL;
-    bury(true);
+    start_purge(CAREFUL);
     volumes_answer("");
     ck_assert(fake_index.pending->uses_reserve && !fake_index.pending->lazy);
     index_commits();
@@ -378,18 +400,18 @@ int main(void)
 {
     const struct played tests[] = {
         {garbage_that_is_gone_leaves_the_list, 1},
-        {only_what_is_due, 2},
-        {a_few_dozen_at_a_time, 2},
+        {only_garbage_that_is_due_is_removed, 2},
+        {a_careful_purge_removes_at_most_64_files, 2},
         {volumes_that_cannot_delete_are_not_asked, 1},
-        {what_was_not_there_may_come_yet, 1},
+        {a_404_from_an_unsettled_volume_keeps_the_garbage, 1},
         {a_tombstone_ends_with_the_last_copy, 1},
         {a_tombstone_goes_to_volumes_while_copies_remain, 1},
         {a_tombstone_is_taken_off_volumes_in_the_end, 1},
         {a_tombstone_is_taken_off_volumes_that_may_have_it, 1},
-        {a_tombstone_that_has_grown_is_marked_again, 1},
-        {an_index_that_fails_marks_nothing, 1},
+        {a_newer_tombstone_is_sent_again, 1},
+        {no_tombstone_is_sent_if_the_commit_fails, 1},
         {without_a_tombstone_none_is_made, 1},
-        {questions_that_cannot_be_asked, 1},
+        {requests_that_cannot_start_lose_nothing, 1},
         {memory_may_run_out_anywhere, 2},
         {only_removed_volumes_are_forgotten, 1},
         {a_tombstone_is_remembered_until_its_removal_is_confirmed, 1},

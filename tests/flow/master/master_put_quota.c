@@ -1,4 +1,12 @@
-/* When a write waits for a bucket's usage, and when it stops waiting, on the fake clock. */
+/*
+ * When a write waits for a bucket's usage, and when it stops waiting, on the fake clock.
+ *
+ * The ledger tracks each bucket's usage, which is unknown until the bucket has been counted once.
+ * Unless a test changes them, the quota is 100 bytes, and a write of 10 bytes has begun. The write
+ * is admitted (ST_OK), refused (ST_QUOTA), or told to wait (ST_BUSY). It waits up to one second for
+ * the first count. It waits up to three seconds for the bytes of multipart uploads or of other
+ * shards to fall, and each fall restarts that wait.
+ */
 #include <string.h>
 
 #include "common/http/http_source.h"
@@ -38,7 +46,8 @@ static void begin_write(int64_t length)
     edit = (struct edit){.worker = &worker, .op.put = &put, .key = {.bytes = "/b/k", .len = 4}};
 }
 
-static enum status after(uint64_t ms)
+/* Advances the clock, and asks whether the current write may proceed. */
+static enum status admit_after(uint64_t ms)
 {
     struct buf why = BUF_INIT;
     fake_now += ms;
@@ -70,7 +79,8 @@ static uint64_t reserved(void)
     return usage.reserved;
 }
 
-static void count(int64_t all, int64_t parts)
+/* Completes a count that finds `all` bytes, of which `parts` belong to multipart uploads. */
+static void complete_count(int64_t all, int64_t parts)
 {
     ledger_begin_count(the_master.ledger, "b");
     ledger_end_count(the_master.ledger, "b", &(struct usage_bytes){all, parts});
@@ -91,20 +101,21 @@ static void teardown(void)
 
 START_TEST(a_new_quota_waits_for_a_quick_count)
 {
-    ck_assert_int_eq(after(0), ST_BUSY);
-    count(95, 0);
-    ck_assert_int_eq(after(300), ST_QUOTA);
+    ck_assert_int_eq(admit_after(0), ST_BUSY);
+    complete_count(95, 0);
+    ck_assert_int_eq(admit_after(300), ST_QUOTA);
 }
 END_TEST
 
 START_TEST(writes_pass_during_a_long_count)
 {
-    ck_assert_int_eq(after(0), ST_BUSY);
-    ck_assert_int_eq(after(1000), ST_OK);
+    ck_assert_int_eq(admit_after(0), ST_BUSY);
+    ck_assert_int_eq(admit_after(1000), ST_OK);
     begin_write(1000);
-    ck_assert_int_eq(after(0), ST_OK);
-    count(100, 0);
-    ck_assert_int_eq(after(0), ST_OK); /* It has been admitted, and may be reading its body. */
+    ck_assert_int_eq(admit_after(0), ST_OK);
+    complete_count(100, 0);
+    ck_assert_int_eq(admit_after(0),
+                     ST_OK); /* It has been admitted, and may be reading its body. */
 }
 END_TEST
 
@@ -113,38 +124,43 @@ START_TEST(a_count_that_may_have_missed_a_change_is_discarded)
     ledger_begin_count(the_master.ledger, "b");
     ledger_forget(the_master.ledger);
     ledger_end_count(the_master.ledger, "b", &(struct usage_bytes){.all = 100});
-    ck_assert_int_eq(after(1000), ST_OK);
+
+    /* The discarded count would have filled the quota. The bucket must be counted again. */
+    ck_assert_int_eq(admit_after(1000), ST_OK);
     ck_assert(ledger_take_uncounted(the_master.ledger));
 }
 END_TEST
 
 START_TEST(a_write_waits_while_parts_are_being_removed)
 {
-    count(140, 70);
-    ck_assert_int_eq(after(0), ST_BUSY);
+    complete_count(140, 70);
+    ck_assert_int_eq(admit_after(0), ST_BUSY);
+
+    /* The write fits once the usage has fallen from 140 to 90 bytes. */
     for (int i = 0; i < 5; i++) {
         ledger_add(the_master.ledger, "b", (struct usage_bytes){-10, -10});
-        ck_assert_int_eq(after(2000), i < 4 ? ST_BUSY : ST_OK);
+        ck_assert_int_eq(admit_after(2000), i < 4 ? ST_BUSY : ST_OK);
     }
 }
 END_TEST
 
 START_TEST(a_write_gives_up_if_the_usage_stays)
 {
-    count(50, _i ? 0 : 50);
+    /* The bucket holds 95 bytes, 45 of them on other shards. In run 0, the other 50 are parts. */
+    complete_count(50, _i ? 0 : 50);
     ledger_set_elsewhere(the_master.ledger, "b", 45);
-    ck_assert_int_eq(after(0), ST_BUSY);
-    ck_assert_int_eq(after(2999), ST_BUSY);
-    ck_assert_int_eq(after(1), ST_QUOTA);
+    ck_assert_int_eq(admit_after(0), ST_BUSY);
+    ck_assert_int_eq(admit_after(2999), ST_BUSY);
+    ck_assert_int_eq(admit_after(1), ST_QUOTA);
     begin_write(101); /* It would not fit anyway. */
-    ck_assert_int_eq(after(0), ST_QUOTA);
+    ck_assert_int_eq(admit_after(0), ST_QUOTA);
 }
 END_TEST
 
 START_TEST(a_write_waits_for_the_outcome_of_another)
 {
-    count(85, 0);
-    ck_assert_int_eq(after(0), ST_OK);
+    complete_count(85, 0);
+    ck_assert_int_eq(admit_after(0), ST_OK);
     struct edit first = edit;
 
     /* The second write waits for as long as the first is in progress. */
@@ -156,7 +172,7 @@ START_TEST(a_write_waits_for_the_outcome_of_another)
     /* It exceeds the quota only if the first write has stored its bytes (1). */
     ledger_add(the_master.ledger, "b", (struct usage_bytes){.all = _i ? 10 : 0});
     quota_release(&first);
-    ck_assert_int_eq(after(0), _i ? ST_QUOTA : ST_OK);
+    ck_assert_int_eq(admit_after(0), _i ? ST_QUOTA : ST_OK);
 
     /* No reservation is left. */
     quota_release(&edit);
@@ -167,14 +183,17 @@ END_TEST
 START_TEST(an_overwrite_reserves_only_what_it_adds)
 {
     limit = 10 << 20;
-    count(4 << 20, 0);
+    complete_count(4 << 20, 0);
     begin_overwrite(5 << 20, 4 << 20);
-    ck_assert_int_eq(after(0), ST_OK);
+    ck_assert_int_eq(admit_after(0), ST_OK);
     ck_assert_uint_eq(reserved(), 1 << 20);
+
+    /* A second write reserves the rest of the quota. An overwrite then passes only if it adds
+     * nothing. */
     begin_write(5 << 20);
-    ck_assert_int_eq(after(0), ST_OK);
+    ck_assert_int_eq(admit_after(0), ST_OK);
     begin_overwrite(10, 10);
-    ck_assert_int_eq(after(0), ST_OK);
+    ck_assert_int_eq(admit_after(0), ST_OK);
     begin_overwrite(11, 10);
     assert_waits_for_others();
 }
@@ -182,28 +201,35 @@ END_TEST
 
 START_TEST(a_write_that_resumes_reserves_again)
 {
-    count(0, 0);
-    ck_assert_int_eq(after(0), ST_OK);
+    complete_count(0, 0);
+    ck_assert_int_eq(admit_after(0), ST_OK);
     quota_release(&edit);
     ck_assert_uint_eq(reserved(), 0);
-    count(100, 0);
+
+    /* The write was admitted before, so it passes although the bucket is now full. It reserves its
+     * bytes only once. */
+    complete_count(100, 0);
     for (int i = 0; i < 2; i++)
-        ck_assert_int_eq(after(0), ST_OK);
+        ck_assert_int_eq(admit_after(0), ST_OK);
     ck_assert_uint_eq(reserved(), 10);
 }
 END_TEST
 
 START_TEST(a_reservation_ends_with_its_quota)
 {
-    count(0, 0);
-    ck_assert_int_eq(after(0), ST_OK);
+    complete_count(0, 0);
+    ck_assert_int_eq(admit_after(0), ST_OK);
     struct edit first = edit;
+
+    /* The quota is removed, and set again later. The ledger tells the two apart by their times. */
     ck_assert(ledger_set_buckets(the_master.ledger, NULL, 0));
     fake_now++;
     ck_assert(ledger_set_buckets(the_master.ledger, (const char *[]){"b"}, 1));
-    count(0, 0);
+    complete_count(0, 0);
     begin_write(30);
-    ck_assert_int_eq(after(0), ST_OK);
+    ck_assert_int_eq(admit_after(0), ST_OK);
+
+    /* The end of the first write must not reduce the new reservations. */
     quota_release(&first);
     ck_assert_uint_eq(reserved(), 30);
 }

@@ -1,4 +1,11 @@
-/* Changes to volumes run one at a time, and each sees the result of the previous change. */
+/*
+ * Changes to volumes run one at a time, and each sees the result of the previous change.
+ *
+ * The registry stores the facts about each volume in the index. The store begins with the volume
+ * "v1:1", and the wall clock always shows 7. A commit stays in progress until the test calls
+ * index_commits(). The trace has "decide" when a change sees the facts, "commit" when it begins to
+ * store them, and "done:1" or "done:0" when it succeeds or fails.
+ */
 #include "master/volumes/registry.h"
 #include "tests/flow/fakes/fake_members.h"
 
@@ -35,7 +42,9 @@ struct asked {
     enum what what;
     unsigned answers;
     enum status st;
-    char saw[8]; /* The digits for known, draining and removed, at the time of the decision. */
+    /* The facts at the time of the decision, as digits for known, draining and removed. For
+     * example, "110" is a known volume that is draining. */
+    char saw[8];
 };
 
 static enum status decide(void *arg, bool known, struct volume_facts *facts)
@@ -60,7 +69,7 @@ static void done(void *arg, enum status st)
     note("done:%d", st == ST_OK);
 }
 
-static void ask(struct asked *asked, const char *name, enum what what)
+static void submit(struct asked *asked, const char *name, enum what what)
 {
     memset(asked, 0, sizeof *asked);
     asked->what = what;
@@ -90,12 +99,12 @@ static void teardown(void)
     members_end();
 }
 
-START_TEST(the_next_sees_what_the_last_has_left)
+START_TEST(each_change_sees_the_result_of_the_previous_change)
 {
     /* Only the first of three changes begins. */
-    ask(&one, "v1:1", DRAIN);
-    ask(&two, "v1:1", REMOVE);
-    ask(&three, "v1:1", KEEP);
+    submit(&one, "v1:1", DRAIN);
+    submit(&two, "v1:1", REMOVE);
+    submit(&three, "v1:1", KEEP);
     ck_trace("decide commit ");
 
     /* The second change sees the drain. */
@@ -115,12 +124,12 @@ START_TEST(the_next_sees_what_the_last_has_left)
 END_TEST
 
 /* A failed change does not affect the next change, and the table always agrees with the index. */
-START_TEST(one_that_fails_is_passed_over)
+START_TEST(a_failed_change_is_skipped)
 {
     fake_index.fail_at = 1;
     fake_index.fail_with = ST_NO_SPACE;
-    ask(&one, "v1:1", DRAIN);
-    ask(&two, "v1:1", REMOVE);
+    submit(&one, "v1:1", DRAIN);
+    submit(&two, "v1:1", REMOVE);
     index_commits();
     ck_assert_int_eq(one.st, ST_NO_SPACE);
     ck_assert(!facts_of("v1:1").draining);
@@ -131,13 +140,13 @@ START_TEST(one_that_fails_is_passed_over)
 }
 END_TEST
 
-START_TEST(one_that_is_refused_is_passed_over)
+START_TEST(a_refused_change_is_skipped)
 {
     /* A refused change commits nothing, and does not hold up the next change. */
-    ask(&one, "v1:1", REFUSE);
+    submit(&one, "v1:1", REFUSE);
     ck_trace("decide ");
-    ask(&two, "v1:1", DRAIN);
-    ask(&three, "v1:1", REFUSE);
+    submit(&two, "v1:1", DRAIN);
+    submit(&three, "v1:1", REFUSE);
     ck_trace("decide commit ");
     messages_arrive();
     ck_assert_uint_eq(one.answers, 1);
@@ -150,7 +159,7 @@ START_TEST(one_that_is_refused_is_passed_over)
     ck_assert_int_eq(three.st, ST_CONFLICT);
     ck_trace("done:0 decide done:1 done:0 ");
 
-    ask(&one, "v1:1", KEEP); /* Later changes still work. */
+    submit(&one, "v1:1", KEEP); /* Later changes still work. */
     ck_trace("decide commit ");
     index_commits();
 }
@@ -160,17 +169,17 @@ END_TEST
 START_TEST(an_identity_that_is_seen_meanwhile_stays)
 {
     member_is("v2:1", "", "");
-    ask(&one, "v2:1", DRAIN);
-    member_answers(1, ID_B);
+    submit(&one, "v2:1", DRAIN);
+    member_answers(1, ID_B); /* The volume with the index 1 is v2. */
     index_commits();
     ck_assert_str_eq(facts_of("v2:1").id, ID_B);
     ck_assert(facts_of("v2:1").draining);
 }
 END_TEST
 
-START_TEST(a_new_one_is_made)
+START_TEST(an_unknown_volume_is_added_after_the_commit)
 {
-    ask(&one, "v5:1", DRAIN);
+    submit(&one, "v5:1", DRAIN);
     ck_assert_str_eq(one.saw, "000");
     ck_assert_uint_eq(volumes_count(members), 1);
     index_commits();
@@ -179,12 +188,13 @@ START_TEST(a_new_one_is_made)
 }
 END_TEST
 
+/* memory_sweep() calls this with k = 1, 2 and so on, and the k-th allocation fails. */
 static void play_without_memory(unsigned k)
 {
     setup();
     memory_arm(k);
-    ask(&one, "v5:1", DRAIN);
-    ask(&two, "v1:1", DRAIN);
+    submit(&one, "v5:1", DRAIN);
+    submit(&two, "v1:1", DRAIN);
     while (fake_index.pending)
         index_commits();
     messages_arrive();
@@ -199,7 +209,7 @@ static void play_without_memory(unsigned k)
 
 START_TEST(memory_may_run_out_anywhere)
 {
-    teardown();
+    teardown(); /* Each round of the sweep has its own setup and teardown. */
     memory_sweep(play_without_memory);
     setup();
 }
@@ -207,11 +217,11 @@ END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{the_next_sees_what_the_last_has_left, 1},
-                                   {one_that_fails_is_passed_over, 1},
-                                   {one_that_is_refused_is_passed_over, 1},
+    const struct played tests[] = {{each_change_sees_the_result_of_the_previous_change, 1},
+                                   {a_failed_change_is_skipped, 1},
+                                   {a_refused_change_is_skipped, 1},
                                    {an_identity_that_is_seen_meanwhile_stays, 1},
-                                   {a_new_one_is_made, 1},
+                                   {an_unknown_volume_is_added_after_the_commit, 1},
                                    {memory_may_run_out_anywhere, 1},
                                    {NULL, 0}};
     return play_all("master_registry", tests, setup, teardown);

@@ -1,5 +1,18 @@
-/* A version's properties: how its sidecar overrides them, how they change, and when its lock keeps
- * it from being destroyed. */
+/*
+ * A version's properties: how its sidecar overrides them, how they change, and when its lock keeps
+ * it from being destroyed.
+ *
+ * An object's file never changes, so a later change of its tags, retention or legal hold is stored
+ * in a sidecar. That is an internal object with all properties of one version. It is lost if
+ * neither the index nor a volume has its content, and the version's hold then reads as LOST.
+ *
+ * `larder import` gives each object a stamp. An import may change a property only if the stamp and
+ * the old value are still those that it has seen. When a user sets a lock, the stamp is disowned:
+ * its second half becomes dashes.
+ *
+ * A row begins with its name and the version's stored headers. `st` is the expected status, and
+ * `bypass` asks to bypass a governance retention.
+ */
 #include "common/format/objects/import_stamp.h"
 #include "common/format/objects/properties.h"
 #include "common/format/objects/tags.h"
@@ -18,21 +31,21 @@
 #include "tests/flow/fakes/fake_master.h"
 
 /* The trusted time is 100, and the system clock is far ahead of it. */
-#define GOVERNED   PROPERTY_RETENTION ": GOVERNANCE 101\n"
-#define COMPLIANT  PROPERTY_RETENTION ": COMPLIANCE 101\n"
-#define ENDED      PROPERTY_RETENTION ": COMPLIANCE 100\n"
-#define MALFORMED  PROPERTY_RETENTION ": FOREVER 1\n"
-#define HELD       PROPERTY_LEGAL_HOLD ": ON\n"
-#define RELEASED   PROPERTY_LEGAL_HOLD ": OFF\n"
-#define LOST       PROPERTY_LEGAL_HOLD ": " SIDECAR_LOST "\n"
-#define TAGGED     PROPERTY_TAGS ": a=1\n"
-#define LOST_TAGS  PROPERTY_TAGS ": " TAGS_LOST "\n"
-#define OTHER      "Cache-Control: no-cache\n"
-#define STAMP      "0123456789abcdef0123456789abcdef"
-#define NEXT_STAMP "fedcba9876543210fedcba9876543210"
-#define STAMPED    IMPORT_STAMP ": " STAMP "\n"
-#define RESTAMPED  IMPORT_STAMP ": " NEXT_STAMP "\n"
-#define DISOWNED   IMPORT_STAMP ": 0123456789abcdef----------------\n"
+#define GOVERNED       PROPERTY_RETENTION ": GOVERNANCE 101\n"
+#define COMPLIANT      PROPERTY_RETENTION ": COMPLIANCE 101\n"
+#define ENDED          PROPERTY_RETENTION ": COMPLIANCE 100\n"
+#define MALFORMED      PROPERTY_RETENTION ": FOREVER 1\n"
+#define HELD           PROPERTY_LEGAL_HOLD ": ON\n"
+#define RELEASED       PROPERTY_LEGAL_HOLD ": OFF\n"
+#define LOST           PROPERTY_LEGAL_HOLD ": " SIDECAR_LOST "\n"
+#define TAGGED         PROPERTY_TAGS ": a=1\n"
+#define LOST_TAGS      PROPERTY_TAGS ": " TAGS_LOST "\n"
+#define NOT_A_PROPERTY "Cache-Control: no-cache\n"
+#define STAMP          "0123456789abcdef0123456789abcdef"
+#define NEXT_STAMP     "fedcba9876543210fedcba9876543210"
+#define STAMPED        IMPORT_STAMP ": " STAMP "\n"
+#define RESTAMPED      IMPORT_STAMP ": " NEXT_STAMP "\n"
+#define DISOWNED       IMPORT_STAMP ": 0123456789abcdef----------------\n"
 
 enum { GENERATION = 7 };
 
@@ -321,7 +334,8 @@ END_TEST
 START_TEST(a_property_changes_only_as_the_lock_allows)
 {
     static const struct row rows[] = {
-        {"lock", OTHER TAGGED HELD, RETAIN("COMPLIANCE 101"), .result = TAGGED HELD COMPLIANT},
+        {"lock", NOT_A_PROPERTY TAGGED HELD, RETAIN("COMPLIANCE 101"),
+         .result = TAGGED HELD COMPLIANT},
         {"extend", COMPLIANT, RETAIN("COMPLIANCE 102"),
          .result = PROPERTY_RETENTION ": COMPLIANCE 102\n"},
         {"shorten", COMPLIANT, RETAIN("COMPLIANCE 100"), .bypass = true, .st = ST_OBJECT_LOCKED},
@@ -338,6 +352,8 @@ START_TEST(a_property_changes_only_as_the_lock_allows)
         {"remove tags", COMPLIANT TAGGED HELD, TAG(""), .result = COMPLIANT HELD},
         {"tag without object lock", HELD, TAG("a=1"), HELD TAGGED, .bucket = &versioned},
 
+        /* A change without effect stores nothing, unless a failed write may have left another
+         * sidecar. */
         {"repeat", COMPLIANT, RETAIN("COMPLIANCE 101"), .result = NULL},
         {"repeat after a failed write", HELD, HOLD("ON"), HELD, .has_failed_write = true},
         {"repeat with a failing index", HELD, HOLD("ON"), HELD, .index_error = ST_IO},
@@ -401,7 +417,7 @@ START_TEST(the_sidecar_for_large_tags_keeps_the_lock)
     row = &tagged;
     struct edit edit = new_edit();
     edit.rec.generation = GENERATION;
-    sidecar_add_and_end(&edit, OTHER COMPLIANT HELD, "a=1");
+    sidecar_add_and_end(&edit, NOT_A_PROPERTY COMPLIANT HELD, "a=1");
     check_outcome();
 }
 END_TEST
@@ -409,9 +425,10 @@ END_TEST
 START_TEST(a_sidecar_overrides_the_version)
 {
     static const struct row rows[] = {
-        {"no sidecar", OTHER HELD, .result = OTHER HELD},
-        {"in the index", OTHER HELD, .sidecar = COMPLIANT, .result = OTHER COMPLIANT},
-        {"empty", OTHER GOVERNED, .sidecar = "", .result = OTHER},
+        {"no sidecar", NOT_A_PROPERTY HELD, .result = NOT_A_PROPERTY HELD},
+        {"in the index", NOT_A_PROPERTY HELD, .sidecar = COMPLIANT,
+         .result = NOT_A_PROPERTY COMPLIANT},
+        {"empty", NOT_A_PROPERTY GOVERNED, .sidecar = "", .result = NOT_A_PROPERTY},
         {"with a stamp", STAMPED, .sidecar = HELD DISOWNED, .result = DISOWNED HELD},
         {"the index fails", "", .sidecar = HELD, .index_error = ST_IO, .st = ST_IO},
         {"in a volume's headers", "", .sidecar = HELD, .index_error = ST_NO_METADATA,
@@ -420,7 +437,8 @@ START_TEST(a_sidecar_overrides_the_version)
          .lacks_memory = true, .st = ST_NO_MEMORY},
 
         /* A sidecar that must be read from its body gets three attempts. */
-        {"in the body", OTHER TAGGED, .sidecar = HELD, .only_in_body = true, .result = OTHER HELD},
+        {"in the body", NOT_A_PROPERTY TAGGED, .sidecar = HELD, .only_in_body = true,
+         .result = NOT_A_PROPERTY HELD},
         {"replaced twice", "", .sidecar = HELD, .only_in_body = true, .failing_reads = 2,
          .result = HELD},
         {"unreadable", "", .sidecar = HELD, .only_in_body = true, .failing_reads = 3, .st = ST_IO},
@@ -429,8 +447,8 @@ START_TEST(a_sidecar_overrides_the_version)
 
         /* A sidecar may be lost, or on its way from another shard. */
         {"lost, but in the index", "", .sidecar = HELD, .is_lost = true, .result = HELD},
-        {"lost", OTHER TAGGED COMPLIANT RELEASED, .sidecar = HELD, .only_in_body = true,
-         .is_lost = true, .result = OTHER COMPLIANT LOST LOST_TAGS},
+        {"lost", NOT_A_PROPERTY TAGGED COMPLIANT RELEASED, .sidecar = HELD, .only_in_body = true,
+         .is_lost = true, .result = NOT_A_PROPERTY COMPLIANT LOST LOST_TAGS},
         {"still on another shard", "", .is_on_its_way = true, .st = ST_SHARD_UNAVAILABLE},
         {"arrived from another shard", "", .sidecar = HELD, .is_on_its_way = true, .result = HELD},
     };
