@@ -1,4 +1,11 @@
-/* What each release has announced to other masters, and what a store may do while it runs. */
+/*
+ * What each release has announced to other masters, and what a store may do while it runs.
+ *
+ * An *ability* is something that the masters of a release can do, and that earlier ones cannot. A
+ * master uses it only after all others have announced it. In a cluster, a master announces its
+ * abilities as words in its *position* in etcd, after a number (here 7). A shard announces them as
+ * members of its JSON *report*. The suffixes 1_3, 1_5 and so on name releases.
+ */
 #include "common/format/abilities.h"
 
 #include <stdlib.h>
@@ -40,12 +47,13 @@ enum {
     IN_LOG_1_3 = IN_LOG_1_0 | ABILITY_LONG_SKIPS | ABILITY_DEPOSITS
 };
 
-/* Commit 78e279e has no shards, so it has sent only a position. */
+/* What each release sends, named by its commit. 78e279e has no shards, so it sends only a position.
+ * The last three rows are invented. */
 static const struct release {
     const char *name, *position, *report;
     unsigned in_log;     /* Those of the abilities in IN_LOG_1_3 that the position has. */
-    const char *allowed; /* The result of open_gates(), both for a cluster and for a shard. */
-    bool has_reserve;
+    const char *allowed; /* The result of allowed_features(), both for a cluster and for a shard. */
+    bool has_reserve;    /* The report announces ABILITY_KEY_RESERVE. */
 } releases[] = {
     {"78e279e and d0d497b", "7", BEFORE("") AFTER, 0, "", false},
     {"d51e1cb", "7 versions", REPORT(",\"versions\":true"), ABILITY_VERSIONS, "", false},
@@ -80,7 +88,7 @@ FAKE(bool, index_has_encrypted, const struct index *index UNUSED)
 }
 
 /* Returns the names of the features that the master may use. */
-static const char *open_gates(struct master *master)
+static const char *allowed_features(struct master *master)
 {
     static struct buf names;
     buf_clear(&names);
@@ -109,6 +117,7 @@ static struct shard_report parse(const char *text)
     return report;
 }
 
+/* Checks the text of the report that a shard with these abilities writes. */
 static void expect_report(unsigned abilities, const char *expected)
 {
     SCOPED_BUF text = BUF_INIT;
@@ -129,7 +138,7 @@ START_TEST(a_cluster_uses_what_its_oldest_master_announces)
     FOR_EACH (row, releases) {
         cluster.abilities = abilities_read_words(row->position);
         ck_row((cluster.abilities & IN_LOG_1_3) == row->in_log);
-        ck_row(!strcmp(open_gates(&master), row->allowed));
+        ck_row(!strcmp(allowed_features(&master), row->allowed));
     }
 }
 END_TEST
@@ -144,9 +153,11 @@ START_TEST(a_store_uses_what_its_oldest_shard_announces)
         struct shard_report report = parse(row->report);
         peer_status_from_report(&peer.status, &report, 1);
         shards.map = report.map;
-        shards.map->self = 1;
+        shards.map->self = 1; /* This master is shard 1, and the report is from shard 2. */
 
-        ck_row(!strcmp(open_gates(&master), row->allowed));
+        ck_row(!strcmp(allowed_features(&master), row->allowed));
+        /* old_servers_check() succeeds if every server supports versions. The next call returns the
+         * number of a shard that lacks the ability, or 0. */
         ck_row(!old_servers_check(&master, why) == !!(row->in_log & ABILITY_VERSIONS));
         ck_row(old_servers_shard_without(&master, ABILITY_KEY_RESERVE) ==
                (row->has_reserve ? 0 : 2));
@@ -158,7 +169,7 @@ END_TEST
 START_TEST(a_sole_master_uses_everything)
 {
     static struct master master = {.config = &config};
-    ck_assert_str_eq(open_gates(&master), ALLOWED_1_7);
+    ck_assert_str_eq(allowed_features(&master), ALLOWED_1_7);
 }
 END_TEST
 
@@ -177,6 +188,7 @@ START_TEST(this_release_sends_the_same_bytes_as_earlier_ones)
 }
 END_TEST
 
+/* The cluster has announced nothing. A row's name is the text that the refusal must contain. */
 START_TEST(a_refusal_names_the_last_release_that_is_too_old)
 {
     static const struct {

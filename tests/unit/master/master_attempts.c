@@ -1,11 +1,18 @@
-/* Work that keeps failing waits for a change, and the waiting keys take turns as probes. */
+/*
+ * Work that keeps failing waits for a change, and the waiting keys take turns as probes.
+ *
+ * The master offers every key that needs a repair once per *round*, here every second. After
+ * ATTEMPTS_MAX failures, a key *waits* until its *fingerprint* changes, which is a hash of all that
+ * the result depends on. Meanwhile one waiting key at a time is tried as a *probe*, with a pause
+ * that doubles from a second to a minute. ATTEMPT_BLOCKED and ATTEMPT_ERROR have separate probes.
+ */
 #include <stdio.h>
 
 #include "common/format/objects/key.h"
 #include "master/repair/attempts.h"
 #include "tests/unit/suite.h"
 
-enum { KEYS = 1000, ROUND_MS = 1000, MINUTE = 60 };
+enum { KEYS = 1000, ROUND_MS = 1000, MINUTE = 60 /* in rounds */ };
 
 static struct attempts *attempts;
 static uint64_t now, fingerprint;
@@ -39,7 +46,9 @@ static unsigned run_rounds(unsigned rounds, unsigned keys)
     return count;
 }
 
-static void settle(void)
+/* Lets all keys fail until they wait, and until the pause between probes has reached a minute. The
+ * last key fails with an error, and the others are blocked. */
+static void make_all_keys_wait(void)
 {
     attempts = attempts_new();
     for (unsigned i = 0; i < KEYS; i++) {
@@ -48,13 +57,17 @@ static void settle(void)
     }
     results[KEYS - 1] = ATTEMPT_ERROR;
     ck_assert_uint_eq(run_rounds(ATTEMPTS_MAX, KEYS), (size_t)ATTEMPTS_MAX * KEYS);
-    ck_assert_uint_eq(run_rounds(63, KEYS), 12); /* Six probes for each kind of failure. */
+
+    /* Each kind of failure gets six probes, after 1 + 2 + 4 + 8 + 16 + 32 = 63 seconds. */
+    ck_assert_uint_eq(run_rounds(63, KEYS), 12);
 }
 
 START_TEST(each_kind_of_failure_gets_one_probe_a_minute)
 {
-    settle();
+    make_all_keys_wait();
     ck_assert_uint_eq(run_rounds(3 * MINUTE, KEYS), 6);
+
+    /* The 6 + 3 probes of the blocked keys have gone to the first nine of them. */
     for (unsigned i = 0; i < KEYS - 1; i++)
         ck_assert_uint_eq(tries[i], ATTEMPTS_MAX + (i < 9));
     attempts_free(attempts);
@@ -63,7 +76,7 @@ END_TEST
 
 START_TEST(a_successful_probe_ends_all_waits)
 {
-    settle();
+    make_all_keys_wait();
     results[KEYS - 1] = ATTEMPT_PROGRESS;
     run_rounds(MINUTE + 1, KEYS);
     ck_assert_uint_gt(tries[KEYS / 2], ATTEMPTS_MAX);
@@ -73,9 +86,10 @@ END_TEST
 
 START_TEST(a_change_ends_the_wait)
 {
+    /* The number of keys that are tried after each of the changes below. */
     static const unsigned expected[] = {0, 1, KEYS, KEYS, KEYS - 10};
     const struct key key = key_numbered(7);
-    settle();
+    make_all_keys_wait();
 
     /* Change nothing, retry one key, change the retry fingerprint, clear all, or remove keys. */
     if (_i == 1)
@@ -92,7 +106,8 @@ START_TEST(a_change_ends_the_wait)
 }
 END_TEST
 
-/* Runs rounds in which one key finds its files corrupt, and returns how often it reads them. */
+/* Runs rounds in which one key finds its files corrupt, and returns how often it reads them. Like a
+ * real repair, it skips the read if the attempt still has the `corrupt_files` that it has set. */
 static unsigned count_reads(unsigned rounds)
 {
     const struct key key = key_numbered(0);

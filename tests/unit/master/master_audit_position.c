@@ -1,4 +1,10 @@
-/* The audit's position survives in the index, and is no change of the store. */
+/*
+ * The audit's position survives in the index, and is no change of the store.
+ *
+ * The *audit* is the master's background check of all keys and files. Its *position* says how far
+ * the current pass has come. The index fixture provides the open index `tested` in a temporary
+ * directory.
+ */
 #include "common/format/index_keys.h"
 #include "master/repair/audit/audit_position.h"
 #include "tests/unit/master/index/index_fixture.h"
@@ -15,6 +21,8 @@ static void setup(void)
     open_index();
 }
 
+/* The ten counters have arbitrary values. The second run also sets the last checked key, with bytes
+ * that need escaping. */
 START_TEST(the_position_survives_a_restart)
 {
     struct audit_position saved = {1, 2, 3, 0, 5, 6, 7, 8, 9, 10, .in_pass = true}, loaded;
@@ -46,8 +54,14 @@ END_TEST
 
 START_TEST(an_invalid_position_is_ignored)
 {
-    static const char *const texts[] = {"2 0 0 0 0 0 1 0 0 0 0 /k", "1 0 0 0 0 0 1",
-                                        "1 0 0 0 0 0 1 0 0 0 0 /%", "1 0 0 0 0 0 1 0 0 0 -1 /k"};
+    /* A valid text has the format 1, ten counters and a percent-encoded key. The sixth counter is
+     * `keys`, which is 1 here, so that a partly loaded position would show. */
+    static const char *const texts[] = {
+        "2 0 0 0 0 0 1 0 0 0 0 /k",  /* an unknown format */
+        "1 0 0 0 0 0 1",             /* too few counters */
+        "1 0 0 0 0 0 1 0 0 0 0 /%",  /* a malformed escape */
+        "1 0 0 0 0 0 1 0 0 0 -1 /k", /* a negative counter */
+    };
     struct audit_position loaded;
     ck_assert_int_eq(index_save_local(tested, INDEX_AUDIT, "", texts[_i], false), ST_OK);
     audit_position_load(&loaded, tested);

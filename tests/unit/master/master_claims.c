@@ -1,10 +1,20 @@
-/* The claims of single sign-on in policies. */
+/*
+ * Tests how policies use the claims of single sign-on, such as ${jwt:sub}.
+ *
+ * A session carries its claims as one percent-encoded word, such as "sub=ann&groups=a,b". A bare
+ * '*' stands for values that were left out for lack of space, whereas %2A is a real star. If a
+ * statement depends on an unknown or unsafe value, it is undecided: a Deny applies, and an Allow
+ * does not.
+ *
+ * The macros of policy_fixture.h build JSON: ON() is a Resource, NOT_ON() a NotResource, TO() an
+ * Action, and PROVIDED() a Condition.
+ */
 #include "master/buckets/claim_text.h"
 #include "master/buckets/policy.h"
 #include "tests/unit/policy_fixture.h"
 
 /* Returns 'y' if a statement with these members applies, 'n' if it does not, and '?' if it applies
- * only as a Deny. */
+ * only as a Deny. '!' would mean that it applies only as an Allow, which must never happen. */
 static char verdict(bool is_minio, const char *members, const char *claims, const char *key)
 {
     static const struct http_head head = {.query = ""};
@@ -32,7 +42,7 @@ static char verdict(bool is_minio, const char *members, const char *claims, cons
 #define HOME    "b/${jwt:sub}/*"
 #define IF(...) ON("*") PROVIDED(__VA_ARGS__)
 
-START_TEST(a_value_stays_text)
+START_TEST(a_claim_never_acts_as_a_pattern)
 {
     static const struct {
         const char *name, *members, *claims, *key;
@@ -48,6 +58,7 @@ START_TEST(a_value_stays_text)
         {"a dollar as text", ON(HOME), "sub=pc%24", "/b/pc$/x", "yy"},
         {"a dollar", ON(HOME), "sub=pc%24", "/b/pc/x", "nn"},
         {"a variable", ON(HOME), "sub=${jwt:email}&email=a", "/b/a/x", "??"},
+        /* The byte FE is how a parsed policy represents ${jwt:email}. */
         {"a mark", ON(HOME), "sub=%FE&email=a", "/b/a/x", "nn"},
         {"a slash", ON(HOME), "sub=ann/a", "/b/ann/a/x", "??"},
         {"dots", ON(HOME), "sub=..", "/b/../x", "??"},
@@ -84,6 +95,8 @@ START_TEST(a_value_stays_text)
 }
 END_TEST
 
+/* Each row is an operator that compares jwt:groups with "true", which serves as the name of a
+ * group, and is also valid for Null. The results have one verdict for each item of `claims`. */
 START_TEST(groups_are_compared_as_a_set)
 {
     static const char *const claims[] = {
@@ -112,6 +125,8 @@ START_TEST(groups_are_compared_as_a_set)
 }
 END_TEST
 
+/* The groups are "a&*" and "b". A row's name is the text that results if it may have `max`
+ * bytes. */
 START_TEST(a_value_that_does_not_fit_is_left_out)
 {
     static const struct {
@@ -141,7 +156,7 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_value_stays_text, groups_are_compared_as_a_set,
+    const TTest *const tests[] = {a_claim_never_acts_as_a_pattern, groups_are_compared_as_a_set,
                                   a_value_that_does_not_fit_is_left_out, NULL};
     Suite *suite = suite_create("claims");
     suite_case(suite, "claims", tests);

@@ -1,4 +1,10 @@
-/* The operators and keys of a policy's conditions, with AWS's meaning and with MinIO's. */
+/*
+ * The operators and keys of a policy's conditions, with AWS's meaning and with MinIO's.
+ *
+ * A request is written as "METHOD TARGET", followed by a line for each header, and JSON has single
+ * quotes. A result is 'y', 'n', or '?' for undecided, which lets a Deny apply but not an Allow.
+ * `.native` marks a request to larder's own API, which has none of S3's headers.
+ */
 #include <stdio.h>
 
 #include "common/access/signature.h"
@@ -38,9 +44,11 @@ static bool parse(struct condition *condition, const char *comparison, const cha
     return condition_parse(condition, comparison, key, list, why);
 }
 
-/* Returns 'y' if the condition holds, 'n' if it does not, and '?' if it is undecided. */
-static char test(enum dialect dialect, const char *comparison, const char *key, const char *value,
-                 const char *sent, struct policy_request request)
+/* Evaluates the condition {comparison: {key: value}} for the request text `sent`, whose other facts
+ * are in `request`. Returns 'y' if the condition holds, 'n' if it does not, and '?' if it is
+ * undecided. */
+static char judge(enum dialect dialect, const char *comparison, const char *key, const char *value,
+                  const char *sent, struct policy_request request)
 {
     struct condition condition = {.is_minio = dialect == MINIO, .is_stored = true};
     struct http_head head;
@@ -62,7 +70,8 @@ static const struct policy_request listing = {.action = ACTION_ListBucket};
 
 START_TEST(numbers_and_dates_are_compared_exactly)
 {
-    /* The request's value is smaller than the policy's, equal, greater, absent, or malformed. */
+    /* A row has one result for each of these requests. The request's value is smaller than the
+     * policy's, equal, greater, absent, or malformed. */
     static const char *const requests[] = {"GET /b/?max-keys=9", "GET /b/?max-keys=010",
                                            "GET /b/?max-keys=11", "GET /b/",
                                            "GET /b/?max-keys=10x"};
@@ -79,15 +88,15 @@ START_TEST(numbers_and_dates_are_compared_exactly)
         char name[40];
         (void)snprintf(name, sizeof name, "Numeric%s", row->name);
         FOR_EACH (sent, requests) {
-            ck_assert_msg(test(AWS, name, "s3:max-keys", "10", *sent, listing) ==
+            ck_assert_msg(judge(AWS, name, "s3:max-keys", "10", *sent, listing) ==
                               row->results[sent - requests],
                           "%s: %s", name, *sent);
         }
 
-        /* Dates follow the same table. */
+        /* Dates follow the first three results: the fake clock is before, at and after the date. */
         (void)snprintf(name, sizeof name, "Date%s", row->name);
         FOR_EACH (date, dates) {
-            ck_assert_msg(test(AWS, name, "aws:CurrentTime", *date, GET, listing) ==
+            ck_assert_msg(judge(AWS, name, "aws:CurrentTime", *date, GET, listing) ==
                               row->results[date - dates],
                           "%s: %s", name, *date);
         }
@@ -95,6 +104,8 @@ START_TEST(numbers_and_dates_are_compared_exactly)
 }
 END_TEST
 
+/* A row has one result for each of the requests. "ab','" is a list of the two values "ab" and "".
+ * ${*} is a literal star, and both variables stand for the account "a*". */
 START_TEST(texts_are_compared_completely)
 {
     static const char *const requests[] = {"GET /b/?delimiter=a*", "GET /b/?delimiter=A*",
@@ -124,18 +135,18 @@ START_TEST(texts_are_compared_completely)
         .action = ACTION_ListBucket, .account = "a*", .own_name = "ab"};
     FOR_EACH (row, rows) {
         FOR_EACH (sent, requests) {
-            ck_assert_msg(test(AWS, row->name, "s3:delimiter", row->value, *sent, request) ==
+            ck_assert_msg(judge(AWS, row->name, "s3:delimiter", row->value, *sent, request) ==
                               row->results[sent - requests],
                           "%s %s: %s", row->name, row->value, *sent);
         }
     }
 
     /* A variable without a value leaves the result unknown. */
-    ck_assert(test(AWS, "StringNotEquals", "s3:prefix", "${aws:username}", GET, listing) == '?');
+    ck_assert(judge(AWS, "StringNotEquals", "s3:prefix", "${aws:username}", GET, listing) == '?');
 
     /* A Boolean is compared in any letter case. */
-    ck_assert(test(AWS, "Bool", "aws:SecureTransport", "False", GET, listing) == 'y');
-    ck_assert(test(AWS, "Bool", "s3:ObjectCreationOperation", "true", GET, listing) == 'n');
+    ck_assert(judge(AWS, "Bool", "aws:SecureTransport", "False", GET, listing) == 'y');
+    ck_assert(judge(AWS, "Bool", "s3:ObjectCreationOperation", "true", GET, listing) == 'n');
 }
 END_TEST
 
@@ -146,9 +157,9 @@ START_TEST(a_text_that_is_too_long_decides_nothing)
 
     /* A header of 4,095 bytes is compared, and a longer one leaves the result unknown. */
     buf_addf(&sent, GET "\nReferer: %04095d", 0);
-    ck_assert(test(AWS, "StringLike", "aws:Referer", "0*", sent.data, listing) == 'y');
+    ck_assert(judge(AWS, "StringLike", "aws:Referer", "0*", sent.data, listing) == 'y');
     buf_addc(&sent, '0');
-    ck_assert(test(AWS, "StringLike", "aws:Referer", "0*", sent.data, listing) == '?');
+    ck_assert(judge(AWS, "StringLike", "aws:Referer", "0*", sent.data, listing) == '?');
 
     /* Special characters in a variable's value are escaped. */
     variables_mark(&pattern, "a/${aws:username}/${aws:userid}");
@@ -163,6 +174,8 @@ START_TEST(a_text_that_is_too_long_decides_nothing)
 }
 END_TEST
 
+/* A condition keeps a policy from being public only if none of its networks is larger than a /8, or
+ * a /32 in IPv6. */
 START_TEST(only_a_small_network_is_not_public)
 {
     static const struct {
@@ -186,12 +199,14 @@ START_TEST(only_a_small_network_is_not_public)
     /* A link-local peer matches with or without its interface. */
     FOR_EACH (peer, peers) {
         const struct policy_request request = {.peer = *peer};
-        ck_assert(test(AWS, "IpAddress", "aws:SourceIp", "fe80::1", GET, request) == 'y');
-        ck_assert(test(AWS, "NotIpAddress", "aws:SourceIp", "fe80::2", GET, request) == 'y');
+        ck_assert(judge(AWS, "IpAddress", "aws:SourceIp", "fe80::1", GET, request) == 'y');
+        ck_assert(judge(AWS, "NotIpAddress", "aws:SourceIp", "fe80::2", GET, request) == 'y');
     }
 }
 END_TEST
 
+/* A row gives the value that a condition key has for a request. ABSENT means that the request lacks
+ * the key, and UNKNOWN that a condition on the key is undecided. */
 START_TEST(each_key_has_the_value_that_the_manual_gives)
 {
     static const struct signer header = {.date = "20261231T235900Z"},
@@ -261,6 +276,7 @@ START_TEST(each_key_has_the_value_that_the_manual_gives)
         {"aws:PrincipalType", "AssumedRole", GET, {.account = "ann", .is_session = true}},
         {"aws:username", "ann", GET, {.account = "ann", .own_name = "job"}},
         {"aws:userid", "ann", GET, {.account = "ann", .own_name = "job"}},
+        /* The age is in milliseconds, and `url` was signed 60.5 seconds before the fake clock. */
         {"s3:signatureAge", "60500", GET, {.signer = &url}},
         {"s3:signatureAge", "0", GET, {.signer = &early}},
         {"s3:signatureAge", UNKNOWN, GET, {.signer = &undated}},
@@ -299,15 +315,17 @@ START_TEST(each_key_has_the_value_that_the_manual_gives)
     };
 
     FOR_EACH (row, rows) {
-        char result = strcmp(row->value, ABSENT)
-                          ? test(AWS, "StringEquals", row->key, row->value, row->sent, row->request)
-                          : test(AWS, "Null", row->key, "true", row->sent, row->request);
+        char result =
+            strcmp(row->value, ABSENT)
+                ? judge(AWS, "StringEquals", row->key, row->value, row->sent, row->request)
+                : judge(AWS, "Null", row->key, "true", row->sent, row->request);
         ck_assert_msg(result == (strcmp(row->value, UNKNOWN) ? 'y' : '?'), "row %td: %s is not %s",
                       row - rows, row->key, row->value);
     }
 }
 END_TEST
 
+/* The request is a listing that has only a delimiter. The conditions have MinIO's meaning. */
 START_TEST(an_absent_key_grants_no_more_than_on_minio)
 {
     static const struct {
@@ -334,8 +352,8 @@ START_TEST(an_absent_key_grants_no_more_than_on_minio)
     };
 
     FOR_EACH (row, rows) {
-        ck_assert_msg(test(MINIO, row->comparison, row->key, row->value, "GET /b/?delimiter=/",
-                           listing) == row->result,
+        ck_assert_msg(judge(MINIO, row->comparison, row->key, row->value, "GET /b/?delimiter=/",
+                            listing) == row->result,
                       "%s %s %s", row->comparison, row->key, row->value);
     }
 }
@@ -381,8 +399,9 @@ START_TEST(minio_has_one_set_of_tags_for_both_keys)
     };
 
     FOR_EACH (row, rows) {
-        char results[] = {test(MINIO, "StringEquals", STORED_TAG, "red", row->sent, row->request),
-                          test(MINIO, "StringEquals", SENT_TAG, "red", row->sent, row->request), 0};
+        char results[] = {judge(MINIO, "StringEquals", STORED_TAG, "red", row->sent, row->request),
+                          judge(MINIO, "StringEquals", SENT_TAG, "red", row->sent, row->request),
+                          0};
         ck_assert_msg(!strcmp(results, row->results), "%s: %s", row->name, results);
     }
 }
@@ -390,6 +409,8 @@ END_TEST
 
 START_TEST(a_key_needs_the_release_that_introduced_it)
 {
+    /* Each list in `keys` needs the ability at the same position. All masters must have announced
+     * an ability before a policy may use it. */
     static const unsigned needs[] = {0, ABILITY_POLICIES_1_4, ABILITY_POLICIES_1_5};
     static const char *const keys[][20] = {
         {"aws:SourceIp", "aws:SecureTransport", "aws:Referer", "aws:UserAgent", "s3:prefix",
@@ -419,6 +440,7 @@ START_TEST(an_unsuitable_value_is_refused)
     } rows[] = {
         {"NumericEquals", "aws:EpochTime", "0,'1'", true},
         {"NumericNotEquals", "s3:max-keys", "1,2", true},
+        /* An ordering operator accepts only one value. */
         {"NumericLessThanEquals", "s3:max-keys", "1,2", false},
         {"DateGreaterThanEquals", "aws:CurrentTime",
          "'2027-01-01T00:00:00Z','2028-01-01T00:00:00Z'", false},

@@ -7,6 +7,7 @@
 #include "master/buckets/cors_rules.h"
 #include "tests/unit/suite.h"
 
+/* Makes a word of one to four letters. With `wildcard`, it usually has one '*'. */
 static void random_word(char word[5], bool wildcard, unsigned *seed)
 {
     int len = 1 + rand_r(seed) % 4;
@@ -30,6 +31,8 @@ START_TEST(random_rules_match_like_globs)
         random_word(origin, false, &seed);
         random_word(header, false, &seed);
 
+        /* Each of the eight rules has its position as its ID. `expected` becomes the first rule
+         * that allows a GET with this origin and header, and stays -1 if there is none. */
         buf_adds(&text, "<CORSConfiguration>");
         for (int i = 0; i < 8; i++) {
             bool reads = rand_r(&seed) % 4;

@@ -1,4 +1,10 @@
-/* When the leader tests whether its commits can return to this machine's member of etcd. */
+/*
+ * When the leader tests whether its commits can return to this machine's member of etcd.
+ *
+ * After its own member has failed, the leader commits through another machine. It *tests* its own
+ * member after a pause of 10 seconds. Each test doubles the pause, up to 640 seconds. The pause
+ * returns to 10 seconds if the member is in use 640 seconds after its last test.
+ */
 #include "master/cluster/etcd_return.h"
 
 #include "tests/unit/suite.h"
@@ -48,6 +54,7 @@ START_TEST(a_test_is_due_after_a_pause)
 }
 END_TEST
 
+/* However many tests fail, the next one is due after 640 seconds. */
 START_TEST(the_pause_has_a_limit)
 {
     struct etcd_return state = {0};

@@ -34,6 +34,8 @@ static struct key key_of(const char *text)
     return key;
 }
 
+/* Adds a noncurrent version of a key, a delete marker, or a sidecar, which holds later changes to
+ * the tags and the lock of a version. */
 static void add_version(const char *text, enum version_kind kind, int size)
 {
     struct key key = key_of(text);
@@ -44,6 +46,7 @@ static void add_version(const char *text, enum version_kind kind, int size)
     add_named(key.bytes, size, kind == VERSION_MARKER ? NAMING_MARKER : NAMING_LARDER);
 }
 
+/* Adds an open multipart upload with one part of this size. */
 static void add_upload(const char *text, int size)
 {
     struct key key = key_of(text), upload, part;
@@ -53,6 +56,9 @@ static void add_upload(const char *text, int size)
     add(upload.bytes, 0);
 }
 
+/* Reads up to ROWS folders into `rows`. The caller may see the first `shown` figures. TOTAL_FIGURES
+ * means all, and TOTAL_VERSIONS means only those of current objects, which hides the folders that
+ * have none. */
 static struct totals_page read_page(const char *prefix, const char *start, size_t shown)
 {
     struct totals_page page = {
@@ -77,8 +83,8 @@ START_TEST(objects_versions_and_uploads_are_kept_apart)
     add("/abc/f/deep/x", 1);
     add("/abc/f/y", UNSIZED);
     add("/abc/z", 2);
-    add(NAMES_BUCKETS "/abc", 0);
-    add(KEY_INTERNAL "c/abc", 999);
+    add(NAMES_BUCKETS "/abc", 0);   /* The marker that says that the bucket exists. */
+    add(KEY_INTERNAL "c/abc", 999); /* The bucket's settings. No size of 999 may count. */
     add_version("/abc/old/x", VERSION_OBJECT, 10);
     add_version("/abc/z", VERSION_MARKER, 0);
     add_version("/abc/z", VERSION_SIDECAR, 999);
@@ -87,7 +93,10 @@ START_TEST(objects_versions_and_uploads_are_kept_apart)
     folder_totals_finish(totals);
 
     /* The root lists the bucket, and its total includes the object outside any bucket. */
-    const uint64_t expected[TOTAL_FIGURES] = {3, 3, 1, 1, 10, 0, 1, 100, 0, 1};
+    const uint64_t expected[TOTAL_FIGURES] = {
+        [TOTAL_OBJECTS] = 3,      [TOTAL_BYTES] = 3,          [TOTAL_UNSIZED] = 1,
+        [TOTAL_VERSIONS] = 1,     [TOTAL_VERSION_BYTES] = 10, [TOTAL_PARTS] = 1,
+        [TOTAL_PART_BYTES] = 100, [TOTAL_UPLOADS] = 1};
     struct totals_page page = read_page("/", "", TOTAL_FIGURES);
     ck_assert(page.complete && page.listed);
     ck_assert_uint_eq(page.total[TOTAL_BYTES], 1003);
@@ -125,6 +134,7 @@ START_TEST(pages_are_in_key_order)
     page = read_page("/", "/empty/", TOTAL_FIGURES);
     ck_assert(page.count == 2 && !page.next[0]);
 
+    /* A caller who sees only current objects gets no row for the empty bucket. */
     page = read_page("/", "", TOTAL_VERSIONS);
     ck_assert_str_eq(page.next, "/z/");
 }
@@ -134,7 +144,8 @@ START_TEST(totals_stay_right_beyond_the_limits)
 {
     char key[2 * TOTALS_PREFIX_MAX];
 
-    /* Exceed the limits on folders per bucket, on a prefix's length, and on buckets. */
+    /* Exceed the limits on folders per bucket, on a prefix's length, and on buckets. The table
+     * holds INTERN_MAX (65,535) buckets, so the last two do not fit. */
     for (int i = 0; i < 2 * TOTALS_PER_BUCKET; i++) {
         (void)snprintf(key, sizeof key, "/a/%d/x", i);
         add(key, 1);
@@ -148,7 +159,7 @@ START_TEST(totals_stay_right_beyond_the_limits)
     add_version("/c00000/f/x", VERSION_OBJECT, 5);
     folder_totals_finish(totals);
 
-    /* The totals are right, although the rows cannot be listed. */
+    /* The totals are right (`complete`), although not every folder has a row (`listed`). */
     struct totals_page page = read_page("/", "", TOTAL_FIGURES);
     ck_assert(page.complete && !page.listed);
     ck_assert_uint_eq(page.total[TOTAL_OBJECTS], 2 * TOTALS_PER_BUCKET + 1 + INTERN_MAX);

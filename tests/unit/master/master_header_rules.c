@@ -1,4 +1,10 @@
-/* Which headers each S3 operation sees, ignores or refuses. */
+/*
+ * Which headers each S3 operation sees, ignores or refuses.
+ *
+ * A header is *kept* if the operation uses it or is not affected by it. It is *dropped* if it is
+ * meant for other operations, so that neither this operation nor a policy sees it. A *refused*
+ * header fails the request with NotImplemented.
+ */
 #include <stdlib.h>
 
 #include "common/http/server/http_conn.h"
@@ -13,13 +19,13 @@
 #define COPY     "PUT /b/k\nx-amz-copy-source: b/a"
 #define CREATE   "POST /b/k?uploads"
 #define COMPLETE "POST /b/k?uploadId=1"
-#define KEY      "\n" S3_CLIENT_KEY "key: k"
+#define KEY      "\n" S3_CLIENT_KEY "key: k" /* The encryption key of SSE-C. */
 #define KMS      "\nx-amz-server-side-encryption: aws:kms"
 #define LOCK     "\n" S3_LOCK_MODE ": COMPLIANCE"
 #define IF       "\nIf-None-Match: *"
 #define RANGE    "\nRange: bytes=0-1"
 
-/* The name is the request, and the verdict is for its last header. */
+/* The name is the request, with a line for each header, and the verdict is for its last header. */
 static const struct {
     const char *name;
     enum header_verdict verdict;
@@ -86,13 +92,14 @@ FAKE(bool, s3_is_misaddressed, const struct s3 *s3 UNUSED)
     return false;
 }
 
+/* Every refusal must name the last header. */
 FAKE(void, s3_refuse, struct s3 *s3, enum s3_error error, const char *why)
 {
     ck_assert_int_eq(error, S3_NotImplemented);
     ck_assert_ptr_nonnull(strstr(why, s3->sent->headers[s3->sent->header_count - 1].name));
 }
 
-START_TEST(a_known_header_is_dropped_where_it_means_nothing)
+START_TEST(each_header_is_kept_dropped_or_refused)
 {
     FOR_EACH (row, rows) {
         struct http_request req = {0};
@@ -104,6 +111,8 @@ START_TEST(a_known_header_is_dropped_where_it_means_nothing)
 
         ck_row(s3_dispatch(&s3) == (row->verdict != HEADER_REFUSED));
         ck_row(!s3_header(&s3, header) == is_dropped);
+        /* `sent` keeps all headers, whereas `head` loses the dropped one. A dropped encryption key
+         * is noted. */
         ck_row(s3.head->header_count + is_dropped == s3.sent->header_count);
         ck_row(s3.has_unused_key == (is_dropped && strstr(row->name, KEY)));
 
@@ -115,7 +124,7 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_known_header_is_dropped_where_it_means_nothing, NULL};
+    const TTest *const tests[] = {each_header_is_kept_dropped_or_refused, NULL};
     Suite *suite = suite_create("header_rules");
     suite_case(suite, "header_rules", tests);
     return suite_run(suite);

@@ -1,12 +1,20 @@
-/* Only the master that issues a ticket chooses its era. */
+/*
+ * Only the master that issues a ticket chooses its era.
+ *
+ * The *era* is a number that rises whenever all secret keys are rotated. A *ticket* authorizes a
+ * request with three parameters that a master appends to the query: the era, the holder and the
+ * proof. A client can choose all earlier parameters, so only the third from the end counts as the
+ * era.
+ */
 #include <string.h>
 
 #include "master/http/key_era.h"
 #include "tests/unit/rows.h"
 
+/* The holder and the proof. Earlier releases append only these, which gives the era 0. */
 #define TICKET "larder-ticket=for.ann&larder-ticket=1.abc"
 
-START_TEST(the_era_of_a_ticket)
+START_TEST(only_the_era_before_the_holder_counts)
 {
     static const struct {
         const char *name, *query;
@@ -26,7 +34,7 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {the_era_of_a_ticket, NULL};
+    const TTest *const tests[] = {only_the_era_before_the_holder_counts, NULL};
     Suite *suite = suite_create("key_era");
     suite_case(suite, "key_era", tests);
     return suite_run(suite);

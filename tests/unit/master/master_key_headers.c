@@ -5,11 +5,14 @@
 #include "master/s3/objects/client_keys.h"
 #include "tests/unit/rows.h"
 
+/* KEY is the 32 BYTES in base64, and DIGEST is their MD5. START encodes the first 30 bytes, so that
+ * a row can append another ending. */
 #define BYTES  "01234567890123456789012345678901"
 #define START  "MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5"
 #define KEY    START "MDE="
 #define DIGEST "KYvwGXoFFJ42a2u2GDWhwQ=="
 
+/* Adds a header, unless its value is NULL. */
 static void add(struct http_head *head, const char *name, const char *value)
 {
     if (value)
@@ -39,6 +42,8 @@ START_TEST(a_key_needs_three_valid_headers)
         {"another key's MD5", "AES256", START "MDA=", DIGEST, S3_InvalidArgument, "not match"},
     };
 
+    /* Each row is tried as the encryption key of the object, and as that of a copy's source. Only
+     * the first row yields a key. */
     FOR_EACH (row, rows)
         for (int source = 0; source < 2; source++) {
             struct http_head head = {0};
@@ -69,7 +74,9 @@ END_TEST
 START_TEST(only_a_trusted_proxy_reports_the_scheme)
 {
     static const struct {
-        const char *name, *peer, *first, *second, *scheme;
+        const char *name, *peer;
+        const char *first, *second; /* The values of two X-Forwarded-Proto headers. */
+        const char *scheme;
     } rows[] = {
         {"trusted", "10.0.0.1:1", "https", NULL, "https"},
         {"untrusted", "10.0.0.2:1", "https", NULL, "none"},
@@ -78,7 +85,7 @@ START_TEST(only_a_trusted_proxy_reports_the_scheme)
         {"added after the client's header", "10.0.0.1:1", "https", "http", "http"},
     };
 
-    ck_assert(!http_proxies_trust("10.0.0.1"));
+    ck_assert(!http_proxies_trust("10.0.0.1")); /* This makes the address a trusted proxy. */
     FOR_EACH (row, rows) {
         struct http_head head = {0};
         add(&head, "X-Forwarded-Proto", row->first);

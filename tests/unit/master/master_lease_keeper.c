@@ -1,4 +1,10 @@
-/* When a lease keeper extends the lease. Each keeper runs one round, on the test's own thread. */
+/*
+ * When a lease keeper extends the lease. Each keeper runs one round, on the test's own thread.
+ *
+ * While the network is congested, the leader sends extra keepalives for its lease in etcd, from one
+ * *keeper* thread for each member. Of the two members here, only the second responds. The functions
+ * below replace the clock, the threads, the election and etcd's client.
+ */
 #include <string.h>
 
 #include "common/base/json.h"
@@ -8,16 +14,25 @@
 #include "master/cluster/member.h"
 #include "tests/unit/suite.h"
 
-enum { NOW_MS = 100000, LEFT_MS = 1000, LEASE = 7 };
+enum { NOW_MS = 100000, LEASE = 7 };
+/* The lease begins with LEFT_MS. A renewal lasts 90% of the TTL of 3 seconds, counted from when the
+ * keepalive was sent. */
+enum { LEFT_MS = 1000, RENEWED_MS = 2700 };
 
 static const struct scene {
-    unsigned left_ms; /* the expected end of the lease, counted from NOW_MS */
-    unsigned poll_age_ms, delay_ms;
+    unsigned left_ms;     /* the expected end of the lease, counted from NOW_MS */
+    unsigned poll_age_ms; /* the time since the leader's last successful poll of etcd */
+    unsigned delay_ms;    /* how long etcd takes to respond */
     bool is_calm, is_follower, is_revoked, is_replaced;
 } scenes[] = {
-    {2700, .delay_ms = 900},        {2700, .poll_age_ms = 14000},   {LEFT_MS, .poll_age_ms = 16000},
-    {LEFT_MS, .delay_ms = LEFT_MS}, {LEFT_MS, .is_calm = true},     {LEFT_MS, .is_follower = true},
-    {LEFT_MS, .is_revoked = true},  {LEFT_MS, .is_replaced = true},
+    {RENEWED_MS, .delay_ms = 900},      /* The response arrives just in time. */
+    {RENEWED_MS, .poll_age_ms = 14000}, /* A leader counts as stuck only after 15 seconds. */
+    {LEFT_MS, .poll_age_ms = 16000},    /* The leader is stuck. */
+    {LEFT_MS, .delay_ms = LEFT_MS},     /* The lease ends before the response arrives. */
+    {LEFT_MS, .is_calm = true},         /* The network is not congested. */
+    {LEFT_MS, .is_follower = true},     /* This master is not the leader. */
+    {LEFT_MS, .is_revoked = true},      /* etcd no longer has the lease. */
+    {LEFT_MS, .is_replaced = true},     /* The master gets another lease during the request. */
 };
 
 static const struct scene *scene;
@@ -37,6 +52,7 @@ bool thread_spawn(struct thread *thread, void *(*run)(void *arg), void *arg)
     return true;
 }
 
+/* Lets the keeper run one round, and then tells it to stop. */
 bool thread_pause(struct thread *thread, unsigned ms UNUSED)
 {
     bool stops = !thread->woken;

@@ -7,6 +7,7 @@
 #include "master/buckets/lifecycle.h"
 #include "tests/unit/suite.h"
 
+/* A day lasts 1,000 ms here. As in S3, a period is rounded up to the next midnight. */
 enum { DAY = 1000 };
 
 static unsigned pick(unsigned *seed, unsigned limit)
@@ -22,7 +23,8 @@ static void random_word(char word[4], unsigned *seed)
     word[len] = 0;
 }
 
-/* Appends a random rule, and returns when it makes the subject expire. */
+/* Appends a random rule, and returns when it makes the subject expire. A subject with NULL headers
+ * matches any tag, and one with "" has no tags. */
 static uint64_t add_rule(struct buf *text, const struct lifecycle_subject *subject, unsigned *seed)
 {
     char prefix[4];
@@ -84,6 +86,7 @@ START_TEST(the_earliest_matching_rule_decides)
         /* The job lists only the keys with the common prefix, so that must not hide a match. */
         const char *common = lifecycle_common_prefix(rules, false, &len);
         ck_assert(!rule || (common && !strncmp(name, common, len)));
+        /* No rule is about uploads, so these have no common prefix. */
         ck_assert_ptr_null(lifecycle_common_prefix(rules, true, &len));
 
         matched += rule != NULL;
@@ -214,6 +217,9 @@ START_TEST(the_limits_are_those_of_s3)
 }
 END_TEST
 
+/* The subject dates from 1,999 ms, so a period of N days ends at (N + 2) * DAY. It has 99 newer
+ * noncurrent versions. A time of 0 means at once. A lone marker is a delete marker without
+ * versions. */
 START_TEST(each_action_concerns_its_roles)
 {
     static const struct row {
@@ -249,7 +255,8 @@ START_TEST(each_action_concerns_its_roles)
 }
 END_TEST
 
-/* The object is called "ab", and has the tags a=12 and b=2. */
+/* The object is called "ab", and has the tags a=12 and b=2. A "c" follows its name in memory, and
+ * must not be read. */
 START_TEST(an_object_must_match_every_term)
 {
     static const struct row {

@@ -1,5 +1,12 @@
-/* Tests the cache of recently read records: what it keeps, when it forgets, and how much it
- * holds. */
+/*
+ * Tests the cache of recently read records: what it keeps, when it forgets, and how much it holds.
+ *
+ * A *record* is the index's entry for a key. A reader gets a *ticket* from record_cache_find(),
+ * reads the index, and offers the record with that ticket. A writer encloses its change in
+ * record_cache_changing() and record_cache_changed(), and the cache refuses a record whose ticket
+ * is older than the end of such a change. A *memo* is a number that a reader may cache with the
+ * record.
+ */
 #include "master/index/cache/record_cache.h"
 
 #include <pthread.h>
@@ -12,13 +19,13 @@
 #include "common/format/objects/name.h"
 #include "tests/unit/suite.h"
 
-enum { SMALL = 2 * 1024 * 1024 };
+enum { CACHE_BYTES = 2 * 1024 * 1024 };
 
 static struct record_cache *record_cache;
 
 static void setup(void)
 {
-    record_cache = record_cache_new(SMALL);
+    record_cache = record_cache_new(CACHE_BYTES);
     ck_assert_ptr_nonnull(record_cache);
 }
 
@@ -44,7 +51,7 @@ static struct record_view view_of(const char *location)
 }
 
 /* Returns the key's cached location, or "" if the key is not cached. */
-static const char *known(const char *name)
+static const char *cached_location(const char *name)
 {
     struct key key = key_of(name);
     struct record_view view;
@@ -52,6 +59,7 @@ static const char *known(const char *name)
     return record_cache_find(record_cache, &key, &view, &ticket) ? view.locations[0] : "";
 }
 
+/* Begins a read of a key that must not be cached yet. */
 static struct record_cache_ticket ticket_for(const char *name)
 {
     struct key key = key_of(name);
@@ -69,6 +77,7 @@ static void keep_with(const char *name, const char *location,
     record_cache_put(record_cache, &key, &view, ticket);
 }
 
+/* Caches a record as a reader does after a miss. The cache may refuse the record. */
 static void keep(const char *name, const char *location)
 {
     struct record_cache_ticket ticket = ticket_for(name);
@@ -122,7 +131,7 @@ START_TEST(all_of_a_record_is_kept)
             ck_assert_str_eq(view.locations[j], views[i].locations[j]);
     }
 
-    ck_assert_str_eq(known("/b"), "");
+    ck_assert_str_eq(cached_location("/b"), "");
 }
 END_TEST
 
@@ -154,7 +163,7 @@ START_TEST(the_largest_record_is_kept)
 }
 END_TEST
 
-START_TEST(a_stamp_is_kept_later)
+START_TEST(a_memo_is_added_only_to_the_record_that_was_read)
 {
     struct key key = key_of("/a");
     struct record_view view;
@@ -182,23 +191,23 @@ START_TEST(a_stamp_is_kept_later)
 }
 END_TEST
 
-START_TEST(what_changes_is_not_known)
+START_TEST(a_key_is_not_cached_while_it_changes)
 {
     keep("/a", "v:1");
     keep("/b", "v:1");
     record_cache_changing(record_cache, "/a", 2);
-    ck_assert_str_eq(known("/a"), "");
-    ck_assert_str_eq(known("/b"), "v:1");
+    ck_assert_str_eq(cached_location("/a"), "");
+    ck_assert_str_eq(cached_location("/b"), "v:1");
     keep("/a", "v:1"); /* The index may still return the old record. */
-    ck_assert_str_eq(known("/a"), "");
+    ck_assert_str_eq(cached_location("/a"), "");
     record_cache_changed(record_cache);
-    ck_assert_str_eq(known("/a"), "");
+    ck_assert_str_eq(cached_location("/a"), "");
     keep("/a", "v:2");
-    ck_assert_str_eq(known("/a"), "v:2");
+    ck_assert_str_eq(cached_location("/a"), "v:2");
 }
 END_TEST
 
-START_TEST(what_was_read_before_a_change_is_not_learnt_after_it)
+START_TEST(a_read_from_before_a_change_is_not_cached)
 {
     struct record_cache_ticket before = ticket_for("/a");
     record_cache_changing(record_cache, "/a", 2);
@@ -206,22 +215,22 @@ START_TEST(what_was_read_before_a_change_is_not_learnt_after_it)
 
     /* A read from before the change is not cached while the change is in progress. */
     keep_with("/a", "v:1", &before);
-    ck_assert_str_eq(known("/a"), "");
+    ck_assert_str_eq(cached_location("/a"), "");
 
     /* After the change, no read from before its end is cached. */
     record_cache_changed(record_cache);
     keep_with("/a", "v:1", &before);
-    ck_assert_str_eq(known("/a"), "");
+    ck_assert_str_eq(cached_location("/a"), "");
     keep_with("/a", "v:1", &amidst);
-    ck_assert_str_eq(known("/a"), "");
+    ck_assert_str_eq(cached_location("/a"), "");
 
     keep("/a", "v:2");
     keep_with("/a", "v:1", &before); /* It does not replace a newer record either. */
-    ck_assert_str_eq(known("/a"), "v:2");
+    ck_assert_str_eq(cached_location("/a"), "v:2");
 }
 END_TEST
 
-START_TEST(all_of_it_can_be_forgotten)
+START_TEST(a_clear_removes_every_record)
 {
     uint64_t hits;
     uint64_t misses;
@@ -237,13 +246,13 @@ START_TEST(all_of_it_can_be_forgotten)
     /* A clear removes every record, and refuses earlier reads. */
     record_cache_clear(record_cache);
     keep_with("/b", "v:1", &before);
-    ck_assert_str_eq(known("/b"), "");
+    ck_assert_str_eq(cached_location("/b"), "");
     for (int i = 0; i < 1000; i++) {
         (void)snprintf(name, sizeof name, "/key/%d", i);
-        ck_assert_str_eq(known(name), "");
+        ck_assert_str_eq(cached_location(name), "");
     }
 
-    /* Each key missed twice: before it was kept, and after the clear. */
+    /* The 1,000 keys and "/b" have each missed twice: before the clear, and after it. */
     record_cache_counters(record_cache, &hits, &misses, &keys);
     ck_assert_uint_eq(hits, 0);
     ck_assert_uint_eq(misses, 2002);
@@ -251,7 +260,7 @@ START_TEST(all_of_it_can_be_forgotten)
 
     /* The cache still works. */
     keep("/b", "v:2");
-    ck_assert_str_eq(known("/b"), "v:2");
+    ck_assert_str_eq(cached_location("/b"), "v:2");
 }
 END_TEST
 
@@ -273,21 +282,22 @@ START_TEST(it_keeps_what_is_asked_for_in_bounded_memory)
             record_cache_changed(record_cache);
         }
 
-        /* The frequently read keys are never evicted. */
+        /* The frequently read keys are never evicted. The check skips those that have not been
+         * added yet, and every seventh key, which the change above has removed. */
         int hot = (i < ALL / 2 ? 0 : ALL / 2) + i % HOT;
         (void)snprintf(name, sizeof name, "/bench/%010d", hot);
         if (i % (ALL / 2) >= HOT && hot % 7)
-            ck_assert_str_eq(known(name), hot % 2 ? "v:1" : "v:2");
+            ck_assert_str_eq(cached_location(name), hot % 2 ? "v:1" : "v:2");
     }
 
     record_cache_counters(record_cache, &hits, &misses, &keys);
     ck_assert_uint_gt(keys, 10000);
-    ck_assert_uint_lt(keys, SMALL / 48);
+    ck_assert_uint_lt(keys, CACHE_BYTES / 48);
 }
 END_TEST
 
 /* One ticket serves for many keys, as it does when a master fills the cache at its start. */
-START_TEST(many_are_kept_with_one_time)
+START_TEST(one_ticket_caches_only_unchanged_keys)
 {
     struct record_cache_ticket ticket;
     struct record_view view = view_of("v:1");
@@ -306,8 +316,8 @@ START_TEST(many_are_kept_with_one_time)
     keep_with("/changing", "v:1", &of_all);
 
     /* Only the key that has not changed since the ticket is cached. */
-    ck_assert_str_eq(known("/changed"), "");
-    ck_assert_str_eq(known("/changing"), "");
+    ck_assert_str_eq(cached_location("/changed"), "");
+    ck_assert_str_eq(cached_location("/changing"), "");
     struct key key = key_of("/before");
     ck_assert(record_cache_find(record_cache, &key, &view, &ticket));
     ck_assert_uint_eq(ticket.memo, 5);
@@ -356,7 +366,8 @@ END_TEST
 
 enum { KEYS = 64, ROUNDS = 20000 };
 
-/* A fake index of numbers. `told` is the last number that the writer has acknowledged. */
+/* A fake index, in which each key has a rising number. `now` is the stored number, `told` is the
+ * last that the writer has acknowledged, and `seen` is the highest that a reader has got. */
 static struct {
     _Atomic uint64_t now, told, seen;
 } numbers[KEYS];
@@ -370,7 +381,7 @@ static struct key number_key(size_t i)
 }
 
 /* Reads a key as a GET does. */
-static uint64_t look(size_t i)
+static uint64_t read_number(size_t i)
 {
     struct key key = number_key(i);
     struct record_view view;
@@ -400,14 +411,14 @@ static void *read_numbers(void *arg)
     for (size_t i = 0; !atomic_load(&over); i = (i * 5 + 1) % KEYS) {
         uint64_t told = atomic_load(&numbers[i].told);
         uint64_t seen = atomic_load(&numbers[i].seen);
-        uint64_t found = look(i);
+        uint64_t found = read_number(i);
         *stale += found < told || found < seen;
         note_seen(i, found);
     }
     return NULL;
 }
 
-START_TEST(no_reader_is_told_what_was_before)
+START_TEST(no_concurrent_reader_gets_an_outdated_record)
 {
     pthread_t readers[3];
     uint64_t stale[3] = {0};
@@ -438,7 +449,7 @@ START_TEST(no_reader_is_told_what_was_before)
         ck_assert_uint_eq(stale[i], 0);
     }
     for (size_t i = 0; i < KEYS; i++)
-        ck_assert_uint_eq(look(i), atomic_load(&numbers[i].now));
+        ck_assert_uint_eq(read_number(i), atomic_load(&numbers[i].now));
 }
 END_TEST
 
@@ -446,14 +457,14 @@ int main(void)
 {
     const TTest *const tests[] = {all_of_a_record_is_kept,
                                   the_largest_record_is_kept,
-                                  a_stamp_is_kept_later,
-                                  what_changes_is_not_known,
-                                  what_was_read_before_a_change_is_not_learnt_after_it,
-                                  all_of_it_can_be_forgotten,
+                                  a_memo_is_added_only_to_the_record_that_was_read,
+                                  a_key_is_not_cached_while_it_changes,
+                                  a_read_from_before_a_change_is_not_cached,
+                                  a_clear_removes_every_record,
                                   it_keeps_what_is_asked_for_in_bounded_memory,
-                                  many_are_kept_with_one_time,
+                                  one_ticket_caches_only_unchanged_keys,
                                   entries_of_any_length_share_the_memory,
-                                  no_reader_is_told_what_was_before,
+                                  no_concurrent_reader_gets_an_outdated_record,
                                   NULL};
     Suite *suite = suite_create("master_record_cache");
     tcase_add_checked_fixture(suite_case(suite, "record_cache", tests), setup, teardown);
