@@ -1,4 +1,9 @@
-/* Which prefix a native listing is authorized for, and lists. */
+/*
+ * Which prefix a native listing is authorized for, and lists.
+ *
+ * A *native* listing uses larder's own API, as in GET /PATH?list. Its prefix is the decoded path,
+ * narrowed by the parameter `prefix`. A row's name is the URL.
+ */
 #include <string.h>
 
 #include "common/base/text.h"
@@ -19,7 +24,7 @@ static struct http_head head_of(enum http_method method, const char *url)
 START_TEST(the_parameter_narrows_the_path)
 {
     static const struct {
-        const char *name, *prefix;
+        const char *name, *prefix; /* `prefix` is NULL if the URL is refused. */
     } rows[] = {
         {"/do?list", "/do"},
         {"/do?prefix=", "/do"},
@@ -35,7 +40,7 @@ START_TEST(the_parameter_narrows_the_path)
         {"/b/?prefix=/", "/b/"},
         {"/b/?prefix=../c", "/b/../c"},
         {"/%62/?prefix=a+%2F", "/b/a /"},
-        {"/b?prefix=12345", "/b/12345"},
+        {"/b?prefix=12345", "/b/12345"}, /* This just fills the 8 bytes of `text`. */
         {"/b?prefix=123456", NULL},
         {"/?prefix=%", NULL},
         {"/%?prefix=a", NULL},

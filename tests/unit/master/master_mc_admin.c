@@ -6,8 +6,11 @@
 #include "master/s3/mc_admin/mc_body.h"
 #include "tests/unit/suite.h"
 
+/* A message has a salt, a byte for the cipher suite and a nonce of 8 bytes. The text follows in
+ * fragments of MC_FRAGMENT bytes, each with an authentication tag. */
 enum { NONCE_AT = MC_SALT_SIZE + 1, HEADER = NONCE_AT + 8, TAG = 16 };
 
+/* Returns a seeded random number below the limit. */
 static size_t below(size_t limit)
 {
     static unsigned seed = 1;
@@ -19,16 +22,22 @@ START_TEST(only_an_intact_message_is_decrypted)
     for (unsigned round = 0; round < 300; round++) {
         const struct mc_key key = {.suite = round % MC_SUITES, .bytes = {(unsigned char)round}};
         struct buf text = BUF_INIT, message = BUF_INIT, out = BUF_INIT;
+
+        /* The text's length is within a byte of 0, 1 or 2 fragments. */
         for (size_t len = below(3) * MC_FRAGMENT + below(3); text.len + 1 < len;)
             buf_addc(&text, (char)below(256));
         ck_assert(mc_encrypt(&key, &text, &message));
         ck_assert(mc_decrypt(&key, &message, &out) && buf_equal(&text, &out));
 
+        /* A message is refused if it is cut off at the start of a fragment, or a few bytes
+         * later. */
         struct buf part = message;
         for (size_t end = HEADER; end < message.len; end += MC_FRAGMENT + TAG) {
             part.len = end + below(2) * below(TAG);
             ck_assert(!mc_decrypt(&key, &part, &out));
         }
+
+        /* It is also refused if a bit in the nonce or after it is flipped. */
         message.data[NONCE_AT + below(message.len - NONCE_AT)] ^= 1;
         ck_assert(!mc_decrypt(&key, &message, &out));
         buf_free(&text);
@@ -38,7 +47,9 @@ START_TEST(only_an_intact_message_is_decrypted)
 }
 END_TEST
 
-START_TEST(a_damaged_body_never_loses_its_restrictions)
+/* The body creates a service account that has a policy, expires and is disabled. If a changed body
+ * is accepted at all, it must still have all three restrictions. */
+START_TEST(a_corrupt_body_never_loses_its_restrictions)
 {
     for (unsigned round = 0; round < 5000; round++) {
         struct buf text = BUF_INIT, why = BUF_INIT;
@@ -68,6 +79,6 @@ int main(void)
     Suite *suite = suite_create("mc admin");
     suite_case(suite, "bodies",
                (const TTest *const[]){only_an_intact_message_is_decrypted,
-                                      a_damaged_body_never_loses_its_restrictions, NULL});
+                                      a_corrupt_body_never_loses_its_restrictions, NULL});
     return suite_run(suite);
 }

@@ -1,4 +1,10 @@
-/* Every key with a pending MD5 gets its turn, however many others keep failing. */
+/*
+ * Every key with a pending MD5 gets its turn, however many others keep failing.
+ *
+ * An object's MD5 is *pending* if it has not been computed so far. The *janitor*, the master's
+ * background job, does that, and retries a key at the earliest MD5_RETRY_MS after a failure.
+ * md5_retries_add() records such a failure.
+ */
 #include <stdio.h>
 
 #include "common/format/objects/key.h"
@@ -71,6 +77,7 @@ START_TEST(every_key_is_retried)
 
     for (unsigned step = 0; step < 5 * KEYS && tries[KEYS - 1] < 2; step++) {
         unsigned chosen = offer_all(&retries, now);
+        /* If no key may start, the janitor comes back half a second later. */
         now += chosen < KEYS ? job_ms[_i] : 500;
         if (chosen < KEYS) {
             const struct key key = key_numbered(chosen);

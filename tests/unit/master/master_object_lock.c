@@ -15,7 +15,8 @@
     ENABLED "<Rule><DefaultRetention><Mode>" mode "</Mode>" period "</DefaultRetention></Rule>"
 #define NOW_MS UINT64_C(1798765323456) /* 2027-01-01T01:02:03.456Z */
 
-/* Returns S3's error code, or "". */
+/* Parses the content of an ObjectLockConfiguration into the settings. Returns S3's error code, or
+ * "". */
 static const char *configure(struct bucket_settings *settings, const char *content)
 {
     static struct setting_error error;
@@ -91,6 +92,8 @@ START_TEST(a_default_retention_lasts_its_period)
 }
 END_TEST
 
+/* `lines` are the new version's stored headers, which must stay unchanged. A time of 0 means that
+ * the clock is not set. `full` leaves no space for another header. */
 START_TEST(some_versions_get_no_default_retention)
 {
     const char *day = RULE("COMPLIANCE", "<Days>1</Days>"),
@@ -126,7 +129,7 @@ END_TEST
 
 START_TEST(object_lock_and_versioning_are_permanent)
 {
-    char lock;
+    char lock; /* The checks only test whether the setting exists, so any address serves. */
     const struct bucket_settings plain = {0}, enabled = {.versioning = VERSIONING_ENABLED},
                                  suspended = {.versioning = VERSIONING_SUSPENDED};
     struct bucket_settings locked = enabled, locked_plain = plain, locked_suspended = suspended;

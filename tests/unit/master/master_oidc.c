@@ -1,4 +1,11 @@
-/* Tests the parsers for single sign-on with valid inputs, and with seeded changes to them. */
+/*
+ * Tests the parsers for single sign-on with valid inputs, and with seeded changes to them.
+ *
+ * The check_*() functions are shared with the fuzzers. Each parses its input, and aborts if the
+ * result breaks a rule of safety, for example if an expired token is accepted. All but
+ * check_description() return whether the input was accepted. The tables write JSON with single
+ * quotes. A row's `cause` is a part of the expected error message, or NULL if the row is accepted.
+ */
 #include "tests/fuzz/oidc_checks.h"
 #include "tests/fuzz/web_session_checks.h"
 #include "tests/unit/common/access/token_fixture.h"
@@ -17,7 +24,8 @@ static size_t below(size_t limit)
     return (size_t)rand_r(&seed) % limit;
 }
 
-/* Checks a valid input, and then copies of it in which a few bytes are replaced or removed. */
+/* Checks a valid input, and then copies of it in which a few bytes are replaced or removed. Some
+ * copies must be refused and some accepted, so that both paths are checked. */
 static void vary(bool (*check_input)(const char *text), const char *valid, unsigned rounds)
 {
     static const char bytes[] = "\"\\{}[]:,.=%/@#-_ \n019eEA\xff";
@@ -39,7 +47,9 @@ static void vary(bool (*check_input)(const char *text), const char *valid, unsig
     ck_assert_uint_lt(refused, rounds);
 }
 
-START_TEST(changed_tokens)
+/* The first vary() changes the encoded token, and the second changes its JSON before it is
+ * encoded. */
+START_TEST(changed_tokens_are_parsed_safely)
 {
     SCOPED_BUF token = BUF_INIT;
     add_part(&token, HEADER, strlen(HEADER));
@@ -50,8 +60,9 @@ START_TEST(changed_tokens)
 }
 END_TEST
 
-/* NOW_MS is at the second 1700000100. */
-START_TEST(the_limits_of_the_times)
+/* The clock is at the second 1700000100. "exp" must be later than that, and "iat" and "nbf" may be
+ * up to 300 seconds ahead. */
+START_TEST(a_token_is_valid_only_between_its_times)
 {
     ck_assert(check_token_parts(HEADER CLAIMS("\"iat\":1,\"exp\":1700000101")));
     ck_assert(!check_token_parts(HEADER CLAIMS("\"iat\":1,\"exp\":1700000100")));
@@ -64,13 +75,13 @@ START_TEST(the_limits_of_the_times)
 }
 END_TEST
 
-START_TEST(changed_key_sets)
+START_TEST(changed_key_sets_are_parsed_safely)
 {
     vary(check_key_set, KEY_SET, ROUNDS / 4);
 }
 END_TEST
 
-START_TEST(changed_discovery_documents)
+START_TEST(changed_discovery_documents_are_parsed_safely)
 {
     vary(check_discovery,
          "{\"issuer\":\"" ISSUER "\",\"jwks_uri\":\"https://a/keys\","
@@ -80,20 +91,23 @@ START_TEST(changed_discovery_documents)
 }
 END_TEST
 
-START_TEST(changed_subjects)
+/* The first line is an item of --oidc-subject, as SUBJECT=POLICY, and the second is a subject. */
+START_TEST(changed_subjects_are_matched_safely)
 {
     vary(check_subject, "cn%3Dann%2Cou%3Dstaff=readonly\ncn=ann,ou=staff", ROUNDS);
     vary(check_subject, "system:serviceaccount:a:b=readonly\nsystem:serviceaccount:a:b", ROUNDS);
 }
 END_TEST
 
-START_TEST(changed_session_tokens)
+/* After two numbers, a session's first line has its kind, subject, name, policies and audience. */
+START_TEST(changed_session_tokens_are_parsed_safely)
 {
     vary(check_web_session, "2 1700003600 s3 job%2F1 ann readonly,readwrite larder\n{}", ROUNDS);
     vary(check_web_session, "2 1700003600 admin ann   larder\n", ROUNDS);
 }
 END_TEST
 
+/* No byte in a subject can add a word to such a line, and so change its kind or its policies. */
 START_TEST(every_identity_can_be_described)
 {
     for (unsigned round = 0; round < ROUNDS; round++) {
@@ -105,7 +119,8 @@ START_TEST(every_identity_can_be_described)
 }
 END_TEST
 
-START_TEST(malformed_tokens)
+/* In base64, "e30" is {}, "W10" is [], "ew" is {, and "e314" is {}x. */
+START_TEST(malformed_tokens_are_refused)
 {
     static const struct {
         const char *name, *text;
@@ -135,6 +150,8 @@ START_TEST(malformed_tokens)
 }
 END_TEST
 
+/* KEY_SET has the one P-256 key that made `signed_token`. Each row replaces `from` with `to` in
+ * that set, and gives the token the ID `key_id`. */
 START_TEST(which_keys_verify_a_token)
 {
 #define USE   "\"use\":\"sig\""
@@ -154,7 +171,9 @@ START_TEST(which_keys_verify_a_token)
         {"a key that may not", USE, "'key_ops':['encrypt']", NULL, JWS_NO_KEY},
         {"another curve", "P-256", "P-384", NULL, JWS_NO_KEY},
         {"a symmetric key", "EC", "oct", NULL, JWS_NO_KEY},
+        /* "TCY4" begins the key's x coordinate. */
         {"another key", "TCY4", "TCY5", NULL, JWS_INVALID},
+        /* Only the first four suitable keys are tried. */
         {"the fourth key", "[", "['text',{}," WRONG WRONG WRONG, NULL, JWS_VALID},
         {"the fifth key", "[", "[" WRONG WRONG WRONG WRONG, NULL, JWS_INVALID},
     };
@@ -289,6 +308,8 @@ START_TEST(which_extra_issuers_are_accepted)
 }
 END_TEST
 
+/* Without --oidc-insecure-http, a URL may use plain HTTP only if both it and the issuer are plain
+ * HTTP on loopback. */
 START_TEST(when_plain_http_is_allowed)
 {
     static const struct {
@@ -315,6 +336,8 @@ START_TEST(when_plain_http_is_allowed)
 }
 END_TEST
 
+/* With `other_address`, a token's "iss" may have another scheme and host than the announced issuer,
+ * if both have the same path, and that is not empty. Without the option, no row matches. */
 START_TEST(which_other_addresses_name_the_issuer)
 {
     static const struct {
@@ -340,14 +363,14 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {changed_tokens,
-                                  the_limits_of_the_times,
-                                  changed_key_sets,
-                                  changed_discovery_documents,
-                                  changed_subjects,
-                                  changed_session_tokens,
+    const TTest *const tests[] = {changed_tokens_are_parsed_safely,
+                                  a_token_is_valid_only_between_its_times,
+                                  changed_key_sets_are_parsed_safely,
+                                  changed_discovery_documents_are_parsed_safely,
+                                  changed_subjects_are_matched_safely,
+                                  changed_session_tokens_are_parsed_safely,
                                   every_identity_can_be_described,
-                                  malformed_tokens,
+                                  malformed_tokens_are_refused,
                                   which_keys_verify_a_token,
                                   which_discovery_documents_are_accepted,
                                   which_options_are_accepted,

@@ -1,4 +1,11 @@
-/* The order in which a webhook's events are sent, their retries, and when one is given up. */
+/*
+ * The order in which a webhook's events are sent, their retries, and when one is given up.
+ *
+ * The *pending set* holds the events that a webhook's receiver has yet to accept.
+ * pending_events_take() returns the next event to POST. The *pace* limits the number of concurrent
+ * POSTs, starts at PACE_FIRST, and is halved by overload. An event is dropped once the receiver has
+ * refused its key for PENDING_REFUSED_MS, an hour, while it accepted others.
+ */
 #include <stdlib.h>
 
 #include "master/webhooks/pending_events.h"
@@ -31,7 +38,8 @@ static void add(uint64_t key)
     pending_events_add(&pending, event);
 }
 
-/* Sends all that is due to a target that refuses one key, or all. Returns the number of drops. */
+/* Sends all that is due to a receiver that refuses only REFUSED_KEY, or everything if it is down.
+ * Returns the number of dropped events. */
 static unsigned send_due(bool is_down)
 {
     unsigned dropped = 0;
@@ -57,6 +65,8 @@ START_TEST(retries_back_off_from_a_second_to_a_minute)
         now += 1000ULL * seconds[i];
         ck_assert_ptr_null(pending_events_take(&pending, now - 1));
     }
+
+    /* A forced retry does not wait for the end of the pause. */
     pending_events_retry_now(&pending);
     ck_assert_ptr_nonnull(pending_events_take(&pending, now - 1));
 }
@@ -97,6 +107,8 @@ START_TEST(retries_that_hang_leave_room_for_new_events)
         add(key);
     ck_assert_uint_eq(send_due(true), 0);
     now += MINUTE;
+
+    /* Start as many retries as possible, and never end them. A new event is still sent. */
     while (pending_events_take(&pending, now))
         continue;
     add(101);
@@ -115,7 +127,7 @@ START_TEST(an_outage_drops_nothing_even_between_two_successes)
         ck_assert_uint_eq(send_due(true), 0);
     for (int i = 0; i < 3; i++, now += MINUTE)
         ck_assert_uint_eq(send_due(false), 0);
-    ck_assert_uint_eq(pending.count, 1);
+    ck_assert_uint_eq(pending.count, 1); /* Only the event of REFUSED_KEY still waits. */
 }
 END_TEST
 
@@ -141,6 +153,8 @@ START_TEST(each_key_is_sent_in_order_and_one_event_at_a_time)
         if (step < 100000 && pending.count < 200)
             add((uint64_t)rand_r(&seed) % KEYS);
 
+        /* In every 50th step, drop a random event. Otherwise, skipping 200 passes the end of the
+         * list. */
         event = TAILQ_FIRST(&pending.events);
         for (int skip = step % 50 ? 200 : rand_r(&seed) % 200; event && skip; skip--)
             event = TAILQ_NEXT(event, entry);
@@ -176,6 +190,7 @@ START_TEST(refused_events_delay_others_only_in_the_largest_window)
     }
     ck_assert_uint_eq(pending.count, PENDING_EVENTS_MAX);
 
+    /* With so many failing events, a failed retry briefly holds back all other retries. */
     now += MINUTE;
     ck_assert(pending_events_failed(&pending, pending_events_take(&pending, now), false, now));
     ck_assert_ptr_null(pending_events_take(&pending, now));
@@ -187,8 +202,10 @@ START_TEST(refused_events_delay_others_only_in_the_largest_window)
 }
 END_TEST
 
-/* Sends a backlog to a receiver that works through its POSTs in order, including those that have
- * timed out. */
+/* Sends a backlog of 150 events to a receiver that works through its POSTs in order, including
+ * those that have timed out. Each of its `workers` needs `each_ms` for a POST. The backlog must be
+ * gone within `seconds`, with at most `repeats` extra POSTs. The pace carries over to the next
+ * call, unless begin() resets it. */
 static void expect_drain(size_t workers, uint64_t each_ms, uint64_t seconds, size_t repeats)
 {
     enum { EVENTS = 150 };
@@ -238,13 +255,15 @@ START_TEST(only_overload_lowers_the_pace)
 {
     struct pace *pace = &pending.pace;
 
-    /* Failures that are no sign of overload leave the limit alone. */
+    /* Failures that are no sign of overload leave the limit alone: the first is quick, and the
+     * second times out although a later POST was quick. That success raises the limit by one. A
+     * pace_post has the start time and the number of POSTs in progress. */
     pace_failed(pace, (struct pace_post){0, 1}, false, 10);
     pace_accepted(pace, (struct pace_post){20, 2}, 30);
     pace_failed(pace, (struct pace_post){10, 1}, false, 10 + PACE_TIMEOUT_MS);
     ck_assert_uint_eq(pace->limit, PACE_FIRST + 1);
 
-    /* An event that meets overload again and again lowers the limit only once. */
+    /* An event that meets overload again and again halves the limit only once, from 5 to 3. */
     add(1);
     for (int i = 0; i < 5; i++) {
         now += MINUTE;

@@ -1,4 +1,11 @@
-/* Policies and ACLs: what the parsers refuse, and what the accepted forms decide. */
+/*
+ * Policies and ACLs: what the parsers refuse, and what the accepted forms decide.
+ *
+ * JSON is written with single quotes. The macros of policy_fixture.h build statements: TO() is an
+ * Action, ON() a Resource, USER() and ANYONE a Principal, and WHEN() and PROVIDED() a Condition.
+ * POLICY_SILENT means that a policy neither allows nor denies a request. An *ability* is a feature
+ * that all masters must have announced before a policy may use it.
+ */
 #include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,6 +21,8 @@
 
 static struct http_head head;
 
+/* A policy belongs to the bucket "b", to a session or to an access key. OF_MINIO is a stored policy
+ * that is read with MinIO's meaning. */
 enum kind { OF_BUCKET, OF_SESSION, OF_KEY, OF_MINIO };
 
 static struct policy *parse_document(enum kind kind, const char *text)
@@ -30,6 +39,8 @@ static struct policy *parse_as(enum kind kind, const char *statements)
     return parse_document(kind, add_policy(&text, statements));
 }
 
+/* Parses a bucket policy that allows everything to everyone under this condition. Returns NULL if
+ * the policy is refused. */
 static struct policy *with_condition(const char *condition)
 {
     char text[512];
@@ -37,6 +48,7 @@ static struct policy *with_condition(const char *condition)
     return parse_as(OF_BUCKET, text);
 }
 
+/* Returns an anonymous request from 10.1.2.3. The query is stored in the shared `head`. */
 static struct policy_request request_for(enum action action, const char *key, const char *query)
 {
     head.query = query;
@@ -66,6 +78,7 @@ START_TEST(wildcards_match_like_fnmatch)
 }
 END_TEST
 
+/* Each piece has its spelling in a policy, and its spelling for fnmatch(). */
 START_TEST(escapes_match_like_backslashes_in_fnmatch)
 {
     static const char *const pieces[][2] = {{"a", "a"},      {"*", "*"},      {"?", "?"},
@@ -129,7 +142,9 @@ START_TEST(a_deny_wins_and_every_element_must_match)
 }
 END_TEST
 
-START_TEST(conditions)
+/* `holds` is the result for the anonymous listing below the table. The policy is public unless its
+ * condition limits it to a small network. */
+START_TEST(a_condition_decides_access_and_whether_a_policy_is_public)
 {
     static const struct {
         const char *condition;
@@ -188,6 +203,8 @@ static bool holds_for(const char *condition, struct policy_request request, enum
     return holds;
 }
 
+/* These keys exist only for a write, even if a read sends the header. "from=" is how larder's
+ * native API names the source of a copy. */
 START_TEST(a_read_cannot_pass_for_a_write)
 {
     static const struct {
@@ -307,6 +324,8 @@ END_TEST
     "{'Effect':'Deny','Principal':'*'," ON_PRIVATE                                                 \
     ",'Condition':{'StringEquals':{'aws:PrincipalType':'Anonymous'}}}"
 
+/* The request is signed by ann. A grant to everyone does not give her what anonymous clients are
+ * denied, but a grant that names her, or all users, does. */
 START_TEST(a_signature_does_not_get_around_a_deny_for_anonymous_clients)
 {
     static const struct {
@@ -366,10 +385,14 @@ START_TEST(what_would_be_ignored_is_refused)
         "{'Effect':'Deny','Principal':{'AWS':'an*'},'Action':'*','Resource':'*'}",
         "{'Effect':'Deny','Principal':{'AWS':'arn:aws:iam::1:role/r'},'Action':'*','Resource':'*'}",
         "{'Effect':'Deny','Principal':'*','Action':[],'Resource':'*'}",
+        /* The action is for objects, but the resource is a bucket. */
         "{'Effect':'Deny','Principal':'*','Action':'s3:GetObject','Resource':'arn:aws:s3:::b'}",
+        /* A bucket policy cannot have variables. */
         "{'Effect':'Deny','Principal':'*','Action':'*','Resource':'arn:aws:s3:::b/${aws:userid}'}",
+        /* A delete does not have this condition key. */
         ("{'Effect':'Deny','Principal':'*','Action':'s3:DeleteObject','Resource':'*',"
-         "'Condition':{'Null':{'s3:ExistingObjectTag/a':true}}}")};
+         "'Condition':{'Null':{'s3:ExistingObjectTag/a':true}}}"),
+    };
     static const char *const refused[] = {"'Bool':{}",
                                           "'Bool':{'aws:SecureTransport':'yes'}",
                                           "'Bool':{'s3:prefix':true}",
@@ -393,8 +416,8 @@ END_TEST
 
 /* --- The kinds of policy --- */
 
-/* `levels` has a character for each kind: '-' if it refuses the text, or N if the policy needs
- * release 1.N. */
+/* `levels` has a character for each kind, in the order bucket, session, access key, MinIO. It is
+ * '-' if the kind refuses the text, or N if the policy needs release 1.N. */
 static void expect_levels(const char *text, const char *levels)
 {
     for (enum kind kind = OF_BUCKET; kind <= OF_MINIO; kind++) {
@@ -532,6 +555,8 @@ END_TEST
 
 START_TEST(the_allowed_folders_are_listed)
 {
+    /* Each allowed resource gives its folder once, up to the first wildcard, and followed by a NUL.
+     * A bucket with a wildcard, a Deny and a NotResource give none. */
     static const char expected[] = "/a/\0/b/ann/\0/c/d/";
     SCOPED_BUF folders = BUF_INIT;
     struct policy *policy = parse_as(
@@ -545,6 +570,7 @@ START_TEST(the_allowed_folders_are_listed)
 }
 END_TEST
 
+/* The request is anonymous, so ${aws:username} has no value. */
 START_TEST(a_resource_with_an_unknown_name_denies_and_never_allows)
 {
     const struct policy_request request = request_for(ACTION_GetObject, "/b/k", "");
@@ -559,6 +585,8 @@ END_TEST
 
 /* --- ACLs --- */
 
+/* The result is an S3 error code, or the stored form of the ACL: its owner, followed by
+ * PERMISSION:GRANTEE for each grant. "*all" is the group of everyone. */
 START_TEST(an_acl_document_grants_what_it_says)
 {
 #define GRANT(grantee, permission)                                                                 \
@@ -617,6 +645,8 @@ START_TEST(a_malformed_acl_is_invalid_and_grants_nothing)
 }
 END_TEST
 
+/* `given` collects the permissions of each item of `grantees`. The first three are accounts: the
+ * owner, one that is spelled like a group, and one that needs escaping. The last two are groups. */
 START_TEST(grants_in_headers_reach_their_grantees)
 {
     static const char *const grantees[] = {"id=owner", " ID = \"*all\" ", "id=\"a b,c:%\"",
@@ -639,6 +669,8 @@ START_TEST(grants_in_headers_reach_their_grantees)
             given[b] |= permission;
         }
 
+        /* NULL is an anonymous client, and the last argument says whether groups count. Grants to
+         * the owner never count. */
         const struct acl acl = {text.data, text.len};
         ck_assert(acl_is_valid(acl) && acl_is_public(acl) == (given[3] || given[4]));
         ck_assert_uint_eq(acl_granted(acl, NULL, true), given[4]);
@@ -655,7 +687,7 @@ int main(void)
     const TTest *const tests[] = {wildcards_match_like_fnmatch,
                                   escapes_match_like_backslashes_in_fnmatch,
                                   a_deny_wins_and_every_element_must_match,
-                                  conditions,
+                                  a_condition_decides_access_and_whether_a_policy_is_public,
                                   a_read_cannot_pass_for_a_write,
                                   a_version_counts_only_where_it_is_used,
                                   a_policy_can_demand_conditional_writes,

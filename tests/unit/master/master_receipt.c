@@ -1,4 +1,9 @@
-/* A receipt is parsed as it was encoded, and a malformed one is refused. */
+/*
+ * A receipt is parsed as it was encoded, and a malformed one is refused.
+ *
+ * A follower can write an upload's body to the volumes itself, as a *deposit*. It then sends the
+ * leader a *receipt* in place of the body, with the deposit's ID, length, checksum and locations.
+ */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -25,7 +30,7 @@ static void fill_at_random(struct receipt *receipt, unsigned *seed)
     }
 }
 
-START_TEST(round_trip)
+START_TEST(a_receipt_is_parsed_as_it_was_encoded)
 {
     unsigned seed = 7;
     for (int round = 0; round < 1000; round++) {
@@ -58,19 +63,21 @@ END_TEST
 
 #define ID "\"id\":\"0123456789abcdef0123456789abcdef\""
 
-START_TEST(malformed)
+START_TEST(a_malformed_receipt_is_refused)
 {
     static const char *const texts[] = {
-        "[]",
-        "{" ID "}",
-        "{" ID ",\"length\":0}",
-        "{" ID ",\"length\":-1}",
-        "{\"length\":1}",
-        "{\"length\":1,\"id\":\"0123\"}",
-        "{\"length\":1,\"id\":\"0123456789abcdef0123456789abcdef0\"}",
-        "{" ID ",\"length\":1,\"locations\":[1]}",
-        "{" ID ",\"length\":1,\"algorithm\":\"CRC32\"}",
-        "{" ID ",\"length\":1,\"algorithm\":\"CRC7\",\"checksum\":\"AAAAAA==\"}"};
+        "[]",                             /* not an object */
+        "{" ID "}",                       /* no length */
+        "{" ID ",\"length\":0}",          /* an empty body */
+        "{" ID ",\"length\":-1}",         /* a negative length */
+        "{\"length\":1}",                 /* no ID */
+        "{\"length\":1,\"id\":\"0123\"}", /* an ID of fewer than 32 digits */
+        "{\"length\":1,\"id\":\"0123456789abcdef0123456789abcdef0\"}", /* an ID of 33 digits */
+        "{" ID ",\"length\":1,\"locations\":[1]}",       /* a location that is no text */
+        "{" ID ",\"length\":1,\"algorithm\":\"CRC32\"}", /* an algorithm without a checksum */
+        /* an unknown algorithm */
+        "{" ID ",\"length\":1,\"algorithm\":\"CRC7\",\"checksum\":\"AAAAAA==\"}",
+    };
 
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         ck_assert_msg(!receipt_parse(texts[i]), "%s", texts[i]);
@@ -80,6 +87,8 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("receipt");
-    suite_case(suite, "receipt", (const TTest *const[]){round_trip, malformed, NULL});
+    suite_case(suite, "receipt",
+               (const TTest *const[]){a_receipt_is_parsed_as_it_was_encoded,
+                                      a_malformed_receipt_is_refused, NULL});
     return suite_run(suite);
 }

@@ -1,27 +1,38 @@
-/* Which revivals the master accepts, and that their bodies arrive unchanged. */
+/*
+ * Which revivals the master accepts, and that their bodies arrive unchanged.
+ *
+ * A *revival* gives the index the record of a version that only an old disk has. It has up to two
+ * parts: the version, and its *sidecar*, which holds later changes to the version's tags, lock and
+ * ACL. It may only fill gaps, and must not replace a record or change which version is the newest.
+ * A *generation* numbers the versions of a key.
+ */
 #include <stdlib.h>
 
 #include "master/admin/recover_records_rule.h"
 #include "tests/unit/rows.h"
 
+/* A record with this generation and MD5. `how` is LARDER for the null version, VERSION for one with
+ * an ID, or MARKER or NULL_MARKER for a delete marker. */
 #define REC(number, how, sum)                                                                      \
     (&(const struct record){.state = KEY_LIVE,                                                     \
                             .generation = (number),                                                \
                             .naming = NAMING_##how,                                                \
                             .md5 = {sum},                                                          \
                             .location_count = 1})
+/* The bucket has versioning, and the key's newest version has the generation `top`. */
 #define VERSIONS(top) .has_versioning = true, .has_versions = true, .newest = (top)
 #define HOLD          "Larder-Legal-Hold: ON\n"
+/* The store has the version, with a retention until the time 500. */
 #define RETAINED(mode)                                                                             \
     .has_lock = true, .version = REC(0, LARDER, 'a'), .version_ms = 100,                           \
     .retention = {RETENTION_##mode, 500}
 
 static const struct {
     const char *name;
-    const struct record *version, *sidecar;
+    const struct record *version, *sidecar; /* The parts that the revival offers. */
     const char *headers; /* Those of the sidecar if there is one. Both parts have the time 100. */
-    struct recover_records_facts facts;
-    const char *refusal;
+    struct recover_records_facts facts; /* What the store has for the key. */
+    const char *refusal; /* A part of the message, or NULL if the revival is accepted. */
 } rows[] = {
     {"an absent key", .version = REC(0, LARDER, 'a')},
     {"a repetition", REC(5, LARDER, 'a'), .facts = {VERSIONS(5), .version = REC(5, LARDER, 'a')}},

@@ -1,4 +1,11 @@
-/* The pace of repair, with a simulated clock, simulated disks and simulated clients. */
+/*
+ * The pace of repair, with a simulated clock, simulated disks and simulated clients.
+ *
+ * The *window* is the number of repairs in progress. It grows while repairs are quick, but is at
+ * least MIN_ALONE without clients. The *share* (--repair-share) is the percentage of their
+ * throughput that clients may lose. Repair pauses if they lose more, and also briefly to measure
+ * their rate without it.
+ */
 #include <sys/param.h>
 
 #include "master/repair/repair_pace.h"
@@ -18,7 +25,7 @@ static struct {
     unsigned quick_per_slow; /* For each repair, other disks complete this many at once. */
     bool failing;
     uint64_t began[REPAIR_PACE_WINDOW_MAX];
-    size_t first, count;
+    size_t first, count; /* The repairs in progress, as a ring in `began`. */
     double repair_progress, request_progress;
     double repaired, requests; /* The rates per second during the last run(). */
     uint64_t slowest_ms;       /* The longest repair of the last run(). */
@@ -52,6 +59,8 @@ static void end_repair(void)
     repair_pace_end(&world.pace, took_ms, true, !world.failing);
 }
 
+/* Simulates this many milliseconds, with an endless supply of repairs. The results cover only the
+ * last call, so a test can let the pace settle in one call and measure it in the next. */
 static void run(uint64_t ms)
 {
     world.repaired = world.requests = 0;
@@ -93,8 +102,11 @@ START_TEST(the_window_follows_the_speed_of_the_disks)
     run(MINUTE_MS);
     ck_assert_double_ge(world.repaired, 0.99 * rates[_i]);
     ck_assert_uint_le(world.slowest_ms, 2000);
+    /* The window holds about one second of work. */
     double expected = MIN(rates[_i], (double)REPAIR_PACE_WINDOW_MAX);
     ck_assert_double_eq_tol((double)world.count, expected, 0.2 * expected);
+
+    /* When the disks become slow, the window shrinks to its minimum. */
     world.repair_rate = 10;
     run(5ULL * MINUTE_MS);
     ck_assert_uint_eq(world.count, MIN_ALONE);
@@ -173,7 +185,8 @@ START_TEST(many_clients_do_not_crowd_out_repair)
 }
 END_TEST
 
-/* The repairs are so slow beside these clients that a short pause never sees the last one end. */
+/* The repairs are so slow beside these clients that a short pause never sees the last one end. Each
+ * run lets the clients arrive one second later. */
 START_TEST(clients_that_arrive_during_a_repair_are_measured)
 {
     create_world(10, 10, 0, 0);
@@ -192,6 +205,7 @@ END_TEST
 START_TEST(clients_that_left_before_the_repair_cause_no_pause)
 {
     create_world(20, 200, 0, 0);
+    /* Clients are busy for ten ticks and absent for two, before the first repair begins. */
     for (unsigned i = 0; i < 12; i++) {
         world.now += TICK_MS;
         world.request_progress = i < 10 ? 5000 : 0;

@@ -1,4 +1,15 @@
-/* Compares the counts that are derived from sets of locations with those of each single key. */
+/*
+ * Compares the counts that are derived from sets of locations with those of each single key.
+ *
+ * The table groups keys by their set of locations, so that replica_sets_update() can adjust the
+ * counts after a change of the volumes without reading the keys. It returns false if the keys must
+ * be counted again. A full table first *merges* the disks of a volume into one location, and then
+ * forgets keys.
+ *
+ * A key is *crowded* if it spans too few zones, and *doubtful* if a file was lost or corrupted on a
+ * working disk. After a disk is replaced, a *sweep* flags its keys as *suspect*. The loop tests run
+ * with a LARGE table and with a MEDIUM one.
+ */
 #include "master/repair/census/replica_sets.h"
 
 #include <stdio.h>
@@ -39,6 +50,7 @@ static void report_up(size_t volume, unsigned down)
     (void)volumes_checked(volumes, volume, &report);
 }
 
+/* A volume is down after it has missed two health checks. */
 static void report_down(size_t volume)
 {
     for (int i = 0; i < 2; i++)
@@ -46,6 +58,7 @@ static void report_down(size_t volume)
     ck_assert_int_eq(volumes_state(volumes, locations[volume][0]), VOLUME_DOWN);
 }
 
+/* Sets a volume's zone, and the state of the sweep for the volume as a whole. */
 static void set_facts(size_t volume, const char *zone, struct disk_facts whole)
 {
     struct volume_facts facts;
@@ -55,7 +68,9 @@ static void set_facts(size_t volume, const char *zone, struct disk_facts whole)
     ck_assert_int_eq(volumes_set(volumes, names[volume], &facts), ST_OK);
 }
 
-/* A few keys have too few replicas, two on one volume, a bad one, or are suspect. */
+/* Makes the next key of a seeded series. `oddity` makes a few keys special: 0 lacks a replica, 1
+ * has two on one volume, 2 has a corrupt one, and 3 and 4 became suspect before and after the
+ * sweep. With fragments of the code 2+1, 5 also has a replica, and 6 has a fragment twice. */
 static enum key_kind make_key(unsigned *seed, struct record_view *view, struct record *work)
 {
     int oddity = rand_r(seed) % 100;
@@ -75,6 +90,7 @@ static enum key_kind make_key(unsigned *seed, struct record_view *view, struct r
     return rand_r(seed) % 10 ? KEYS_OF_CLIENTS : KEYS_INTERNAL;
 }
 
+/* Makes the same keys again, counts each by itself, and compares the sums with `counts`. */
 static void assert_counts_are_right(void)
 {
     struct census_count right[KEY_KINDS] = {0};
@@ -109,6 +125,7 @@ static void assert_updates(void)
     assert_counts_are_right();
 }
 
+/* Counts all keys into a new table of this size, and checks the counts. */
 static void count_keys(size_t max_bytes)
 {
     unsigned seed = 1;
@@ -146,7 +163,7 @@ static void teardown(void)
     volumes_free(volumes);
 }
 
-START_TEST(volumes_fail_and_return)
+START_TEST(counts_follow_volumes_that_fail_and_return)
 {
     report_down(4);
     report_up(2, 1);
@@ -160,7 +177,8 @@ START_TEST(volumes_fail_and_return)
         report_down(i);
         assert_updates();
     }
-    ck_assert_uint_eq(counts[0].replicas[0] + counts[1].replicas[0], KEYS);
+    ck_assert_uint_eq(counts[KEYS_OF_CLIENTS].replicas[0] + counts[KEYS_INTERNAL].replicas[0],
+                      KEYS);
 
     report_up(1, 0);
     assert_updates();
@@ -171,22 +189,22 @@ START_TEST(coded_keys_follow_the_volumes)
 {
     has_fragments = true;
     count_keys(_i ? MEDIUM : LARGE);
-    ck_assert_uint_gt(counts[0].coded, KEYS / 2);
-    ck_assert_uint_gt(counts[0].crowded, KEYS / 4);
+    ck_assert_uint_gt(counts[KEYS_OF_CLIENTS].coded, KEYS / 2);
+    ck_assert_uint_gt(counts[KEYS_OF_CLIENTS].crowded, KEYS / 4);
     set_facts(4, "b", (struct disk_facts){0});
     assert_updates();
     for (size_t i = 1; i < VOLUMES; i++) {
         report_down(i);
         assert_updates();
     }
-    ck_assert_uint_gt(counts[0].replicas[0], KEYS * 3 / 4);
+    ck_assert_uint_gt(counts[KEYS_OF_CLIENTS].replicas[0], KEYS * 3 / 4);
 }
 END_TEST
 
-START_TEST(zones_change)
+START_TEST(counts_follow_a_change_of_zones)
 {
     count_keys(_i ? MEDIUM : LARGE);
-    ck_assert_uint_gt(counts[0].crowded, 0);
+    ck_assert_uint_gt(counts[KEYS_OF_CLIENTS].crowded, 0);
     set_facts(4, "b", (struct disk_facts){0});
     assert_updates();
     set_facts(4, "", (struct disk_facts){0});
@@ -194,18 +212,20 @@ START_TEST(zones_change)
 }
 END_TEST
 
-START_TEST(a_disk_is_replaced_and_swept)
+START_TEST(counts_follow_a_replaced_disk_until_its_sweep_ends)
 {
     count_keys(_i ? MEDIUM : LARGE);
     set_facts(4, "c", (struct disk_facts){.unswept = true});
     assert_updates();
-    ck_assert_uint_gt(counts[0].doubtful, KEYS / 3);
+    ck_assert_uint_gt(counts[KEYS_OF_CLIENTS].doubtful, KEYS / 3);
+
+    /* The table cannot know which keys the sweep has flagged. */
     set_facts(4, "c", (struct disk_facts){.swept_ms = SWEPT_MS});
     ck_assert(!replica_sets_update(sets, counts));
 }
 END_TEST
 
-START_TEST(one_disk_fails)
+START_TEST(counts_follow_one_disk_only_if_disks_are_not_merged)
 {
     count_keys(LARGE);
     report_up(3, 2);
@@ -242,12 +262,13 @@ int main(void)
     log_set_level(LOG_ERROR);
     TCase *tcase =
         suite_case(suite, "sets",
-                   (const TTest *const[]){one_disk_fails, disks_that_volumes_share_are_not_merged,
+                   (const TTest *const[]){counts_follow_one_disk_only_if_disks_are_not_merged,
+                                          disks_that_volumes_share_are_not_merged,
                                           keys_that_do_not_fit_are_counted, NULL});
-    tcase_add_loop_test(tcase, volumes_fail_and_return, 0, 2);
+    tcase_add_loop_test(tcase, counts_follow_volumes_that_fail_and_return, 0, 2);
     tcase_add_loop_test(tcase, coded_keys_follow_the_volumes, 0, 2);
-    tcase_add_loop_test(tcase, zones_change, 0, 2);
-    tcase_add_loop_test(tcase, a_disk_is_replaced_and_swept, 0, 2);
+    tcase_add_loop_test(tcase, counts_follow_a_change_of_zones, 0, 2);
+    tcase_add_loop_test(tcase, counts_follow_a_replaced_disk_until_its_sweep_ends, 0, 2);
     tcase_add_checked_fixture(tcase, setup, teardown);
     return suite_run(suite);
 }

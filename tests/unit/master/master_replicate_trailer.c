@@ -1,4 +1,15 @@
-/* Tests writes whose MD5 is computed by a hasher and sent to the volumes in a trailer. */
+/*
+ * Tests writes whose MD5 is computed by a hasher and sent to the volumes in a trailer.
+ *
+ * The write `rep` sends the object `big` to the first three of five candidate volumes, through a
+ * ring buffer of WINDOW bytes. The *hasher* is a job on a thread pool, which runs only when the
+ * test calls hash(). The *trailer* follows the object in the request's body.
+ *
+ * From replicate_fixture.h: takes_all() lets a volume read what is ready, and returns the number of
+ * bytes. stores() lets it respond with success and an MD5. check_results() has a letter for each
+ * candidate: Stored, Failed or Unused. `rooms` and `ends` count the callbacks for free space in the
+ * ring and for the end of the write.
+ */
 #include "common/protocol/headers.h"
 #include "common/protocol/trailer.h"
 #include "tests/flow/fakes/fake_pool.h"
@@ -6,6 +17,7 @@
 #include "tests/unit/rows.h"
 
 enum { LENGTH = BIG - 1000 }; /* The last slice and the last block are short. */
+/* Bytes are sent once BATCH of them have gathered, or after BATCH_WAIT_MS. */
 enum { BATCH = 255 * 1024, BATCH_WAIT_MS = 250 };
 
 static struct trailer expected;
@@ -40,7 +52,7 @@ static void hash(void)
     job->done(job->arg);
 }
 
-static void all_read(void)
+static void let_all_volumes_read(void)
 {
     for (size_t i = 0; i < spec.candidate_count; i++)
         if (call_to(locations[i]))
@@ -50,7 +62,7 @@ static void all_read(void)
 /* Supplies the object up to `end`. The last bytes are not hashed yet. */
 static void supply(size_t end)
 {
-    for (size_t given = 0; given < end; all_read()) {
+    for (size_t given = 0; given < end; let_all_volumes_read()) {
         hash();
         given += replicate_data(rep, big + given, end - given);
     }
@@ -73,7 +85,7 @@ START_TEST(the_trailer_follows_the_hashed_object)
     supply(LENGTH);
     if (row->hashes_early)
         hash(); /* The hasher finishes before the caller does. */
-    all_read();
+    let_all_volumes_read();
     ck_assert_uint_eq(call_to("v1:1")->got_len, LENGTH);
     replicate_end(rep);
     hash();
@@ -84,6 +96,7 @@ START_TEST(the_trailer_follows_the_hashed_object)
         struct trailer trailer;
         ck_assert_ptr_nonnull(strstr(call->fields, "Larder-Trailer: md5\n"));
         ck_assert_int_eq(call->spec.body_length, LENGTH + TRAILER_SIZE);
+        /* The trailer can be read in pieces. */
         ck_assert_uint_eq(call_reads(call, 5), 5);
         ck_assert_uint_eq(takes_all(locations[i]), TRAILER_SIZE - 5);
         ck_assert(memcmp(call->got, big, LENGTH) == 0);
@@ -105,7 +118,7 @@ START_TEST(bytes_stay_in_the_ring_until_they_are_hashed)
     start();
     ck_assert_uint_eq(replicate_data(rep, big, LENGTH), WINDOW);
     time_passes(BATCH_WAIT_MS);
-    all_read();
+    let_all_volumes_read();
     ck_assert_uint_eq(replicate_data(rep, big + WINDOW, 1), 0);
     time_passes(200000); /* The volumes are not blamed for the wait. */
     ck_assert_uint_eq(rooms + ends, 0);
@@ -127,6 +140,8 @@ START_TEST(bytes_are_sent_in_batches_or_after_a_wait)
 }
 END_TEST
 
+/* In the first run the client has announced another MD5, and in the second the last byte is
+ * missing. */
 START_TEST(a_wrong_or_short_object_gets_no_trailer)
 {
     size_t given = _i ? LENGTH - 1 : LENGTH;
@@ -136,7 +151,7 @@ START_TEST(a_wrong_or_short_object_gets_no_trailer)
     time_passes(BATCH_WAIT_MS);
     replicate_end(rep);
     hash();
-    all_read();
+    let_all_volumes_read();
     ck_assert_uint_eq(call_to("v1:1")->got_len, given);
     ck_ended(_i ? ST_PEER : ST_DIGEST);
 }
@@ -148,7 +163,7 @@ START_TEST(a_volume_must_confirm_the_md5)
     supply(LENGTH);
     replicate_end(rep);
     hash();
-    all_read();
+    let_all_volumes_read();
 
     /* A replica fails if its volume reports no MD5, another MD5, or a mismatch. */
     if (_i == 2)
@@ -165,7 +180,7 @@ END_TEST
 
 START_TEST(one_old_candidate_prevents_trailers)
 {
-    fake_volumes[4].features = 0;
+    fake_volumes[4].features = 0; /* The last candidate is only a spare. */
     start();
     ck_assert_ptr_null(strstr(call_to("v1:1")->fields, HEADER_TRAILER));
     ck_assert_int_eq(call_to("v1:1")->spec.body_length, LENGTH);

@@ -1,4 +1,10 @@
-/* What the access key of a restore may do in an ordinary bucket, and in a closed one. */
+/*
+ * What the access key of a restore may do in an ordinary bucket, and in a closed one.
+ *
+ * A restore with `larder offsite` creates each missing bucket with a policy that *closes* it, and
+ * replaces that policy in its last step. AS_USUAL means that the bucket's policy decides, as for
+ * any other access key.
+ */
 #include "master/buckets/restoring.h"
 #include "tests/unit/rows.h"
 

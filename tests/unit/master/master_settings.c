@@ -1,4 +1,10 @@
-/* The stored form of bucket settings, and the parser of the versioning state. */
+/*
+ * The stored form of bucket settings, and the parser of the versioning state.
+ *
+ * A bucket's settings are stored as one JSON object, with a number that rises with each change, and
+ * the document of each setting. If the master cannot understand all of it, the settings are
+ * *unknown*, and the requests that depend on them fail.
+ */
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,6 +15,7 @@
 
 static struct setting_error error;
 
+/* Decodes the settings, and checks that `error` is set exactly if they are unknown. */
 static struct bucket_settings *decode(const char *json, size_t len)
 {
     error = (struct setting_error){0};
@@ -18,7 +25,7 @@ static struct bucket_settings *decode(const char *json, size_t len)
     return settings;
 }
 
-START_TEST(versioning_documents)
+START_TEST(only_enabled_and_suspended_are_versioning_states)
 {
     static const struct {
         const char *content, *code;
@@ -80,6 +87,7 @@ START_TEST(random_values_come_back_or_are_unknown)
         ck_assert_str_eq(settings->text[SETTING_TAGS], xml.data);
         bucket_settings_release(settings);
 
+        /* Odd rounds truncate the value at a random byte, and even rounds change that byte. */
         size_t at = (size_t)rand_r(&seed) % json.len;
         json.data[at] = (char)rand_r(&seed);
         settings = decode(json.data, round % 2 ? at : json.len);
@@ -94,7 +102,8 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {versioning_documents, what_is_not_understood_is_unknown,
+    const TTest *const tests[] = {only_enabled_and_suspended_are_versioning_states,
+                                  what_is_not_understood_is_unknown,
                                   random_values_come_back_or_are_unknown, NULL};
     Suite *suite = suite_create("master_settings");
     suite_case(suite, "values", tests);

@@ -1,4 +1,10 @@
-/* The counts of requests are exact, bounded, and safe from invented names. */
+/*
+ * The counts of requests are exact, bounded, and safe from invented names.
+ *
+ * The master counts requests per access key and per bucket, in two tables with a row for each of
+ * TRAFFIC_NAMES names. Any other name counts in the extra row TRAFFIC_OTHERS. A bucket gets a row
+ * only if it exists. The master also keeps the latest TRAFFIC_REFUSALS refusals, newest first.
+ */
 #include <malloc.h>
 #include <stdio.h>
 #include <string.h>
@@ -14,6 +20,8 @@
 static uint64_t now = 30000000 * MINUTE;
 static struct traffic_report report;
 
+/* Counts one request that receives 10 bytes and sends 20. It is an error unless the bucket
+ * exists. */
 static void count(const char *access_key, const char *bucket, bool exists)
 {
     traffic_count(
@@ -48,6 +56,9 @@ static uint64_t requests(enum traffic_group group, const char *name)
     return 0;
 }
 
+/* Counts a request for each of the buckets with these numbers. If they exist, each has an access
+ * key of the same name. Also notes a refusal for each of the first 1,000 names, and for every 100th
+ * after them. */
 static void flood(unsigned from, unsigned to, bool exists)
 {
     for (unsigned i = from; i < to; i++) {
@@ -77,7 +88,9 @@ START_TEST(a_million_names_cost_no_more_than_a_thousand)
     size_t after = allocated();
     ck_assert_uint_le(after, before);
 
-    /* A known name is still counted, and a new name only if the table has a free row. */
+    /* A known name is still counted, and a new name only if the table has a free row. With invented
+     * names, the three rows are "photos", "later" and the others, or "gallery", "backup" and
+     * "nobody". */
     count("gallery", "photos", false);
     count("backup", "later", true);
     read_report(5);
@@ -104,6 +117,8 @@ START_TEST(unused_names_give_up_their_rows)
     count("late", "late", true);
     flood(500, 510, true);
 
+    /* The rows are those of the ten names in use, of "late", and of the others, which has
+     * "early". */
     read_report(60);
     ck_assert_uint_eq(report.groups[TRAFFIC_BY_BUCKET].count, 12);
     ck_assert_uint_eq(requests(TRAFFIC_BY_BUCKET, TRAFFIC_OTHERS), 1);
@@ -112,6 +127,9 @@ START_TEST(unused_names_give_up_their_rows)
 }
 END_TEST
 
+/* There is one request in each of 200 minutes. A report is read `later` minutes after the last, and
+ * covers the current minute and `minutes` before it. A negative `later` is a clock that was set
+ * back. */
 START_TEST(a_report_covers_its_minutes)
 {
     static const struct {
@@ -135,7 +153,8 @@ START_TEST(a_report_covers_its_minutes)
         ck_assert_uint_eq(report.minutes[TRAFFIC_MINUTES - 1][TRAFFIC_REQUESTS], !cases[i].later);
     }
 
-    /* The metrics escape the bucket's name, and never show an access key. */
+    /* The metrics escape the bucket's name, and never show an access key. They count all 200
+     * responses of 20 bytes. */
     SCOPED_BUF text = BUF_INIT;
     traffic_metrics(&text);
     ck_assert(strstr(text.data, "\nlarder_bucket_sent_bytes_total{bucket=\"a%20%22b%22\"} 4000\n"));
@@ -145,6 +164,8 @@ END_TEST
 
 START_TEST(a_persistent_client_hides_no_other_refusal)
 {
+    /* The first refusal has control characters and invalid UTF-8, which the report must not show.
+     * The next 1,000 differ only in their port and object, so they share one entry. */
     refuse("é\n\033\xff\xc2\x9b", NULL, "/\xff/\n");
     for (int i = 0; i < 1000; i++)
         refuse("ann", i % 2 ? "[::1]:1" : "[::1]:2", i % 2 ? "/b/last" : "/b/other");
@@ -177,6 +198,8 @@ START_TEST(adding_and_ranking_lose_no_request)
 {
     struct traffic_report part;
 
+    /* `part` has one request for each of the buckets 0 to 2. The report has those too, and one more
+     * for 2, for 3, and for nine buckets that do not exist. */
     flood(0, 3, true);
     traffic_read(&part, 5, now++);
     flood(2, 4, true);
@@ -186,12 +209,15 @@ START_TEST(adding_and_ranking_lose_no_request)
     traffic_report_add(&report, &part);
     struct traffic_rows *rows = &report.groups[TRAFFIC_BY_BUCKET];
 
-    /* The rows after the first two are added up as the others. */
+    /* The rows after the first two are added up as the others. Bucket 2 leads with three requests,
+     * and the second row has two, which leaves 12 of the 17. */
     traffic_rows_rank(rows, TRAFFIC_SENT, 2);
     ck_assert_uint_eq(rows->count, 3);
     ck_assert_str_eq(rows->list[0].name, "0000002");
     ck_assert_uint_eq(rows->list[0].figures[TRAFFIC_SENT], 60);
     ck_assert_uint_eq(requests(TRAFFIC_BY_BUCKET, TRAFFIC_OTHERS), 12);
+
+    /* Each of the 13 names has a refusal, and the oldest is in both reports. */
     ck_assert_uint_eq(report.refusal_count, 13);
     ck_assert_uint_eq(report.refusals[12].count, 2);
     wire_memory_free(&part.memory);
