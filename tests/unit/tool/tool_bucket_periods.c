@@ -20,6 +20,7 @@
 #define UPLOADS                                                                                    \
     "<AbortIncompleteMultipartUpload><DaysAfterInitiation>2</DaysAfterInitiation></"               \
     "AbortIncompleteMultipartUpload>"
+/* The rules that `larder bucket` writes to expire current objects, and old versions. */
 #define OWN(days)     RULE("larder-expire", ALL, CURRENT(days))
 #define OWN_OLD(days) RULE("larder-expire-old", ALL, MARKERS NONCURRENT(days, ""))
 
@@ -44,6 +45,7 @@ START_TEST(a_period_reaches_the_document_and_comes_back)
         {BUCKET_EXPIRE, "48h", OWN(2)},
         {BUCKET_RETENTION, "365 days", "<Days>365</Days>"},
         {BUCKET_RETENTION, "1y30d", "<Days>395</Days>"},
+        /* A period must be from 1 to 36,500 days. */
         {BUCKET_EXPIRE, "0", NULL},
         {BUCKET_EXPIRE, "6m", NULL},
         {BUCKET_EXPIRE, "36501", NULL},
@@ -51,6 +53,7 @@ START_TEST(a_period_reaches_the_document_and_comes_back)
     };
 
     FOR_EACH (row, rows) {
+        /* The bucket has earlier values, which the typed text must replace. */
         struct bucket_values typed = {.retention = RETENTION_COMPLIANCE,
                                       .retention_days = 5,
                                       .retention_years = 5,
@@ -87,6 +90,10 @@ END_TEST
 #define FOLDER RULE("larder-expire", "<Prefix>a/</Prefix>", CURRENT(3))
 #define FEW    RULE("few", ALL, NONCURRENT(7, "<NewerNoncurrentVersions>3</NewerNoncurrentVersions>"))
 
+/* A plain rule is enabled, selects all objects, and expires them by their age alone. `shown` is the
+ * expiry in days that is read from `before`, and `after` is the result of setting it to `wanted`. 0
+ * days means off. `old` selects the expiry of noncurrent versions. `is_in_the_way` says that
+ * another rule keeps the wanted value from taking effect. */
 START_TEST(an_expiry_replaces_only_the_plain_rules)
 {
     static const struct row {

@@ -1,15 +1,22 @@
-/* The redirect URI of the console's single sign-on, for each setting and address in the browser. */
+/*
+ * The redirect URI of the console's single sign-on, for each setting and address in the browser.
+ *
+ * The *setting* is the master's redirect URI, which is empty, a path or a URL, and is the name of
+ * each row. Its path must end with /sign-in/callback, or with MinIO's /oauth_callback, and must be
+ * safe as the path of a cookie.
+ */
 #include <string.h>
 
 #include "tests/unit/rows.h"
 #include "tools/larder/console/callback.h"
 
-START_TEST(valid_settings)
+START_TEST(a_valid_setting_gives_the_uri_and_its_path)
 {
     static const struct {
-        const char *name, *host;
-        bool secure, is_elsewhere;
-        const char *path, *uri; /* Without `uri`, the setting is sent unchanged. */
+        const char *name, *host; /* `host` is the browser's Host header. */
+        bool secure;             /* The browser uses TLS. */
+        bool is_elsewhere;       /* The URI's host or port differs from the browser's. */
+        const char *path, *uri;  /* Without `uri`, the setting is sent unchanged. */
     } rows[] = {
         {"", "a:1", false, false, "/sign-in/callback", "http://a:1/sign-in/callback"},
         {"/oauth_callback", "[::1]", true, false, "/oauth_callback",
@@ -37,7 +44,7 @@ START_TEST(valid_settings)
 }
 END_TEST
 
-START_TEST(invalid_settings)
+START_TEST(an_invalid_setting_is_refused)
 {
     static const struct {
         const char *name;
@@ -54,6 +61,7 @@ START_TEST(invalid_settings)
 
     FOR_EACH (row, rows) {
         struct callback callback = {0};
+        /* The function returns the reason for a refusal, or NULL. */
         ck_row(callback_locate(&callback, row->name, "a", false));
         buf_free(&callback.uri);
     }
@@ -62,7 +70,8 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {valid_settings, invalid_settings, NULL};
+    const TTest *const tests[] = {a_valid_setting_gives_the_uri_and_its_path,
+                                  an_invalid_setting_is_refused, NULL};
     Suite *suite = suite_create("tool/callback");
     (void)suite_case(suite, "callback", tests);
     return suite_run(suite);

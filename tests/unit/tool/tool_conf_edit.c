@@ -7,6 +7,8 @@
 #include "tests/unit/suite.h"
 #include "tools/larder/service/conf_edit.h"
 
+/* conf_edit_set() replaces all lines of an option with one. conf_edit_put() does too, but also
+ * accepts a list or an empty value, and replaces the bare lines NAME and no-NAME. */
 START_TEST(an_edit_changes_only_its_lines)
 {
     static const struct {
@@ -42,6 +44,7 @@ START_TEST(an_edit_changes_only_its_lines)
 }
 END_TEST
 
+/* An edit refuses a value by marking the buffer as failed. */
 START_TEST(a_value_cannot_add_items_or_lines)
 {
     static const char *const values[] = {"",    "/a,/b", "/a\nallow-loss", "/a\r", "/a\"",
@@ -65,6 +68,8 @@ START_TEST(a_comment_comes_and_goes)
     ck_assert(conf_edit_count_comments(&text, "disk1"));
     conf_edit_set_comment(&text, "disk1", false);
     ck_assert_str_eq(buf_text(&text), "# disk10\n");
+
+    /* A comment that ends with a space matches any text after it. */
     buf_adds(&text, "# remove a\r\n# remove b");
     ck_assert_uint_eq(conf_edit_count_comments(&text, "remove "), 2);
     conf_edit_set_comment(&text, "remove ", false);
@@ -72,6 +77,8 @@ START_TEST(a_comment_comes_and_goes)
 }
 END_TEST
 
+/* Each step adds or removes one path. `listed` has a bit for each path that the file should have,
+ * and `found` has one for each path that the parser returns. */
 START_TEST(the_parser_agrees_after_random_edits)
 {
     static const char *const paths[] = {"/a", "/a b", "/a #b", "/it's", "/a=b"};

@@ -1,4 +1,8 @@
-/* The rules by which `larder disk` and `larder join` accept or refuse a change. */
+/*
+ * The rules by which `larder disk` and `larder join` accept or refuse a change.
+ *
+ * A *refill* is the repair that gives a new or replaced disk its replicas.
+ */
 #include <stdio.h>
 
 #include "common/protocol/reports/store_status.h"
@@ -8,6 +12,8 @@
 #include "tools/larder/server/disks/membership.h"
 #include "tools/larder/service/disk_rules.h"
 
+/* `writable` is the value of ReadWritePaths= in the systemd unit, whose paths may be quoted and may
+ * have the prefixes '-' and '+'. */
 START_TEST(the_unit_limits_the_paths)
 {
     static const struct {
@@ -30,6 +36,9 @@ START_TEST(the_unit_limits_the_paths)
 }
 END_TEST
 
+/* Each path is on the root file system, and `expected` says that its disk seems not to be mounted.
+ * A mounted neighbor is another directory of the machine that is on another file system. The
+ * service's own state directory is never suspected. */
 START_TEST(the_root_file_system_suggests_a_missing_mount)
 {
     static const struct {
@@ -47,6 +56,9 @@ START_TEST(the_root_file_system_suggests_a_missing_mount)
 }
 END_TEST
 
+/* The three bits are the signs of missing replicas: a replaced disk whose keys are not all flagged
+ * yet, and the two counts of under-replicated keys. Without any sign, only a complete count
+ * (`whole`) that covers every shard (not `partial`) rules a refill out. */
 START_TEST(any_missing_replica_is_a_refill)
 {
     for (unsigned bits = 0; bits < 8; bits++) {
@@ -68,7 +80,9 @@ END_TEST
 
 START_TEST(absent_machines_limit_a_refill)
 {
-    /* Each letter is a volume of that machine, and a capital is down. The refill is on "a". */
+    /* Each letter is a volume of that machine, and a capital is down. The refill is on "a".
+     * `expected` is the number of replicas that it can reach, or 0 if no limit applies, or if "a"
+     * itself lacks a volume. */
     static const struct {
         const char *name, *volumes;
         unsigned replicas, expected;
@@ -100,6 +114,8 @@ START_TEST(absent_machines_limit_a_refill)
 }
 END_TEST
 
+/* The disk needs the smaller of its used space and the size of all objects, plus a reserve of 5% of
+ * its total size, but at most 1 GiB. */
 START_TEST(a_refill_needs_space_beside_the_old_files)
 {
     static const struct {
@@ -116,6 +132,9 @@ START_TEST(a_refill_needs_space_beside_the_old_files)
 }
 END_TEST
 
+/* `expected` says whether the store survives the loss of `lost` more disks. Together with those
+ * that are being given up, they must be fewer than the replicas, and at most the code's parity.
+ * Some volume must remain, and no rebalance may be due. */
 START_TEST(the_layout_decides_without_an_index)
 {
     static const struct {
@@ -146,6 +165,8 @@ START_TEST(the_layout_decides_without_an_index)
 }
 END_TEST
 
+/* The status lists the first `machines` of the two machines below, and `address` is the one that
+ * restarts. A machine is critical if the store would stop without it. */
 START_TEST(a_restart_interrupts_those_who_need_the_machine)
 {
     static const struct {

@@ -1,4 +1,10 @@
-/* What declares a machine's disks as encrypted, and which starts need that declaration. */
+/*
+ * What declares a machine's disks as encrypted, and which starts need that declaration.
+ *
+ * The setting encrypted-disks *declares* that the operator has encrypted the disks. A new store
+ * needs that declaration if MINIO_KMS_AUTO_ENCRYPTION is on, and a new disk needs it if a bucket
+ * has default encryption.
+ */
 #include "tests/unit/fake.h"
 #include "tests/unit/rows.h"
 #include "tools/larder/server/machine.h"
@@ -28,6 +34,7 @@ START_TEST(a_switch_has_many_spellings)
 }
 END_TEST
 
+/* Returns a list of settings in which encrypted-disks has this value, or an empty list for NULL. */
 static struct given *give(const char *value)
 {
     const struct option_spec option = {"encrypted-disks", .kind = OPTION_FLAG};
@@ -42,9 +49,13 @@ START_TEST(a_start_may_need_the_declaration)
     static struct {
         const char *name;
         enum { STARTS, WARNS, REFUSED } expected;
-        char minio[8], variable[8];
+        char minio[8]; /* The value of MINIO_KMS_AUTO_ENCRYPTION. */
+        /* encrypted-disks in the environment, as an option, and as a line of --volume-config. */
+        char variable[8];
         const char *option, *line;
-        bool exists, joins, needs_encryption, adds_disk;
+        bool exists, joins;    /* The machine has run before, or it has a store's token. */
+        bool needs_encryption; /* A bucket has default encryption. */
+        bool adds_disk;
     } rows[] = {
         {"nothing is expected", STARTS, .adds_disk = true},
         {"a new store", REFUSED, .minio = "on"},

@@ -1,4 +1,11 @@
-/* Tests what `larder verify` finds for a key, given its record and the files on the volumes. */
+/*
+ * Tests what `larder verify` finds for a key, given its record and the files on the volumes.
+ *
+ * A *record* is the index's entry for a key, and a *generation* numbers the key's versions. A
+ * *tombstone* on a volume marks the generations up to its own as deleted. *Garbage* is a file that
+ * the record lists for removal. Each test starts with a healthy key of generation 5, whose record
+ * is in `info`, and whose two files of 10 bytes are in `group`.
+ */
 #include "tools/larder/recovery/examine.h"
 
 #include <stdlib.h>
@@ -75,6 +82,7 @@ static void compare_as(const struct info *record)
     inventory_free(inventory);
 }
 
+/* Compares the record with the files, and expects exactly this one finding. */
 static void expect(enum problem problem, const char *location)
 {
     compare_as(&info);
@@ -90,7 +98,7 @@ static void expect_nothing(void)
     ck_assert_uint_eq(findings.count, 0);
 }
 
-START_TEST(all_is_well)
+START_TEST(a_healthy_key_has_no_findings)
 {
     expect_nothing();
     info.record.state = KEY_UNLINKED;
@@ -98,7 +106,7 @@ START_TEST(all_is_well)
 }
 END_TEST
 
-START_TEST(a_copy_is_missing)
+START_TEST(a_missing_replica_is_reported)
 {
     group.files.count = 1;
     expect(PROBLEM_MISSING, names[1]);
@@ -113,7 +121,7 @@ START_TEST(another_version_in_its_place_does_not_help)
 }
 END_TEST
 
-START_TEST(a_file_too_many)
+START_TEST(a_file_that_the_record_lacks_is_extra)
 {
     add_file(2, 5);
     expect(PROBLEM_EXTRA, names[2]);
@@ -139,7 +147,8 @@ START_TEST(without_a_record_every_file_is_extra)
 }
 END_TEST
 
-START_TEST(a_put_under_way_is_no_problem)
+/* Until a PUT is committed, its record lists the new files as garbage. */
+START_TEST(a_put_in_progress_is_no_problem)
 {
     info.record.state = KEY_PENDING;
     info.record.location_count = 0;
@@ -151,7 +160,9 @@ START_TEST(a_put_under_way_is_no_problem)
 }
 END_TEST
 
-START_TEST(sizes)
+/* A file's `expected` is the size in its attributes. Without that, the replicas are compared with
+ * each other. */
+START_TEST(a_replica_of_the_wrong_size_is_reported)
 {
     group.files.items[1].size = 9;
     expect(PROBLEM_SIZE, names[1]);
@@ -166,7 +177,7 @@ START_TEST(sizes)
 }
 END_TEST
 
-START_TEST(md5s)
+START_TEST(a_replica_with_another_md5_is_reported)
 {
     memcpy(group.files.items[0].md5, MD5_B, sizeof MD5_B);
     expect(PROBLEM_MD5, names[0]);
@@ -184,14 +195,14 @@ START_TEST(without_an_md5_in_the_index_copies_are_compared)
 }
 END_TEST
 
-START_TEST(few_copies)
+START_TEST(an_under_replicated_key_is_reported)
 {
     info.record.under_replicated = true;
     expect(PROBLEM_UNDER_REPLICATED, "");
 }
 END_TEST
 
-START_TEST(a_tombstone_over_a_live_version)
+START_TEST(a_tombstone_that_covers_the_live_version_is_reported)
 {
     add_tombstone(4);
     expect_nothing();
@@ -211,7 +222,7 @@ START_TEST(a_tombstone_of_a_deleted_key_is_as_it_should_be)
 }
 END_TEST
 
-START_TEST(namings_that_agree_are_one)
+START_TEST(the_naming_scheme_matters_only_if_the_file_names_differ)
 {
     teardown();
     setup_key("/key", 0);
@@ -221,11 +232,11 @@ START_TEST(namings_that_agree_are_one)
     setup_key("/k?k?k?", 0); /* For this key, the two namings differ. */
     info.record.naming = NAMING_MKV;
     compare_as(&info);
-    ck_assert_uint_eq(findings.count, 4);
+    ck_assert_uint_eq(findings.count, 4); /* Both replicas are missing, and both files are extra. */
 }
 END_TEST
 
-START_TEST(nothing_is_said_of_what_was_not_looked_at)
+START_TEST(an_excluded_location_has_no_findings)
 {
     unseen = names[1];
     group.files.count = 1;
@@ -233,7 +244,13 @@ START_TEST(nothing_is_said_of_what_was_not_looked_at)
 }
 END_TEST
 
-/* The texts are in the notation of recovery_notation.h. */
+/* The texts are in the notation of recovery_notation.h. A number is a generation. A and B are two
+ * contents, E is the empty one, and a file without any of them has no attributes. "a" is a replica
+ * on the volume a:1, and "a2" is fragment 2 of the code 2+1 there. The volume d:1 is excluded.
+ *
+ * In the findings, "few" means under-replicated, and "lacks N" names a fragment that would help an
+ * unreadable object. "report" means that the record must be corrected, and is followed by the files
+ * that it should mark as bad. */
 static const struct row {
     const char *name, *record, *files, *findings;
 } rows[] = {
@@ -303,21 +320,21 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {all_is_well,
-                                  a_copy_is_missing,
+    const TTest *const tests[] = {a_healthy_key_has_no_findings,
+                                  a_missing_replica_is_reported,
                                   another_version_in_its_place_does_not_help,
-                                  a_file_too_many,
+                                  a_file_that_the_record_lacks_is_extra,
                                   an_old_version_is_extra_unless_it_is_to_be_removed,
                                   without_a_record_every_file_is_extra,
-                                  a_put_under_way_is_no_problem,
-                                  sizes,
-                                  md5s,
+                                  a_put_in_progress_is_no_problem,
+                                  a_replica_of_the_wrong_size_is_reported,
+                                  a_replica_with_another_md5_is_reported,
                                   without_an_md5_in_the_index_copies_are_compared,
-                                  few_copies,
-                                  a_tombstone_over_a_live_version,
+                                  an_under_replicated_key_is_reported,
+                                  a_tombstone_that_covers_the_live_version_is_reported,
                                   a_tombstone_of_a_deleted_key_is_as_it_should_be,
-                                  namings_that_agree_are_one,
-                                  nothing_is_said_of_what_was_not_looked_at,
+                                  the_naming_scheme_matters_only_if_the_file_names_differ,
+                                  an_excluded_location_has_no_findings,
                                   files_give_their_findings,
                                   NULL};
     Suite *suite = suite_create("tool/examine");

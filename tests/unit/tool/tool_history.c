@@ -1,4 +1,16 @@
-/* Tests under which keys a rebuild or a reconciliation stores the versions of an object. */
+/*
+ * Tests under which keys a rebuild or a reconciliation stores the versions of an object.
+ *
+ * A scan finds the files of one version at a time, under its *home key*. That is the object's key
+ * for the null version, and otherwise a key with the version's ID: "6v" is an object of generation
+ * 6, and "7d" is a delete marker. "6s" is the *sidecar* of generation 6, which holds later changes
+ * to its tags and lock.
+ *
+ * The index may keep a version under its *alternate key* instead. The newest version moves to the
+ * object's key unless it is a delete marker. The null version moves to the key "null" if it is a
+ * delete marker or is not the newest. A rebuild has no earlier index, whereas a reconciliation
+ * stores only what differs from the earlier one.
+ */
 #include "common/base/buf.h"
 #include "tests/unit/tool/recovery_notation.h"
 #include "tests/unit/tool/resolve_fixture.h"
@@ -7,8 +19,11 @@
 static struct inventory *inventory;
 static struct recovery_history history;
 static struct key object;
-static struct buf stored; /* The entries, as "WHERE=WHAT" with a '+' if the next one is linked. */
+static struct buf stored; /* A description of the entries that were stored. */
 
+/* Describes an entry as WHERE=NAMING:GENERATION. WHERE is a version's ID, or "key" for the object's
+ * key. The naming is "larder" for a null version, and nothing follows the '=' if the entry has no
+ * files. A '+' means that the next entry is in the same commit. */
 static enum status store(void *arg UNUSED, const struct history_entry *entry)
 {
     const struct record *record = entry->record;
@@ -24,6 +39,8 @@ static enum status store(void *arg UNUSED, const struct history_entry *entry)
     return ST_OK;
 }
 
+/* Begins the history of one object in a store with the volumes a:1 and b:1. The scan skips
+ * `excluded`, unless that is NULL. */
 static void begin(const char *excluded)
 {
     const struct option_list all = {(char **)(void *)volumes, 2};
@@ -44,7 +61,8 @@ static void file(uint64_t generation, enum naming naming)
     copy->size = naming_is_marker(naming) ? 0 : 10;
 }
 
-/* Passes the current group to the history, under the home key of the version `name`. */
+/* Passes the current group to the history, under the home key of the version `name`. `earlier` has
+ * the records of the earlier index under the home key and the alternate key. */
 static void add(const char *name, const struct version_records *earlier)
 {
     struct version_id id;
@@ -65,6 +83,7 @@ static void end(void)
     end_key();
 }
 
+/* Finishes the history, compares the stored entries, and frees everything. */
 static void expect(const char *entries)
 {
     ck_assert_int_eq(history_finish(&history, ST_OK), ST_OK);
@@ -72,6 +91,7 @@ static void expect(const char *entries)
     end();
 }
 
+/* Decodes a record as the index stores it: "L1 STATE GENERATION NAMING MD5 LOCATION". */
 static struct record record_of(const char *text)
 {
     struct record record = {0};
@@ -175,7 +195,13 @@ START_TEST(versions_on_an_excluded_volume_are_kept_when_they_move)
 }
 END_TEST
 
-/* The texts are in the notation of recovery_notation.h, for a store with one replica. */
+/* The texts are in the notation of recovery_notation.h, for a store with one replica. A number is a
+ * generation. A and B are two contents, E is the empty one, and a file without any of them has no
+ * attributes. "a" is a replica on the volume a:1, and "a2" is fragment 2 of the code 2+1 there. A
+ * file dates from the time 1000, or from after the index's backup if it is "new". "quarantined" and
+ * "needed" files were set aside as corrupt. In a record, "few" means under-replicated, "garbage"
+ * lists files to remove, and "holder" and "maybe" list the volumes that have, or may have, the
+ * tombstone. */
 static const struct row {
     const char *name;
     struct {
@@ -183,8 +209,9 @@ static const struct row {
         const char *home, *alternate; /* The records in the earlier index. */
     } scan[4];
     const char *entries; /* See describe_entry(). */
-    unsigned lost;
-    bool has_index, has_exclusions;
+    unsigned lost;       /* The number of lost sidecars and settings that matter. */
+    bool has_index;      /* There is an earlier index. */
+    bool has_exclusions; /* The scan skips the volume b:1. */
 } rows[] = {
     {"a later null version stays current",
      .scan = {{"/b/k", .files = "7 A a"}, {"6v", .files = "6 B version a"}},
@@ -331,6 +358,9 @@ static const struct row {
      .has_index = true, .has_exclusions = true, .entries = "uncertain; 6s: live 0 A a;"},
 };
 
+/* Describes an entry as "KEY FLAGS: RECORD;". "reread" means that the key's metadata in the index
+ * may be outdated, "known" that the earlier index has the version, and "linked" that the next entry
+ * is in the same commit. */
 static enum status describe_entry(void *arg UNUSED, const struct history_entry *entry)
 {
     struct key key;
@@ -347,6 +377,7 @@ static enum status describe_entry(void *arg UNUSED, const struct history_entry *
     return ST_OK;
 }
 
+/* Notes a key that is kept although it may be old. */
 static void describe_uncertain(void *arg UNUSED, const struct key *key UNUSED)
 {
     buf_adds(&stored, " uncertain;");

@@ -1,4 +1,10 @@
-/* Tests how an import compares the lifecycle rules of the source with larder's. */
+/*
+ * Tests how an import compares the lifecycle rules of the source with larder's.
+ *
+ * An imported object keeps its time, so a rule can expire it as soon as it arrives. That is DUE if
+ * the object has expired by the rules of both stores. It is PREMATURE if larder would delete an old
+ * object earlier than the source would.
+ */
 #include "common/format/xml.h"
 #include "tests/unit/suite.h"
 #include "tools/larder/import/description.h"
@@ -19,7 +25,8 @@
 #define DAY_MS 86400000ULL
 #define NOW_MS (20000 * DAY_MS + DAY_MS / 2)
 
-/* The object is "logs/a". It has 100 bytes, and the tag temp=yes. */
+/* The object is "logs/a". It has 100 bytes, and the tag temp=yes. It is now noon, and a period ends
+ * at the following midnight, so a rule of 30 days has not yet expired an object of that age. */
 static const struct {
     const char *name, *source, *larder;
     uint64_t age_days;
@@ -80,7 +87,9 @@ START_TEST(larder_must_not_expire_what_the_source_keeps)
 END_TEST
 
 static const struct {
-    const char *source, *carried, *named;
+    const char *source;  /* The source's document. */
+    const char *carried; /* The document with only the rules that larder accepts. */
+    const char *named;   /* How the message names the refused rule, or "" if there is none. */
 } selections[] = {
     {DOCUMENT(AFTER(30) "<ExpiryUpdatedAt>now</ExpiryUpdatedAt>"), DOCUMENT(AFTER(30)), ""},
     {DOCUMENT(RULE("all", "", ALL_VERSIONS) AFTER(30)), DOCUMENT(AFTER(30)), "rule 'all': "},

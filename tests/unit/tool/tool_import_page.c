@@ -9,6 +9,8 @@ START_TEST(a_key_is_read_exactly_or_marked)
 {
     unsigned seed = 1;
     for (int round = 0; round < 1000; round++) {
+        /* Odd rounds have a short key, and even rounds one near KEY_MAX. In every fifth round, the
+         * key may have a NUL. */
         char key[KEY_MAX + 8] = "";
         size_t len = (size_t)rand_r(&seed) % 8 + (round % 2 ? 0 : KEY_MAX - 4);
         struct buf text = BUF_INIT;
@@ -23,7 +25,7 @@ START_TEST(a_key_is_read_exactly_or_marked)
             &text,
             "</Key><Size>7</Size></Contents><EncodingType>url</EncodingType></ListBucketResult>");
 
-        /* A key is marked if it is empty, too long, or has a NUL. */
+        /* A key is marked as not storable if it is empty, too long, or has a NUL. */
         ck_assert(import_page_parse(&page, text.data, text.len) && import_page_next(&page, &entry));
         ck_assert(entry.is_storable == (len && len <= KEY_MAX && strlen(key) == len));
         ck_assert(!entry.is_storable || !strcmp(entry.key, key));
@@ -37,6 +39,8 @@ START_TEST(a_key_is_read_exactly_or_marked)
 }
 END_TEST
 
+/* These pages are refused: one is no listing, one does not say whether it is the last, and one is
+ * truncated but does not say where to continue. */
 START_TEST(a_page_must_end_the_listing_or_continue_it)
 {
     const char *const texts[] = {

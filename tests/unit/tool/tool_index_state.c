@@ -1,4 +1,16 @@
-/* The state of a machine's index: which one each record has, and how each event changes it. */
+/*
+ * The state of a machine's index: which one each record has, and how each event changes it.
+ *
+ * The *record* (`members`) is what a machine has saved about its store. It includes the *roster*,
+ * which lists the machines and names the store's current *log* of changes. The *founder* runs the
+ * only master, or has begun the cluster's log. The index is in one of these states:
+ *
+ * - OWN: it began the roster's log, or the store has no roster yet.
+ * - COPY: it follows that log, and comes from another master.
+ * - DETACHED: it is absent, or not known to belong to that log.
+ * - LOST: the only index is gone, and must be rebuilt from the volumes.
+ * - TAKING_OVER: the same, on a machine that is to replace the sole master.
+ */
 #include <netinet/in.h>
 #include <signal.h>
 #include <stdio.h>
@@ -43,6 +55,8 @@ static struct roster *new_roster(enum roster_mode mode, uint64_t log, const char
     return roster;
 }
 
+/* Gives the machine a new record. `index_log` is the log to which its index belongs, or 0. `joined`
+ * says that the machine has joined another machine's store. */
 static void reset(struct roster *roster, uint64_t index_log, bool joined)
 {
     roster_free(members.roster);
@@ -95,7 +109,8 @@ START_TEST(a_sole_master_rebuilds_and_is_later_outranked)
     expect(INDEX_STATE_OWN);
     ck_assert_int_eq(machine.absence, ABSENCE_NONE);
 
-    /* When another machine becomes the master, this one is outranked. */
+    /* When another machine becomes the master, this one is outranked: the store has continued
+     * without its index. */
     index_state_follow_roster(&machine, new_roster(ROSTER_SINGLE, LOG + 2, "other"));
     expect(INDEX_STATE_DETACHED);
     ck_assert_int_eq(machine.absence, ABSENCE_OUTRANKED);
@@ -124,6 +139,8 @@ START_TEST(a_member_fetches_a_copy_and_goes_on_alone)
 }
 END_TEST
 
+/* The founder's port is free, so the takeover continues under the first roster, and this machine
+ * takes the founder's place. */
 START_TEST(a_takeover_ends_if_a_cluster_has_formed)
 {
     reset(NULL, 0, true);
@@ -137,6 +154,7 @@ START_TEST(a_takeover_ends_if_a_cluster_has_formed)
 }
 END_TEST
 
+/* main() has made a socket listen on the port of "self". */
 START_TEST(a_takeover_ends_if_the_port_of_the_founder_is_in_use)
 {
     reset(NULL, 0, true);
@@ -146,6 +164,8 @@ START_TEST(a_takeover_ends_if_the_port_of_the_founder_is_in_use)
 }
 END_TEST
 
+/* A roster has a mode, a log and one of two founders. A record has a roster or none, the log of its
+ * index, and five flags, which give 32 combinations. */
 enum { ROSTERS = MODES * LOGS * 2, RECORDS = (ROSTERS + 1) * LOGS * 32 };
 
 /* Returns NULL for the number ROSTERS. */
@@ -199,6 +219,7 @@ START_TEST(no_record_and_no_roster_causes_an_abort)
 }
 END_TEST
 
+/* main() expects this test to end with SIGABRT. */
 START_TEST(a_machine_that_has_an_index_must_not_take_over)
 {
     reset(NULL, 0, false);

@@ -1,4 +1,10 @@
-/* Compares the forecast with worked examples, and with stores that real placement has filled. */
+/*
+ * Compares the forecast with worked examples, and with stores that real placement has filled.
+ *
+ * The *forecast* estimates how much more data the store can accept. Placement follows the volumes'
+ * weights and zones rather than their free space, so that is often less than the free space divided
+ * by the number of replicas.
+ */
 #include "master/volumes/placement/forecast.h"
 
 #include <stdio.h>
@@ -33,7 +39,7 @@ static void add(struct volumes *volumes, const struct sample *list, size_t i, un
     (void)snprintf(name, sizeof name, "%zu:1", i);
     ck_assert(!volumes_facts(volumes, name, &facts));
     ck_assert_ptr_null(zoning_parse_zone(&facts.zoning, list[i].zone ? list[i].zone : ""));
-    facts.zoning.weight = list[i].weight * 1000000ULL;
+    facts.zoning.weight = list[i].weight * 1000000ULL; /* Weights are in millionths. */
     facts.draining = list[i].condition == DRAINING;
     ck_assert_int_eq(volumes_set(volumes, name, &facts), ST_OK);
     struct volume_report report = {.address = name, .responded = list[i].condition != DOWN};
@@ -65,7 +71,10 @@ static struct volumes *store_of(const struct sample *list, unsigned replicas)
 }
 
 static const struct {
-    unsigned wanted, replicas, units, units_in_zones;
+    unsigned wanted; /* The value of --replicas. A majority of them is the minimum. */
+    /* The forecast: the replicas that a new object gets, the size of the objects that still fit,
+     * and the part of that size whose replicas span as many zones as they should. */
+    unsigned replicas, units, units_in_zones;
     struct sample list[VOLUMES_MAX];
 } examples[] = {
     {1, 1, 400, 400, {{.space = {100}}, {.space = {300}}}},
@@ -76,6 +85,7 @@ static const struct {
     {2, 2, 50, 50, {{.space = {100}}, {.space = {100}, .shares_with = 1}}},
     /* The second volume stops earlier, because its reserve is larger. */
     {2, 2, 20, 20, {{.space = {100}}, {.space = {40}, .shares_with = 1}}},
+    /* Only 100 units can have a replica in each zone, and none can while zone "a" is down. */
     {2, 2, 950, 100, {{.space = {100}, "a"}, {.space = {900}, "b"}, {.space = {900}, "b"}}},
     {2,
      2,
@@ -83,13 +93,14 @@ static const struct {
      0,
      {{.space = {100}, "a", .condition = DOWN}, {.space = {900}, "b"}, {.space = {900}, "b"}}},
     {2, 2, 100, 100, {{.space = {100}}, {.space = {100}}, {.space = {900}, .condition = DRAINING}}},
+    /* With a volume down, objects get fewer replicas, or none if that is below the minimum. */
     {3, 2, 100, 100, {{.space = {100}}, {.space = {200}}, {.space = {900}, .condition = DOWN}}},
     {2, 0, 0, 0, {{.space = {100}}, {.space = {900}, .condition = DOWN}}},
     /* Half of the keys belong on the small disk. */
     {1, 1, 200, 200, {{.space = {100, 900}}}},
 };
 
-START_TEST(worked_examples)
+START_TEST(the_forecast_matches_the_worked_examples)
 {
     for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) {
         unsigned wanted = examples[i].wanted;
@@ -108,6 +119,7 @@ START_TEST(worked_examples)
 }
 END_TEST
 
+/* A plain WebDAV server does not report its file systems. */
 START_TEST(nothing_is_forecast_for_a_webdav_server)
 {
     const struct sample list[VOLUMES_MAX] = {{.space = {100}},
@@ -124,6 +136,8 @@ struct filling {
     unsigned used[VOLUMES_MAX * DISKS];
 };
 
+/* Returns the file system of a location such as "3:1/sv01", which is the second disk of volume
+ * 3. */
 static size_t locate(const struct filling *filling, const struct ranked *location)
 {
     return file_system_of(filling->list, (size_t)(location->location[0] - '0'),
@@ -199,7 +213,7 @@ int main(void)
     Suite *suite = suite_create("master_forecast");
     log_set_level(LOG_ERROR);
     (void)suite_case(suite, "forecast",
-                     (const TTest *const[]){worked_examples,
+                     (const TTest *const[]){the_forecast_matches_the_worked_examples,
                                             nothing_is_forecast_for_a_webdav_server,
                                             placement_fills_what_was_forecast, NULL});
     return suite_run(suite);

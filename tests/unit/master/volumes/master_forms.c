@@ -1,4 +1,13 @@
-/* Compares the margins of forms with brute force, and checks which codes a store can hold. */
+/*
+ * Compares the margins of forms with brute force, and checks which codes a store can hold.
+ *
+ * A *form* is one way in which an object is stored: as replicas (NO_CODE), or as the K+M fragments
+ * of an erasure code, of which any K suffice. A form is *complete* if it has all its files on
+ * different volumes, and no zone has more than M fragments unless that is unavoidable. Its
+ * *redundancy* is the fewest volumes, disks or zones whose failure makes it unreadable, and its
+ * *margin* is one less. The bit mask `usable` says which files count. A bare 3 or 5 among the
+ * arguments is --replicas.
+ */
 #include "master/volumes/forms.h"
 
 #include <stdio.h>
@@ -103,7 +112,8 @@ static bool is_complete(struct code code, const char *places)
     return add_form(code, places).complete;
 }
 
-/* Lets every set of domains fail. */
+/* Lets every set of volumes, disks or zones fail, and returns the size of the smallest set that
+ * makes the form unreadable. */
 static unsigned brute_force(enum domain_kind kind, uint64_t usable, struct code code)
 {
     unsigned fewest = VOLUMES_MAX;
@@ -128,6 +138,8 @@ START_TEST(margins_match_brute_force)
         unsigned fragments = code_fragments(codes[0]);
         uint64_t usable = ALL_FILES;
 
+        /* Add every fragment, usually on a volume of its own. Then add random further fragments and
+         * replicas, and make up to four files unusable. */
         for (unsigned i = 0; i < fragments; i++)
             add_file(below(8) ? i : below(volumes_count(volumes)), codes[0], i + 1);
         for (unsigned left = below(FILES_MAX - fragments); left; left--)
@@ -200,8 +212,8 @@ END_TEST
 START_TEST(the_best_form_is_complete_or_survives_most)
 {
     static const struct {
-        uint64_t usable; /* The first octal digit is for the replicas. */
-        bool coded;
+        uint64_t usable; /* One octal digit for the three replicas, and one for the fragments. */
+        bool coded;      /* The fragments are the best form. Replicas win a tie. */
     } cases[] = {{077, false}, {037, true}, {033, false}, {013, false},
                  {011, false}, {003, true}, {001, true}};
     make_store("abc", false);
@@ -212,7 +224,7 @@ START_TEST(the_best_form_is_complete_or_survives_most)
 }
 END_TEST
 
-static void assert_waits(struct code code, const char *reason)
+static void assert_does_not_fit(struct code code, const char *reason)
 {
     ck_assert(!code_fit_check(volumes, code, 3, why));
     ck_assert_msg(strstr(why, reason), "%s", why);
@@ -227,26 +239,27 @@ START_TEST(a_store_says_why_it_cannot_hold_a_code)
     ck_assert(code_fit_check(volumes, CODE(4, 2), 3, why));
 
     /* A code needs enough volumes, enough replicas and recent servers. */
-    assert_waits(CODE(8, 2), "has only 6; add volumes, or use --erasure 4+2 or --erasure off");
-    assert_waits(CODE(3, 3), "needs --replicas 4");
+    assert_does_not_fit(CODE(8, 2),
+                        "has only 6; add volumes, or use --erasure 4+2 or --erasure off");
+    assert_does_not_fit(CODE(3, 3), "needs --replicas 4");
     report(0, VOLUME_UP, 0);
-    assert_waits(CODE(2, 1), "node0:1 runs a larder-volume that is too old");
+    assert_does_not_fit(CODE(2, 1), "node0:1 runs a larder-volume that is too old");
 
     /* With two zones, the message says what the zones allow. */
     make_store("aaabbb", false);
-    assert_waits(CODE(4, 2), "--erasure 2+2");
-    assert_waits(CODE(2, 1), "at most 1 in each zone");
+    assert_does_not_fit(CODE(4, 2), "--erasure 2+2");
+    assert_does_not_fit(CODE(2, 1), "at most 1 in each zone");
 
     /* With three zones, 2+1 fits while the smallest zone is up. */
     make_store("aaabbc", false);
     ck_assert_double_eq_tol((double)forecast_coded_space(volumes, &CODE(2, 1)), 2 * SPACE, 100);
     ck_assert(code_fit_check(volumes, CODE(2, 1), 3, why));
     report(5, VOLUME_DOWN, FEATURE_FRAGMENTS);
-    assert_waits(CODE(2, 1), "1 of the store's 6 cannot accept fragments now");
+    assert_does_not_fit(CODE(2, 1), "1 of the store's 6 cannot accept fragments now");
 }
 END_TEST
 
-START_TEST(a_set_holds_any_code)
+START_TEST(a_code_set_returns_its_codes_and_omits_replicas)
 {
     code_set set = code_set_of(CODE(8, 4)) | code_set_of(NO_CODE) | code_set_of(CODE(2, 1));
     struct code code;
@@ -280,6 +293,7 @@ static void make_store_with_disks(enum volume_state sv00)
     (void)volumes_checked(volumes, 0, &check);
 }
 
+/* Only the 10 free bytes of the file system with sv00 and sv01 count, and they count once. */
 START_TEST(a_root_disk_without_objects_adds_no_space)
 {
     make_store_with_disks(VOLUME_UP);
@@ -291,6 +305,8 @@ END_TEST
 START_TEST(a_file_system_counts_although_its_first_disk_is_lost)
 {
     make_store_with_disks(VOLUME_DOWN);
+    /* Take away the space of the volume's own directory, and mark sv00 as lost. sv01 still has the
+     * 10 bytes of their shared file system. */
     struct volume *volume = volumes->list[0];
     volume->subvolumes[0].usable = volume->subvolumes[0].total = 0;
     volume->subvolumes[1].lost = true;
@@ -311,12 +327,12 @@ int main(void)
     log_set_level(LOG_ERROR);
     TCase *tcase = suite_case(
         suite, "forms",
-        (const TTest *const[]){margins_match_brute_force, placement_keeps_the_promise_of_a_code,
-                               completeness_needs_volumes_and_zones,
-                               the_best_form_is_complete_or_survives_most,
-                               a_store_says_why_it_cannot_hold_a_code, a_set_holds_any_code,
-                               a_root_disk_without_objects_adds_no_space,
-                               a_file_system_counts_although_its_first_disk_is_lost, NULL});
+        (const TTest *const[]){
+            margins_match_brute_force, placement_keeps_the_promise_of_a_code,
+            completeness_needs_volumes_and_zones, the_best_form_is_complete_or_survives_most,
+            a_store_says_why_it_cannot_hold_a_code, a_code_set_returns_its_codes_and_omits_replicas,
+            a_root_disk_without_objects_adds_no_space,
+            a_file_system_counts_although_its_first_disk_is_lost, NULL});
     tcase_add_checked_fixture(tcase, NULL, teardown);
     return suite_run(suite);
 }

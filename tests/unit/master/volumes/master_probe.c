@@ -18,13 +18,14 @@ static struct volume_report report_of(const char *text)
     return report;
 }
 
-START_TEST(a_volume_of_ours_says_how_it_is)
+START_TEST(a_larder_volume_reports_its_id_space_and_disks)
 {
     struct volume_report report = report_of(
         "{\"server\":\"larder-volume\",\"id\":\"" ID "\",\"free\":5,\"total\":9,\"subvolumes\":{"
         "\"sv00\":{\"state\":\"up\",\"free\":1,\"total\":2,\"errors\":3},"
         "\"sv01\":{\"state\":\"full\"},\"sv02\":{\"state\":\"read-only\"},"
         "\"sv03\":{\"state\":\"missing\"},\"sv04\":{\"state\":\"on fire\"},\"\":{}}}");
+    /* These are the states of sv00 to sv04, and of "", which is the volume's own directory. */
     static const enum volume_state states[] = {VOLUME_UP,   VOLUME_FULL, VOLUME_READ_ONLY,
                                                VOLUME_DOWN, VOLUME_DOWN, VOLUME_UP};
 
@@ -46,7 +47,7 @@ START_TEST(a_volume_of_ours_says_how_it_is)
 }
 END_TEST
 
-START_TEST(any_other_answer_is_a_plain_volume)
+START_TEST(any_other_response_means_a_webdav_server)
 {
     static const char *const texts[] = {"", "<html>nginx</html>", "[1,2]", NOT_OURS,
                                         "{\"server\":7}"};
@@ -59,7 +60,7 @@ START_TEST(any_other_answer_is_a_plain_volume)
 }
 END_TEST
 
-START_TEST(nonsense_does_no_harm)
+START_TEST(invalid_members_are_ignored_or_truncated)
 {
     struct volume_report report =
         report_of("{\"server\":\"larder-volume\",\"id\":\"short\",\"free\":\"x\",\"subvolumes\":{"
@@ -73,8 +74,9 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_volume_of_ours_says_how_it_is,
-                                  any_other_answer_is_a_plain_volume, nonsense_does_no_harm, NULL};
+    const TTest *const tests[] = {a_larder_volume_reports_its_id_space_and_disks,
+                                  any_other_response_means_a_webdav_server,
+                                  invalid_members_are_ignored_or_truncated, NULL};
     Suite *suite = suite_create("master_probe");
     suite_case(suite, "probe", tests);
     return suite_run(suite);

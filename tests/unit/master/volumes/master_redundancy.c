@@ -1,4 +1,10 @@
-/* Compares the promised redundancy of new objects with the locations that placement chooses. */
+/*
+ * Compares the promised redundancy of new objects with the locations that placement chooses.
+ *
+ * An object's *redundancy* is the number of volumes, disks and zones that hold its replicas. The
+ * *promise* is the lowest redundancy that redundancy_get_outlook() predicts for a new object. The
+ * last two arguments of that function are --replicas and --min-replicas.
+ */
 #include "master/volumes/placement/redundancy.h"
 
 #include <stdio.h>
@@ -64,6 +70,8 @@ START_TEST(placement_keeps_the_promise)
         int zone_count = rand_r(&seed) % 4;
         for (int left = 1 + rand_r(&seed) % VOLUMES_MAX; left > 0; left--) {
             const char *zone = zone_count ? zones[rand_r(&seed) % zone_count] : "";
+            /* Each volume is on one of three file systems. Unless zones share them, each zone has
+             * its own three. */
             uint64_t machine = zones_share ? 0 : (uint64_t)zone[0];
             add(volumes, zone, 10 * machine + 1 + (uint64_t)rand_r(&seed) % 3);
         }
@@ -80,6 +88,8 @@ START_TEST(placement_keeps_the_promise)
 }
 END_TEST
 
+/* The volume has the address "node0:1" and runs on "Host". A row says whether its zone counts as
+ * the name of that machine. */
 START_TEST(only_host_names_are_machines)
 {
     static const struct {
@@ -99,10 +109,13 @@ END_TEST
 START_TEST(nothing_is_promised_about_unknown_zones_and_disks)
 {
     struct volumes *volumes = volumes_new(1, 600000);
+    /* One volume is fewer than the minimum of two, so no object can be stored. */
     add(volumes, "a", 1);
     struct redundancy_outlook outlook = redundancy_get_outlook(volumes, 3, 2);
     ck_assert(outlook.zoned && outlook.disks_known);
     ck_assert_uint_eq(outlook.new_objects.volumes, 0);
+
+    /* The second volume has no zone, and reports no file system. */
     add(volumes, "", 0);
     outlook = redundancy_get_outlook(volumes, 3, 2);
     ck_assert(!outlook.zoned && !outlook.disks_known);

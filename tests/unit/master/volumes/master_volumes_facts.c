@@ -1,4 +1,10 @@
-/* Tests what the index stores about a volume: its text, name, address and ID. */
+/*
+ * Tests what the index stores about a volume: its text, name, address and ID.
+ *
+ * These are the volume's *facts*. Its *name* is the address at which it was added, and records
+ * refer to it by that name, even after it has moved to another *address*. A *location* is a name,
+ * which a disk such as "/sv01" may follow.
+ */
 #include "common/base/buf.h"
 #include "master/volumes/volumes.h"
 #include "tests/flow/fakes/fake_base.h"
@@ -10,6 +16,7 @@
 static struct volumes *volumes;
 static char name[VOLUME_NAME_MAX + 1];
 
+/* Adds a volume. An empty address means that it is reached at its name. */
 static void add(const char *named, const char *id, const char *address)
 {
     struct volume_facts facts = {.added_ms = 7};
@@ -33,7 +40,7 @@ static void teardown(void)
     volumes_free(volumes);
 }
 
-static void removed(const char *named)
+static void mark_removed(const char *named)
 {
     struct volume_facts facts;
     ck_assert(volumes_facts(volumes, named, &facts));
@@ -49,7 +56,7 @@ static void removed(const char *named)
         buf_free(&text);                                                                           \
     } while (0)
 
-START_TEST(texts_come_out_as_they_went_in)
+START_TEST(stored_facts_are_written_as_they_were_read)
 {
     static const char *const texts[] = {
         "{\"id\":\"\",\"added\":0}", "{\"id\":\"" ID_A "\",\"added\":1700000000000}",
@@ -65,7 +72,7 @@ START_TEST(texts_come_out_as_they_went_in)
 END_TEST
 
 /* The master connects to a stored address, so it ignores any invalid address or ID. */
-START_TEST(texts_that_are_none)
+START_TEST(invalid_facts_are_ignored)
 {
     static const char *const texts[] = {"",
                                         "7",
@@ -96,7 +103,7 @@ START_TEST(locations_are_reached_at_addresses)
 END_TEST
 
 /* A request carries the ID of the volume that it is meant for, if that is known. */
-START_TEST(requests_name_who_is_meant)
+START_TEST(a_request_carries_the_id_of_its_volume)
 {
     char field[VOLUMES_HEADER];
     size_t batch_base;
@@ -117,7 +124,7 @@ START_TEST(requests_name_who_is_meant)
 }
 END_TEST
 
-START_TEST(names_before_addresses)
+START_TEST(a_volume_is_found_by_name_and_then_by_address)
 {
     /* A name takes precedence over another volume's address. */
     ck_assert(volumes_find(volumes, "a:1", name));
@@ -131,7 +138,7 @@ START_TEST(names_before_addresses)
     ck_assert(!volumes_find(volumes, "x:1", name));
 
     /* A removed volume is found neither by its name, nor by its address or ID. */
-    removed("a:1");
+    mark_removed("a:1");
     ck_assert(volumes_find(volumes, "a:1", name));
     ck_assert_str_eq(name, "b:1");
     ck_assert(!volumes_find(volumes, "x:1/deep", name));
@@ -143,7 +150,7 @@ START_TEST(identities_find_their_volume)
 {
     ck_assert(volumes_with_id(volumes, ID_B, name));
     ck_assert_str_eq(name, "a:1/sub");
-    removed("a:1");
+    mark_removed("a:1");
     add("c:1", ID_A, ""); /* The removed volume has returned under another name. */
     ck_assert(volumes_with_id(volumes, ID_A, name));
     ck_assert_str_eq(name, "c:1");
@@ -151,11 +158,11 @@ START_TEST(identities_find_their_volume)
 END_TEST
 
 /* The volume's earlier state applied to its old address. */
-START_TEST(one_that_moves_is_unknown_until_it_is_asked)
+START_TEST(a_moved_volume_is_unknown_until_its_new_address_responds)
 {
     struct volume_facts facts;
     struct volume_report report = {.address = "a:1/sub"};
-    (void)volumes_checked(volumes, 1, &report);
+    (void)volumes_checked(volumes, 1, &report); /* Volume 1 misses its first health check. */
     ck_assert_int_eq(volumes_state(volumes, "a:1/sub"), VOLUME_DOWN);
 
     /* A new address resets the state. */
@@ -177,7 +184,9 @@ START_TEST(one_that_moves_is_unknown_until_it_is_asked)
 }
 END_TEST
 
-START_TEST(copies_cease_to_count)
+/* The loss count rises when replicas cease to count, which makes the master search the index for
+ * the affected keys. */
+START_TEST(a_drain_and_a_removal_raise_the_loss_count)
 {
     struct volume_facts facts;
     uint64_t loss_count = volumes_loss_count(volumes);
@@ -196,14 +205,14 @@ START_TEST(copies_cease_to_count)
     ck_assert_uint_eq(facts.drain_changes, 1);
 
     /* A removal counts as a loss too. */
-    removed("a:1/sub");
+    mark_removed("a:1/sub");
     ck_assert_uint_gt(volumes_loss_count(volumes), loss_count);
     ck_assert_uint_eq(volumes_members(volumes), 2);
 }
 END_TEST
 
 /* Replicas are not wanted on a volume where they would not count. */
-START_TEST(wanted_is_where_copies_count)
+START_TEST(no_replica_is_wanted_on_a_draining_volume)
 {
     struct key key;
     struct ranked *all, *list;
@@ -237,15 +246,15 @@ END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{texts_come_out_as_they_went_in, 4},
-                                   {texts_that_are_none, 8},
+    const struct played tests[] = {{stored_facts_are_written_as_they_were_read, 4},
+                                   {invalid_facts_are_ignored, 8},
                                    {locations_are_reached_at_addresses, 1},
-                                   {requests_name_who_is_meant, 1},
-                                   {names_before_addresses, 1},
+                                   {a_request_carries_the_id_of_its_volume, 1},
+                                   {a_volume_is_found_by_name_and_then_by_address, 1},
                                    {identities_find_their_volume, 1},
-                                   {one_that_moves_is_unknown_until_it_is_asked, 1},
-                                   {copies_cease_to_count, 1},
-                                   {wanted_is_where_copies_count, 1},
+                                   {a_moved_volume_is_unknown_until_its_new_address_responds, 1},
+                                   {a_drain_and_a_removal_raise_the_loss_count, 1},
+                                   {no_replica_is_wanted_on_a_draining_volume, 1},
                                    {NULL, 0}};
     return play_all("master_volumes_facts", tests, setup, teardown);
 }

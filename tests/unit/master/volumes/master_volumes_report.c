@@ -1,10 +1,16 @@
-/* Tests how the admin pages and the metrics show the volume table. */
+/*
+ * Tests how the admin pages and the metrics show the volume table.
+ *
+ * The fixture has the volumes "a:1", "b:1" and "b:1/sub", with the numbers 0 to 2. checked(i, id)
+ * records a health check in which volume i responds with that ID, or does not respond if it is
+ * NULL. checked_subvolume() records one that reports the state of a disk.
+ */
 #include "master/volumes/volumes.h"
 
 #include "common/base/json.h"
 #include "tests/unit/master/volumes/volumes_fixture.h"
 
-START_TEST(tallies)
+START_TEST(volumes_are_counted_by_their_state)
 {
     size_t writable;
     size_t seen;
@@ -14,7 +20,8 @@ START_TEST(tallies)
     ck_assert_uint_eq(writable, 3); /* Unchecked volumes count as writable. */
     ck_assert_uint_eq(seen, 0);
 
-    /* The counts follow the health checks. */
+    /* The counts follow the health checks. Volume 0 is down, and volume 1 is still writable,
+     * because only one of its disks is full. */
     (void)checked(0, NULL);
     checked_subvolume(1, "sv00", VOLUME_FULL);
     volumes_count_states(volumes, &writable, &seen, &full);
@@ -24,7 +31,7 @@ START_TEST(tallies)
 }
 END_TEST
 
-START_TEST(pages)
+START_TEST(the_json_and_the_metrics_show_states_and_errors)
 {
     struct buf text = BUF_INIT;
     (void)checked(0, ID_A);
@@ -58,6 +65,8 @@ START_TEST(pages)
 }
 END_TEST
 
+/* Records a health check in which volume `i` says whether its disks are encrypted. A foreign server
+ * is one that is not the expected volume. */
 static void declare(size_t i, bool encrypted, bool foreign)
 {
     struct volume_report report = {.address = volumes_name(volumes, i),
@@ -98,7 +107,9 @@ END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {
-        {tallies, 1}, {pages, 1}, {every_member_must_declare_encryption, 1}, {NULL, 0}};
+    const struct played tests[] = {{volumes_are_counted_by_their_state, 1},
+                                   {the_json_and_the_metrics_show_states_and_errors, 1},
+                                   {every_member_must_declare_encryption, 1},
+                                   {NULL, 0}};
     return play_all("master_volumes_report", tests, three_volumes, no_volumes);
 }

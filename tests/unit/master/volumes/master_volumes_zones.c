@@ -1,4 +1,11 @@
-/* Placement with zones and weights, as the volume table computes it. */
+/*
+ * Placement with zones and weights, as the volume table computes it.
+ *
+ * A key's replicas are spread over the zones, and a volume's *share* of the keys follows its
+ * weight. A volume cannot be chosen twice for a key, so placement uses corrected *effective
+ * weights*. checked(i, id) records a health check in which volume i responds with that ID, or does
+ * not respond if it is NULL.
+ */
 #include "master/volumes/volumes.h"
 
 #include "common/format/placement/shares.h"
@@ -183,7 +190,8 @@ START_TEST(only_a_removed_volume_changes_the_other_weights)
     for (unsigned k = 0; k < KEYS; k++)
         with[k] = chosen_for(k, REPLICAS);
 
-    /* A lost volume gives up its keys, and no other replica moves. */
+    /* A lost volume gives up its keys, and no other replica moves. The volume misses its checks for
+     * longer than the table's 600,000 ms, and volumes_loss_count() then marks it as lost. */
     for (unsigned i = 0; i < 5; i++, fake_now += 700000)
         (void)checked(last, NULL);
     (void)volumes_loss_count(volumes);
@@ -201,7 +209,7 @@ START_TEST(only_a_removed_volume_changes_the_other_weights)
 END_TEST
 
 /* Masters and `larder rebuild` list the volumes in different orders, and may be different builds.
- */
+ * Each run therefore uses another order, and must get exactly these numbers. */
 START_TEST(effective_weights_are_always_the_same)
 {
     static const char *const names[] = {"vA:1", "vB:1", "vC:1", "vD:1", "vE:1"};
@@ -218,6 +226,8 @@ START_TEST(effective_weights_are_always_the_same)
 }
 END_TEST
 
+/* Equal weights of any size rank the volumes as placement without weights does, and the table
+ * chooses the first three of that ranking. */
 START_TEST(equal_weights_keep_the_order_of_the_scores)
 {
     static const char *const names[] = {"vA:1", "vB:1", "vC:1", "vD:1", "vE:1"};
@@ -240,6 +250,8 @@ START_TEST(equal_weights_keep_the_order_of_the_scores)
 }
 END_TEST
 
+/* The weights do not outweigh the zones. The bits 07 are the volumes of "big", and 070 those of
+ * "small". */
 START_TEST(two_zones_share_the_replicas_evenly)
 {
     for (size_t i = 0; i < 6; i++)
@@ -252,8 +264,10 @@ START_TEST(two_zones_share_the_replicas_evenly)
 }
 END_TEST
 
-/* Reads use placement_offer() and writes use spread_choose(), so the two must agree. The memo is
- * carried from one layout to the next, and must not keep an outdated result. */
+/* Reads use placement_offer() and writes use spread_choose(), so the two must agree:
+ * volumes_lookup() returns true if the locations are those that a write would choose. The memo
+ * caches that result. It is carried from one layout to the next, and must not keep an outdated
+ * result. */
 START_TEST(reads_agree_with_writes_in_random_layouts)
 {
     static const char *const zones[] = {"", "a", "b", "c"};
@@ -321,7 +335,8 @@ START_TEST(every_chosen_zone_has_a_spare)
         spread_add_spares(&spread);
         ck_assert_uint_eq(spread.count, 6);
 
-        /* The three spares are in three different zones. */
+        /* The three spares, which replace a volume that fails during a write, are in three
+         * different zones. A zone's number is that of its first volume: 0, 3 or 6. */
         for (size_t i = REPLICAS; i < spread.count; i++)
             zones |= 1U << spread.chosen[i]->zone / 3;
         ck_assert_uint_eq(zones, 07);
@@ -330,6 +345,8 @@ START_TEST(every_chosen_zone_has_a_spare)
 }
 END_TEST
 
+/* A rise of the loss count makes the master sweep the index for keys to repair. "a" and "A" are the
+ * same zone, so the three replicas span only two. Zone "c" is down at first. */
 START_TEST(a_zone_that_returns_causes_one_sweep)
 {
     const char *const locations[] = {"vA:1", "vB:1", "vC:1"};
