@@ -5,9 +5,10 @@ import unittest
 from command_runner import run_command, run_larder
 from harness import BIN, build_release
 
+# These are the commits of earlier releases, which build_release() builds from git.
 RELEASES = ("78e279e", "d0d497b", "d51e1cb", "86706ca", "48906a19", "bcd1197c", "7081097b", "4fd1e56f",
             "dd3da6e7")
-# abbreviations.c says why these stay ambiguous.
+# These abbreviations stay ambiguous, because a user who means a newer option could lose data.
 UNSAFE = {"rm": "--n", "undo": "--n", "unlink": "--n", "server": "--f=/dev/null"}
 
 
@@ -46,15 +47,17 @@ class Abbreviations(unittest.TestCase):
             self.assertGreater(len(commands), 15, programs)
             for command in commands:
                 forms = shortest_forms(programs, command)
-                del forms["version"]
+                del forms["version"]  # Its abbreviations may become ambiguous; see the next test.
                 last = forms.pop("help")  # The parser stops here, before it checks any value.
                 command_lines.add((command, *sorted(set(forms.values()) - {UNSAFE.get(command[-1])}), last))
 
+        # This release accepts each of those command lines without a complaint.
         for command, *args in command_lines:
             with self.subTest(command=command):
                 self.assertEqual(run_from(BIN, command, *args).stderr, "")
 
     def test_unsafe_ones_are_refused(self):
+        # An abbreviation that could mean --version would make a command succeed without doing its job.
         for name, form in [*UNSAFE.items(), ("cp", "-v"), ("status", "--v")]:
             self.assertIn("is ambiguous", run_larder(name, form, "--help", exit_status=2).stderr)
 

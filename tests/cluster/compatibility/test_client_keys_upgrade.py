@@ -1,4 +1,9 @@
-"""Release 1.4.0 can use a store until it has an encrypted object, and never afterwards."""
+"""Release 1.4.0 can use a store until it has an encrypted object, and never afterwards.
+
+keyed() returns the headers with which a client sends its own encryption key (SSE-C). The first encrypted
+object permanently marks the index and the file .larder/id of each volume. Earlier releases cannot parse these
+marks, and a marked volume responds to their listings with 412. BIN has the programs of this release.
+"""
 
 from client_keys import keyed
 from coded_recovery import Recovery
@@ -39,7 +44,8 @@ class EncryptionTest(S3Test):
         wait_for("the object is stored", lambda: self.s3.put(key, body, keyed()).status == 200)
 
     def await_refusal(self, advice):
-        """The body has the wrong MD5, so an early attempt does not mark the store."""
+        """Waits until an encrypted upload is refused with this advice. The upload has a wrong MD5, so that an
+        attempt which comes too early does not mark the store."""
         headers = {**keyed(), "Content-MD5": "A" * 22 + "=="}
         wait_for("encryption is refused",
                  lambda: advice in self.s3.put(self.bucket + "/probe", TEXT, headers).body)
@@ -117,6 +123,8 @@ class OneMaster(EncryptionTest, Recovery):
         [path] = files_of(cluster, self.bucket + "/k")
         cluster.master.stop()
         strip(path)
+
+        # The file has lost its extended attributes. The volume server must redirect or refuse the read.
         self.expect(fetch("GET", url_of(cluster, path), follow=False), 302, 307, 503)
 
     def test_a_volume_that_knows_no_master_recognizes_ciphertext(self):
@@ -126,7 +134,7 @@ class OneMaster(EncryptionTest, Recovery):
         encrypted, plain = (files_of(cluster, self.bucket + name)[0] for name in ("/k", "/plain"))
         cluster.master.stop()
         cluster.volumes[0].stop()
-        strip(encrypted, plain)
+        strip(encrypted, plain)  # This removes their extended attributes.
         cluster.volumes[0].start()
         self.expect(fetch("GET", url_of(cluster, encrypted), follow=False), 503)
         self.assertEqual(fetch("GET", url_of(cluster, plain)).body, TEXT * 10)
@@ -185,6 +193,8 @@ def put_encrypted(machine):
 class OneMachine(ServerTest):
     def test_a_new_store_has_the_option(self):
         store = self.local_machine()
+
+        # "a" is the store's directory. Without --client-keys, an encrypted upload gets 501.
         store.run("a", "--setup-only")
         store.start("a", "--buckets", "photos")
         self.assertEqual(put_encrypted(store), 200)
@@ -221,7 +231,7 @@ class OneMachine(ServerTest):
 class Machines(FailoverTest):
     def test_every_machine_of_a_new_store_has_the_option(self):
         machines = self.start_cluster()
-        self.expect(machines[0].s3().put("/photos"), 200, 409)
+        self.expect(machines[0].s3().put("/photos"), 200, 409)  # The bucket may exist already.
         for machine in machines:
             wait_for("the object is stored", lambda machine=machine: put_encrypted(machine) == 200,
                      every=0.1, ignoring=OSError)

@@ -1,4 +1,13 @@
-"""The coded stores of bcd1197c, the first release with erasure coding, open intact."""
+"""The coded stores of bcd1197c, the first release with erasure coding, open intact.
+
+The earlier release writes each store, and restart_as(BIN) upgrades it. Objects have the code 2+1: two data
+fragments and one parity fragment. A draft is a fragment whose conversion has not finished. The quarantine is
+where a volume server moves corrupt files.
+
+write() stores an object as replicas, encode() converts it to fragments, and write_coded() does both. They
+return the files, which put_back() can recreate, and is_intact() checks every object in `self.values`.
+recover() discards the index, and restores a backup or, without one, rebuilds the index from the disks.
+"""
 import os
 import pathlib
 import unittest
@@ -47,6 +56,8 @@ class CodedStore(Recovery):
         """Has the earlier release write a backup, which must have this version of the format."""
         path = self.cluster.path("backup")
         self.run_earlier_larder("backup", path)
+
+        # A backup begins with a magic word and the version.
         self.assertEqual(self.read(path)[:12], b"LARDERCP" + version.to_bytes(4, "big"))
         return path
 
@@ -60,7 +71,7 @@ class CodedStore(Recovery):
             fragment = path.read_bytes()
             path.unlink()
             self.reads(cluster, key, self.values[key])
-            cluster.request("REBALANCE", key)
+            cluster.request("REBALANCE", key)  # This repairs the object.
             wait_labels(cluster, key, CODED)
             self.assertEqual(self.read(files_of(cluster, key)[0].path), fragment)
         self.is_intact()
@@ -69,7 +80,7 @@ class CodedStore(Recovery):
         cluster = self.earlier_store()
         fragments = self.write_coded("/deleted")
         self.forget("/deleted")
-        put_back(fragments, sealed=False)
+        put_back(fragments, sealed=False)  # The deleted object's fragments return as drafts.
         self.restart_as(BIN)
         self.recover(backup=None)
         self.expect(cluster.get("/deleted"), 404)
@@ -78,11 +89,14 @@ class CodedStore(Recovery):
     def test_files_that_it_has_quarantined_restore_their_objects(self):
         cluster = self.earlier_store()
         files = files_of(cluster, "/short")[:2] + files_of(cluster, "/replicas")
+
+        # Two fragments of one object and all replicas of another are corrupted, each at another offset.
         for offset, file in enumerate(files):
             flip_in_file(file.path, offset * 1000)
         cluster.client.close()
         cluster.master.stop()  # It would repair the first file before the others are found.
         for file in files:
+            # The read reveals the corruption.
             fetch("GET", url_of(cluster, file.path), None, {"Larder-Internal": "1"})
         wait_for("the files are in the quarantine",
                  lambda: not any(os.path.exists(file.path) for file in files))
@@ -97,21 +111,21 @@ class CodedStore(Recovery):
         wait_for("the files are back", lambda: all(os.path.exists(file.path) for file in files))
         self.is_intact()
 
-    def test_its_rebuilt_index(self):
+    def test_an_index_that_it_has_rebuilt_opens(self):
         cluster = self.earlier_store()
         self.lose_index(cluster)
         run_larder(*self.rebuild_options(), programs=self.earlier)
         self.restart_as(BIN)
         self.is_intact()
 
-    def test_backup_3(self):
+    def test_its_backup_of_format_3_is_restored(self):
         self.earlier_store()
         backup = self.earlier_backup(version=3)
         self.restart_as(BIN)
         self.recover(backup)
         self.is_intact()
 
-    def test_backup_4(self):
+    def test_its_backup_of_format_4_is_restored(self):
         """A versioned bucket raises the version of the backup's format."""
         cluster = self.earlier_store()
         self.enter(cluster.master)

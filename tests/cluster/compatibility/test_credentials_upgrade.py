@@ -1,4 +1,9 @@
-"""An upgrade deletes and revives no access key whose line was written by hand, and names doubtful lines."""
+"""An upgrade deletes and revives no access key whose line was written by hand, and names doubtful lines.
+
+The mirror is the file security/credentials, to which `larder server` writes the stored access keys. The store
+imports edits of that file, and then writes it again with a new "#revision=" line. VARIABLES sets the root
+access key to ROOT, which is a pair of a name and a secret key.
+"""
 
 from access import basic
 from command_runner import run_larder
@@ -10,6 +15,8 @@ from waiting import wait_for
 # A mark is a comment with a meaning, such as "#root-user". The first of these releases ignored the comments
 # of LINES, and the second guessed that they were marks.
 BEFORE_MARKS, WITH_GUESSES = "4fd1e56f", "dd3da6e7"
+# Ann's comment only resembles a mark. Ben's counts as a mistyped mark, which disables the access key. Cat has
+# both a prefix and a policy, which `larder status` warns about. Dan's line is ordinary.
 LINES = """ann secret read /photos/ # root-user
 ben secret read /photos/ # team groups=ops
 cat secret read /photos/ #+iam policies=readonly
@@ -29,9 +36,9 @@ class HandWrittenLines(ServerTest):
 
         self.mirror = store / "a/security/credentials"
         self.edit_mirror("#revision=", LINES + "#revision=")
-        stamp = self.stamp()
+        before = self.stamp()
         store.start("a")
-        wait_for("the lines are stored", lambda: self.stamp() != stamp, every=0.1, ignoring=OSError)
+        wait_for("the lines are stored", lambda: self.stamp() != before, every=0.1, ignoring=OSError)
         for command in commands:
             run_larder("key", *command.split(), "--store", store / "a", programs=programs)
         store.stop()
@@ -40,6 +47,7 @@ class HandWrittenLines(ServerTest):
         store.start("a", env=VARIABLES)
 
     def stamp(self):
+        """Returns the revision that the mirror names."""
         return self.mirror.read_text().partition("#revision=")[2]
 
     def edit_mirror(self, old, new):
@@ -50,6 +58,7 @@ class HandWrittenLines(ServerTest):
         draft.rename(self.mirror)
 
     def read_status(self, name, key="/photos/a", secret="secret"):
+        """Returns the HTTP status of a read with this access key."""
         return fetch("GET", self.store.url + key + "?relay", None, basic(f"{name}:{secret}")).status
 
     def assert_upgraded(self):
@@ -63,6 +72,9 @@ class HandWrittenLines(ServerTest):
         self.assert_upgraded()
 
         self.store.stop()
+
+        # An edit rewords Ben's comment, and gives Dan a policy that would cover all buckets. Afterwards, Ben
+        # can read, and Dan is still limited to his prefix.
         self.edit_mirror("# team groups=ops", "# of the operations team")
         self.edit_mirror("dan secret read /photos/", "dan secret read /photos/ #+iam policies=readonly")
         self.store.start("a", env=VARIABLES)
@@ -78,6 +90,7 @@ class HandWrittenLines(ServerTest):
         self.assert_upgraded()
 
     def test_a_guessed_mark_that_was_written_to_the_mirror_deletes_nothing(self):
+        # The update makes the earlier release rewrite Ann's comment as the mark of the root access key.
         self.upgrade_from(WITH_GUESSES, "add ann --update --expires 2999-01-01")
 
         self.assertRegex(self.mirror.read_text(), "(?m)^ann .* #root-user$")
@@ -91,6 +104,7 @@ class HandWrittenLines(ServerTest):
         rotated = self.store.account()[1]
         self.store.stop()
 
+        # The revoked password returns to the mirror, with another spelling of the mark.
         self.edit_mirror(rotated + " admin #+keys #root-user", ROOT[1] + " admin #+keys # Root-User")
         self.store.start("a", env=VARIABLES)
 

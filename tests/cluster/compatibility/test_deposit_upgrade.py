@@ -1,4 +1,10 @@
-"""Deposits work across releases. Older servers never take a receipt or an adoption for an empty object."""
+"""Deposits work across releases. Older servers never take a receipt or an adoption for an empty object.
+
+A follower deposits a large upload: it sends the body straight to the volume servers, as temporary files. The
+leader then has the volume servers adopt those files as replicas. The receipt is the request without a body
+with which the follower tells the leader of a deposit. BODY is just large enough to be deposited. Commit
+48906a19 (release 1.1.0) knows no deposits, and bcd1197c (1.3.0) does.
+"""
 from depositing import BODY, DepositTest, count
 from harness import build_release, from_release, start_together
 from timing import no_stalls
@@ -40,6 +46,8 @@ class MixedReleases(DepositTest):
                 self.use(cluster)
                 self.ok(self.s3.put(self.object_key, BODY))
                 keys.append(self.object_key)
+
+                # No deposit is waiting (None), and none has been adopted or discarded.
                 self.assertEqual([count([first], outcome) for outcome in (None, "adopted", "discarded")],
                                  [0, 0, 0])
 
@@ -57,7 +65,7 @@ class MixedReleases(DepositTest):
         self.start(cluster)
         for _ in cluster.masters:  # Each release leads once.
             self.await_deposits()
-            self.has(self.bucket + "/probe", BODY)
+            self.has(self.bucket + "/probe", BODY)  # await_deposits() has uploaded it.
             self.leader.stop()
             self.assertIs(cluster.writer(), self.follower)
             self.leader.start()
@@ -71,6 +79,7 @@ class MixedReleases(DepositTest):
         self.ok(self.s3.put(self.object_key, b"old"))
 
     def assert_fails_cleanly(self, response):
+        """Checks that the upload has failed, that it has left the old object, and that a retry works."""
         self.expect(response, 503)
         self.cluster.settle()
         self.has(self.object_key, b"old")
@@ -80,6 +89,8 @@ class MixedReleases(DepositTest):
 
     def test_the_leader_is_downgraded_during_an_upload(self):
         self.start_with_old_object()
+
+        # This sends all but the last byte, which finish() sends.
         connection = self.held(self.object_key, BODY)
         self.follower.pause()  # It would otherwise become the leader.
         self.restart_as(self.leader, self.old)
@@ -90,6 +101,8 @@ class MixedReleases(DepositTest):
 
     def test_the_volume_servers_are_downgraded_before_the_adoption(self):
         self.start_with_old_object()
+
+        # This completes the deposits, and leaves the leader paused.
         connection = self.deposit_only(self.object_key)
         for volume in self.cluster.volumes:
             self.restart_as(volume, self.old)

@@ -1,4 +1,8 @@
-"""The secrets, groups, sessions and backups of 4fd1e56f, the first release with SSE-C, keep their meaning."""
+"""The secrets, groups, sessions and backups of 4fd1e56f, the first release with SSE-C, keep their meaning.
+
+keyed() returns the headers with which a client sends its own encryption key (SSE-C). VARIABLES sets the root
+access key to ROOT, and "a" is the store's directory.
+"""
 import json
 import shutil
 
@@ -19,7 +23,7 @@ EARLIER = "4fd1e56f"
 class OneMachine(ServerTest):
     def populate(self, store, programs):
         """Stores an encrypted object and a member of a group, and then rotates all secret keys."""
-        self.expect(store.s3().put("/photos"), 200, 409)
+        self.expect(store.s3().put("/photos"), 200, 409)  # The bucket may exist already.
         self.expect(store.s3().put("/photos/secret", b"confidential", keyed()), 200)
 
         store.run_larder("key", "group", "add", "staff", "--policy", "readonly", programs=programs)
@@ -35,8 +39,8 @@ class OneMachine(ServerTest):
         wait_for("the member can read", lambda: member.get("/photos/secret", keyed()).status == 200,
                  every=0.1, ignoring=OSError)
         self.assertEqual(member.get("/photos/secret", keyed()).body, b"confidential")
-        self.expect(member.get("/photos/secret"), 400)
-        self.expect(member.put("/photos/new", b"refused"), 403)
+        self.expect(member.get("/photos/secret"), 400)  # The encryption key is missing.
+        self.expect(member.put("/photos/new", b"refused"), 403)  # The group may only read.
         for account in self.revoked:
             self.expect(Endpoint(store.settings["s3"], account).get("/photos/secret", keyed()), 403)
 
@@ -76,6 +80,7 @@ class SingleSignOn(WebIdentityTest):
         self.cluster.start_master()
 
     def import_policies(self, programs, policies):
+        """Has a release import these policies, as if they came from MinIO."""
         source = Cluster(**with_endpoint("--credentials", file_with("minio its-secret admin\n"), volumes=1))
         self.addCleanup(source.close)
         self.source = endpoint_of(source.master, account=("minio", "its-secret"))
@@ -90,8 +95,11 @@ class SingleSignOn(WebIdentityTest):
         self.import_policies(earlier, {"home": statement("s3:*", ARN + "home/${jwt:preferred_username}/*"),
                                        "no deletes": statement("s3:DeleteObject", ARN + "*", "Deny")})
         claims = {"groups": ["home", "no deletes"], "preferred_username": "ann"}
+
+        # The earlier release issues a session, whose groups name the two policies.
         earlier_session = self.session(**claims)
 
+        # After the upgrade, that session and a new one may write only to Ann's folder, and may not delete.
         self.run_master_of(BIN)
         for session in earlier_session, self.session(**claims):
             self.ok(session.put("/home/ann/a", b"value"))

@@ -1,5 +1,8 @@
-"""minikeyvalue's database, goleveldb, shares the index with larder: only one of them can have it open, and a
-store can return to minikeyvalue."""
+"""minikeyvalue's database, goleveldb, can share the index with larder.
+
+Only one of them can have the index open, and a store can return to minikeyvalue. `self.program` is a small Go
+program that opens an index as minikeyvalue does.
+"""
 import concurrent.futures
 import json
 import shutil
@@ -44,12 +47,13 @@ class GoleveldbTest(ClusterTest):
         holder.communicate()
         cluster.start_master()
 
-    def test_all_is_read_after_a_clean_stop(self):
+    def test_goleveldb_reads_every_change_after_a_clean_stop(self):
         """Writes while LevelDB creates tables, so that its log has entries older than the newest table."""
         cluster = self.new_cluster(volumes=1, replicas=1)
         keys = [b"/%d/%s" % (number, b"k" * 100) for number in range(40000)]
 
         def reconcile(query, records=None):
+            """Uses the API of `larder verify --repair`, which writes records without storing objects."""
             body = None if records is None else json.dumps({"records": records}).encode()
             response = fetch("POST", cluster.url + "/admin/reconcile" + query, body,
                              {"Larder-Repair": "test"}, timeout=60)

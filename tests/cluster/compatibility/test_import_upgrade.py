@@ -1,4 +1,13 @@
-"""What `larder import` stores, including its stamps, is intact after an upgrade from 1.3.0 or a return."""
+"""What `larder import` stores, including its stamps, is intact after an upgrade from 1.3.0 or a return.
+
+A stamp is what an import notes on an object to recognize later changes: two digests of 16 hexadecimal digits
+each. When a user sets a lock, the second digest becomes hyphens. A sidecar is a hidden object that has the
+changed tags or locks of a version.
+
+give() sends a PUT to the source of the import, and `self.s3` is a client of the target. The keyword arguments
+of run_import(), such as copied=6, are the counts that its summary must show. assert_arrived() compares
+objects in both stores.
+"""
 import shutil
 
 from command_runner import run_larder
@@ -6,7 +15,7 @@ from harness import BIN, build_release, from_release, start_together
 from importing import HEADERS, LOCK, WITH_LOCK, ImportTest, hold, tagging
 from s3 import endpoint_of, with_endpoint
 
-EARLIER = "bcd1197c"
+EARLIER = "bcd1197c"  # This is release 1.3.0.
 CATCH_UP = "--delete", "--leave-locked-versions"
 KEYS = PLAIN, PARTS, RETAGGED, RELEASED, CONFIRMED = [
     "/vault/" + name for name in ("plain", "parts", "retagged", "released", "confirmed")]
@@ -56,6 +65,8 @@ class Stamps(ImportTest):
         self.give(RETAGGED, tagging(b"new"), tagging="")
         self.give(RELEASED, hold("OFF"), legal_hold="")
         self.expect(self.source.delete(DELETED), 204)
+
+        # A user of the target repeats the imported hold.
         self.ok(self.s3.put(CONFIRMED, hold("ON"), legal_hold=""))
         self.run_import(*CATCH_UP, programs=programs, copied=0, updated=2, deleted=1)
         self.assertNotIn(self.stamp(RETAGGED), (None, first))

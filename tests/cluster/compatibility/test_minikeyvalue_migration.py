@@ -48,7 +48,7 @@ class SubvolumesTest(ClusterTest):
                 self.assertIn("made with --subvolumes %d:" % made_with, self.start_with(given) or "")
                 self.assertIsNone(self.start_with(made_with))
 
-    def test_one_that_was_changed_before_goes_on(self):
+    def test_a_store_that_has_used_two_numbers_starts_with_either(self):
         self.write_index(10, 4)
         self.assertIsNone(self.start_with(10))
         self.assertIsNone(self.start_with(4))
@@ -101,11 +101,13 @@ class CommandLineTest(ClusterTest):
 
 
 class BackTest(ClusterTest):
-    """minikeyvalue's master reads what larder has written."""
+    """A model of minikeyvalue's master reads what larder has written."""
 
-    def test_values_are_found(self):
+    def test_reused_keys_and_keys_with_a_question_mark_are_found(self):
         cluster = self.new_cluster(volumes=3, replicas=2)
         keys = ["/again", "/page?id=7", "/page?id=8", "/a/b?c=d"]
+
+        # Each key is stored, unlinked and stored again.
         for key in keys:
             self.expect(cluster.put(key, "old"), 201)
             self.expect(cluster.request("UNLINK", key), 204)

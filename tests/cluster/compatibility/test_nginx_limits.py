@@ -60,7 +60,7 @@ class NginxLimitsTest(ClusterTest):
                 cluster.new_volume(nginx=True, start=False)
                 cluster.master = cluster.new_master()
                 self.start(cluster)
-                # nginx responds with 500 or 507.
+                # nginx responds with 500 or 507, and "50" matches both.
                 self.assert_upload_refused(cluster, 507, "disk is full", nginx_status="50")
 
 

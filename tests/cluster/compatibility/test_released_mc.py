@@ -16,6 +16,8 @@ class ReleasedMcTest(ServerTest):
         super().setUp()
         self.script = pathlib.Path(build_release("7081097b")).parent / "tools/package/mc.sh"
         self.store = self.local_machine(tls=False)  # Like MinIO, the image serves plain HTTP.
+
+        # LARDER_BUCKETS creates the bucket "open", from which anyone may download.
         self.store.start("a", env=["MINIO_ROOT_USER=app", "MINIO_ROOT_PASSWORD=hidden-password",
                                    "LARDER_BUCKETS=open:download"])
         self.url = self.store.settings["s3"]
@@ -53,8 +55,10 @@ class ReleasedMcTest(ServerTest):
         # Concurrent commands lose no policy, and failed commands attach none.
         self.simultaneously([f"admin policy attach store {names} --user user"
                              for names in ("denial", "readwrite", "writeonly readonly", "readwrite")])
+
+        # The policy "absent" does not exist.
         self.mc("admin policy attach store consoleAdmin absent --user user", exit_status=1)
-        self.mc("admin policy attach store readonly --user app", exit_status=1)
+        self.mc("admin policy attach store readonly --user app", exit_status=1)  # This is the root user.
         info = self.store.s3().request("GET", "/minio/admin/v3/user-info", accessKey="user")
         self.assertCountEqual(json.loads(info.body)["policyName"].split(","),
                               ["denial", "readonly", "readwrite", "writeonly"])

@@ -1,4 +1,10 @@
-"""Checks that the data and command lines of earlier releases still work. They are built from git."""
+"""Checks that the data and command lines of earlier releases still work. They are built from git.
+
+Each class names the commit of one earlier release in EARLIER, and repeats the inherited tests with that
+release. restart_as(store, BIN) upgrades a store to the programs under test. store.run_larder() always runs
+the current command. The store kind `Shards` can be joined by further shards, and `Groups` also has several
+masters in etcd. An unlinked key is hidden, but keeps its files.
+"""
 import os
 import pathlib
 import socket
@@ -70,6 +76,8 @@ class EveryRelease:
         store = self.old_store()
         self.restart_as(store, BIN)
         self.assert_intact(store)
+
+        # A new shard joins, and takes over some of the keys.
         self.assertTrue(store.own_keys(store.join()))
         self.assert_intact(store)
 
@@ -99,7 +107,7 @@ class EveryRelease:
 
 
 class UpgradeTest(EveryRelease, ShardsTest):
-    EARLIER = "78e279e"  # index records 1, checkpoint 1, volume layout 1, log entries 1
+    EARLIER = "78e279e"  # Its records, backups, volume layout and log entries all have format 1.
 
     def versioned_store(self, kind=Shards, **options):
         store = self.new_store(kind, volumes=1, replicas=1, **options,
@@ -147,6 +155,8 @@ class UpgradeTest(EveryRelease, ShardsTest):
         old.start(wait=False)
         wait_for("the old master refuses the log or the checkpoint",
                  lambda: "damaged-entry" in old.log_text() or "version 2" in old.log_text())
+
+        # Even a read that accepts stale data is not redirected to a file.
         self.assertNotEqual(store.get_at(old, "/bucket/key", "stale", follow=False).status, 302)
 
     def test_new_master_with_old_volume_servers(self):
@@ -170,7 +180,7 @@ class ShardedUpgradeTest(UpgradeTest):
         store.master.stop()
         store.master.argv = from_release(BIN, store.master.argv)
         store.start_master()
-        Objects(self, store).cycle()
+        Objects(self, store).cycle()  # It stores, reads and deletes objects concurrently.
 
     def test_s3_objects_and_uploads(self):
         store = self.new_store(volumes=2, subvolumes=2, start=False,
@@ -228,7 +238,8 @@ class ShardedUpgradeTest(UpgradeTest):
 
 class VersionedUpgradeTest(EveryRelease, HistoryTest, ShardsTest):
     EARLIER = "d51e1cb"  # It added bucket settings, policies, versions, tags, locks and sidecars.
-    ATTRIBUTES = ("fields", "info", "type")  # Those of a small object with a checksum.
+    # The earlier release gives these extended attributes to a small object with a checksum.
+    ATTRIBUTES = ("fields", "info", "type")
     VOLUME_OPTIONS = ()
     SETTINGS = {
         "object-lock": b"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>"
@@ -269,7 +280,7 @@ class VersionedUpgradeTest(EveryRelease, HistoryTest, ShardsTest):
         self.assertEqual(put("/bucket/text"), ["user.larder." + name for name in self.ATTRIBUTES])
         self.restart_as(store, BIN)
         store.settle()
-        self.assertEqual(put("/bucket/packed"), ["user.larder.info"])
+        self.assertEqual(put("/bucket/packed"), ["user.larder.info"])  # This release packs them into one.
         store.lose_index(store.master)
         store.run_larder("rebuild", "--db", store.path("index"), "--volumes", ",".join(store.names()),
                          "--replicas", "1", "--subvolumes", "2")
@@ -290,7 +301,7 @@ class VersionedUpgradeTest(EveryRelease, HistoryTest, ShardsTest):
         self.restart_as(store, self.earlier)
         store.settle()
         self.enter(store.master)
-        key = self.fill()[0]
+        key = self.fill()[0]  # fill() writes versions, and notes them for assert_histories().
         documents = [(self.bucket, *item) for item in self.SETTINGS.items()]
         documents += [(key, *item) for item in self.PROPERTIES.items()]
         for path, name, body in documents:
@@ -306,6 +317,8 @@ class VersionedUpgradeTest(EveryRelease, HistoryTest, ShardsTest):
             store.settle()
             self.assert_histories()
             self.assertEqual(read_documents(), before)
+
+            # The newest version is still locked.
             self.expect(self.s3.delete(key, versionId=list(self.histories[key])[-1]), 403)
 
         # Everything survives the upgrade, and then a rebuild.
@@ -366,11 +379,13 @@ class NotifyingUpgradeTest(EveryRelease, ShardsTest):
         store.settle()
         self.expect(store.put("/key", b"value"), 201)
         running = store.volume_of(store.places_with("/key")[0])
+
+        # The current command has the earlier servers copy the only replica to the other volume first.
         store.run_larder("remove-volume", "--lost", running.address)
         running.kill()
         self.assertEqual(self.expect(store.get("/key"), 200).body, b"value")
 
-    def test_given_up_volume(self):
+    def test_a_volume_that_it_has_given_up_stays_out(self):
         store = self.new_store(volumes=3, replicas=2, subvolumes=2, start=False)
         self.restart_as(store, self.earlier)
         store.settle()
@@ -386,6 +401,7 @@ class NotifyingUpgradeTest(EveryRelease, ShardsTest):
         wait_for("the other volumes know of the loss",
                  lambda: all("given_up" in path.read_text() for path in lists[:-1]))
 
+        # After the upgrade, neither `add-volume` nor a rebuild accepts that volume.
         self.restart_as(store, BIN)
         store.wait_master_ready()
         refusal = store.run_larder("add-volume", lost.address, exit_status=1).stderr

@@ -1,4 +1,9 @@
-"""A multipart upload that an earlier release began can be completed during and after an upgrade."""
+"""A multipart upload that an earlier release began can be completed during and after an upgrade.
+
+On ext4, a volume server writes parts in place: into one shared file that becomes the object. The part's own
+file is then only a stub without the content. uploads_on() lists the uploads that have such parts. Commit
+4fd1e56f (release 1.5.0) knows no stubs, and dd3da6e7 (1.6.0) writes them.
+"""
 from harness import build_release, from_release, start_together
 from placed_parts import MIB, ON_ANY_EXT4, content, is_on_ext4, uploads_on
 from s3 import S3Test, text, with_endpoint
@@ -14,7 +19,7 @@ class UpgradedUploads(S3Test):
         self.has(key, b"".join(PARTS))
 
     def test_a_downgrade_never_joins_stubs(self):
-        """On ext4, parts are written in place, and their own files are only stubs."""
+        """The earlier release serves a finished object, but refuses to complete an upload from stubs."""
         cluster = self.store(volumes=1, replicas=1, volume_options=ON_ANY_EXT4)
         [volume] = cluster.volumes
         self.put_in_parts(self.bucket + "/finished", PARTS)
