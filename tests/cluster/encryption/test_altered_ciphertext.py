@@ -1,4 +1,10 @@
-"""Altered frames, parts and labels give no wrong byte and no false success, even if all MD5s match."""
+"""Altered frames, parts and labels give no wrong byte and no false success, even if all MD5s match.
+
+An encrypted file consists of frames. Each has a header of 40 bytes, up to FRAME_TEXT bytes of ciphertext, and
+a tag of 16 bytes. The label is a stored header that describes the object. For a multipart object, it has the
+words VERSION ID KEY-CHECK NAME-DIGEST SEAL SIZE PARTS. The last two are the layout, which the seal
+authenticates.
+"""
 import os
 import pathlib
 import shutil
@@ -21,6 +27,7 @@ def flip_bit(frame, offset):
 
 
 def edit_word(label, word):
+    """Changes the first character of the word with this index."""
     words = label.split()
     words[word] = "01"[words[word][0] == "0"] + words[word][1:]
     return " ".join(words)
@@ -30,9 +37,12 @@ def edit_word(label, word):
 # the segments of the object (`new`) and of an earlier object with the same name and key (`old`).
 # A segment is the list of one part's frames.
 FRAME_CASES = {
+    # The offsets hit the format, the flag of the last frame, the part number, the length (twice), the ID, the
+    # salt, the ciphertext and the tag.
     **{f"flipped {offset}":
        (SINGLE, lambda new, _, offset=offset: [new[0][0], flip_bit(new[0][1], offset), *new[0][2:]])
        for offset in (0, 1, 3, 5, 7, 8, 24, 40, FRAME_TEXT + 55)},
+    # A frame has 56 bytes besides its text, so the first frame ends at FRAME_TEXT + 56.
     **{f"cut to {size}": (SINGLE, lambda new, _, size=size: [b"".join(new[0])[:size]])
        for size in (0, 1, 56, 57, FRAME_TEXT + 56, FRAME_TEXT + 112, -1)},
     "flipped empty": (b"", lambda new, _: [flip_bit(new[0][0], 55)]),
@@ -79,7 +89,7 @@ class Altered(CiphertextTest):
         return split(self.read(self.path_of(case)))
 
     def succeeds(self, answer, expected):
-        """Any bytes must be right, and a complete response must have them all."""
+        """Returns whether the response is a complete success. Fails the test if it has a wrong byte."""
         if not answer or answer.status >= 400:
             return False
         self.same(answer.body, expected[:len(answer.body)])
@@ -94,7 +104,7 @@ class Altered(CiphertextTest):
         output = self.cluster.path(case)
         self.assertEqual(self.succeeds(self.s3.get(name, keyed()), value), is_intact)
 
-        # A range may succeed if it avoids the altered frames.
+        # A range must succeed if the object is intact, and may succeed if it avoids the altered frames.
         for first in (0, FRAME_TEXT - 1, FRAME_TEXT, 2 * FRAME_TEXT, len(PART) - 1, len(PART)):
             answer = self.get_range(name, first, first + 1)
             self.assertGreaterEqual(self.succeeds(answer, value[first:first + 2]), is_intact)
@@ -113,6 +123,9 @@ class Altered(CiphertextTest):
 
     def test_after_a_rebuild(self):
         cluster = self.cluster = self.keyed_store()
+
+        # "control" is rewritten without a change, and "moved" gets the file of "control". A spliced object is
+        # first uploaded with other content, which supplies the old frames.
         cases = {**FRAME_CASES, **LABEL_CASES, "moved": (SINGLE[::-1], None), "control": (PARTS, None)}
         earlier, values = {}, {}
         for case, (value, _) in cases.items():

@@ -1,4 +1,10 @@
-"""The permission `ciphertext` reads encrypted objects as they are stored, and restores them."""
+"""The permission `ciphertext` reads encrypted objects as they are stored, and restores them.
+
+keyed() returns the headers with which a client sends its own encryption key (SSE-C). Encryption adds
+FRAME_OVERHEAD, 56 bytes, to a small object. A backup user who sends no encryption key gets the ciphertext,
+and the header LABEL, which describes it. Uploading both under the original name restores the encrypted
+object. MD5 is the metadata in which rclone keeps a checksum.
+"""
 import hashlib
 import json
 import os
@@ -52,19 +58,22 @@ class CiphertextTest(S3Test):
         self.assertEqual(texts(self.s3.get("/files"), "Contents/Size"), ["56", "0", "57"])
 
     def test_full_metadata_survives_and_no_checksum_of_ciphertext_does(self):
-        own = {MD5: "plain", "x-amz-meta-a": "x" * 2033}
+        own = {MD5: "plain", "x-amz-meta-a": "x" * 2033}  # Names and values fill the limit of 2 KiB.
         stored, fields = self.back_up(b"plain", own)
         self.assertNotIn(MD5, fields)
         fields["x-amz-checksum-sha256"] = b64(hashlib.sha256(stored).digest())
         self.ok(self.s3.put("/files/a", stored, fields))
         response = self.ok(self.root.get("/files/a", {**keyed(), "x-amz-checksum-mode": "ENABLED"}))
         self.assertEqual(response.body, b"plain")
-        self.assertEqual({name: value for name,
-                          value in response.headers.items() if "-meta-" in name or "checksum" in name}, own)
+        self.assertEqual({name: value for name, value in response.headers.items()
+                          if "-meta-" in name or "checksum" in name}, own)
 
     def test_refused_restores(self):
         other, _ = self.back_up(b"other")
         stored, fields = self.back_up(b"plain")
+
+        # With a fifth word, the label is that of an open upload. With "6 1x6" too, it describes a multipart
+        # object of 6 bytes.
         marker = fields[LABEL] + " " + "0" * 64
 
         # Each refusal gives its reason, and leaves the object as it was.
@@ -96,6 +105,8 @@ class CiphertextTest(S3Test):
 
     def test_a_copy_under_another_name_can_be_copied_back(self):
         stored, fields = self.back_up(b"plain")
+
+        # Under another name, the ciphertext and its label are an ordinary object.
         self.ok(self.root.put("/files/copy", stored, fields))
         self.has("/files/copy", stored, fields)
         self.refused(self.root.copy("/files/copy", "/files/a"), 403, "AccessDenied")
@@ -106,13 +117,15 @@ class CiphertextTest(S3Test):
         plain = os.urandom(PART + 9)
         stored, fields = self.back_up(plain)
         parts = [stored[:PART], stored[PART:]]
+
+        # Beginning a restore needs the permission, and an upload without the label refuses ciphertext.
         self.refused(self.root.post("/files/a", None, fields, uploads=""), 403, "AccessDenied")
         self.refused(self.s3.put("/files/a", parts[0], uploadId=self.upload("/files/a"), partNumber=1),
                      400, "InvalidArgument")
 
         upload = self.upload("/files/a", parts, {**fields, "x-amz-checksum-algorithm": "CRC32"})
         self.refused(self.root.complete("/files/a", upload, parts), 403, "AccessDenied")
-        for _ in range(2):
+        for _ in range(2):  # A client may repeat the completion.
             self.ok(self.s3.complete("/files/a", upload, parts, {"x-amz-mp-object-size": str(len(stored))}))
         response = self.ok(self.root.get("/files/a", {**keyed(), "x-amz-checksum-mode": "ENABLED"}))
         self.assertTrue(response.body == plain)
@@ -142,10 +155,12 @@ class FollowerTest(DepositTest):
 
     def test_a_restore_through_a_follower(self):
         self.use(self.cluster, account=ROOT)
-        self.await_deposits()
+        self.await_deposits()  # The follower now sends large uploads straight to the volumes.
         self.ok(self.s3.put(self.object_key, BODY, keyed()))
         self.s3.account = BACKUP
         response = self.ok(self.s3.get(self.object_key))
+
+        # The ciphertext is refused without its label, and restored with it.
         self.refused(self.s3.put(self.object_key, response.body), 400, "InvalidArgument")
         self.ok(self.s3.put(self.object_key, response.body, {LABEL: response.headers[LABEL]}))
         self.assertTrue(self.s3.get(self.object_key, keyed()).body == BODY)

@@ -1,4 +1,9 @@
-"""`larder decrypt` and the independent decrypter read a fixed vector, which pins the format."""
+"""`larder decrypt` and the independent decrypter read a fixed vector, which pins the format.
+
+The vector is a multipart object. FIRST and LAST are the encrypted frames of its parts 1 and 7, which have 12
+and 9 bytes of text. LABEL is the header that is stored with the file, and its last words list those parts.
+The encryption depends on the object's name, which the command derives from the file's path.
+"""
 import base64
 import os
 import pathlib
@@ -57,13 +62,18 @@ class Vector(unittest.TestCase):
 
     def test_key_files(self):
         encoded = base64.b64encode(KEY).decode()
+
+        # The key may be raw, base64 with or without padding, or hexadecimal on one or two lines.
         for text in (KEY.decode(), encoded, encoded[:-1], KEY.hex().upper(), KEY.hex("\n", -30)):
             for end, encoding in (("", "ascii"), ("\n", "ascii"), ("\r\n", "utf-8-sig"), ("\r\n", "utf-16"),
                                   ("", "utf-16-be")):
                 self.assert_decrypts(self.write_file(), key=(text + end).encode(encoding))
 
+        # None of these has 32 bytes in any of those forms.
         for key in (b"", KEY[1:], KEY + b"x", KEY * 2, b"0" * 65, b"A" * 44):
             self.assert_refuses("found no key", self.write_file(), key=key, status=2)
+
+        # The second key is 32 raw bytes, although it looks like UTF-16 with a line break.
         for key in (OTHER_KEY, b"\xff\xfe" + bytes(29) + b"\n"):
             self.assert_refuses("the key or the name is wrong", self.write_file(), key=key)
         self.assert_refuses("another key", self.write_file(), "--label", LABEL, key=OTHER_KEY)
@@ -76,6 +86,8 @@ class Vector(unittest.TestCase):
             self.assertIn("not the key itself", done.stderr)
 
     def test_names(self):
+        # The name is found in a plain path, and in the path of a replica as larder or minikeyvalue names it,
+        # with a version's suffix, or without its two directories.
         for name in (NAME, file_path(NAME), mkv_path(NAME), file_path(NAME, 17) + "v", file_path(NAME)[6:]):
             path = self.write_file(name)
             self.assert_decrypts(path)
@@ -110,6 +122,7 @@ class Vector(unittest.TestCase):
         self.assert_refuses("Is a directory", self.folder)
 
     def test_fragments(self):
+        # With the code 2+1, the two data fragments are the halves of the 133 stored bytes.
         one, two, parity = (self.write_file(f"{file_path(NAME)}.{number}of2+1", stored)
                             for number, stored in enumerate((STORED[:67], STORED[67:], b"parity"), 1))
         self.assert_decrypts(parity, two, one)
@@ -117,6 +130,7 @@ class Vector(unittest.TestCase):
         self.assert_refuses("given twice", one, two, one)
 
     def test_outputs(self):
+        # assert_refuses() also writes to this file. A failure keeps its content, and a success replaces it.
         output = self.write_file("/out", b"old")
         self.assert_refuses("continues", self.write_file(stored=STORED + b"x"))
         self.assertEqual(output.read_bytes(), b"old")

@@ -1,4 +1,9 @@
-"""Encrypted objects of awkward sizes survive a repair, erasure coding, a restore and a rebuild."""
+"""Encrypted objects of awkward sizes survive a repair, erasure coding, a restore and a rebuild.
+
+Objects are encrypted in frames of FRAME_TEXT bytes. The label is a stored header that lists the parts and
+their sizes, as in "3x5242880". If the sizes do not fit into it, only the index keeps them, as
+Larder-Segments, and a rebuild loses them. A multipart object is given as pairs of a part number and bytes.
+"""
 import itertools
 import os
 import random
@@ -19,6 +24,7 @@ class Recovery(CiphertextTest):
         self.cluster = self.keyed_store(volumes=3, replicas=2)
 
     def part(self, extra):
+        """Returns a part that is `extra` bytes larger than the minimum of 5 MiB."""
         return self.random.randbytes(extra) + PART
 
     def add_object(self, name, value):
@@ -35,7 +41,7 @@ class Recovery(CiphertextTest):
                          [str(len(self.objects[name][0])) for name in sorted(self.objects)])
         for name, (value, edges) in self.objects.items():
             self.same(self.ok(self.s3.get(name, keyed())).body, value, name)
-            self.expect(self.s3.get(name), 400)
+            self.expect(self.s3.get(name), 400)  # The encryption key is missing.
             near = sorted({offset + step for offset in edges
                            for step in (-1, 0, 1) if 0 <= offset + step < len(value)})
             for index in self.random.sample(range(len(near)), min(ranges, len(near))):
@@ -64,8 +70,9 @@ class Recovery(CiphertextTest):
         for name, files in before.items():
             wait_labels(self.cluster, name, [file.label for file in files])
 
-    def go_through_life(self, ranges):
-        """Returns the backup, which is taken after the repairs and the conversion."""
+    def check_every_recovery(self, ranges):
+        """Reads the objects after each kind of recovery. Returns the bytes of the backup, which is taken
+        after the repairs and the conversion."""
         cluster = self.cluster
         self.check_reads(ranges)
 
@@ -105,13 +112,15 @@ class Recovery(CiphertextTest):
                                   (7, self.part(FRAME_TEXT - 1))])
         self.add_object("/empty last part", [(1, PART), (2, b"")])
         self.add_object("/only an empty part", [(3, b"")])
-        self.go_through_life(ranges=30)
+        self.check_every_recovery(ranges=30)
 
     def test_sizes_that_do_not_fit_into_the_label(self):
         """Long part numbers with gaps fill the label with the fewest bytes."""
         self.add_object("/unequal", [(1000 + 2 * number, self.part(number)) for number in range(22)])
+
+        # The label has no sizes, but the backup of the index does.
         self.assertNotIn("x", label_of(files_of(self.cluster, self.bucket + "/unequal")[0].path))
-        self.assertIn(b"Larder-Segments: ", self.go_through_life(ranges=5))
+        self.assertIn(b"Larder-Segments: ", self.check_every_recovery(ranges=5))
 
         # The master has learned the sizes, so a range no longer needs the start of the object.
         name = self.bucket + "/unequal"
@@ -127,6 +136,7 @@ class Recovery(CiphertextTest):
             flip_in_file(file.path, 2 << 20)
         self.cluster.run_larder("scrub", "--wait", exit_status=ANY)
 
+        # The command cannot decrypt, and advises ranges. Those before and after the flipped bit work.
         done = self.cluster.run_larder("get", "--salvage", name, self.cluster.path("out"), exit_status=1)
         self.assertIn("--range", done.stderr)
         self.same(self.get_range(name, 0, 999999).body, value[:1000000])

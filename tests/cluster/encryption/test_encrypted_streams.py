@@ -1,4 +1,8 @@
-"""Encrypted transfers draw new salts, verify digests, survive stalls and aborts, and need little memory."""
+"""Encrypted transfers draw new salts, verify digests, survive stalls and aborts, and need little memory.
+
+keyed() returns the headers with which a client sends its own encryption key (SSE-C). Objects are encrypted in
+frames of FRAME_TEXT bytes, and PART has 5 MiB.
+"""
 import os
 import resource
 
@@ -11,6 +15,7 @@ from s3 import MIB, PART, b64, texts
 from waiting import wait_for
 
 SALT = slice(24, 40)  # Its place in the header of a frame.
+PART_KEYS = "/admin/s3/p"  # The parts of open multipart uploads are stored under this prefix.
 
 
 class Streams(CiphertextTest):
@@ -25,11 +30,12 @@ class Streams(CiphertextTest):
     def assert_nothing_is_stored(self):
         def leftovers():
             return (temporary_files(self.cluster.volumes) or files_of(self.cluster, self.object_key)
-                    or self.files_below("/admin/s3/p"))
+                    or self.files_below(PART_KEYS))
         wait_for("no file is left", lambda: not leftovers())
         self.expect(self.s3.head(self.object_key, keyed()), 404)
 
     def stalled_download(self):
+        """Returns a connection that has read only the first byte of the object's response."""
         connection = self.enterContext(Raw(self.s3.port, 60 * SLOW, rcvbuf=FRAME_TEXT))
         connection.send(self.s3.request_head("GET", self.object_key, None, keyed()))
         connection.buffer = connection.sock.recv(1)
@@ -43,9 +49,9 @@ class Streams(CiphertextTest):
             self.ok(self.s3.copy(self.object_key, self.object_key + "-copy",
                                  {**keyed(), **keyed(source=True)}))
             self.cluster.settle()
-            salts |= {self.read(path)[SALT] for prefix in (self.object_key, "/admin/s3/p")
+            salts |= {self.read(path)[SALT] for prefix in (self.object_key, PART_KEYS)
                       for path in self.files_below(prefix)}
-        self.assertEqual(len(salts), 9)
+        self.assertEqual(len(salts), 9)  # Each of the three rounds has stored an object, a part and a copy.
 
     def test_a_wrong_digest_stores_nothing(self):
         upload = self.upload(self.object_key, fields=keyed())
@@ -70,6 +76,7 @@ class Streams(CiphertextTest):
 
     def test_stalled_and_aborted_uploads(self):
         for sent in (0, 1, FRAME_TEXT, FRAME_TEXT + 1, len(PART) - 1):
+            # Two uploads stop after `sent` bytes. One is aborted, and the slow one continues afterwards.
             fields = {**keyed(), "Expect": "100-continue"}
             with self.s3.begin("PUT", self.object_key + "-slow", PART, fields) as slow:
                 self.expect(slow.answer(), 100)
@@ -105,6 +112,7 @@ class Streams(CiphertextTest):
         self.stalled_download().close()
         slow, aborted, orphaned, _ = (self.stalled_download() for _ in range(4))
 
+        # Stalled downloads hold up no other download, and one of them can still finish.
         self.same(self.s3.get(self.object_key, keyed()).body, value)
         aborted.close()
         self.same(self.ok(slow.answer()).body, value)

@@ -1,4 +1,8 @@
-"""No file, attribute, log, backup, index or etcd has an encrypted object's text, digests or key."""
+"""No file, attribute, log, backup, index or etcd has an encrypted object's text, digests or key.
+
+The test uploads plain and encrypted objects in the same ways, and then searches everything that the store has
+written. The plain objects are the control, which shows that the search can find a leak.
+"""
 import base64
 import hashlib
 import os
@@ -28,11 +32,16 @@ class Leaks(CiphertextTest, DepositTest):
     def upload_in_every_way(self, name, key):
         """Uploads in every way, and returns pairs of a kind of secret and its bytes."""
         secrets = []
+
+        # A "deposit" is large enough for the follower to send it straight to the volumes. An "open" multipart
+        # upload is never completed, and a "joined" one is.
         for way, algorithm in (("small", "sha256"), ("small", "crc32"), ("deposit", "sha256"),
                                ("open", "sha256"), ("joined", "sha256"), ("joined", "crc32")):
             path = f"{self.bucket}/{name}-{way}-{algorithm}"
             value = content(path, 100 if way == "small" else len(BODY))
             sums, query = digests(value), {}
+
+            # The composite checksum of a multipart object is the checksum of its parts' checksums.
             secrets += [("text", value[:30]), ("text", value[-30:]), *sums.items(),
                         ("composite", digests(sums[algorithm])[algorithm])]
             fields = {**key, "Content-MD5": b64(sums["md5"]), "x-amz-content-sha256": sums["sha256"].hex(),
@@ -94,12 +103,12 @@ class Leaks(CiphertextTest, DepositTest):
                       access=self.contents(logs))
 
         def found(place, wanted):
-            return {kind for kind,
-                    secret in wanted if any(spelling in places[place] for spelling in spellings(secret))}
+            return {kind for kind, secret in wanted
+                    if any(spelling in places[place] for spelling in spellings(secret))}
         self.assertEqual({place: kinds for place in places if (kinds := found(place, secrets))}, {})
 
         # The same search finds the traces of the plain objects.
         for place in ("master1", "master2", "etcd1", "backup", "volume1"):
             self.assertLessEqual({"md5", "sha256", "crc32", "composite"}, found(place, control), place)
         self.assertIn("text", found("volume1", control))
-        self.assertIn(b"secret-deposit", places["access"])
+        self.assertIn(b"secret-deposit", places["access"])  # The access log does cover the encrypted uploads.

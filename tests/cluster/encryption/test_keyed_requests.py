@@ -1,4 +1,10 @@
-"""S3 requests with an encryption key (SSE-C), at a single master, through a follower and across shards."""
+"""S3 requests with an encryption key (SSE-C), at a single master, through a follower and across shards.
+
+keyed() returns the three headers that send an encryption key, or with source=True the key of a copy's source.
+Objects are encrypted in frames of FRAME_TEXT bytes. A follower deposits a large upload: it sends the body
+straight to the volume servers, as temporary files. The leader then has the volume servers adopt those files
+as replicas. counting() checks how many uploads were adopted.
+"""
 import hashlib
 import json
 import pathlib
@@ -43,6 +49,7 @@ class KeyedTest(S3Test):
         self.assertTrue(self.expect_key(self.s3.get(path, key_headers(key), **query), key).body == body)
 
     def wait_until_keys_work(self, path):
+        """Waits until encrypted uploads are accepted. This leaves an empty encrypted object at `path`."""
         wait_for("the store accepts keys", lambda: self.s3.put(path, b"", keyed()).status == 200)
 
     def create_upload(self, path, key=KEY, headers=None):
@@ -106,6 +113,8 @@ class OneMaster(KeyedTest, LifecycleTest):
 
     def test_reads(self):
         s3, key = self.s3, self.object_key
+
+        # setUp() has stored an empty object.
         self.refused(s3.get(key, {**keyed(), "Range": "bytes=0-"}), 416, "InvalidRange")
 
         # Digests are verified against the plaintext, but the ETag does not reveal its MD5.
@@ -136,7 +145,7 @@ class OneMaster(KeyedTest, LifecycleTest):
         self.ok(s3.put(key, b"<Tagging><TagSet/></Tagging>", tagging=""))
         self.assert_reads(key, BODY)
 
-    def test_keys_that_do_not_suit(self):
+    def test_a_missing_unexpected_or_wrong_key_is_refused(self):
         s3, key = self.s3, self.object_key
         for stored, sent, *error in ((KEY, None, 400, "InvalidRequest"), (None, KEY, 400, "InvalidRequest"),
                                      (KEY, OTHER_KEY, 403, "AccessDenied")):
@@ -166,6 +175,7 @@ class OneMaster(KeyedTest, LifecycleTest):
 
         # Parts are listed with their plaintext sizes. Checksums are shown and verified only with the
         # encryption key.
+        # `choice` has the headers that create the upload, and `last` those that complete it.
         for choice, last in ({}, {}), (whole, {}), (whole, {**keyed(), CRC: crc32(PART + b"end")}):
             upload = self.create_upload(key, headers=choice)
             self.send_parts(key, upload, parts)
@@ -202,6 +212,8 @@ class OneMaster(KeyedTest, LifecycleTest):
         self.put("k", b"newer", keyed(OTHER_KEY))
         self.assert_reads(self.object_key, b"old", versionId=old)
         self.refused(self.s3.get(self.object_key, keyed()), 403, "AccessDenied")
+
+        # The versions are listed with their plain sizes. The empty one is from setUp().
         self.assertEqual(self.listed("Version/Size"), ["5", "3", "0"])
         self.expect(self.s3.delete(self.object_key), 204)
         self.refused(self.s3.get(self.object_key, keyed()), 404, "NoSuchKey")
@@ -222,17 +234,26 @@ class OneMaster(KeyedTest, LifecycleTest):
     def test_a_refusal_stores_nothing_and_quotes_no_key(self):
         s3, key = self.s3, self.bucket + "/refused"
         stranger = endpoint_of(self.cluster.master, account=(ROOT[0], "another-secret"))
-        cases = [(s3.put(key, b"v", expires=60, **{ALGORITHM: "AES256"}), 400, "InvalidArgument"),
+
+        # With `expires`, the request is presigned, and the further keyword arguments are its query.
+        cases = [(s3.put(key, b"v", expires=60, **{ALGORITHM: "AES256"}), 400, "InvalidArgument"),  # No key.
+                 # Two kinds of encryption are requested at once.
                  (s3.put(key, b"v", {**keyed(), SSE: "AES256"}), 400, "InvalidArgument"),
                  (s3.put(key, b"v", {**keyed(), SSE: "aws:kms"}), 501, "NotImplemented"),
+                 # The encryption key is in the wrong header, in a misspelled one, and in that of a copy's
+                 # source.
                  (s3.put(key, b"v", {**keyed(), ALGORITHM: b64(KEY)}), 400,
                   "InvalidEncryptionAlgorithmError"),
                  (s3.put(key, b"v", {KEY_HEADER + "s": b64(KEY)}), 501, "NotImplemented"),
                  (s3.put(key, b"v", keyed(source=True)), 501, "NotImplemented"),
+                 # The signature is wrong.
                  (stranger.put(key, b"v", keyed()), 403, "SignatureDoesNotMatch"),
                  (stranger.put(key, b"v", expires=60, **keyed()), 403, "SignatureDoesNotMatch"),
+                 # A form has the encryption key in its headers or its query, instead of its fields.
                  (self.post_form(key, {}, keyed()), 400, "InvalidArgument"),
                  (self.post_form(key, {}, **keyed()), 501, "NotImplemented")]
+
+        # These forms are refused too, and their policies contain the encryption key or its MD5.
         for name in KEY_HEADER, KEY_MD5:
             policy = json.dumps({"expiration": "2100-01-01T00:00:00Z", "conditions": [{name: keyed()[name]}]})
             cases.append((self.post_form(key, {"policy": b64(policy.encode())}), 403, "AccessDenied"))
@@ -245,6 +266,8 @@ class OneMaster(KeyedTest, LifecycleTest):
             files = pathlib.Path(self.cluster.path("access")).rglob("*")
             return "".join(file.read_text() for file in files if file.is_file())
         wait_for("the access log is written", lambda: last in access_log())
+
+        # The search uses the longest run of letters and digits, which no escaping would change.
         seen = access_log() + self.cluster.master.log_text() + str([(response.headers, response.body)
                                                                     for response, *_ in cases])
         for name in KEY_HEADER, KEY_MD5:
@@ -261,7 +284,7 @@ class OneMaster(KeyedTest, LifecycleTest):
                          s3.post(key, None, keyed(), uploads=""),
                          s3.put(key, b"v", keyed(), uploadId=upload, partNumber=1)):
             self.refused(response, 403, "AccessDenied")
-        self.assert_reads(key, b"")
+        self.assert_reads(key, b"")  # The object from setUp() is still readable.
         self.ok(self.block_encryption(b"NONE"))
         self.expect_key(s3.put(key, b"v", keyed()))
 
@@ -282,7 +305,7 @@ class OneMaster(KeyedTest, LifecycleTest):
         self.put("four", b"1234", keyed())
         self.put("three", b"123", keyed())
         self.set_rules(lifecycle_rule(PAST, terms="<ObjectSizeLessThan>4</ObjectSizeLessThan>"))
-        self.wait_listed(["four"])
+        self.wait_listed(["four"])  # The rule has expired only the smaller object.
 
 
 class OtherStores(KeyedTest, ShardedS3Test):
@@ -355,6 +378,7 @@ class WithoutTls(NetworkTest, KeyedTest, ShardedS3Test):
     HOST = "10.9.0.254"  # The test's own address in its network namespace.
 
     def test_clients_and_proxies(self):
+        # A key is accepted only if the request comes from the trusted proxy, and that proxy reports HTTPS.
         for proxy, scheme, status in (("10.9.0.1", "https", 400), (self.HOST, "http", 400),
                                       (self.HOST, "https", 200)):
             self.store("--client-keys", "--listen=0.0.0.0", "--trusted-proxy", proxy, volumes=1)
@@ -367,6 +391,8 @@ class WithoutTls(NetworkTest, KeyedTest, ShardedS3Test):
 
     def test_a_key_is_not_forwarded(self):
         store = self.sharded(1, "--client-keys")
+
+        # The second shard has no TLS and no loopback address, so a key would cross the network in the clear.
         shard = store.new_shard(["--client-keys", "--listen=0.0.0.0"])
         shard.argv += ["--advertise", f"{self.HOST}:{shard.port}"]
         shard.start()

@@ -1,4 +1,10 @@
-"""Disks lose their attributes, and the index is rebuilt. No client may then get ciphertext as the object."""
+"""Disks lose their attributes, and the index is rebuilt. No client may then get ciphertext as the object.
+
+The label is the header Larder-Encrypted, which marks a file as ciphertext. It is kept in the file's extended
+attributes and in the index. strip() removes those attributes, save() and put_back() preserve files with them,
+and rebuild() replaces the index with what the disks show. status=1 expects a command to report a problem.
+wait_labels() is unrelated: it waits for an object's replicas or fragments.
+"""
 import os
 import pathlib
 
@@ -27,6 +33,7 @@ class LostLabels(CiphertextTest):
         return [file.path for file in files_of(self.cluster, name)]
 
     def assert_refused(self, name):
+        """Checks that no read succeeds: with or without the key, as ciphertext, by a copy or natively."""
         backup = endpoint_of(self.cluster.master, account=("backup", "pw"))
         self.assertIn(LOST_LABEL, self.expect(self.s3.get(name), 400).body)
         self.assertIn(LOST_LABEL, self.expect(self.s3.get(name, keyed()), 500).body)
@@ -52,13 +59,14 @@ class LostLabels(CiphertextTest):
                          [str(len(value)) for value in (*values.values(), self.value)])
         self.has(plain, self.value)
 
+        # Each object is refused, until it is decrypted from its file and uploaded again.
         for name, value in values.items():
             self.assert_refused(name)
             self.put_keyed(name, larder_decrypt(self.paths(name)[0]).stdout)
             self.same(self.ok(self.s3.get(name, keyed())).body, value)
         self.assertTrue(self.verify(self.cluster)["ok"])
 
-    def test_a_repair_keeps_the_doubt_and_the_original_attributes_end_it(self):
+    def test_a_label_stays_lost_until_the_original_attributes_return(self):
         kept, repaired = self.paths(self.name)
         original = {name: os.getxattr(kept, name) for name in os.listxattr(kept)}
         strip(kept, repaired)
@@ -92,7 +100,7 @@ class LostLabels(CiphertextTest):
         self.rebuild(self.cluster, status=1)
 
         put_back(original)
-        self.assertEqual(self.findings(), [("label", self.name)] * 2)
+        self.assertEqual(self.findings(), [("label", self.name)] * 2)  # There is one for each version.
         self.assertIn("rebuild the index", self.verify(self.cluster, 1)["findings"][0]["detail"])
 
         self.rebuild(self.cluster)
@@ -108,6 +116,7 @@ class LostLabels(CiphertextTest):
             os.truncate(path, 0)  # The rebuild then records no metadata.
         self.assertNotIn(LOST_LABEL, self.rebuild(self.cluster, status=1))
 
+        # The ciphertext returns, and the master must now learn from the volumes that it has no label.
         for path in paths:
             pathlib.Path(path).write_bytes(stored)
         self.assert_refused(self.name)
@@ -132,7 +141,7 @@ class LostLabels(CiphertextTest):
         os.remove(kept)
         self.assertGreaterEqual(self.s3.get(self.name).status, 400)
 
-    def test_a_copy_keeps_a_label_that_only_the_index_has_lost(self):
+    def test_a_repair_copies_a_label_that_only_the_index_has_lost(self):
         kept, repaired = self.paths(self.name)
         original = save(files_of(self.cluster, self.name)[:1])
         strip(kept, repaired)
@@ -154,6 +163,8 @@ class LostLabels(CiphertextTest):
         original = save(files_of(cluster, name))
         strip(*self.paths(name))
         self.rebuild(cluster, status=1)
+
+        # The attributes also had the manifest, which describes the fragments, so the new index lacks it.
         self.assertIn(b"fragments", self.expect(self.s3.get(name, keyed()), 503).body)
 
         put_back(original)
@@ -162,19 +173,20 @@ class LostLabels(CiphertextTest):
         self.expect(self.s3.get(name), 400)
         self.same(self.ok(self.s3.get(name, keyed())).body, self.value)
 
-    def test_the_index_knows_better(self):
+    def test_the_label_in_the_index_is_enough_without_a_rebuild(self):
         strip(*self.paths(self.name))
         self.cluster.run_larder("verify")
         self.same(self.ok(self.s3.get(self.name, keyed())).body, self.value)
 
     def test_a_plain_object_that_looks_like_ciphertext(self):
+        # A plain object has the bytes of ciphertext. One replica keeps its attributes, which show that.
         stored = self.read(self.paths(self.name)[0])
         self.ok(self.s3.put(self.bucket + "/copy", stored))
         strip(self.paths(self.bucket + "/copy")[0])
         self.rebuild(self.cluster)
         self.has(self.bucket + "/copy", stored)
 
-        # These disks have never had an encrypted object.
+        # A store whose disks have never had an encrypted object needs no attributes for that.
         self.cluster = self.keyed_store()
         self.ok(self.s3.put(self.bucket + "/copy", stored))
         strip(*self.paths(self.bucket + "/copy"))

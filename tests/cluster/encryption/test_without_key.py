@@ -1,4 +1,8 @@
-"""The native API, the commands and the console cannot send a client's key, so they never get ciphertext."""
+"""The native API, the commands and the console cannot send a client's key, so they never get ciphertext.
+
+keyed() returns the headers with which a client sends its own encryption key (SSE-C). The label is the stored
+header Larder-Encrypted. UNLINK hides an object, but keeps its files.
+"""
 import io
 import os
 import pathlib
@@ -148,6 +152,8 @@ class WithoutKey(S3Test):
 
     def test_a_zip_download_is_refused_before_it_begins(self):
         user, prefix = User(self.enterContext(Console(self.cluster))), self.bucket + "/"
+
+        # Only the marker of the folder a/ is encrypted, whereas z/ has an encrypted object.
         self.ok(self.s3.put(prefix + "a/", b"", keyed()))
         self.ok(self.s3.put(prefix + "a/large", PART))
         self.ok(self.s3.put(prefix + "large", PART))
@@ -170,6 +176,7 @@ class WithoutKey(S3Test):
 
 class OtherStores(ImportTest):
     def test_a_ticket_reads_neither_replicas_nor_fragments(self):
+        """A ticket is the signature that the master adds to a redirect if there is a cluster secret."""
         secret = Secret().options
         cluster = self.store("--client-keys", "--erasure", "2+1", *secret, volume_options=secret, volumes=3,
                              subvolumes=1, replicas=2)
@@ -193,14 +200,14 @@ class OtherStores(ImportTest):
         source = self.store("--client-keys", "--credentials", accounts, account=("root", "pw"), volumes=1)
         key, self.source = self.bucket + "/secret", endpoint_of(source.master, account=("backup", "pw"))
         self.ok(self.s3.put(key, TEXT, keyed()))
-        self.ok(self.source.get(key))
+        self.ok(self.source.get(key))  # This user gets the ciphertext.
         self.master_url = self.store("--client-keys", volumes=1).url
         self.assertRegex(self.run_import(status=1, copied=0), key + ".*" + REASON.decode())
 
     def test_import_names_encrypted_objects_and_keeps_their_copies(self):
         self.source = endpoint_of(self.new_cluster(**with_endpoint("--client-keys", volumes=1)).master)
         self.master_url = self.store("--client-keys", volumes=1).url
-        self.give(self.bucket)
+        self.give(self.bucket)  # give() sends a PUT to the source of the import.
         self.give(self.bucket + "/replaced", b"plain")
         self.ok(self.s3.put(self.bucket + "/own", TEXT, keyed()))
         self.run_import("--delete", copied=1, deleted=0)
