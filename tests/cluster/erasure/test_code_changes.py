@@ -1,4 +1,10 @@
-"""--erasure changes while old files remain, and across shards that restart one at a time."""
+"""--erasure changes while old files remain, and across shards that restart one at a time.
+
+The erasure code K+M replaces the replicas of an object with K data and M parity fragments, of which any K
+suffice. A file's label is "replica", or names a fragment, as in "1of2+1". PAUSED stops the background
+conversion, and the request REBALANCE converts one object. restart_with() restarts the first master with the
+given options in place of its --erasure. --grace is how long replaced files stay on the disks.
+"""
 import os
 
 from coding import PAUSED, content, files_of, labels_in_record, labels_of, labels_on_disks
@@ -89,7 +95,7 @@ class ShardTest(ConversionTest):
     def test_an_earlier_master_joins_a_coded_store_only_after_its_upgrade(self):
         store = self.sharded_store("--erasure", "2+1")
         self.rebalance_and_expect(store, labels_of("2+1"))
-        self.restart_with(store)
+        self.restart_with(store)  # The store has fragments, although the option is now omitted.
 
         # A shard of the earlier release may not join.
         shard = store.new_shard([])

@@ -1,4 +1,12 @@
-"""Recovery meets conversions that have not finished."""
+"""Recovery meets conversions that have not finished.
+
+A conversion cuts the data fragments from a replica, encodes the parity, proves that the fragments yield the
+object, and seals each fragment with their MD5s. Only sealed fragments show that an object was committed. A
+reconciliation, `larder verify --repair`, corrects the index from the disks.
+
+stop_after_each_step() stores locked versions, and holds one conversion at each step until release_all().
+assert_nothing_lost() finishes the conversions, destroys a disk, and checks every version and its lock.
+"""
 from coded_recovery import put_back, save
 from coding import content, files_of
 from converting import PROVE, ConversionTest

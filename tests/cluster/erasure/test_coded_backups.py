@@ -1,4 +1,9 @@
-"""A backup whose records have fragments is reconciled with disks that have changed since."""
+"""A backup whose records have fragments is reconciled with disks that have changed since.
+
+write() stores an object as replicas, encode() converts it to fragments, and write_coded() does both. forget()
+deletes a key, and waits until its record is gone. earlier_index() takes a backup. recover() restores that
+backup, and returns the output of `larder verify --repair`. is_intact() checks every object in `self.values`.
+"""
 
 from coded_recovery import REPLICAS, Recovery, save
 from coding import files_of, labels_in_record, wait_labels
@@ -18,7 +23,7 @@ class Restore(Recovery):
         self.forget("/reused")
         self.write("/reused", "again")
         self.encode("/reused")
-        self.switch("off")
+        self.switch("off")  # The master restarts with --erasure off.
         self.expect(store.request("REBALANCE", "/decoded???"), 204)
         wait_labels(store, "/decoded???", REPLICAS)
 

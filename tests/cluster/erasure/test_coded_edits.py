@@ -1,4 +1,10 @@
-"""Coded objects are replaced, deleted, hidden, copied, versioned and locked like any others."""
+"""Coded objects are replaced, deleted, hidden, copied, versioned and locked like any others.
+
+The erasure code K+M replaces the replicas of an object with K data and M parity fragments, of which any K
+suffice. A file's label is "replica", or names a fragment, as in "1of2+1". put_coded() stores an object of
+LARGE bytes, and converts it to 2+1. No other object is converted unless the test calls convert(). UNLINK
+hides an object, but keeps its files.
+"""
 import os
 
 from coding import LARGE, PAUSED, CodedTest, content, convert, files_of, labels_of, wait_labels
@@ -16,6 +22,7 @@ HEADERS = {"content-type": "text/odd", "cache-control": "no-store"}
 
 
 def wait_files(store, key, labels):
+    """Waits until the files of all versions of the key have these labels."""
     wait_for(f"{key} has the files {labels}",
              lambda: [file.label for file in files_of(store, key)] == sorted(labels))
 
@@ -97,6 +104,8 @@ class Edits(CodedTest):
 
 
 class Versions(CodedTest, HistoryTest, ShardedS3Test):
+    """write() adds a version, or a delete marker for None, and notes it for assert_histories()."""
+
     def write_coded(self, store, key, seed):
         version = self.write(key, content(seed))
         convert(store, key, "2+1")
@@ -109,7 +118,7 @@ class Versions(CodedTest, HistoryTest, ShardedS3Test):
         self.set_versioning()
         self.write_coded(store, key, 2)
         newer = [self.write_coded(store, key, 3), self.write(key, None)]
-        wait_files(store, key, FRAGMENTS * 3 + REPLICAS)
+        wait_files(store, key, FRAGMENTS * 3 + REPLICAS)  # The replicas are those of the delete marker.
         self.assert_histories()
 
         # Deleting the newer versions makes an older coded version current again.
@@ -128,7 +137,7 @@ class Versions(CodedTest, HistoryTest, ShardedS3Test):
     def test_records_move_between_shards(self):
         store = self.sharded(1, "--erasure", "2+1", *PAUSED, volumes=3)
         shard = store.new_shard([])
-        key = next(self.keys_at(2, [1, 2]))
+        key = next(self.keys_at(2, [1, 2]))  # This key will belong to the second shard.
         self.set_versioning()
         for seed in 1, 2:
             self.write_coded(store, key, seed)

@@ -1,4 +1,9 @@
-"""Stores convert in the background, and then lose disks and their index."""
+"""Stores convert in the background, and then lose disks and their index.
+
+The erasure code K+M replaces the replicas of an object with K data and M parity fragments, of which any K
+suffice. A file's label is "replica", or names a fragment, as in "1of2+1". Only objects above 1 MiB, such as
+those from content(), are converted.
+"""
 import os
 import shutil
 import unittest
@@ -76,6 +81,8 @@ class Life(CodedTest):
         # The two new volumes are enough to read the old versions.
         drained.kill()
         last.kill()
+
+        # The version from before versioning has the ID "null".
         for seed, version in enumerate(("null", second)):
             self.assertTrue(self.ok(self.s3.get(key, versionId=version)).body == content(seed))
 

@@ -1,4 +1,14 @@
-"""A rebuild or a restore keeps what is left of an object that cannot be read."""
+"""A rebuild or a restore keeps what is left of an object that cannot be read.
+
+A fragment is sealed once an extended attribute has the manifest, which lists the MD5s of the object and of
+all its fragments. unseal() removes only the manifest, and strip() removes all attributes.
+
+write() stores an object as replicas, encode() converts it to fragments, and write_coded() does both. They
+return the files, which put_back() can recreate, and is_intact() checks every object in `self.values`.
+recover() discards the index. It then restores the backup from earlier_index(), which exists only if RESTORES
+is true, and otherwise rebuilds the index from the disks. check(STATUS) runs `larder verify`, and returns its
+output.
+"""
 import os
 
 from coded_recovery import CODED, REPLICAS, SIZE, Recovery, put_back, remove
@@ -53,6 +63,8 @@ class Rebuild(Recovery):
         self.write("/most")
         self.write_coded("/early")
         backup = self.earlier_index()
+
+        # encode() returns the fragments of its first key. Only the objects that get lost are saved.
         fragments = self.encode("/all", "/most") + ([] if backup else self.encode("/early"))
         store.master.stop()
         unseal(files_of(store, "/all") + files_of(store, "/early") + files_of(store, "/most")[1:])

@@ -1,4 +1,9 @@
-"""An orchestrator that obeys /admin/ready?serving loses no coded object, and interrupts no read."""
+"""An orchestrator that obeys /admin/ready?serving loses no coded object, and interrupts no read.
+
+install_coded(CODE, N) starts machines as Kubernetes pods, which it keeps in `self.pods`. It stores N coded
+objects /large/0, /large/1 and so on, which it keeps in `self.stored`. replace() restarts a pod with empty
+disks, and has_share() says whether each of its disks has one fragment of each object.
+"""
 import concurrent.futures
 import contextlib
 import os
@@ -43,6 +48,8 @@ class CodedProbe(CodedPodsTest):
 
     def test_restarts_and_wipes_in_turn(self):
         first, second, third = self.install_coded("2+1", 8)
+
+        # No machine can be retired, because the code needs all three.
         self.assertIn("use --erasure off", first.run_larder("retire", third.host, exit_status=1).stderr)
 
         # One object is unlinked and another is lost, so the reader leaves both out.

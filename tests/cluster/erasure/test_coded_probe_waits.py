@@ -1,4 +1,10 @@
-"""/admin/ready?serving holds up an orchestrator while coded objects cannot lose a machine."""
+"""/admin/ready?serving holds up an orchestrator while coded objects cannot lose a machine.
+
+install_coded(CODE, N) starts machines as Kubernetes pods, which it keeps in `self.pods`. It stores N coded
+objects /large/0, /large/1 and so on, which it keeps in `self.stored`. replace() restarts a pod with empty
+disks, and has_share() says whether each of its disks has one fragment of each object. assert_held_up() checks
+that a pod fails the probe because the store could not lose another machine.
+"""
 import os
 import unittest
 
@@ -16,7 +22,7 @@ class CodedProbeWaits(CodedPodsTest):
         first, second, third = self.install_coded("2+1", 2)
 
         # A machine comes back empty, and has no space for its fragments.
-        third.more["volume"] = ["--reserve=1000T"]
+        third.more["volume"] = ["--reserve=1000T"]  # This option makes its volume server count as full.
         self.replace(third)
         self.assert_held_up(third)
         self.await_probe(first, second)
@@ -30,7 +36,7 @@ class CodedProbeWaits(CodedPodsTest):
         self.assertTrue(self.has_share(third, self.stored))
 
     def test_a_machine_needs_both_disks(self):
-        self.DISKS = "ab"
+        self.DISKS = "ab"  # Each pod gets the disks a and b.
         first, second, third = self.install_coded("4+2", 2, "--down-after=2s")
 
         # A machine that starts without one of its disks is not ready.
@@ -61,6 +67,7 @@ class CodedProbeWaits(CodedPodsTest):
                 return False
             return sum("would be lost with one more machine" in probe(pod)[1] for pod in others) == 2
 
+        # The missing pod cannot report the risk, so two of the three others do.
         last.stop()
         wait_for("only one pod passes", only_one_passes, every=0.1, ignoring=OSError)
 

@@ -1,4 +1,9 @@
-"""The master redirects to, and relays from, a volume server that gathers an object's fragments."""
+"""The master redirects to, and relays from, a volume server that gathers an object's fragments.
+
+The erasure code K+M replaces the replicas of an object with K data and M parity fragments, of which any K
+suffice. To gather is to read K fragments and assemble the object. put_coded() stores an object of LARGE bytes
+by default, and converts it. reads() checks an object through the native API, and has() through S3.
+"""
 import json
 import os
 import subprocess
@@ -129,6 +134,7 @@ class Reads(ReadTest):
         self.assert_readable_everywhere(store, key, value)
 
     def test_an_avoided_server_remains_a_source(self):
+        """`?avoid` lists the servers at which a redirected client has already failed."""
         store = self.coded_store()
         key = self.bucket + "/k"
         value = self.put_coded(store, key)
@@ -140,7 +146,8 @@ class Reads(ReadTest):
         self.assertIs(store.volume_of(redirect.headers["location"]), third)
         self.assertEqual(md5(self.ok(fetch("GET", redirect.headers["location"])).body), md5(value))
 
-        # A client that has missed the replicas has not tried to have anything gathered there.
+        # The read works even if both running servers are avoided. A client may avoid a server because it has
+        # missed a replica there, which does not mean that the server cannot gather.
         response = store.request("GET", key, query=f"avoid={first.address},{third.address}")
         self.assertEqual(md5(self.ok(response).body), md5(value))
 
@@ -163,7 +170,8 @@ class Reads(ReadTest):
         self.assertIn(f"there, fragment 2of2+1, {LARGE // 2} bytes\n", stat.stdout)
         self.assertNotIn("wanted", stat.output)
 
-        # `ls` and the console show the MD5 and the size of the object, and not of a fragment.
+        # `ls` and the console show the MD5 and the size of the object, and not of a fragment. The
+        # columns are STATE GENERATION MD5 COPIES KEY, and the first two fragments count as one copy.
         finished = store.run_larder("ls", "-l", "/k")
         self.assertEqual(finished.stdout.split(), ["live", "0", md5(value), "2", "/k"])
         listed, = store.run_larder("ls", "--json", "/k").json()["keys"]
@@ -240,7 +248,7 @@ class Indexes(ReadTest, BackupTest):
         value = self.put_coded(store, key, **HEADERS)
         modified = self.s3.head(key).headers["last-modified"]
 
-        # The index loses the object's metadata.
+        # The index loses the object's metadata, which is in the entry "!i" + KEY.
         store.master.stop()
         write_index(store.path("index"), {b"!i" + key.encode(): "unusable"})
         store.start_master()
@@ -252,7 +260,8 @@ class Indexes(ReadTest, BackupTest):
         key = self.bucket + "/k"
         value = self.put_coded(store, key)
 
-        # This record lists a replica beside each fragment, but no replica exists.
+        # This record lists a replica beside each fragment, but no replica exists. The format is
+        # "L2 STATE GENERATION NAMING MD5 LABEL@LOCATION,... MANIFEST".
         record = store.record(key)
         files = map("{}@{}".format, record["labels"] + ["replica"] * 3, record["volumes"] * 2)
         text = f"L2 live 0 {record['naming']} {md5(value)} {','.join(files)} {record['manifests'][0]}"
@@ -312,6 +321,8 @@ class Modes(ReadTest, ShardedS3Test, MastersTest):
     def test_a_key_of_another_shard(self):
         store = self.sharded(2, *CODED, volumes=3)
         key = store.key_of(store.joined[0], self.bucket + "/k")
+
+        # convert() reads the record, and must follow the redirect to the other shard for that.
         store.record = lambda key: json.loads(store.request("GET", key, query="record").body)
         self.check_conversion_during_download(store, key)
         self.reads(store, key, content(key, HUGE))

@@ -1,4 +1,14 @@
-"""A rebuild, or a backup from before the conversion, recovers every mixture of forms."""
+"""A rebuild, or a backup from before the conversion, recovers every mixture of forms.
+
+A form of an object is its replicas, or its fragments of one erasure code. A fragment is sealed once an
+extended attribute has the manifest, which lists the MD5s of the object and of all its fragments.
+
+write() stores an object as replicas, encode() converts it to fragments, and write_coded() does both. They
+return the files, which put_back() can recreate, and is_intact() checks every object in `self.values`.
+forget() deletes a key, and waits until its record is gone. recover() discards the index. It then restores the
+backup from earlier_index(), which exists only if RESTORES is true, and otherwise rebuilds the index from the
+disks.
+"""
 import os
 import urllib.parse
 
@@ -90,6 +100,8 @@ class Rebuild(Recovery):
         ids.append(put_version(content(2, SIZE)))
         store.run_larder("rebalance")
         store.settle()
+
+        # The delete marker keeps its replicas.
         self.assertEqual(labels_on_disks(store, self.object_key), sorted(CODED * 3) + REPLICAS)
 
         def observe():
@@ -159,7 +171,7 @@ class EarlierRelease(Recovery):
         self.start_volumes(store, store.volumes[:1])
         self.is_intact()
 
-    def test_refuses_and_changes_nothing(self):
+    def test_its_repair_rebuild_and_master_refuse_a_coded_store(self):
         earlier = build_release(EARLIER)
         store = self.begin()
         self.write("/key")
@@ -174,7 +186,8 @@ class EarlierRelease(Recovery):
             self.assertEqual(store.all_files(), files)
             return finished.stderr
 
-        # The earlier command can neither repair nor rebuild the index.
+        # The earlier command can neither repair nor rebuild the index, because a volume that has had
+        # fragments responds to its listings with 412.
         repair = [earlier + "/larder", "verify", "--repair", "--master", store.url]
         self.assertIn("412", refusal_of(*repair))
         self.assertIn("412", refusal_of(*repair, "--adopt"))
@@ -183,7 +196,8 @@ class EarlierRelease(Recovery):
         self.assertIn("412", refusal_of(earlier + "/larder", *self.rebuild_options()))
         self.assertFalse(os.path.exists(store.path("index")))
 
-        # This backup is not marked, so only the volumes stop the earlier release.
+        # The backup predates the fragments, so the earlier master accepts it. Only the volumes stop the
+        # earlier release.
         without_erasure = [word for previous, word in zip(["", *current], current)
                            if "--erasure" not in previous + word]
         old_master = from_release(earlier, without_erasure)

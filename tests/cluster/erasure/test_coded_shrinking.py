@@ -1,4 +1,9 @@
-"""A coded store whose machines have too few disks for its code says so, until a disk or the code changes."""
+"""A coded store whose machines have too few disks for its code says so, until a disk or the code changes.
+
+The code 4+2 has six fragments and can spare two, so an object is lost with a machine that has three. The
+status counts such objects as "confined". The machines run as Kubernetes pods, and the probe is their
+readiness check. Each letter in `machine.arguments` is a disk.
+"""
 import collections
 import functools
 import unittest
@@ -15,6 +20,7 @@ from waiting import wait_for
 @real_timeouts
 class CodedShrinking(OrchestratedTest):
     def launch(self, *machines):
+        """Starts each machine with its own arguments. The base class takes them from DISKS."""
         for machine in machines:
             self.DISKS = machine.arguments
             super().launch(machine)
@@ -30,7 +36,7 @@ class CodedShrinking(OrchestratedTest):
                      functools.partial(has_fragments, machine, count), every=0.1, ignoring=OSError)
 
     def lose_a_disk(self):
-        """Leaves a 4+2 store with three, two and one disks."""
+        """Leaves a 4+2 store whose machines have three, two and one disks, and checks its warnings."""
         first, second, third = machines = self.new_pods(3)
         for machine, disks in zip(machines, ["abc", "ab", "ab"]):
             machine.arguments = list(disks)

@@ -1,4 +1,10 @@
-"""A rebuild or a restore leaves out volumes that have fragments, and that return later."""
+"""A rebuild or a restore leaves out volumes that have fragments, and that return later.
+
+The code is 2+1, so an object needs two of its three fragments. write() stores an object as replicas, and
+encode() converts it. recover() discards the index. It then restores the backup from earlier_index(), which
+exists only if RESTORES is true, and otherwise rebuilds the index from the disks. The further arguments of
+recover() are the volumes to leave out.
+"""
 
 from coded_recovery import CODED, Recovery
 from coding import files_of, wait_labels

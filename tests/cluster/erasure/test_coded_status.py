@@ -1,4 +1,12 @@
-"""What the status says about a coded store, and what happens when its volumes are to leave."""
+"""What the status says about a coded store, and what happens when its volumes are to leave.
+
+The erasure code K+M replaces the replicas of an object with K data and M parity fragments, of which any K
+suffice. put_coded() stores and converts an object of LARGE bytes, and the background conversion is paused.
+
+The census is the master's count of the keys. In it, `below` counts the keys that lack a replica or a
+fragment, `coded_below` the coded ones among them that can still be read, and copies[N] the keys with N
+available replicas. `survives` says how many zones or volumes can fail without a loss.
+"""
 import functools
 import os
 import unittest
@@ -72,6 +80,8 @@ class Status(StatusTest):
         self.expect(store.put("/small", "x"), 201)
         page = self.await_status(store, census={"below": 0, "coded": 1, "copies": [0, 0, 0, 2]},
                                  erasure={"awaiting_bytes": LARGE, "converted": 1, "waiting": ""})
+
+        # An object takes 1.5 times its size with 2+1, and 3 times with replicas.
         self.assertAlmostEqual(page["room"]["fits_coded"] / page["room"]["fits"], 2, delta=0.1)
         summary = "2+1; 1 coded object, and 1 object (1.0M) awaiting conversion, counted "
         finished = store.run_larder("status")
@@ -98,7 +108,7 @@ class Status(StatusTest):
     def test_coded_objects_count_without_the_option(self):
         store = self.zoned_store("4+2", "aabbcc")
         self.put_coded(store, "/coded")
-        restart_master(store)
+        restart_master(store)  # --erasure is now omitted.
         self.await_status(store, survives={"zones": 1, "volumes": 2}, erasure={"code": "", "coded_keys": 1})
         finished = store.run_larder("status")
         self.assertIn("not set, so objects stay as they are; 1 coded object in 4+2", finished.stdout)
@@ -179,7 +189,9 @@ class Failures(ConversionTest):
             status = store.run_larder("status", "-m", follower.address, exit_status=ANY)
             return f"failure: {key} " in status.stdout
 
-        # A failed proof and an unreachable volume each appear in the status of both masters.
+        # A failed proof and an unreachable volume each appear in the status of both masters. For the first,
+        # a relay flips a bit of the parity, so that the fragments do not yield the object. For the second,
+        # it responds in place of the server that should compute the parity.
         unreachable = (b"HTTP/1.1 502 Bad Gateway\r\nLarder-Unreachable: %s\r\nContent-Length: 0\r\n"
                        b"Connection: close\r\n\r\n" % store.volumes[0].address.encode())
         for key, request, action, warning in [("/wrong", PARITY_DATA, "flip", "failed the proof"),
@@ -205,6 +217,7 @@ class Departures(StatusTest):
             "use --erasure 2+1 or --erasure off")
         store.run_larder("remove-volume", name, exit_status=1)
 
+        # With that code and the background conversion, the drain finishes.
         store.master.argv += ["--erasure-pause", "0"]
         restart_master(store, "--erasure", "2+1")
         store.run_larder("drain", "--wait", name)

@@ -1,4 +1,8 @@
-"""After `--sole-master`, the lost machines' disks complete the objects of which the survivor has a piece."""
+"""After `--sole-master`, the lost machines' disks complete the objects of which the survivor has a piece.
+
+In a takeover, one surviving machine becomes the sole master. Each of the three machines has one fragment of
+the code 2+1, and an object needs two. assert_serves() reads the objects in `self.stored`.
+"""
 import json
 import signal
 
@@ -29,11 +33,11 @@ class Takeover(FailoverTest):
             machine.stop(signal.SIGKILL)
         for machine in machines:  # The replicas would stay for the grace period.
             fragment, = (machine / "a/volume").rglob("*of2+1")
-            fragment.with_suffix("").unlink(missing_ok=True)
+            fragment.with_suffix("").unlink(missing_ok=True)  # A replica has the same name without a suffix.
 
         # The survivor takes over. With only one fragment, it cannot read the object.
         survivor.start("a", "--sole-master", "--replicas", "1")
-        lost = ("10.9.0.1:3001", "10.9.0.2:3001")
+        lost = ("10.9.0.1:3001", "10.9.0.2:3001")  # These are the volume servers of the other two machines.
         finished = survivor.run_larder("verify", "--repair", "--without", ",".join(lost), exit_status=1)
         self.assertRegex(finished.stdout, "lost objects +1 ")
         for volume in lost:

@@ -15,13 +15,13 @@ class SecureStore(ConversionTest):
         store = self.new_cluster(subvolumes=1, volume_options=options,
                                  master_options=["--erasure", self.code, *PAUSED, "--grace", "0", *options])
         key = "/~~~???"  # Its base64 has "+", "/" and "=", which the signatures cover.
-        value = self.put_coded(store, key, 3000001)
+        value = self.put_coded(store, key, 3000001)  # It stores that many bytes, and converts them.
 
         # Each fragment in turn is lost and repaired.
         for lost in range(3):
             os.unlink(files_of(store, key)[lost].path)
             self.reads(store, key, value)
-            store.request("REBALANCE", key)
+            store.request("REBALANCE", key)  # This repairs the object.
             wait_labels(store, key, labels_of(self.code))
 
         # Turning the code off decodes the object.

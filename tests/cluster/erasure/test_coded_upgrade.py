@@ -1,4 +1,9 @@
-"""Conversion waits for the last master's upgrade, and earlier masters then refuse the index."""
+"""Conversion waits for the last master's upgrade, and earlier masters then refuse the index.
+
+The first fragment permanently marks the index, which an earlier master then takes for corrupt. Backups of
+that index have format 3. The request REBALANCE converts one object, or gives the obstacle in the header
+Larder-Unconverted.
+"""
 import unittest
 
 from coding import PAUSED, CodedTest, content, convert, labels_on_disks
@@ -37,6 +42,8 @@ class EarlierMasters(CodedTest):
     def test_conversion_waits_for_a_master_that_is_down(self):
         store = Masters(masters=1, etcds=1, volumes=3, master_options=["--erasure", "2+1", *PAUSED])
         self.addCleanup(self._close, store)
+
+        # A second master joins, and is downgraded.
         old = store.add_master(options=[])
         old.stop()
         old.argv = from_release(build_release(EARLIER), old.argv)

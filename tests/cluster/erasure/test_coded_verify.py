@@ -1,4 +1,13 @@
-"""`larder verify` finds the faults of fragments, and the files that an old disk must supply."""
+"""`larder verify` finds the faults of fragments, and the files that an old disk must supply.
+
+CODED has the labels of the three fragments of the code 2+1. A fragment is sealed once an extended attribute
+has the manifest, which lists the MD5s of the object and of all its fragments. A fragment without the manifest
+counts as missing.
+
+write() stores an object as replicas, encode() converts it to fragments, and write_coded() does both. They
+return the files, which put_back() can recreate, and is_intact() checks every object in `self.values`.
+check(STATUS, ...) runs `larder verify`, and returns its output.
+"""
 import concurrent.futures
 import json
 import os
@@ -55,7 +64,8 @@ class Verify(Recovery):
         self.encode("/replica???")
         self.write_coded("/one-left", "/" + "long" * 100, "/none-left", "/deleted", "/hopeless")
 
-        # The files of two volumes are moved to an old disk, which the store does not know.
+        # The files of two volumes are moved to an old disk, which the store does not know. That disk gets
+        # one replica of /replica???, and nothing of /hopeless. /none-left loses its remaining fragment.
         survivor, *stale = store.volumes
         old = store.path("old")
         store.client.close()
@@ -71,7 +81,8 @@ class Verify(Recovery):
         store.start_master()
         self.forget("/deleted")
 
-        # `verify` lists the files that the unreadable objects lack.
+        # `verify` lists the files that the unreadable objects lack. Each could use a replica or any of
+        # three fragments. Four objects still have one of those four files, and /none-left has none.
         missing = self.check(1, "--missing-files").split()
         self.assertEqual(len(missing), 4 * 3 + 4)
         self.assertFalse(set(missing) & set(store.files(survivor)))

@@ -1,4 +1,13 @@
-"""What --erasure converts, in the background and by `larder rebalance`, and how the option can change."""
+"""What --erasure converts, in the background and by `larder rebalance`, and how the option can change.
+
+The erasure code K+M replaces the replicas of an object with K data and M parity fragments, of which any K
+suffice. A file's label is "replica", or names a fragment, as in "1of2+1". coded_store() uses 2+1 by default,
+and pauses the background job unless it gets SOON. restart_with() restarts the master with the given options
+in place of its --erasure.
+
+In a relayed_store(), trap() holds or responds to the request of one step of a conversion: ENCODE computes the
+parity, and PROVE checks that the fragments yield the object.
+"""
 import os
 import time
 
@@ -51,6 +60,8 @@ class JobTest(ConversionTest):
     def test_volumes_that_cannot_reach_each_other_are_reported_until_they_can(self):
         store = self.relayed_store(*SOON)
         source = store.volumes[0].address
+
+        # The server that should compute the parity seems to report that it cannot reach `source`.
         trap = self.trap(ENCODE, "/key", b"HTTP/1.1 502 Bad Gateway\r\nLarder-Unreachable: %s\r\n"
                                          b"Content-Length: 0\r\nConnection: close\r\n\r\n" % source.encode())
         self.expect(store.put("/key", content(1)), 201)
@@ -134,7 +145,7 @@ class RebalanceTest(ConversionTest):
         self.assertEqual(labels_on_disks(store, "/new"), REPLICAS)
 
         # Nothing is decoded for a code that does not fit.
-        self.restart_with(store, "--erasure", "4+2")
+        self.restart_with(store, "--erasure", "4+2")  # It needs six volumes, and the store has four.
         store.run_larder("rebalance", exit_status=1)
         self.assertEqual(labels_on_disks(store, "/key"), labels_of("2+1"))
 

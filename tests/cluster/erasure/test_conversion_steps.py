@@ -1,4 +1,13 @@
-"""A crash, a new leader or an older index loses nothing, whichever step a conversion has reached."""
+"""A crash, a new leader or an older index loses nothing, whichever step a conversion has reached.
+
+A conversion cuts the data fragments from a replica, encodes the parity, proves that the fragments yield the
+object, and seals each fragment with their MD5s. Before that, its intent lists the new files as garbage, which
+the master's janitor removes unless the conversion commits. The audit removes orphans, which are files that no
+record lists.
+
+stop_after_each_step() stores locked versions, and holds one conversion at each step until release_all().
+assert_nothing_lost() finishes the conversions, destroys a disk, and checks every version and its lock.
+"""
 import pathlib
 import shutil
 import unittest
@@ -10,7 +19,7 @@ from s3 import endpoint_of
 from timing import real_timeouts
 from waiting import wait_for
 
-EAGER_AUDIT = ("--orphan-after", "1ms")
+EAGER_AUDIT = ("--orphan-after", "1ms")  # The audit may remove an orphan at once.
 
 
 class InterruptedTest(ConversionTest):
@@ -26,7 +35,7 @@ class InterruptedTest(ConversionTest):
 
     def finish_and_lose_index(self, store):
         self.release_all()
-        self.pool.shutdown()
+        self.pool.shutdown()  # This waits for the REBALANCE requests that were held.
         store.run_larder("rebalance")
         store.wait_idle()
         self.lose_index(store)

@@ -1,4 +1,14 @@
-"""A conversion gives way to edits, shard moves and a shutdown, and a wrong fragment removes no replica."""
+"""A conversion gives way to edits, shard moves and a shutdown, and a wrong fragment removes no replica.
+
+A conversion cuts the data fragments from a replica, encodes the parity, proves that the fragments yield the
+object, and seals each fragment with their MD5s. CUT, ENCODE, PROVE and SEAL match the requests of those
+steps, and DECODE the request that turns fragments back into a replica. FIRST_DATA and PARITY_DATA match the
+transfers of a new fragment's bytes.
+
+A relay in front of each volume server lets trap() hold, corrupt or respond to the request of one step, until
+the trap is released. stop_at() begins a conversion, and returns its future response once the trap has caught
+it.
+"""
 from coding import IMMEDIATE, content, convert, labels_in_record, labels_of, labels_on_disks, wait_labels
 from command_runner import ANY
 from converting import CUT, DECODE, ENCODE, FIRST_DATA, PARITY_DATA, PROVE, SEAL, ConversionTest
@@ -36,7 +46,7 @@ class YieldTest(ConversionTest):
     def test_the_job_yields_a_noncurrent_version_and_stops_with_the_master(self):
         store = self.relayed_store()
         version = self.ok(self.s3.put(self.object_key, content(1))).headers["x-amz-version-id"]
-        self.put()
+        self.put()  # A newer, small version makes the first one noncurrent.
         self.expect(store.put("/other", content(2)), 201)
         traps = [self.trap(PROVE, self.object_key), self.trap(PROVE, "/other")]
         with racing():
@@ -80,6 +90,8 @@ class YieldTest(ConversionTest):
 
         # The late requests neither bring back the deleted object nor overwrite the new one.
         self.release_all()
+
+        # A volume server logs the URL of a pull that fails, and that of a decoding has "?gather=".
         wait_for("the late pulls fail",
                  lambda: sum(volume.log_text().count("?gather=") for volume in store.volumes) >= 2)
         self.assertEqual(labels_on_disks(store, "/deleted"), [])

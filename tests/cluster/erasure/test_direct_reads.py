@@ -1,5 +1,9 @@
-"""The master reads healthy data fragments itself, and decodes if it shares a machine with a fragment. It
-leaves other reads to a volume server."""
+"""In a direct read, the master reads the healthy data fragments of an object itself.
+
+The master also decodes if it shares a machine with a fragment. It leaves other reads to a volume server,
+which then gathers the object from its fragments. The tests tell the two apart by the volume servers' count of
+gathers. With the code 2+1, `self.files` has the first half of the object, its second half, and the parity.
+"""
 import contextlib
 import os
 import signal
@@ -130,6 +134,8 @@ class DirectReads(CodedTest):
 
     def test_the_master_decodes_if_a_fragment_is_on_its_machine(self):
         secret = Secret()
+
+        # The servers share a directory of local sockets, as those of one machine do.
         sockets = self.enterContext(tempfile.TemporaryDirectory(prefix="larder-test.", dir="/dev/shm"))
         options = [*secret.options, "--socket-dir", sockets]
         self.cluster = self.coded_store("2+1", *options, volume_options=options)
@@ -165,6 +171,7 @@ class DirectReads(CodedTest):
         self.assertGreater(self.gather_count(), before)
 
     def assert_reads_repair(self, file, harm):
+        """Calls harm() on a fragment's path, and checks that reads succeed and cause its repair."""
         with open(file.path, "rb") as intact:
             expected = intact.read()
         harm(file.path)
@@ -188,7 +195,8 @@ class DirectReads(CodedTest):
         self.assert_reads_repair(self.files[1], lambda path: flip_bit(path, 3 * MIB))
 
     def test_downloads_beyond_the_limit_go_through_a_volume_server(self):
-        self.start_with_object(HUGE, "--max-connections", "64")  # This allows two direct reads.
+        # Direct reads may use a sixteenth of the connections, and need two each, so this allows two.
+        self.start_with_object(HUGE, "--max-connections", "64")
         before = self.gather_count()
         downloads = [self.begin_download() for _ in range(3)]
         self.assertEqual(self.gather_count(), before + 1)

@@ -1,4 +1,9 @@
-"""The procedures of larder-erasure(7) work as written."""
+"""The procedures of larder-erasure(7) work as written.
+
+procedures.run() runs the commands of a section of that page. `fill` has the values of its placeholders, and
+`instead` replaces commands. In a takeover, one machine becomes the sole master. If the other machines return,
+they set their volumes aside as volume.old-*.
+"""
 import os
 import pathlib
 import shutil
@@ -56,6 +61,7 @@ class Takeover(SnapshotTest):
         self.start_cluster(*machines)
         coded = self.fill(first, {"/large": content(1)})
 
+        # holds() returns the keys of which a disk has a replica.
         def has_only_fragments():
             is_coded = status(third)["erasure"]["coded_keys"]
             return is_coded and not any(machine.holds("a", coded) for machine in machines)
@@ -76,7 +82,7 @@ class Takeover(SnapshotTest):
         wait_for("the index is reconciled", reconcile, every=0.1, ignoring=OSError)
 
         # The other machines return and set their volumes aside, so the object stays unreadable.
-        self.write_apart(first)
+        self.write_apart(first)  # The two other machines accept writes meanwhile.
         ip([f"route del blackhole {host}" for host in lost], third.prefix)
         self.await_returned(first, second)
         self.await_cluster(*machines)

@@ -1,4 +1,9 @@
-"""`larder server` remembers --erasure, shares it between machines, and says what it means for the store."""
+"""`larder server` remembers --erasure, shares it between machines, and says what it means for the store.
+
+The letters "a", "b" and so on are a machine's disks, and start() and restart() return the banner that it
+prints. record() is the machine's own members.json. The roster is the store's list of machines and of their
+shared options. A takeover, --sole-master, makes one machine the only master.
+"""
 import shutil
 
 from failover import FailoverTest, roster, status
@@ -16,7 +21,7 @@ class OneMachine(ServerTest):
     def test_the_code_is_remembered(self):
         store = self.local_machine()
 
-        # A store without a code does not mention erasure coding.
+        # A store without a code mentions neither "Erasure" nor "erasure".
         self.assertNotIn("rasure", store.start(*"abc"))
         self.assertNotIn("erasure", (store / "a/members.json").read_text())
         store.stop()
@@ -45,7 +50,7 @@ class OneMachine(ServerTest):
 
     def test_a_malformed_code_is_refused(self):
         store = self.local_machine()
-        for code in "", "4", "2+3", "EC:2":
+        for code in "", "4", "2+3", "EC:2":  # A code may not have more parity than data fragments.
             self.assert_refused(store, ["a", "--erasure", code], "such as 4+2", status=2)
 
 
@@ -82,7 +87,7 @@ class ThreeMachines(FailoverTest):
         second.stop()
         self.assertIn("Do not erase", third.run("a", "--sole-master", "--setup-only"))
 
-    @races  # The barrier would wait for equal copies of the roster.
+    @races  # Otherwise the harness would wait for equal copies of the roster after each start.
     def test_an_earlier_release_does_not_lose_the_code(self):
         first, second = self.new_hosts(2)
         second.program = build_release("48906a19") + "/larder"

@@ -1,4 +1,9 @@
-"""Fragments get their attributes from the index, also after they have lost them."""
+"""Fragments get their attributes from the index, also after they have lost them.
+
+A fragment is sealed once an extended attribute has the manifest, which lists the MD5s of the object and of
+all its fragments. strip() removes all extended attributes of a file. put_coded() stores an object, and
+converts it to the three fragments of the code 2+1.
+"""
 import os
 import shutil
 import unittest
@@ -16,12 +21,13 @@ SIZES = {"/small-fragments": 1500001, "/large-fragments": 3000001}
 
 class LostAttributes(CodedTest):
     def new_cluster(self, **options):
+        """Tells the volume servers the address of their master."""
         return start(super().new_cluster(start=False, **options))
 
     def filled_store(self):
         store = self.coded_store()
-        values = {key: self.put_coded(store, key, size, **{"Cache-Control": "no-cache"}) for key,
-                  size in SIZES.items()}
+        values = {key: self.put_coded(store, key, size, **{"Cache-Control": "no-cache"})
+                  for key, size in SIZES.items()}
         return store, values
 
     def test_a_store_that_was_moved_without_attributes(self):
@@ -85,6 +91,7 @@ class LostAttributes(CodedTest):
             flip_in_file(file.path, 1000)
         shutil.copy2(store.path("saved"), replica)
 
+        # The scrub must never remove that replica, and must enter it into the record again.
         def is_taken_back():
             store.request("POST", "/admin/scrub")
             self.assertIn("replica", labels_on_disks(store, "/key"))
@@ -98,11 +105,11 @@ class LostAttributes(CodedTest):
         path = files_of(store, "/key")[0].path
         strip(path)
 
-        def doubt():
+        def unverified():
             """Returns what the volume server says that it has not verified."""
             return self.expect(fetch("HEAD", url_of(store, path)), 200).headers.get("larder-unverified")
-        self.assertEqual(doubt(), "seal")
-        wait_for("the fragment is verified", lambda: not doubt())
+        self.assertEqual(unverified(), "seal")
+        wait_for("the fragment is verified", lambda: not unverified())
         self.assertTrue(is_sealed(path))
 
     def test_a_disk_without_attributes_serves_fragments_but_accepts_none(self):
@@ -125,6 +132,8 @@ class LostAttributes(CodedTest):
         store = self.coded_store()
         self.put_coded(store, "/key")
         first, second, _ = files_of(store, "/key")
+
+        # The first fragment is copied, without attributes, to the second fragment's volume.
         stray = shutil.copyfile(first.path, second.path.replace(second.label, first.label))
         headers = self.expect(fetch("GET", url_of(store, stray), follow=False), 200).headers
         self.assertEqual((headers.get("larder-manifest"), attributes(stray)), (None, {}))
@@ -135,6 +144,8 @@ class LargeAttributes(CodedTest):
         store = self.coded_store()
         value = content(1)
         key = (self.bucket + "/").ljust(749, "k")
+
+        # S3 accepts at most these 64 headers of user metadata.
         headers = {"content-type": "text/" + "t" * 250, "x-amz-meta-empty": "",
                    **{"x-amz-meta-%02d" % n: "v" * 28 for n in range(63)}}
         self.ok(self.s3.put(key, value, headers))

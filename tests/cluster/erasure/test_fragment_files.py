@@ -1,4 +1,10 @@
-"""A volume server pulls, seals, lists and removes fragments, and keeps earlier releases away from them."""
+"""A volume server pulls, seals, lists and removes fragments, and keeps earlier releases away from them.
+
+A pull is a PUT without a body, for which the volume server downloads the file itself. Its source is a range
+of a replica, another fragment, or a plan: a URL that gathers data from several fragments. A fragment is
+sealed once an extended attribute has the manifest, which lists the MD5s of the object and of all its
+fragments. "/sv00" is a disk of the volume.
+"""
 import json
 import os
 import shutil
@@ -18,7 +24,7 @@ from stalling_relay import StallingRelay
 from volume_requests import MIB, VolumeTest
 from waiting import wait_for
 
-EARLIER = "48906a19"
+EARLIER = "48906a19"  # This commit predates erasure coding.
 
 # The object has the code 2+1: fragments 1 and 2 are its halves, and fragment 3 is their XOR.
 WIDTH = MIB + 5000
@@ -108,10 +114,12 @@ class Files(FragmentTest):
         self.store_all()
         for number, piece in PIECES.items():
             self.assert_seal(number, None)
-            for _ in range(2):
+            for _ in range(2):  # Sealing can be repeated.
                 self.expect(self.seal(number), 204)
             self.assert_seal(number, SEAL)
             self.assertEqual(os.getxattr(self.on_disk(number), MANIFEST), SEAL.encode())
+
+            # This is the Larder-Time of the pull.
             self.assertEqual(self.on_disk(number).stat().st_mtime_ns, 1500000000123000000)
             response = self.expect_content(self.fragment(number), piece)
             self.assertEqual(response.headers["x-amz-meta-from"], "index")
@@ -156,6 +164,7 @@ class Files(FragmentTest):
         self.store_all()
         self.expect(self.ask("PUT", self.fragment(2), body=b"bad"), 204)
 
+        # A repair whose result differs from the manifest is refused with 422, and replaces nothing.
         wrong = {"Larder-Manifest": SEAL.replace(md5(PIECES[2]), md5(b""))}
         self.expect(self.compute_from((1, 3), 2, wrong), 422)
         self.expect_content(self.fragment(2), b"bad")
@@ -178,7 +187,7 @@ class Files(FragmentTest):
     def test_decoding_renews_a_leftover_replica(self):
         self.store_all()
         path, plan = "/sv00" + self.name, " " + self.plan(2, 3)
-        self.expect(self.pull(path, md5(b"") + plan, CONVERTING), 422)
+        self.expect(self.pull(path, md5(b"") + plan, CONVERTING), 422)  # The expected MD5 is wrong.
         self.expect(self.pull(path, md5(OBJECT) + plan, CONVERTING), 201)
 
         flip_in_file(self.volume.dir + path, 7)
@@ -224,7 +233,7 @@ class Files(FragmentTest):
         self.replica = "http://" + closed + self.name
         self.assertEqual(self.expect(self.cut(1), 502).headers["larder-unreachable"], closed)
 
-    def test_a_passing_failure_of_a_gather_differs_from_corruption(self):
+    def test_a_temporary_failure_of_a_gather_differs_from_corruption(self):
         def compute(plan):
             return self.pull(self.fragment(2), f"- {plan}&fragment=2", RESTORING)
 
@@ -242,12 +251,15 @@ class Files(FragmentTest):
         self.expect(compute(self.plan(1, 3)), 502)
 
     def test_only_a_plan_may_be_a_query_or_lack_an_md5(self):
+        # The sources are a replica without an MD5, a replica with a query, and two plans whose paths name no
+        # object.
         for source in ("- " + self.replica, "%s %s?meta" % (md5(OBJECT), self.replica),
                        "- " + self.plan(1, 2).replace(self.name, "/admin/health"),
                        "- " + self.plan(1, 2).replace(self.name, "")):
             self.expect(self.pull(self.fragment(3), source, CONVERTING), 400)
 
     def test_a_tombstone_belongs_to_the_key(self):
+        """A tombstone records the deletion of a generation. It has the replica's path, without a label."""
         self.store_all()
         self.expect(self.ask("DELETE", self.fragment(1), {"Larder-Tombstone": "7"}), 204)
         self.assertEqual([self.on_disk(number).exists() for number in PIECES], [False, True, True])
@@ -255,6 +267,8 @@ class Files(FragmentTest):
                          [{"path": self.name[1:], "generation": 7}])
 
     def test_an_old_epoch_stores_and_seals_nothing(self):
+        # An epoch is one run of a master. The disk's owner is "STORE TURN NUMBER ...", and a request names
+        # its epoch with the second and third word.
         owner = self.cluster.admin("/admin/health?owners", self.volume)["subvolumes"][""]["owner"]
         old = {"Larder-Turn": " ".join(owner.split()[1:3])}
         self.expect(self.cut(1, {**CONVERTING, **old}), 201)
@@ -263,7 +277,7 @@ class Files(FragmentTest):
         self.cluster.master.stop()
         self.cluster.start_master()
         self.expect(self.seal(1, headers=old), 503)
-        self.expect(self.seal(1), 403)
+        self.expect(self.seal(1), 403)  # A file that was written in an epoch needs an epoch for a change.
         self.expect(self.cut(2, {**CONVERTING, **old}), 503)
         self.assert_seal(1, None)
         self.assertFalse(self.on_disk(2).exists())
@@ -303,6 +317,7 @@ class Disks(FragmentTest):
         self.assertEqual(self.marks(), [["fragments"]] * 2)
 
     def test_no_fragment_is_stored_without_the_mark(self):
+        # The server writes the mark to id.new first, so a directory of that name makes it fail.
         obstacle = Path(self.volume.dir, ".larder/id.new")
         obstacle.mkdir()
         self.expect(self.cut(1), 500)
@@ -348,7 +363,7 @@ class Disks(FragmentTest):
         # A conversion is accepted, but it leaves half of the reserve free.
         self.expect(self.cut(1), 201)
         self.expect(self.seal(1), 204)
-        self.soon(lambda: self.cut(1), 507)
+        self.soon(lambda: self.cut(1), 507)  # Another 1 MiB would leave less than 8 of the 10 MiB free.
         self.assertGreaterEqual(shutil.disk_usage(folder).free, 8 * MIB)
 
 

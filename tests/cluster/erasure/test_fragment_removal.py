@@ -1,4 +1,9 @@
-"""No file is removed unless a complete form remains, and no file remains that nothing needs."""
+"""No file is removed unless a complete form remains, and no file remains that nothing needs.
+
+A form of an object is its replicas, or its fragments of one erasure code K+M, of which any K suffice. A
+file's label is "replica", or names a fragment, as in "1of2+1". An orphan is a file that no record lists, and
+with --orphan-after 1ms, a scrub may remove it at once.
+"""
 import os
 import pathlib
 import shutil
@@ -30,13 +35,13 @@ class FragmentRemoval(CodedTest, ToolTest):
         store.master.resume()
 
     def put_index_back(self, store):
-        """The owner files go back too, so that the master does not notice."""
+        """Returns to the index from save_index(). The disks' owner files would reveal that the index is
+        older, so they go back too."""
         store.master.kill()
         store.client.close()
         shutil.rmtree(store.path("index"))
         os.rename(store.path("older"), store.path("index"))
         for volume in store.volumes:
-
             volume.stop()
         for path, text in self.owners.items():
             path.write_bytes(text)

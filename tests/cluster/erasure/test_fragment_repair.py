@@ -1,4 +1,9 @@
-"""Fragments are restored after a loss, and move when volumes come and go."""
+"""Fragments are restored after a loss, and move when volumes come and go.
+
+The erasure code K+M replaces the replicas of an object with K data and M parity fragments, of which any K
+suffice. coded_store() starts K+M volumes, with the code 2+1 by default. An unlinked object is hidden, but
+keeps its files.
+"""
 import os
 import pathlib
 import shutil
@@ -70,7 +75,7 @@ class FragmentRepair(CodedTest, ToolTest):
             self.destroy(store, volume)
             volume.argv += ["--master", store.url, "--base", volume.url]
             volume.start()
-            wait_state(store, volume, "foreign")
+            wait_state(store, volume, "foreign")  # The server lacks the disk that the store expects.
             store.run_larder("add-volume", "--replace", volume.address)
             self.assert_heals(store)
             store.settle()
@@ -91,7 +96,7 @@ class FragmentRepair(CodedTest, ToolTest):
         store = self.coded_store("2+2")
         for volume in store.volumes:
             volume.stop()
-            volume.argv += ["--master", store.url, "--base", volume.url]
+            volume.argv += ["--master", store.url, "--base", volume.url]  # It can now report to the master.
             volume.start()
         self.fill(store)
 
@@ -134,7 +139,7 @@ class FragmentRepair(CodedTest, ToolTest):
         store = self.coded_store()
         self.fill(store)
         old = {file for key in self.before for file in files_of(store, key)}
-        new = self.add_volume(store, "--weight", "1000")
+        new = self.add_volume(store, "--weight", "1000")  # With this weight, it would attract every file.
         store.run_larder("rebalance")
         self.assert_heals(store)
         moved = {file for key in self.before for file in files_of(store, key)} - old

@@ -1,4 +1,14 @@
-"""A volume server gathers objects from fragments, which these tests compute and place themselves."""
+"""A volume server gathers objects from fragments, which these tests compute and place themselves.
+
+With the code K+M, an object has K data and M parity fragments. A gather is a GET whose query lists the
+sources, which are the fragments and their locations. The gatherer reads K of them, and returns the object.
+With &fragment=N, it returns that fragment instead. With &proof, it reads the object without the first M data
+fragments, and returns an empty line each second and then the MD5.
+
+A source can hold a response: it sends one byte and keeps the file open, until the gatherer releases the hold.
+If a client stalls for a second, the gatherer parks the download, by replacing its streams with held ones.
+Tests unlink the fragments to show that a download keeps its files open.
+"""
 import contextlib
 import http.client
 import http.server
@@ -90,8 +100,8 @@ class GatherTest(ClusterTest):
 
     def gather_target(self, without=(), extra=""):
         """Returns the path and the query for the object, without the fragments that have these numbers."""
-        sources = [(number, md5(data), self.volume_with(number).address + "/sv00") for number,
-                   data in self.fragments.items() if number not in without]
+        sources = [(number, md5(data), self.volume_with(number).address + "/sv00")
+                   for number, data in self.fragments.items() if number not in without]
         target = self.path + gather_query(*self.code, len(self.value), md5(self.value), sources) + extra
         if self.secret:
             target += "&larder-ticket=" + self.secret.proof("volume", "GET", target)
@@ -151,6 +161,8 @@ class Reading(GatherTest):
     def test_ranges_at_the_edges_of_fragments(self):
         self.start(sources=1)
         self.place_fragments(3 * 70000 - 2, k=3, m=1)
+
+        # The fragments have 70,000 bytes, except that the last data fragment has 69,998.
         edges = [0, 69997, 69998, 69999, 70000, 139999, 140000, len(self.value) - 1]
         for lost in self.fragments:
             for first, last in itertools.combinations_with_replacement(edges, 2):
@@ -205,7 +217,8 @@ class Reading(GatherTest):
         self.start(sources=1)
         self.place_fragments(12 * MIB, k=8, m=4)
 
-        # Each download has 36 streams, and the budget is for 256.
+        # Each download has 36 streams: one for each of four data fragments, and eight for each of the four
+        # that it computes. The budget is for 256.
         target = self.gather_target(without=(1, 6, 7, 8))
         with contextlib.ExitStack() as stack:
             responses = [stack.enter_context(self.download(target)) for _ in range(16)]
@@ -215,6 +228,8 @@ class Reading(GatherTest):
 
     def test_more_downloads_than_the_limit_of_held_streams_allows(self):
         self.start(sources=1)
+
+        # All fragments are on the other volume. The gatherer may hold 20 streams, half of its connections.
         self.volume_with = lambda number: self.volumes[1]
         self.gatherer.stop()
         self.gatherer.argv += ["--threads", "1", "--max-connections", "40"]
@@ -252,6 +267,7 @@ class Reading(GatherTest):
         self.start(sources=3, options=Authority().options() + self.secret.options)
         self.place_fragments(24 * MIB)
         with self.download(self.gather_target()) as response:
+            # Parking requests the fragment a second time.
             wait_for("the download is parked",
                      lambda: metric(self.volume_with(2), "larder_volume_reads_verified_total") > 1)
             for number in self.fragments:
@@ -339,7 +355,7 @@ class Faults(GatherTest):
 
     def test_the_proof_notices_every_wrong_fragment_that_it_reads(self):
         self.start(sources=1)
-        for wrong in range(3, 7):
+        for wrong in range(3, 7):  # The proof skips fragments 1 and 2.
             self.place_fragments(MIB + 1, k=4, m=2)
             self.assertEqual(self.proof(), md5(self.value))
             self.fragments[wrong] = self.fragments[wrong][:-4] + b"oops"
@@ -447,7 +463,8 @@ class SimulatedSource(GatherTest):
             self.assertIn(b"member list",
                           self.expect(self.ask_gatherer(self.huge_target(path=path)), 503).body)
 
-        # Malformed requests reach no source either.
+        # Malformed requests reach no source either. The path is that of a fragment, of a directory or of no
+        # object, an address ends in "?", or the fragment does not exist in 2+1.
         target = self.huge_target(path="/volume/sv00")
         for malformed in (target.replace("?", ".1of2+1?"), target.replace("?", "/?"), target + "%3F",
                           "/other?" + target.partition("?")[2], target + "&fragment=4"):
@@ -562,6 +579,7 @@ class TroubledSource(GatherTest):
             speed_limit("seconds for the %s read beside a slow disk" % which, time.monotonic() - began, limit)
 
     def test_a_source_that_has_recovered_causes_no_flood_of_connections(self):
+        """The first fragment is slow at first, and the server of the other two never responds."""
         source, address = self.serve(RecoveringDisk)
         others = self.enterContext(socket.create_server(("127.0.0.1", 0), backlog=4096))
         unresponsive = "127.0.0.1:%d" % others.getsockname()[1]
@@ -579,7 +597,9 @@ class TroubledSource(GatherTest):
             while True:
                 others.accept()[0].close()
                 connections += 1
-        self.assertLess(connections, 2 * seconds / 0.05)  # Two streams may be opened after each wait.
+
+        # The gatherer waits 60 ms (SLOW_STALL_MS) for a slow source, and may then open two streams.
+        self.assertLess(connections, 2 * seconds / 0.05)
 
     def test_a_refused_release_is_repeated(self):
         source, address = self.serve(BusyServer)
@@ -614,6 +634,8 @@ class WithMaster(CodedTest):
         for file in files_of(store, "/object")[1:]:
             os.unlink(file.path)
 
+        # A client is sent back to the master, which is told to avoid this server. A request from larder
+        # itself gets 503 at once, and a client that follows the redirects gets it in the end.
         self.assertIn("/object?avoid=", self.expect(fetch("GET", url, follow=False), 302).headers["location"])
         self.expect(fetch("GET", url, None, {"Larder-Internal": "1"}, follow=False), 503)
         self.expect(fetch("GET", url), 503)

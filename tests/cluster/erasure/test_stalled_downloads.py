@@ -1,4 +1,9 @@
-"""Stalled downloads of a coded object hold little kernel memory, and survive an overwrite."""
+"""Stalled downloads of a coded object hold little kernel memory, and survive an overwrite.
+
+Objects have the code 4+2, and the server that a client reads from gathers them from four fragments. If the
+client stalls, that server asks the sources for holds. A hold keeps a fragment's file open, but leaves no
+bytes in the sockets.
+"""
 import os
 import re
 import time
@@ -94,6 +99,8 @@ class StalledDownloads(CodedTest):
 
     def test_downloads_that_decode(self):
         self.start_with_object(16 * MIB)
+
+        # The first and the third data fragment become unavailable.
         for file in files_of(self.cluster, self.name)[0:3:2]:
             file.volume.kill()
         downloads = [self.stall_at_master() for _ in range(8)]
@@ -102,6 +109,8 @@ class StalledDownloads(CodedTest):
 
     def test_sources_of_an_earlier_release(self):
         self.start_with_object(16 * MIB)
+
+        # The servers of two data fragments are downgraded.
         for file in files_of(self.cluster, self.name)[1:3]:
             file.volume.stop()
             file.volume.argv = from_release(build_release(EARLIER), file.volume.argv)
