@@ -16,13 +16,15 @@ class WatchFailover(ClusterTest):
         [cut_off] = cluster.followers()
         cluster.put_soon(leader, "/photos/cat", b"meow")
 
+        # The follower restarts with an address for etcd at which nothing listens.
         cut_off.stop()
         cut_off.argv[cut_off.argv.index("--cluster") + 1] = f"http://127.0.0.1:{free_port()}"
         with racing():  # This master can never catch up.
             cut_off.start()
 
         def was_refused():
-            """A master that is slow to respond is skipped without being asked."""
+            """The watch must always get the event. It skips a slow master without asking, so the test
+            repeats it until the follower has been asked."""
             watch = cluster.run_larder("watch", "-m", f"{cut_off.url},{leader.url}", "--since=0", "-n1",
                                        "/photos/")
             self.assertIn("put /photos/cat ", watch.stdout, watch)

@@ -65,13 +65,14 @@ class BehindAServiceTest(MastersTest):
         self.assertIn("127.0.0.2", line["client"])
 
         # Refusals reach the client.
-        refused = send("PUT", "/app/a%20b", value)  # The leader refuses it before it reads the body.
+        refused = send("PUT", "/app/a%20b", value)  # The key exists, so the leader does not read the body.
         self.expect(refused, 403)
         self.assertTrue(refused.headers["larder-error"] and refused.body)
-        self.expect(send("PUT", "/other/a", b"value"), 403)
-        self.expect(fetch("DELETE", follower.url + "/app/copy", follow=False), 401)
+        self.expect(send("PUT", "/other/a", b"value"), 403)  # The access key covers only /app/.
+        self.expect(fetch("DELETE", follower.url + "/app/copy", follow=False), 401)  # It has no credentials.
 
-        # These requests are not forwarded.
+        # These requests are not forwarded: one that asks for a redirect, one from the trusted proxy that
+        # names no valid client, and one that has been forwarded already.
         self.expect(send("PUT", "/app/b?redirect", b"value"), 307)
         hidden = curl("-u", "app:the-secret-of-app", "--interface", "127.0.0.3", "-H", "X-Forwarded-For: ?",
                       "--no-location", "-X", "DELETE", follower.url + "/app/copy")
@@ -105,7 +106,7 @@ class BehindAServiceTest(MastersTest):
         volume = cluster.volumes[0]
         volume.stop()
         await_probe(restarted, 503, text=b"down")
-        volume.argv += ["--reserve", "1000T"]
+        volume.argv += ["--reserve", "1000T"]  # The volume now counts as full.
         volume.start()
         for master in cluster.masters:
             await_probe(master, 200, text=b"full")
