@@ -1,4 +1,11 @@
-"""Disk ownership: no master changes what another store, or a newer copy of its own index, has written."""
+"""Disk ownership: no master changes what another store, or a newer copy of its own index, has written.
+
+Each disk has an owner file, which names its store and the epoch that may change it. An epoch is one run of a
+master on its index. A master must claim a disk by writing that file before it uses the disk.
+
+An orphan is a file that no record in the index refers to. The master's audit removes orphans, so a master
+with the wrong index could destroy objects. The tests run that audit with scrub().
+"""
 import json
 import os
 import shutil
@@ -10,6 +17,7 @@ from harness import ClusterTest, Server, fetch, file_path, free_port, mkv_path, 
 from timing import racing
 from waiting import wait_for
 
+# With these options, the master may remove unreferenced and replaced files almost at once.
 QUICK_CLEANUP = ("--orphan-after", "1ms", "--grace", "100ms")
 
 
@@ -161,7 +169,7 @@ class OwnersTest(ClusterTest):
         copy.stop()
         self.assert_intact(cluster, values)
 
-    def test_restart(self):
+    def test_a_restarted_master_reclaims_its_disks(self):
         """The master reclaims its disks at once after a stop, and after a second of inactivity after a
         kill."""
         cluster = self.new_cluster()
@@ -179,7 +187,7 @@ class OwnersTest(ClusterTest):
         self.assertEqual(len(epochs), 4)
         self.assert_intact(cluster, values)
 
-    def test_volume_restarts(self):
+    def test_the_master_uses_restarted_volumes_again(self):
         cluster = self.new_cluster()
         values = self.fill(cluster)
 
@@ -192,7 +200,7 @@ class OwnersTest(ClusterTest):
         values.update(self.fill(cluster, name="more"))
         self.assert_intact(cluster, values)
 
-    def test_values_without_owner(self):
+    def test_an_empty_index_claims_no_unowned_disk_with_objects(self):
         """A master starts with an empty index by mistake, on volumes that an earlier release has filled."""
         cluster = self.new_cluster(master_options=QUICK_CLEANUP)
         values = self.fill(cluster)
@@ -314,7 +322,7 @@ class OwnersTest(ClusterTest):
         self.expect(fetch("PUT", other.url + "/x/y", b"z"), 201)
         self.assertNotEqual(owner(leaving)["store"], owner(cluster.volumes[1])["store"])
 
-    def test_disk_in_another_volume(self):
+    def test_a_disk_in_the_wrong_volume_is_left_alone(self):
         """A disk that is mounted in the wrong volume is left alone, and reported."""
         cluster = self.new_cluster(volumes=2, replicas=1, master_options=QUICK_CLEANUP)
         values = self.fill(cluster)
@@ -325,6 +333,7 @@ class OwnersTest(ClusterTest):
             volume.stop()
         disk = next(name for name in sorted(os.listdir(first.dir)) if name.startswith("sv"))
         shutil.rmtree(os.path.join(second.dir, disk), ignore_errors=True)
+        # This file has the ID of the disk that the second volume expects under that name.
         records = os.path.join(second.dir, ".larder", "subvolumes", disk)
         if os.path.exists(records):
             os.remove(records)

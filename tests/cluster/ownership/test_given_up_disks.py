@@ -1,4 +1,15 @@
-"""A volume that was given up stays out while it has its old files, however it returns."""
+"""A volume that was given up stays out while it has its old files, however it returns.
+
+To give up a volume (`remove-volume --lost`) is to tell the store that it will not return. Its old files could
+bring deleted objects back, so the master refuses such a volume, and shows it as "foreign". Every volume has a
+member list, which names the store's volumes and records the losses, so that this knowledge outlasts the
+index.
+
+fill() stores the keys /heal/0, /heal/1 and so on. repair() runs `larder verify --repair`, which reconciles a
+restored index with the files on the volumes.
+
+The last test covers a master whose index has changes that the rest of its cluster has abandoned.
+"""
 import json
 import os
 import pathlib
@@ -44,6 +55,7 @@ class GivenUpTest(HealingTest, BackupTest):
         wait_for("the volumes know of the loss", lambda: all(map(knows_of_the_loss, store.volumes)))
 
     def assert_stays_out(self, store, lost, *options):
+        """Checks that the volume cannot be added, and that neither the objects nor its files have changed."""
         refusal = store.run_larder("add-volume", *options, lost.address, exit_status=1).stderr
         self.assertRegex(refusal, REFUSAL + ".*nothing on it is erased.*A disk returns too late")
         self.assertEqual(sorted(store.list()["keys"]), sorted(self.values))
@@ -129,9 +141,10 @@ class GivenUpTest(HealingTest, BackupTest):
         lost.start()
         store.run_larder("add-volume", "--replace", lost.address)
         recovery = store.run_larder("recover", lost.dir + ".old", exit_status=1)
+        # The deleted key is only reported as one that the index does not know.
         self.assertRegex(recovery.stdout, r"unknown +/heal/0")
 
-        # The master may have counted during the repair, and counts again only after a pause.
+        # The master may have counted its objects during the repair, and counts again only after a pause.
         wait_for("the status succeeds",
                  lambda: store.run_larder("status", exit_status=ANY).exit_status == 0, every=0.2)
         self.wait_healed(store, self.values, 3)
@@ -176,6 +189,7 @@ class DivergedTest(MastersTest):
             self.expect(store.put_soon(others[0], f"/later/{number}", "x", seconds=30), 201)
 
         # The third master refuses to start, until its index is moved away.
+        # refuse() starts it, and expects it to exit with this message.
         self.refuse(ahead, "the store has gone on without them")
         os.rename(ahead.dir, ahead.dir + ".old")
         ahead.start()

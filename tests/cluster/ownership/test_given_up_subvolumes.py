@@ -1,4 +1,11 @@
-"""A single disk that was given up brings no deleted key back, and keeps its files."""
+"""A single disk that was given up brings no deleted key back, and keeps its files.
+
+A subvolume is one disk of a volume server, such as sv01. To give it up (`remove-volume --lost`) is to tell
+the store that it will not return. The tests unmount and mount the disk by renaming its directory.
+
+lose_index() kills the master and deletes its index. repair() runs `larder verify --repair`, which reconciles
+a restored index with the files on the volumes.
+"""
 import http.client
 import http.server
 import os
@@ -50,6 +57,7 @@ class GivenUpSubvolume(HealingTest, BackupTest):
         self.volume.start()
 
     def assert_refuses(self, *args, **options):
+        """Runs `larder` with the arguments, and checks that it complains about the disk."""
         self.assertIn("has given up the disk", self.cluster.run_larder(*args, **options).stderr)
 
     def assert_stays_out(self):
@@ -60,7 +68,7 @@ class GivenUpSubvolume(HealingTest, BackupTest):
         for key, value in self.values.items():
             self.assertEqual(self.expect(self.cluster.get(key), 200).body, value)
 
-    def test_a_rebuild(self):
+    def test_a_rebuild_must_leave_the_disk_out(self):
         cluster = self.cluster
         self.mount()
         self.lose_index(cluster)
@@ -124,6 +132,7 @@ class GivenUpSubvolume(HealingTest, BackupTest):
         self.lose_index(cluster)
         self.start_restored(cluster, self.backup_before_loss)
 
+        # The disk appears just when the repair begins to read the index's records.
         proxy = self.proxy_that_mounts_at("/admin/keys")
         self.assert_refuses("verify", "--repair", "--without", self.disk, "--master", proxy, exit_status=2)
 
@@ -138,7 +147,7 @@ class GivenUpSubvolume(HealingTest, BackupTest):
 
         # The disk is replaced after the backup, and the new disk gets replicas.
         self.volume.stop()
-        os.remove(self.volume.dir + "/.larder/subvolumes/sv01")
+        os.remove(self.volume.dir + "/.larder/subvolumes/sv01")  # This has the old disk's ID.
         os.mkdir(self.directory)
         self.volume.start()
         self.wait_for_disk("up")

@@ -1,4 +1,9 @@
-"""A master must not overwrite another's claim on a WebDAV volume because of an outdated read."""
+"""A master must not overwrite another's claim on a WebDAV volume because of an outdated read.
+
+A plain WebDAV server cannot enforce ownership, so the master maintains the volume's owner file itself. It
+renews its claim there regularly, and releases the claim when it stops. Each test lets another store claim the
+volume while the master's read of that file is held back.
+"""
 import http.server
 import threading
 import time
@@ -60,6 +65,7 @@ class LateOwnerWrites(ClusterTest):
         webdav.delays_after_write = True
         wait_for("the master reads the owner file", webdav.delaying.is_set)
         other_store, other_epoch = "a" * 32, "b" * 32
+        # The fields are the store, the epoch, the index's sequence number, the disk and the master.
         self.claim = f"{other_store} {other_epoch} 1 {address} other:1\n".encode()
         webdav.files[OWNER_FILE] = self.claim
         return store

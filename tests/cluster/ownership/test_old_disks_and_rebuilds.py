@@ -1,4 +1,14 @@
-"""Neither the files of an old disk nor the tombstones of another index can mislead a rebuild."""
+"""Neither the files of an old disk nor the tombstones of another index can mislead a rebuild.
+
+A rebuild creates the index from the files on the volumes, so an old disk could bring deleted objects back,
+and a stray tombstone could hide a live object. A tombstone is a file that records a key's deletion until all
+its replicas are gone. To give up a volume (`remove-volume --lost`) is to tell the store that it will not
+return. A volume is "foreign" if the master refuses to use it because it is not the disk that the store
+expects.
+
+Each test starts with the keys /heal/0 to /heal/2 on all three volumes. wait_healed(..., 3) waits until every
+object has three intact replicas, and no other file exists.
+"""
 import os
 import pathlib
 import shutil
@@ -28,6 +38,7 @@ class OldDisksTest(HealingTest):
         self.assertIn(REFUSAL, finished.stderr)
 
     def assert_rebuilds(self):
+        """Rebuilds the index, and checks that it has exactly the keys in `self.values`."""
         cluster = self.cluster
         cluster.client.close()
         cluster.master.stop()
@@ -45,11 +56,13 @@ class OldDisksTest(HealingTest):
             os.rename(self.cluster.path(back), self.old.dir)
 
     def give_up(self):
+        """Gives up the old volume, and then deletes a key of which it still has a replica."""
         self.old.stop()
         self.cluster.run_larder("remove-volume", "--lost", self.old.address)
         self.delete("/heal/0")
 
     def start_foreign(self, volume):
+        """Starts the volume, and checks that it becomes foreign and stays so."""
         volume.start()
         self.wait_state(self.cluster, volume, "foreign")
         self.cluster.catch_up()
@@ -138,7 +151,7 @@ class OldDisksTest(HealingTest):
         for key in "/heal/0", "/heal/1", "/later":
             path = self.tombstone(key)
             path.parent.mkdir(parents=True, exist_ok=True)
-            path.write_text("0\n")
+            path.write_text("0\n")  # The object is deleted up to generation 0, its first version.
 
         # The repair keeps the live key despite its tombstone.
         self.assertIn("tombstone /heal/0",
@@ -159,6 +172,7 @@ class OldDisksTest(HealingTest):
         self.soon(lambda: cluster.delete("/heal/0"), 204)
 
         # The master refuses to remove the tombstone, and also refuses an address that is not a volume's.
+        # This request asks it to remove the key's tombstone from the volume at an address.
         url = cluster.url + "/admin/findings?key=/heal/0&tombstone="
         self.patiently(lambda: fetch("POST", url + cluster.volumes[1].address), 409)
         self.expect(fetch("POST", url + cluster.master.address), 400)

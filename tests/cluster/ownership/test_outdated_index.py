@@ -1,4 +1,12 @@
-"""A master does not present as current what it knows to be outdated or incomplete."""
+"""A master does not present as current what it knows to be outdated or incomplete.
+
+Each disk has an owner file, which shows a master whether a newer copy of its index has used the disk. With an
+outdated or restored index, the master serves an object only if the volumes confirm that it is still current,
+and otherwise responds with 503. An outdated index also refuses listings.
+
+lose_index() kills the master and deletes its index. repair() runs `larder verify --repair`, which reconciles
+a restored index with the files on the volumes.
+"""
 import json
 import os
 import shutil
@@ -12,6 +20,7 @@ from waiting import wait_for
 
 NATIVE_LISTS = "/?list", "/b/?list&sizes", "/?unlinked"
 S3_LISTS = "/", "/b", "/b?list-type=2"
+# change() changes these objects. It deletes "again", and then writes it again.
 CHANGED = "deleted", "replaced", "unlinked", "again"
 
 
@@ -70,7 +79,7 @@ class ChangedObjectsTest(IndexTest):
         self.repair(store)
         self.assertEqual(store.list()["keys"], ["/b/again", "/b/new", "/b/replaced", "/b/same"])
 
-    def test_outdated_copy(self):
+    def test_an_outdated_copy_serves_only_current_objects(self):
         store = self.new_s3_store(volumes=2)
         self.fill(store)
         store.catch_up()
@@ -98,7 +107,7 @@ class ChangedObjectsTest(IndexTest):
 
         self.assert_repaired(store)
 
-    def test_restored_backup(self):
+    def test_a_restored_backup_serves_only_current_objects(self):
         store = self.new_s3_store(volumes=2)
         self.fill(store)
         path, _ = self.backup(store)
@@ -108,10 +117,13 @@ class ChangedObjectsTest(IndexTest):
         self.start_restored(store, path)
 
         self.assert_only_current_objects(store)
+        # Unlike an outdated copy, a restored backup still lists the five keys that it has.
         self.assertEqual(len(store.list()["keys"]), 5)
         self.assert_repaired(store)
 
     def test_unusual_names_on_both_kinds_of_volume(self):
+        # A file's name is its key in base64. The first name has "/" and "+", and the second is too long for
+        # one file name. The third key is overwritten before the backup.
         keys = "/b/???>>>", "/b/" + "long" * 100, "/b/k"
         has_nginx = bool(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"))
         for nginx in {False, has_nginx}:
@@ -134,9 +146,12 @@ class ChangedObjectsTest(IndexTest):
 
     def test_a_newer_version_in_another_directory(self):
         """A file's name is its key in base64, which a slash or a great length splits into directories."""
+        # The long keys have 244, 248, 252 and 492 characters in base64. An overwrite appends a version number
+        # to the name, and a name of more than 255 characters is split after every 250.
         keys = ["/b/???>>>"] + ["/b/".ljust(length, "k") for length in (182, 185, 188, 368)]
         store = self.new_s3_store(volumes=1)
         kept = [key[:-1] + "!" for key in keys]
+        # Two of the keys that will not change are written twice, so that their names have a number.
         for key in keys + kept + kept[1:3]:
             self.soon(lambda key=key: store.put(key, "old"), 201)
         path, _ = self.backup(store)
@@ -156,6 +171,7 @@ class ChangedObjectsTest(IndexTest):
     def test_a_repair_of_a_current_index_still_lists(self):
         store = self.new_s3_store(volumes=1)
         self.expect(store.put("/b/k", "x"), 201)
+        # `larder verify --repair` begins its reconciliation with this request.
         self.expect(fetch("POST", store.url + "/admin/reconcile?begin"), 204)
         self.assertEqual(store.list()["keys"], ["/b/k"])
         self.expect(store.get("/b/k"), 200)
@@ -211,6 +227,7 @@ class EmptyIndexTest(IndexTest):
         self.patiently(lambda: store.get("/b/k"), 404)
 
     def test_a_listed_volume_is_down(self):
+        """The empty index starts with one new volume, while the volume with the objects is down."""
         store = self.lost_index()
         old = store.volumes[0]
         store.new_volume()
@@ -272,6 +289,7 @@ class SeededClusterTest(MastersTest):
 
         shutil.rmtree(master.dir)
         os.rename(store.path("older"), master.dir)
+        # With a new prefix in etcd, the older index begins a new cluster.
         master.argv += ["--cluster-prefix", "/second"]
         store.etcds[0].pause()  # The master checks the volumes before it can become the leader.
         try:

@@ -1,4 +1,9 @@
-"""A volume server must not mistake an error or its own stall for the absence of an owner."""
+"""A volume server must not mistake an error or its own stall for the absence of an owner.
+
+A disk's owner is the master that may change it. While the disk is owned, the volume server refuses other
+clients' changes to the store's files with 403. The owner counts as active for a second after each of its
+requests, which the health report shows as "heard".
+"""
 import json
 import os
 import socket
@@ -35,6 +40,8 @@ class OwnerChecks(ClusterTest):
             response = fetch("GET", volume.url + "/admin/health?owners", None, headers)
             return json.loads(response.body)["subvolumes"][""]
 
+        # The owner line's second and third fields are the epoch, which identifies one run of a master, and
+        # the index's sequence number. A request with these in Larder-Turn counts as the owner's.
         epoch = " ".join(disk_health()["owner"].split()[1:3])
 
         def pause_after_heartbeat():
@@ -48,6 +55,7 @@ class OwnerChecks(ClusterTest):
 
         # The volume stalls for longer than the second after which an owner counts as inactive.
         time.sleep(1.1)
+        # The request is already waiting when the volume resumes, so it sees the state just after the stall.
         with socket.create_connection(("127.0.0.1", volume.port)) as connection:
             connection.sendall(b"GET /admin/health?owners HTTP/1.0\r\n\r\n")
             volume.resume()

@@ -1,4 +1,14 @@
-"""An empty, outdated or restored index never says that a key does not exist, and loses no key."""
+"""An empty, outdated or restored index never says that a key does not exist, and loses no key.
+
+Each disk has an owner file, from which a master learns whether the disk belongs to another store, or to a
+newer copy of its index. The master shows another store's volume as "foreign". While it cannot trust its
+index, it responds with 503 instead of 404.
+
+lose_index() kills the master and deletes its index. start_restored() restores a backup and starts the master.
+repair() runs `larder verify --repair`, which reconciles a restored index with the files on the volumes.
+
+MessagesTest covers two messages of `larder verify` and `larder rebuild`.
+"""
 import json
 import os
 import shutil
@@ -52,7 +62,7 @@ class WrongIndexTest(BackupTest):
         return True
 
     @no_stalls  # A stall lasts longer than REGISTRATION_WAIT.
-    def test_empty_index(self):
+    def test_an_empty_index_refuses_reads(self):
         """From the first moment on, whether the volumes are on the command line or register themselves."""
         port = free_port()
         store = self.new_cluster(volumes=2, master_options=["--s3", str(port)])
@@ -64,6 +74,7 @@ class WrongIndexTest(BackupTest):
             wait_for_log(volume, "result=registered")
 
         for volumes in [], store.names():
+            # The start is repeated if the volumes were too slow.
             wait_for("the volumes register in time", lambda volumes=volumes: self.start_empty(store, volumes))
             self.assert_reads_refused(store, "http://127.0.0.1:%d" % port)
 
@@ -175,6 +186,7 @@ class LeftoverShardTest(ShardsTest):
         # The whole store is rebuilt into the first shard's index, and the key is then deleted.
         for server in store.shards:
             server.stop()
+        # The short options name the volume, one replica and one subvolume.
         store.run_larder("rebuild", "--db", store.path("index"), "-v", store.names()[0], "-r1", "-s1")
         store.client.close()
         store.start_master()
@@ -253,10 +265,11 @@ class RestoredIndexTest(BackupTest):
         store.wait_idle()
         self.assertTrue(self.verify(store)["ok"])
 
-    def test_rebuild_with_a_forgotten_volume(self):
+    def test_a_rebuild_names_a_volume_that_was_left_out(self):
         store = self.grown_store()
         known, added = store.names()
         rebuild = ["rebuild", "--db", store.path("index"), "--volumes", known]
+        # Each volume has a list of the store's volumes, from which the rebuild learns of the other one.
         self.assertIn(added, store.run_larder(*rebuild, exit_status=2).stderr)
         store.run_larder(*rebuild, "--without", added)
 

@@ -1,4 +1,9 @@
-"""The ownership of a volume on a plain WebDAV server, which the master records in a file there."""
+"""The ownership of a volume on a plain WebDAV server, which the master records in a file there.
+
+The owner file names the store, and the epoch that may change the volume. An epoch is one run of a master on
+its index. nginx cannot enforce that, so the master reads and renews the file itself, and leaves a volume
+alone if another store has claimed it. It shows such a volume as "foreign".
+"""
 import json
 import os
 import pathlib
@@ -11,6 +16,7 @@ from harness import ClusterTest, Server, fetch, free_port, server_command
 from timing import racing
 from waiting import wait_for, wait_for_log
 
+# With these options, the master may remove unreferenced and replaced files almost at once.
 QUICK_CLEANUP = ("--orphan-after", "1ms", "--grace", "100ms")
 
 
@@ -136,7 +142,7 @@ class PlainOwnersTest(ClusterTest):
                  lambda: any(fetch("GET", master.url + "/admin/ready").status == 200 for master in masters))
         wait_for("the other master counts it as foreign", lambda: states() == ["foreign", "up"])
 
-    def test_restart(self):
+    def test_a_restarted_master_reclaims_its_volumes(self):
         """The master reclaims its volumes at once after a stop, and after a period of inactivity after a
         kill."""
         cluster = self.nginx_cluster()
@@ -192,7 +198,7 @@ class PlainOwnersTest(ClusterTest):
         self.assert_intact(cluster, self.fill(cluster, "v"))
 
         wait_for_log(cluster.master, "event=no-owner")
-        time.sleep(1)
+        time.sleep(1)  # The master gets time to repeat the message.
         self.assertEqual(cluster.master.log_text().count("event=no-owner"), 1)
         self.assertEqual(self.volumes(cluster.master)[0]["state"], "up")
         self.assertEqual(owner(cluster.volumes[0]), {})
@@ -236,7 +242,8 @@ class PlainOwnersTest(ClusterTest):
         cluster = self.nginx_cluster(volumes=2)
         self.fill(cluster, "v", 2)
 
-        # A delete while one volume is down leaves garbage on it.
+        # A delete while one volume is down leaves garbage on it: a file that the janitor, the master's
+        # background job, must remove later.
         cluster.volumes[0].kill()
         self.expect(cluster.delete("/v/0"), 204)
         with racing():  # The janitor must not get to the garbage before the stop.
@@ -252,7 +259,7 @@ class PlainOwnersTest(ClusterTest):
         wait_for("the janitor has removed it", lambda: not cluster.places_with("/v/0"))
         self.assertGreater(time.monotonic() - began, 10)
 
-    def test_few_requests(self):
+    def test_an_idle_master_sends_few_requests(self):
         """An idle master sends two requests per second, including health checks."""
         cluster = self.nginx_cluster(volumes=1, start=False)
         log = cluster.path("access.log")

@@ -1,4 +1,11 @@
-"""If a master's index does not match its volumes, the operator gets an explanation and a remedy."""
+"""If a master's index does not match its volumes, the operator gets an explanation and a remedy.
+
+The master learns of the mismatch from the owner file on each disk. Its status shows an outdated index as
+"restored", like an index from a backup, until `larder verify --repair` has reconciled it with the volumes.
+
+The last test covers `larder rebuild`, which is the remedy for a lost index. A tombstone is a file that
+records a key's deletion until all its replicas are gone.
+"""
 import os
 import shutil
 import unittest
@@ -51,7 +58,7 @@ class WrongIndexTest(ClusterTest):
             self.assertIn("writes are accepted", store.run_larder("verify", "--repair").stdout)
         self.expect(fetch("GET", store.url + "/admin/ready"), 200)
 
-    def test_empty_index(self):
+    def test_the_status_questions_an_empty_index(self):
         """The volumes may be on the master's command line or not."""
         store = self.new_cluster(volumes=1)
         self.expect(store.put("/k", "x"), 201)
@@ -70,12 +77,12 @@ class WrongIndexTest(ClusterTest):
         store.master.stop()
 
         # Each of the 400 files on one volume has a tombstone on the other.
-        stale, buried = store.volumes
-        tombstone = {"Larder-Tombstone": "1"}
+        with_files, with_tombstones = store.volumes
+        tombstone = {"Larder-Tombstone": "1"}  # A DELETE with this header leaves a tombstone.
         for number in range(400):
             path = file_path("/%s/%d" % ("k" * 150, number))
-            self.expect(store.client.request("PUT", stale.url + path, b"x"), 201)
-            self.expect(store.client.request("DELETE", buried.url + path, None, tombstone), 204)
+            self.expect(store.client.request("PUT", with_files.url + path, b"x"), 201)
+            self.expect(store.client.request("DELETE", with_tombstones.url + path, None, tombstone), 204)
 
         # The rebuild brings none of them back.
         shutil.rmtree(store.path("index"))

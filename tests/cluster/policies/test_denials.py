@@ -1,4 +1,12 @@
-"""A Deny stops every request that has its effect, on both APIs and however it is spelled."""
+"""A Deny stops every request that has its effect, on both APIs and however it is spelled.
+
+The two APIs are S3 and larder's native HTTP API. WAYS maps each policy action to all the requests that have
+its effect. The tests deny one action to ann, and send each of these requests as ann and as bob, who has the
+same permissions otherwise.
+
+The native API can also unlink an object, which hides it without deleting its files. With ?relay, the master
+sends the content itself instead of redirecting, and ?record returns the index's record of the key.
+"""
 import hmac
 import json
 from typing import NamedTuple
@@ -41,11 +49,13 @@ class Sender:
         return self.s3.request(method, self.key, body, fields, **self.version, **query)
 
     def native(self, method, *query, path=None, body=None):
+        """Sends a request to the native API."""
         query += tuple("%s=%s" % pair for pair in self.version.items())
         url = "%s%s?%s" % (self.test.cluster.url, path or self.key, "&".join(query))
         return fetch(method, url, body, basic(":".join(self.account)))
 
     def copy_out(self, fields=None, **query):
+        """Copies the object to the other bucket."""
         fields = {"x-amz-copy-source": self.source, **(fields or {})}
         return self.s3.put(self.elsewhere, None, fields, **query)
 
@@ -53,12 +63,14 @@ class Sender:
         return self.native("PUT", "from=" + self.key, path=self.elsewhere)
 
     def copy_in(self, source, fields=None, **query):
+        """Copies `source` from the other bucket over the object."""
         return self.s3.copy(self.test.other_bucket + source, self.key, fields, **query)
 
     def native_copy_in(self, source):
         return self.native("PUT", "from=" + self.test.other_bucket + source)
 
     def part_of(self, key, parts=()):
+        """Begins a multipart upload as root, and returns the query for its first part."""
         return {"uploadId": self.test.upload(key, parts), "partNumber": 1}
 
     def delete_objects(self):
@@ -70,6 +82,7 @@ class Sender:
         return response
 
     def form(self, fields):
+        """Uploads the object as a browser does, with a POST of an HTML form."""
         part = '--B\r\nContent-Disposition: form-data; name="%s"\r\n\r\n%s\r\n'
         body = "".join(part % field for field in {"key": self.name, **fields, "file": "new"}.items())
         headers = {"Content-Type": "multipart/form-data; boundary=B"}
@@ -190,7 +203,7 @@ class DenialTest(S3Test):
         self.ok(self.s3.put(self.other_bucket))
         self.ok(self.s3.put(self.other_bucket + "/plain", b"new"))
         self.ok(self.s3.put(self.other_bucket + "/tagged", b"new", {"x-amz-tagging": "public=yes"}))
-        self.ok(self.s3.put(self.bucket, OWNERSHIP, ownershipControls=""))
+        self.ok(self.s3.put(self.bucket, OWNERSHIP, ownershipControls=""))  # This enables ACLs.
 
     def deny(self, *actions, **more):
         statement = {"Effect": "Deny", "Principal": {"AWS": "ann"},
@@ -235,6 +248,7 @@ class DenialTest(S3Test):
                 self.deny(action)
                 self.assert_only_ann_is_denied(action, {**on_version, **others})
             if on_version:
+                # A request for a version needs an action such as GetObjectVersion, except for locks.
                 self.deny(action if action in LOCKING_WAYS else action.replace("Object", "ObjectVersion"))
                 self.assert_only_ann_is_denied(action, on_version, names_version=True)
 
@@ -255,6 +269,7 @@ class DenialTest(S3Test):
         ann = Sender(self, ANN, self.bucket + "/k")
         self.ok(self.s3.put(ann.key, b"v", {"x-amz-tagging": "old=1"}))
         self.expect(ann.copy_out(), 403)
+        # "1v" is a well-formed ID of a version that does not exist.
         self.refused(Sender(self, ANN, ann.key, "1v").copy_out(), 404, "NoSuchVersion")
         self.expect(Sender(self, BOB, ann.key).native("UNLINK"), 204)
         self.refused(ann.copy_out(), 404, "NoSuchKey")
@@ -277,7 +292,7 @@ class DenialTest(S3Test):
                          ann.native("GET", "record")):
             self.assertNotRegex(repr((self.ok(response).headers, response.body)), "hidden|tagging")
 
-    def test_an_acl_in_both_a_document_and_a_header(self):
+    def test_an_acl_in_both_a_document_and_a_header_is_refused(self):
         key = self.bucket + "/k"
         self.ok(self.s3.put(key, b"v"))
         for path in (self.bucket, key):

@@ -1,4 +1,9 @@
-"""Policies from MinIO grant no more than they did there, and never reach a master that cannot read them."""
+"""Policies from MinIO grant no more than they did there, and never reach a master that cannot read them.
+
+The same policy text can mean different things in AWS and in MinIO. A user's policy can be marked as being in
+MinIO's dialect, whereas `larder import` translates a bucket policy. The classes from MixedReleases on check
+that newer condition keys are refused until every master can read them.
+"""
 import itertools
 import json
 
@@ -16,7 +21,7 @@ from shards import ShardsTest
 from timing import racing
 from waiting import wait_for, wait_for_log
 
-EARLIER = "bcd1197c"
+EARLIER = "bcd1197c"  # A commit of release 1.3.0.
 PUBLIC = {"x-amz-acl": "public-read"}
 VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 ACLS_ON = (b"<OwnershipControls><Rule><ObjectOwnership>ObjectWriter</ObjectOwnership></Rule>"
@@ -33,7 +38,10 @@ def by_tag(key):
 
 
 def check_denied_tag(test, sender, condition_key):
-    """`sender` may do everything, except for a Deny with the condition by_tag(condition_key)."""
+    """`sender` may do everything, except for a Deny with the condition by_tag(condition_key).
+
+    In MinIO's dialect, both condition keys test the stored tags of a download, and otherwise the sent tags.
+    """
     def put_tags(value):
         body = f"<Tagging><TagSet><Tag><Key>k</Key><Value>{value}</Value></Tag></TagSet></Tagging>"
         return sender.put(key, body.encode(), tagging="")
@@ -43,6 +51,7 @@ def check_denied_tag(test, sender, condition_key):
     test.ok(sender.get(key))
     test.expect(sender.put(key, b"v", secret), 403)
     test.expect(put_tags("secret"), 403)
+    # larder cannot determine RequestObjectTag for a PutObjectTagging, so that Deny refuses any tags.
     if condition_key == "Existing":
         test.ok(put_tags("other"))
     test.ok(test.s3.put(key, b"v", secret))
@@ -98,7 +107,9 @@ class Users(Accounts):
                 self.expect(sender.get(self.bucket + "/a"), 403)
                 self.expect(sender.delete(self.bucket + "/a", versionId=version), status)
 
-    def test_no_other_upload_publishes(self):
+    def test_no_upload_publishes_without_put_bucket_policy(self):
+        """In MinIO's dialect, sharing through an ACL needs PutBucketPolicy. Without that action, an upload
+        with a public ACL succeeds, but the object stays private."""
         grant = {"x-amz-grant-read": "uri=http://acs.amazonaws.com/groups/global/AllUsers"}
         original, key = self.bucket + "/original", self.bucket + "/a"
         self.ok(self.s3.put(self.bucket, ACLS_ON, ownershipControls=""))
@@ -111,6 +122,7 @@ class Users(Accounts):
             self.expect(self.anonymous.get(key), 403)
             self.expect(self.s3.delete(key), 204)
 
+        # The senders are the user, its service account, and its temporary access key.
         for sender in user, S3(self.s3.port, ("job", SECRET)), Session.of(user):
             for acl in PUBLIC, grant:
                 stays_private(sender.put(key, b"v", acl))
@@ -124,11 +136,11 @@ class Users(Accounts):
     def test_a_condition_on_the_age_of_a_signature(self):
         key = self.bucket + "/a"
         self.ok(self.s3.put(key, b"v"))
-        too_old = {"NumericGreaterThan": {"s3:signatureAge": 3600 * 1000}}
+        too_old = {"NumericGreaterThan": {"s3:signatureAge": 3600 * 1000}}  # One hour, in milliseconds.
         user = self.user("fresh", statement("Allow", "*"), statement("Deny", "*", Condition=too_old))
         self.ok(user.get(key))
         self.ok(user.get(key, expires=86400))
-        user.skew = -7200
+        user.skew = -7200  # The client dates its signatures two hours back.
         self.expect(user.get(key, expires=86400), 403)
 
     def test_both_keys_for_tags_test_the_same_tags(self):
@@ -216,6 +228,8 @@ class Translation(ImportTest):
                 statuses.add(S3(self.s3.port).get(self.private).status)
             return body
 
+        # The relay calls probe() for each request that it forwards, so an anonymous read is tried just when
+        # the import fetches the new object.
         self.minio.alter = probe
         self.import_policy([everything, {**private, "Effect": "Deny"}], "--replace-settings")
         self.assertEqual(statuses, {403})
@@ -325,6 +339,8 @@ class Shards(MixedReleases, ShardsTest):
 
 
 class ConditionalWrites:
+    """Repeats the tests with a condition key that release 1.4.0 cannot read."""
+
     COMMIT, RELEASE, CONDITION = "7081097b", "1.4.0", {"Null": {"s3:if-match": "false"}}
 
 

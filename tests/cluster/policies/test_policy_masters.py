@@ -1,4 +1,9 @@
-"""Bucket policies on followers, across shards, on a restored index, and in a store without credentials."""
+"""Bucket policies on followers, across shards, on a restored index, and in a store without credentials.
+
+In a cluster, a follower passes changes on to the leader. With shards, each master has a part of the keys, and
+key_of() returns a key of the given master. An anonymous request that is denied gets 403 from the S3 endpoint,
+and 401 from the native API. A successful PUT gets 200 from the S3 endpoint, and 201 from the native API.
+"""
 import json
 import os
 import shutil
@@ -24,7 +29,10 @@ class PolicyTest(S3Test):
         return self.s3.put(self.bucket, json.dumps({"Statement": statement}).encode(), policy="")
 
     def expect_address_decides(self, master, keys):
-        """The masters connect to each other from 127.0.0.1, so a lost address would be noticed."""
+        """Allows anonymous uploads only from 127.0.0.2, and tries both APIs from two addresses.
+
+        The masters connect to each other from 127.0.0.1, so a lost address would be noticed.
+        """
         self.expect(self.put_policy("Allow", "s3:PutObject",
                                     Condition={"IpAddress": {"aws:SourceIp": "127.0.0.2"}}), 204)
         s3_url = "http://127.0.0.1:" + master.option("--s3")
@@ -54,7 +62,9 @@ class Followers(PolicyTest, MastersTest):
             self.ok(endpoint_of(follower).get(key))
             self.expect(curl("-L", follower.url + key), 200)
             self.expect(self.put_policy("Deny", "s3:*"), 204)
-            # A redirect would carry a ticket, with which the leader would accept the request.
+            # The follower must refuse these itself. A redirect would carry a ticket, which is a signature
+            # with which the leader would accept the request. ?stale asks for a read that may be outdated,
+            # and ?avoid reports a missing replica, for which a follower normally redirects to the leader.
             self.expect(curl(*ADMIN, "-X", "DELETE", follower.url + key + "?stale"), 403)
             self.expect(curl(follower.url + key + "?avoid=x"), 401)
             self.refused(endpoint_of(follower).get(key), 403, "AccessDenied")
@@ -79,6 +89,7 @@ class Shards(PolicyTest, ShardsTest):
 
 class OneMaster(PolicyTest, BackupTest):
     def test_an_open_store_refuses_a_deny(self):
+        """A store without credentials gives everyone full access, so it could not enforce a Deny."""
         self.store(volumes=1)
         self.refused(self.put_policy("Deny", "s3:GetObject"), 501, "NotImplemented")
         self.expect(self.put_policy("Allow", "s3:GetObject"), 204)
@@ -116,7 +127,9 @@ class OneMaster(PolicyTest, BackupTest):
         self.expect(curl(everything), 401)
         self.expect(curl(*ADMIN, everything), 200)
 
-        # The settings that the master cannot read might contain a Deny.
+        # The settings that the master cannot read might contain a Deny. They are stored as the object
+        # /admin/s3/c/BUCKET. spoil() fills its file with nonsense before the rebuild, and the file is
+        # removed afterwards.
         cluster.settle()
         cluster.master.stop()
         shutil.rmtree(cluster.path("index"))

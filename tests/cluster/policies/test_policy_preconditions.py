@@ -1,4 +1,8 @@
-"""A bucket policy can demand conditional writes, on both APIs."""
+"""A bucket policy can demand conditional writes, on both APIs.
+
+The policy denies a write that lacks the required header, which gives 403. If the header is there but its
+precondition fails, the write gets 412. has() checks an object's content.
+"""
 import json
 
 from access import file_with
@@ -16,6 +20,7 @@ class ConditionalWriteTest(S3Test):
         accounts = file_with("%s %s admin\n%s %s read,write\n" % (*ROOT, *ANN))
         self.cluster = self.store("--credentials", accounts, account=ROOT, volumes=1)
         self.ann, self.object_key = endpoint_of(self.cluster.master, account=ANN), self.bucket + "/k"
+        # ObjectCreationOperation exempts the earlier steps of a multipart upload.
         condition = {"Null": {key: "true"}, "BoolIfExists": {"s3:ObjectCreationOperation": "true"}}
         self.ok(self.s3.put(self.object_key, b"first"))
         denial = statement("Deny", actions, self.bucket[1:] + "/*", Principal="*", Condition=condition)
@@ -38,6 +43,7 @@ class ConditionalWriteTest(S3Test):
                   self.upload_in_parts]
         for number, write in enumerate(writes):
             self.expect(write(self.object_key, {}), 403)
+            # Only "*" satisfies the policy, because another ETag would let the write replace the object.
             self.expect(write(self.object_key, {"If-None-Match": '"other"'}), 403)
             self.expect(write(self.object_key, NEW_ONLY), 412)
             self.expect(write(f"{self.object_key}{number}", NEW_ONLY), 200, 201)

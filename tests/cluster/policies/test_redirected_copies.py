@@ -1,4 +1,9 @@
-"""The ticket of a redirected copy does not let it inherit tags that its sender may not set."""
+"""The ticket of a redirected copy does not let it inherit tags that its sender may not set.
+
+With shards, each master has a part of the keys, and redirects a native request for another key. The
+redirect's URL has a ticket, a signature that authorizes the request at the other master, and names the sender
+in `larder-ticket=for.NAME`. A PUT with `?from=KEY` is a copy.
+"""
 import json
 
 from access import Secret, basic
@@ -34,6 +39,7 @@ class RedirectedCopies(S3Test, ShardsTest):
 
         # Ann's ticket works while the source has no tags.
         anns_url, bobs_url = redirect("ann"), redirect("bob")
+        # This request already has Bob's name in its query when the master signs it.
         claiming_bob = redirect("ann", "larder-ticket=for.bob&")
         self.expect(fetch("PUT", anns_url, b""), 201)
         self.expect(self.s3.delete(copy), 204)

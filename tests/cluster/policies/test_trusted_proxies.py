@@ -1,4 +1,11 @@
-"""X-Forwarded-For names the client only if it comes from an address in --trusted-proxy."""
+"""X-Forwarded-For names the client only if it comes from an address in --trusted-proxy.
+
+The client is the rightmost address in the header that is not a trusted proxy. If that entry is malformed, the
+client is unknown, and a Deny applies. The bucket's policy lets everyone upload, except from 192.0.2.0/24 and
+2001:db8::/32. The addresses in the header are only text; all connections are local.
+
+An anonymous request that is denied gets 403 from the S3 endpoint, and 401 from the native API.
+"""
 import json
 
 from access import Secret
@@ -12,25 +19,27 @@ from waiting import wait_for
 
 PROXY, STRANGER = "127.0.0.2", "127.0.0.3"
 TRUST = ["--trusted-proxy", PROXY + ",10.0.0.0/8,fd00::/8,::ffff:172.16.0.0/108"]
-# Each case has the peer, its headers, and whether the client is in one of the denied networks or unknown.
+# Each case has the peer, the values of its X-Forwarded-For headers, and whether the upload is denied.
 BASIC_CASES = [
     (PROXY, ["192.0.2.1"], True),
     (PROXY, ["198.51.100.1"], False),
     (PROXY, ["unknown"], True),
-    (STRANGER, ["192.0.2.1"], False),
+    (STRANGER, ["192.0.2.1"], False),  # An untrusted peer's header is ignored.
 ]
 CASES = BASIC_CASES + [
-    (PROXY, [], False),
+    (PROXY, [], False),  # The proxy itself is the client.
     (STRANGER, ["unknown"], False),
-    (PROXY, ["198.51.100.1, 192.0.2.1"], True),
+    (PROXY, ["198.51.100.1, 192.0.2.1"], True),  # The rightmost address counts.
     (PROXY, ["192.0.2.1, 198.51.100.1"], False),
-    (PROXY, ["nonsense, 198.51.100.1"], False),
+    (PROXY, ["nonsense, 198.51.100.1"], False),  # What precedes the client does not matter.
+    # Several headers form one list, in which ports and trusted proxies are skipped.
     (PROXY, ["198.51.100.1", "192.0.2.1:4711 , 10.1.1.1", "[fd00::1]:80,172.16.0.9"], True),
     (PROXY, ["192.0.2.1", "198.51.100.1:4711", "::ffff:10.1.1.1"], False),
-    (PROXY, ["::ffff:192.0.2.1"], True),
+    (PROXY, ["::ffff:192.0.2.1"], True),  # This is an IPv4 address in IPv6 notation.
     (PROXY, ["[2001:db8::1]:4711"], True),
-    (PROXY, ["2001:db9::1"], False),
-    (PROXY, ["10.1.1.1, 10.2.2.2"], False),
+    (PROXY, ["2001:db9::1"], False),  # This is just outside the denied network.
+    (PROXY, ["10.1.1.1, 10.2.2.2"], False),  # All addresses are trusted proxies.
+    # The last entry is malformed: it is empty, is a network, or has a port that is not a number.
     (PROXY, ["198.51.100.1,"], True),
     (PROXY, ["198.51.100.0/24"], True),
     (PROXY, ["198.51.100.1:http"], True),
