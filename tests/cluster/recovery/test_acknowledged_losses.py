@@ -1,4 +1,12 @@
-"""`larder lost --acknowledge` takes a lost object out of health and drains, and lets it return."""
+"""`larder lost --acknowledge` takes a lost object out of health and drains, and lets it return.
+
+An object is lost if it has no readable replica. It then makes `larder status` fail, and keeps a drain from
+finishing, until an administrator acknowledges the loss. The index keeps its record, so that the files can
+still come back from an old disk, which is the directory `self.old` here.
+
+In the class Replicas, `self.bucket` has object lock. put() stores a version of `self.object_key` in it and
+returns the version's ID, and is_locked() asserts that a version is intact and cannot be deleted.
+"""
 import glob
 import os
 import shutil
@@ -20,7 +28,8 @@ from timing import real_timeouts
 from tool_cases import BackupTest
 from waiting import wait_for
 
-EARLIER = "bcd1197c"  # a commit of an earlier release
+EARLIER = "bcd1197c"  # A commit of release 1.3.0.
+RELEASE_1_4 = "7081097b"
 ONE_LOSS = "the loss of 1 object has been acknowledged"
 
 
@@ -95,6 +104,7 @@ class Replicas(LossTest, LockTest):
         self.put()  # The lost version moves to another record.
         finished = store.run_larder("lost")
         self.assertEqual(finished.output, f"acknowledged {self.object_key}, version {version}\n")
+        # The volume has no file of the version, so neither command advises "Keep its disks".
         self.assertNotIn("Keep", store.run_larder("drain", "--wait", holder.address).output)
         self.assertNotIn("Keep", store.run_larder("remove-volume", holder.address).output)
         holder.stop()
@@ -145,6 +155,7 @@ class Replicas(LossTest, LockTest):
         finished = store.run_larder("lost", "--acknowledge", "/intact", exit_status=1)
         self.assertIn("not known to be lost", finished.output)
         self.assertIn("keys or --all", store.run_larder("lost", "--acknowledge", exit_status=2).output)
+        # This internal key holds a bucket's settings.
         self.assertIn("Set those again", self.refusal_to_acknowledge(store, "/admin/s3/c/bucket"))
         self.expect(fetch("POST", store.url + "/admin/acknowledge-loss?key=/absent"), 404)
 
@@ -182,6 +193,7 @@ class Replicas(LossTest, LockTest):
     def test_only_an_admin_may_acknowledge(self):
         store = self.small_store(master_options=credentials(self))
         url = store.url + "/admin/acknowledge-loss?key=/home/ann/a"
+        # The key does not exist, so 404 shows that the request was authorized.
         for headers, status in ({}, 401), (basic(READER), 403), (basic(ANN), 403), (basic(ROOT), 404):
             self.expect(fetch("POST", url, None, headers), status)
 
@@ -192,7 +204,7 @@ class Replicas(LossTest, LockTest):
             store.start_master()
 
         store = self.small_store()
-        run_master_of(build_release("7081097b"))
+        run_master_of(build_release(RELEASE_1_4))
         self.lose_object(store)
         self.acknowledge(store, "/lost")
         run_master_of(BIN)
@@ -226,8 +238,10 @@ class Replicas(LossTest, LockTest):
 
 
 class Remnants(LossTest, coding.CodedTest):
+    """Some files of the lost object are still in the store, but they are not enough to read it."""
+
     def test_a_fragment_is_kept(self):
-        store = self.coded_store("2+1", volumes=4)
+        store = self.coded_store("2+1", volumes=4)  # An object has three fragments, and needs two.
         value = self.put_coded(store, "/lost")
         *gone, kept = coding.files_of(store, "/lost")
         holder = store.volume_of(store.record("/lost")["volumes"][2])
@@ -262,6 +276,7 @@ class Remnants(LossTest, coding.CodedTest):
         store.master.stop()
         for file, offset in zip(coding.files_of(store, "/lost"), offsets):
             flip_in_file(file.path, offset)
+            # The volume server finds the corruption when it reads that block, and quarantines the file.
             fetch("GET", url_of(store, file.path), None,
                   {"Larder-Internal": "1", "Range": f"bytes={offset}-{offset}"})
         wait_for("both are in the quarantine", lambda: len(self.quarantined(store)) == 2)
@@ -272,6 +287,7 @@ class Remnants(LossTest, coding.CodedTest):
         return sorted(glob.glob(store.path("volume*/.larder/quarantine/*%*")))
 
     def test_a_salvageable_object_is_refused(self):
+        """The replicas are corrupt in different blocks, so together they still have the complete object."""
         store = self.store_with_quarantined_object([0, MIB])
         self.refusal_to_acknowledge(store, "/lost")
         self.reads(store, "/lost", self.value)
@@ -287,7 +303,7 @@ class Remnants(LossTest, coding.CodedTest):
         self.assert_healthy(store)
         self.assertEqual(self.quarantined(store), files)
 
-        # Only one block is lost, so the disks are still worth keeping.
+        # Only one block of 32 KiB is lost, so the disks are still worth keeping.
         finished = store.run_larder("get", "--salvage", "/lost", store.path("rest"), exit_status=1)
         self.assertIn("32768 of 2097152 bytes", finished.output)
         store.catch_up()
@@ -318,7 +334,7 @@ class SeveralMasters(LossTest, ShardsTest, MastersTest):
         self.lose_object(store)
         [follower] = store.followers()
         store.run_larder("lost", "-m", follower.url, "--acknowledge", "/lost", master=False)
-        store.writer().stop()
+        store.writer().stop()  # writer() waits for a leader, and returns it.
         self.assertIs(store.writer(), follower)
         store.url = follower.url
         self.assert_healthy(store)

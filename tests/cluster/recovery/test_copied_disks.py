@@ -1,4 +1,14 @@
-"""A store whose disks were copied without extended attributes becomes healthy again."""
+"""A store whose disks were copied without extended attributes becomes healthy again.
+
+A replica's MD5, headers, tags and lock are in its file's extended attributes. rebuild() deletes the index,
+builds a new one from the volumes' files, and starts the master. Its `status` is the expected exit status of
+`larder rebuild`. repair() runs `larder verify --repair`, which reconciles a restored index with the files on
+the volumes.
+
+`self.bucket` has object lock. put() stores a version of `self.object_key` in it and returns the version's ID,
+and is_locked() asserts that a version is intact and cannot be deleted. plain_bucket() creates a bucket
+without versioning.
+"""
 import os
 
 from coded_recovery import put_back, save
@@ -40,7 +50,10 @@ class CopiedDisks(RebuildTest):
         return lines[:-1]
 
     def write_empty_internals(self):
-        """Writes a bucket marker, an upload marker, an empty sidecar and a delete marker."""
+        """Writes a bucket marker, an upload marker, an empty sidecar and a delete marker.
+
+        larder stores each of these as an empty file. The sidecar records that an object's tags were removed.
+        """
         bucket = self.plain_bucket("/plain")
         self.upload(bucket + "/open")
         self.ok(self.s3.put(bucket + "/untagged", b"v", METADATA))
@@ -61,6 +74,7 @@ class CopiedDisks(RebuildTest):
         self.check_empty_internals(store)
 
     def test_an_empty_file_is_listed_but_not_served(self):
+        """Without its attributes, an empty object cannot be distinguished from a truncated file."""
         store = self.store(volumes=1)
         bucket = self.plain_bucket("/plain")
         self.ok(self.s3.put(bucket + "/empty", b""))
@@ -79,7 +93,7 @@ class CopiedDisks(RebuildTest):
         key = self.plain_bucket("/plain") + "/k"
         self.ok(self.s3.put(key, b"v", METADATA))
         store.settle()
-        original = save(files_of(store, key))
+        original = save(files_of(store, key))  # This includes the attributes.
         self.imitate_cp(store, store.volumes)
         self.rebuild(store)
 
@@ -108,6 +122,7 @@ class CopiedDisks(RebuildTest):
         backup, _ = self.backup(store)
 
         # After the backup, deletes change which version is current.
+        # Delete markers hide `hidden` and /null, and the removal of a version uncovers `uncovered`.
         self.expect(self.s3.delete(self.object_key), 204)
         self.expect(self.s3.delete(two, versionId=removed), 204)
         self.ok(self.s3.put(bucket, versioning("Enabled"), versioning=""))

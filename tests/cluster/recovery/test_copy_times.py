@@ -9,7 +9,7 @@ class CopyTimes(S3Test):
         store = self.new_cluster(**with_endpoint("--voltimeout", "60s", volumes=1), start=False)
         self.cluster = store
         self.clock = Clock(store.path("clock"))
-        self.clock.govern(store.master)
+        self.clock.govern(store.master)  # clock.shift() then moves the master's clock.
         store.volumes[0].start()
         store.start_master()
         self.enter(store.master)
@@ -19,7 +19,7 @@ class CopyTimes(S3Test):
     def slow_copy(self, **query):
         """Makes a copy during which five seconds pass for the master, and returns its LastModified."""
         self.cluster.wait_idle()
-        self.cluster.volumes[0].pause()
+        self.cluster.volumes[0].pause()  # The copy cannot finish until the volume resumes.
         with self.s3.begin("PUT", self.copy, None, {"x-amz-copy-source": self.source}, **query) as connection:
             wait_for("the copy has started",
                      lambda: self.cluster.admin("/admin/status")["queues"]["locked_keys"])

@@ -1,4 +1,14 @@
-"""Whatever is acknowledged after a failed write still holds after a rebuild."""
+"""Whatever is acknowledged after a failed write still holds after a rebuild.
+
+A failed write can leave a file on one volume. A rebuild creates the index from the files, and could take that
+file for the newest state. A later request must therefore supersede it on the disks, even if the request
+changes nothing in the index. A tombstone is a file that records a key's deletion until all its replicas are
+gone. The janitor is the master's background job that removes leftover files.
+
+rebuild() deletes the index, starts the volumes that are down, and rebuilds. `self.bucket` has object lock,
+and put() and retain() act on its `object_key`. lock_of() returns a version's retention mode, retention date
+and legal hold.
+"""
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import fetch
@@ -106,6 +116,7 @@ class FailedWrites(RebuildTest):
         self.expect(self.s3.delete(plain + "/s3"), 204)
         self.assertEqual(texts(self.s3.post(plain, delete_document(["batch"]), delete=""), "Deleted/Key"),
                          ["batch"])
+        # Unlike S3, the native API responds with 404 for a key that does not exist.
         self.soon(lambda: store.delete("/native"), 404)
         self.soon(lambda: store.delete(self.bucket + "/native"), 404)
         self.soon(lambda: store.request("UNLINK", "/unlinked"), 404)
@@ -134,6 +145,7 @@ class FailedWrites(RebuildTest):
         old = self.plain_bucket("/plain") + "/old"
         new = "/plain/new"
         self.ok(self.s3.put(old, b"value"))
+        # held() sends a PUT without its last byte, which is the "r" below.
         uploads = [self.held(key, b"later") for key in (old, new)]
         store.volumes[0].kill()
         self.ok(self.s3.put(old, tagging("t"), tagging=""))
@@ -159,6 +171,7 @@ class FailedWrites(RebuildTest):
         # They succeed once one volume is back.
         with racing():  # The retries must not wait for the janitor.
             self.start_volumes(store, store.volumes[:1])
+        # The retried deletion of the bucket gets 404, and that of the upload gets 204.
         for request, status in zip(requests, (404, 204), strict=True):
             wait_for("a volume records the deletion",
                      lambda request=request, status=status: request().status == status)

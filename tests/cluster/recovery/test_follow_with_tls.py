@@ -1,4 +1,8 @@
-"""`larder follow` passes the store's CA on to rclone, which keeps the CAs that it trusted before."""
+"""`larder follow` passes the store's CA on to rclone, which keeps the CAs that it trusted before.
+
+`larder follow` copies a bucket to a target with rclone. Each store here has TLS with its own CA. A Host is a
+home directory with an environment for commands, and perhaps a store.
+"""
 from kinds import succeeded
 from offsite_drill import Host, needs_rclone
 from supervised import ServerTest
@@ -32,6 +36,7 @@ class FollowWithTls(ServerTest):
         self.backup.define_remote("site", site.s3)
         environment = self.backup.env
 
+        # Each of these variables can name the target's CA for rclone.
         for variable in "SSL_CERT_FILE", "RCLONE_CA_CERT", "AWS_CA_BUNDLE":
             with self.subTest(variable):
                 self.backup.env = environment | {variable: site.ca}

@@ -1,10 +1,17 @@
-"""An object that the index has forgotten keeps its files, and can be brought back."""
+"""An object that the index has forgotten keeps its files, and can be brought back.
+
+lose_index() kills the master and deletes its index. repair() runs `larder verify --repair`, which reconciles
+a restored index with the files on the volumes. It reports an object without files as "dropped" if the index
+forgets it, or as "in doubt" if the index keeps it. With --adopt, it reconciles the index as if it had just
+been restored, which adds the files that the index lacks.
+"""
 import os
 import shutil
 
 from healing import HealingTest
 from tool_cases import BackupTest
 
+# With these options, the master's audit may at once remove a file that no record refers to.
 EAGER_AUDIT = ["--grace", "0s", "--orphan-after", "1ms"]
 
 
@@ -23,10 +30,10 @@ class ForgottenObjects(HealingTest, BackupTest):
         backup, _ = self.backup(store)
         self.lose_index(store)
         self.start_restored(store, backup)
-        said = store.run_larder("verify", "--repair").stderr
+        report = store.run_larder("verify", "--repair").stderr
         for key in values:
-            self.assertIn(key + ": dropped", said)
-        self.assertNotIn("/kept", said)
+            self.assertIn(key + ": dropped", report)
+        self.assertNotIn("/kept", report)
         self.assertEqual(len(store.files(old)), len(values))
 
     def test_the_audit_spares_a_volume_that_was_skipped(self):
@@ -59,6 +66,7 @@ class ForgottenObjects(HealingTest, BackupTest):
         [volume] = store.volumes
         path = os.path.join(volume.dir, *store.files(volume))
         os.rename(path, store.path("aside"))
+        # `verify` records in the index that the file is missing, so the backup knows of the loss.
         store.run_larder("verify", "--settle", "1ms", exit_status=1)
         backup, _ = self.backup(store)
         self.lose_index(store)

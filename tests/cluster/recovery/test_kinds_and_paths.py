@@ -1,5 +1,9 @@
 """Every kind of object survives every path, apart from the differences in one table.
 
+A kind is a way to store an object, for example in parts, with tags or with a lock. A path is an operation
+that moves or recreates objects, such as a copy, a restore or a rebuild. A label names one stored object, and
+begins with "plain" or "encrypted". A fact is one detail of a response, such as "get: etag".
+
 Each test fills a store, and sends all its objects down some paths. After each path, it reads each object in
 every way, and compares the responses with those before.
 
@@ -17,6 +21,8 @@ from harness import build_release, quote
 from s3 import texts
 from shards import ShardsTest
 
+RELEASE_1_5, RELEASE_1_6 = "4fd1e56f", "dd3da6e7"  # A commit of each release.
+
 # These patterns match the names of facts, such as "get: etag".
 TIME = "last-?modified"
 VERSION_ID = "version-?id"
@@ -33,6 +39,7 @@ HEADERS = "content-(type|language|encoding|disposition)|cache-control|expires|-m
 Absent = collections.namedtuple("Absent", "status is_named")
 LEFT_BEHIND, REFUSED = Absent(404, is_named=False), Absent(404, is_named=True)
 
+# These paths copy each object. The copy either ends up under the original key, or gets a new one.
 IN_PLACE = "mv_and_back rename_and_back undo_overwrite"
 NEW_NAME = "copy_object upload_part_copy cp off_site_and_back zip_and_upload"
 COPIES = f"{IN_PLACE} {NEW_NAME}"
@@ -97,6 +104,7 @@ class Journey(ShardsTest):
         return store
 
     def compare(self, path_name, before, after, output):
+        """Checks that the path has caused its differences in DIFFERENCES, and no others."""
         changes = kinds.changes(before, after)
         unintended = dict(changes)
         for path_names, objects, difference in DIFFERENCES:
@@ -159,6 +167,8 @@ class Quick(Journey):
 
 
 class PendingMd5(Journey):
+    """The objects are joined from parts, and the store has not computed their MD5s yet."""
+
     KINDS = kinds.JOINED_KINDS
     STORE = paths.PendingStore
 
@@ -178,10 +188,10 @@ class Full(Journey):
         self.travel("shard_joins", "copy_object", "first_shard_leaves", "larder_import")
 
     def test_an_upgrade(self):
-        self.assert_healthy(self.travel("upgrade", "rebuild", release=build_release("4fd1e56f")))
+        self.assert_healthy(self.travel("upgrade", "rebuild", release=build_release(RELEASE_1_5)))
 
     def test_an_upgrade_from_1_6_0(self):
-        self.assert_healthy(self.travel("upgrade", "rebuild", release=build_release("dd3da6e7")))
+        self.assert_healthy(self.travel("upgrade", "rebuild", release=build_release(RELEASE_1_6)))
 
     def test_lost_attributes(self):
         self.travel("rebuild_with_one_bare_disk", "rebuild_without_attributes")

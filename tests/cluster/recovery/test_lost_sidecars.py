@@ -1,4 +1,14 @@
-"""A lock or a bucket's settings do not vanish with the last replica of the object that stores them."""
+"""A lock or a bucket's settings do not vanish with the last replica of the object that stores them.
+
+A sidecar is an internal object that holds later changes to a version's tags, lock and ACL. A bucket's
+settings are an internal object too. A volume server moves a file to its quarantine folder when it finds the
+file corrupt.
+
+rebuild() deletes the index, builds a new one from the volumes' files, and starts the master. Its `status` is
+the expected exit status of `larder rebuild`. `self.bucket` has object lock. put() stores a version of
+`self.object_key` in it and returns the version's ID, and is_locked() asserts that a version is intact and
+cannot be deleted.
+"""
 import glob
 import os
 
@@ -11,12 +21,16 @@ from s3_stores import ROOT, credentials
 from sessions import policy, statement
 from waiting import wait_for, wait_for_log
 
+# The keys of these internal objects begin with these prefixes.
 SETTINGS, SIDECARS = "/admin/s3/c/", "/admin/s3/h"
 
 
 class LostSidecars(RebuildTest):
     def setUp(self):
-        """Stores a version with a legal hold, and a bucket with versioning. `self.files` has both facts."""
+        """Stores a version with a legal hold, and a bucket with versioning.
+
+        `self.files` has the paths of the version's sidecar and of the bucket's settings.
+        """
         self.cluster = self.store(volumes=1)
         self.version = self.put()
         self.ok(self.hold("ON"))
@@ -28,7 +42,7 @@ class LostSidecars(RebuildTest):
         self.assertEqual(len(self.files), 2)
 
     def quarantine(self, paths):
-        """The volume server finds the corruption when it reads a file."""
+        """Corrupts the files, and reads each from the volume server, which then finds the corruption."""
         volume = self.cluster.volumes[0]
         for path in paths:
             damage(path)
@@ -109,6 +123,7 @@ class LostSidecars(RebuildTest):
         rules = policy(statement("s3:*", "*"),
                        statement("s3:GetObject", "*", Effect="Deny", Condition=secret))
         store.master.stop()
+        # The lines define an admin, the user ann with the policy "p", and that policy.
         accounts = file_with("root pw admin\nann pw download #+iam policies=p\n"
                              f"policy#p unused download #+iam document={rules.replace(' ', '')}\n")
         store.master.argv += ["--credentials", accounts]
@@ -189,7 +204,7 @@ class DeletedSidecars(RebuildTest):
         # The second volume loses the sidecar's tombstone.
         store.volumes[1].stop()
         for path in glob.glob(store.volumes[1].dir + "/*/.larder/tombstones/*/*/*"):
-            if key_of_path("/".join(path.split("/")[-3:]))[0].endswith(b"s"):
+            if key_of_path("/".join(path.split("/")[-3:]))[0].endswith(b"s"):  # A sidecar's key ends in "s".
                 os.remove(path)
         start_together(store.volumes)
         self.assertTrue(files_of(store, SIDECARS + self.object_key))

@@ -1,4 +1,9 @@
-"""The manual's procedure recovers last replicas from a disk that was given up, and nothing else."""
+"""The manual's procedure recovers last replicas from a disk that was given up, and nothing else.
+
+To give up a volume (`remove-volume --lost`) is to tell the store that it will not return. The procedure lists
+the files of unreadable objects with `larder verify --missing-files`, and copies them from the old disk with
+rsync. fill() stores the keys /heal/0, /heal/1 and so on.
+"""
 import os
 import shutil
 
@@ -26,6 +31,8 @@ class MissingFilesTest(HealingTest):
     def test_a_disk_that_was_given_up(self):
         store = self.new_cluster(volumes=1, subvolumes=1, master_options=["--grace", "0s", "--overwrite"])
         old = store.volumes[0]
+        # A file's name is its key in base64. The additions are an overwrite, a name with "/", a name that is
+        # split into directories, and an object that is large enough to have block checksums.
         values = self.fill(store, 4) | {"/heal/3": b"second", "/???": b"slash", "/" + "long" * 100: b"long",
                                         "/large": os.urandom(2 << 20)}
         for key in list(values)[3:]:
@@ -59,7 +66,7 @@ class MissingFilesTest(HealingTest):
         self.assertEqual(self.missing_files(store, exit_status=1), files)
         report = store.run_larder("verify", "--settle", "1ms", exit_status=1).stdout
         self.assertRegex(report, "missing +/large on " + old.address)
-        store.run_larder("verify", "--missing-files", "--repair", exit_status=2)
+        store.run_larder("verify", "--missing-files", "--repair", exit_status=2)  # These options conflict.
 
         # The procedure brings back the other objects.
         self.assertIn("larder: 0 keys that cannot be read\n", self.follow_procedure(store, old.dir, new))

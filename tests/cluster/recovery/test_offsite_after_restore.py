@@ -1,4 +1,9 @@
-"""After `larder offsite restore`, its access key expires, and the copy deletes only what clients deleted."""
+"""After `larder offsite restore`, its access key expires, and the copy deletes only what clients deleted.
+
+`larder offsite` keeps a copy of a store in a target directory, with rclone. A token contains the access key
+for a restore. The copy job withholds a deletion if the store may merely have lost the object. A Host is a
+home directory with an environment for commands, and perhaps a store.
+"""
 import os
 import shutil
 
@@ -12,12 +17,14 @@ MINUTE = 60
 @needs_rclone
 class Expiry(ServerTest):
     def local_machine(self):
+        """Host.start_store() calls this, so the store runs on `self.clock`."""
         machine = super().local_machine()
         self.clock = Clock(str(machine.root / "clock"))
         machine.env = [f"{name}={value}" for name, value in self.clock.environment().items()]
         return machine
 
     def token_of_age(self, host, seconds):
+        """Returns a restore token that was issued this many seconds ago."""
         issuer = Host(self)
         issuer.env = host.env | self.clock.environment()
         self.clock.shift(-seconds)
@@ -33,7 +40,8 @@ class Expiry(ServerTest):
         restore = "offsite", "restore", "--from", target, "--yes"
         token = self.token_of_age(host, DAY - 10 * MINUTE)
 
-        # The store's clock passes the expiry just before rclone uploads.
+        # The store's clock passes the expiry just before rclone uploads. A clock's offset is in its file,
+        # which a wrapper for rclone overwrites.
         later = Clock(str(host.home / "later"))
         later.shift(12 * MINUTE)
         wrapper = host.home / "rclone"
@@ -45,6 +53,7 @@ class Expiry(ServerTest):
         output = host.larder(*restore, data=token, exit_status=1)
         self.assertRegex(output, "(?s)access key has expired.*stays closed")
 
+        # Another attempt with that token says how to get a new one. The unfinished bucket refuses reads.
         output = host.larder(*restore, data=token, exit_status=1)
         self.assertRegex(output, "(?s)access key has expired.*lasts 24 hours.*token --restore")
         self.expect(host.s3.get("/docs/x"), 403)
@@ -76,6 +85,7 @@ class Deletions(ServerTest):
                          "deletions_withheld objects=1.*restore PATH'. Without PATH, deleted objects return")
         self.assertEqual(self.copied(), ["0", "1", "2"])
 
+        # A complete restore brings back photos/2, so no deletion is left to withhold.
         host.larder("offsite", "restore")
         self.assertIn(" 0 deleted", host.larder("offsite", "run", "--once"))
 

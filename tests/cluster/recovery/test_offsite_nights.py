@@ -1,4 +1,12 @@
-"""A copy keeps nights and a list, so it survives ransomware, bit rot and a pulled disk."""
+"""A copy keeps nights and a list, so it survives ransomware, bit rot and a pulled disk.
+
+`larder offsite` copies a store to a target directory with rclone. A night is a snapshot of that copy, made of
+hard links, in @larder/nights/TIME. The list, @larder/list, has each file's MD5 and size. `check` and
+`restore` compare the files with it, and call a file "unchecked" if the list cannot vouch for it.
+
+run_night() runs the copy job once. A Host is a home directory with an environment for commands, and perhaps a
+store. rclone uses the header x-amz-meta-mtime as a file's modification time.
+"""
 import datetime
 import os
 import shlex
@@ -66,6 +74,7 @@ class CopyTest(ServerTest):
         return {name: self.s3.get("/docs/" + name).body for name in names}
 
     def flip_bit(self, name):
+        """Corrupts a file in the copy, and keeps its times, as bit rot would."""
         path = self.target / name
         before = path.stat()
         content = bytearray(path.read_bytes())
@@ -109,12 +118,13 @@ class Nights(CopyTest):
         self.put({"a": b"same"}, {"x-amz-meta-mtime": "1000", "x-amz-meta-draft": "1"})
         self.set_up_nightly_copy("b")
         self.put({"a": b"same"}, {"x-amz-meta-mtime": "2000", "x-amz-meta-draft": "2"})
-        self.host.env["RCLONE_INPLACE"] = "true"
+        self.host.env["RCLONE_INPLACE"] = "true"  # This asks rclone to overwrite files in place.
         self.assertIn("1 object copied", self.run_night())
 
         files = [night / "docs/a" for night in self.nights()]
         self.assertEqual([(file.stat().st_mtime, os.getxattr(file, "user.draft")) for file in files],
                          [(1000, b"1"), (2000, b"2")])
+        # The copy and both nights share the unchanged file.
         self.assertEqual((self.target / "docs/b").stat().st_nlink, 3)
 
     def test_a_copy_without_a_list_is_linked_before_its_first_change(self):
@@ -148,10 +158,11 @@ class Nights(CopyTest):
             self.assertEqual({name: headers.get("x-amz-meta-" + name) for name in s3fs}, wanted)
 
     def test_seven_expired_days_stay(self):
+        """The nights of the last seven days that have any never expire. Here, those are today and 4 to 9
+        January 2001."""
         self.set_up_nightly_copy("a")
         first, = self.nights()
         for day in range(1, 10):
-
             shutil.copytree(first, first.with_name(f"2001-01-0{day}T03:00:00Z"))
         shutil.rmtree(first)
 
@@ -166,6 +177,7 @@ class Nights(CopyTest):
         self.assertIn("keeps no old versions", self.host.run(*command))
 
     def test_nights_behind_crypt(self):
+        """The target is an rclone remote of the type crypt, which encrypts names and contents."""
         self.host.run("rclone", "config", "create", "usb-vault", "crypt", f"remote={self.target}",
                       "password=phrase", "--obscure")
         stored = self.put({"a": b"first", "b": b"other"}, {"x-amz-meta-mtime": "1000"})
@@ -185,6 +197,7 @@ class Nights(CopyTest):
     def test_a_very_long_path_leaves_the_night_usable(self):
         self.set_up_nightly_copy("a")
         deep = self.target / "docs"
+        # The path is just below PATH_MAX, 4096 bytes, and would exceed it inside a night.
         while len(str(deep)) < 4080:
             deep /= "x" * 10
         deep.mkdir(parents=True)
@@ -209,6 +222,7 @@ class List(CopyTest):
                                    "missing in the copy: /docs/missing"])
         del stored["short"]
         self.assertEqual(self.contents(), stored)
+        # The restore has paused the copy job, and its failure leaves the job paused.
         self.assertIn("paused", self.run_night(exit_status=1))
         self.assertIn("last attempt failed", self.host.larder("status"))
 
@@ -233,6 +247,7 @@ class List(CopyTest):
         self.assertEqual(self.contents(), stored)
 
     def test_odd_names_are_checked_without_a_store(self):
+        # rclone uses such Unicode symbols to stand for special characters in names, and to quote them.
         names = [*ODD_NAMES, "\u240a", "\u2400\u2421\x7f\t", "\uff0f", "\uff0e", "a\u201b\u201bb", "#a;b\\"]
         self.set_up_nightly_copy(*names)
         self.put(dict.fromkeys(names, b"later"))
@@ -243,6 +258,8 @@ class List(CopyTest):
 
     def test_a_restore_names_what_was_never_copied(self):
         self.set_up_nightly_copy("report")
+        # Only "new" can be a file in the copy. The others collide with the file "report", have an empty path
+        # component, or would leave their folder.
         self.put({"report/1": b"1", "a//b": b"2", "../@larder/up": b"4", "new": b"3"})
         self.assertIn("both the object /docs/report and the folder", self.run_night(exit_status=1))
         self.assertTrue(self.nights()[-1].name.endswith("-incomplete"))
@@ -307,6 +324,7 @@ class List(CopyTest):
     def test_unfinished_files_that_are_newer_than_the_list_are_named(self):
         """Old rclones leave such files on a full disk. The job had deleted "a" before it came back."""
         stored = self.set_up_nightly_copy("a")
+        # The job notes a listed file in @larder/changes before it overwrites or deletes the file.
         (self.target / "@larder/changes").mkdir()
         (self.target / "@larder/changes/1").write_text("docs/a\n")
         (self.target / "docs/a").unlink()
@@ -321,6 +339,7 @@ class List(CopyTest):
     def test_a_failed_overwrite_keeps_its_entry_and_stays_due(self):
         self.set_up_nightly_copy("a")
         self.put({"a": b"CONTENT OF A"})
+        # This wrapper makes every `rclone copy` fail.
         wrapper = self.host.home / "rclone"
         wrapper.write_text(f'#!/bin/bash\n[[ " $* " != *" copy "* ]] && exec {shutil.which("rclone")} "$@"\n')
         wrapper.chmod(0o755)
@@ -382,14 +401,16 @@ class Disk(CopyTest):
 
     def mount(self, image):
         point = new_directory(self)
+        # The journal commits only every 10 minutes, or on a sync.
         run_command("mount", "-o", "loop,commit=600", image, point)
         self.addCleanup(works, "umount", point)
         return point / "copy"
 
     def test_a_full_disk_keeps_its_nights(self):
         stored = self.set_up_nightly_copy("a", "b", "c")
-        self.put({name: os.urandom(6 << 20) for name in stored})
+        self.put({name: os.urandom(6 << 20) for name in stored})  # The disk has only 16 MiB.
         self.assertIn("removes no night", self.run_night(exit_status=1))
+        # The advice is the same if the disk has no free space at all.
         works("dd", "if=/dev/zero", f"of={self.target.parent}/rest", "bs=1k", "count=16k")
         self.assertIn("removes no night", self.run_night(exit_status=1))
         status = self.offsite("status", exit_status=1)
@@ -407,6 +428,7 @@ class Disk(CopyTest):
         self.run_night()
         shutil.copy(self.image, f"{self.image}.after")
 
+        # `counts` has the number of files in each night that the image must have.
         for moment, counts in ("during", [2]), ("after", [2, 3]):
             self.target = self.mount(f"{self.image}.{moment}")
             self.offsite("check", self.target)

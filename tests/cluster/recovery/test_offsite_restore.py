@@ -1,4 +1,15 @@
-"""`larder offsite restore` brings back objects and settings, loses nothing newer, and exposes nothing."""
+"""`larder offsite restore` brings back objects and settings, loses nothing newer, and exposes nothing.
+
+The copy is a directory with a folder for each bucket, and the buckets' settings in @larder/settings.json. The
+command uploads the files with `rclone copy`, and reads them back with `rclone check`. A bucket that it
+creates stays closed to S3 clients until its settings are applied. A token contains the access key for a
+restore.
+
+A Host is a home directory with an environment for commands, and perhaps a store. The policy
+PUBLIC_BUT_PRIVATE lets everyone read the bucket `site`, but denies site/private/ to the access key `app`.
+SETTINGS["site"] has that policy, CORS rules, a quota, and a lifecycle rule that expires tmp/ after 7 days.
+DEMANDS_SSE_C refuses uploads to `sealed` without a client's encryption key, which keyed() supplies.
+"""
 import base64
 import datetime
 import gzip
@@ -26,7 +37,7 @@ UNLESS_SECRET = {"StringNotEquals": {"s3:ExistingObjectTag/class": "secret"}}
 
 
 def write_copy(target, *names, **settings):
-    """Each object contains "saved". The keyword arguments are buckets."""
+    """Writes a copy in which each object contains "saved". Each keyword gives a bucket's settings."""
     files = dict.fromkeys(names, "saved")
     if settings:
         files["@larder/settings.json"] = json.dumps(
@@ -38,6 +49,8 @@ def write_copy(target, *names, **settings):
 
 @needs_rclone
 class Disaster(Drill, ServerTest):
+    """Runs the tests of Drill in offsite_drill.py, which copy a store, destroy it, and restore it."""
+
     KINDS = [*kinds.SMALL_KINDS, *(kind for kind in kinds.KINDS if kind.name == "unequal parts")]
 
     def setUp(self):
@@ -101,6 +114,7 @@ class Restore(ServerTest):
 
     def test_a_bucket_can_be_opened_without_an_object_that_fails(self):
         write_copy(self.target, "site/private/x", "site/y", site={"policy": PUBLIC_BUT_PRIVATE})
+        # rclone sends this attribute as metadata, and the object then cannot be restored.
         os.setxattr(self.target / "site/y", "user.larder-encrypted", b"corrupt")
         output = self.restore("--yes", exit_status=1)
         self.assertRegex(output, "(?s)not restored: /site/y.*site with --settings-only")
@@ -115,6 +129,7 @@ class Restore(ServerTest):
         configure(self.s3, "docs", {})
         for name, body in ("newer", b"newer"), ("same", b"saved"), ("lost", b"later"):
             succeeded(self.s3.put("/docs/" + name, body, {"x-amz-tagging": "a=b"}))
+        # The store loses the only replica of this object.
         os.unlink(f"{self.host.server / 'disk'}/volume{file_path('/docs/lost')}")
 
         # rclone uploads everything, as if clients had written the objects just after its listing.
@@ -127,10 +142,13 @@ class Restore(ServerTest):
 
         self.assertIn("Restored 2 objects", self.restore("docs", "--overwrite", "--yes"))
         self.assertEqual(list(self.contents("docs").values()), [b"saved"] * 4)
+        # The identical object still has its tag, so it was not written again.
         self.assertEqual(self.s3.get("/docs/same").headers["x-amz-tagging-count"], "1")
 
     def test_a_half_written_file_replaces_nothing(self):
         write_copy(self.target, "docs/half", docs={})
+        # rclone sets a file's time after it has written the file. The marker's old time shows that this copy
+        # has kept those times, so a file whose last change was a write is unfinished.
         marker = self.target / "@larder/copy.json"
         marker.write_text(json.dumps({"store": "0" * 16}))
         os.utime(marker, (1, 1))
@@ -320,6 +338,7 @@ class SeveralMasters(ShardsTest, MastersTest):
         self.access = [*self.secret.options, "--credentials", file_with("owner pw keys\nanonymous - admin\n")]
 
     def restore_through(self, master, other):
+        """Restores with a token that names only `master`, and checks the result on both masters."""
         host = Host(self)
         target = new_directory(self)
         names = [f"site/{number}" for number in range(20)]

@@ -1,4 +1,14 @@
-"""A recovery remembers an object whose files are all in quarantine, and revives no deleted key."""
+"""A recovery remembers an object whose files are all in quarantine, and revives no deleted key.
+
+A volume server moves a file to its quarantine folder when it finds the file corrupt. A recovery is a rebuild
+of the index, or a restore of its backup. An object that it remembers gets 503 instead of 404, and `larder
+lost` lists it.
+
+rebuild() deletes the index, builds a new one from the volumes' files, and starts the master. Its `status` is
+the expected exit status of `larder rebuild`. `self.bucket` has object lock. put() stores a version of
+`self.object_key` in it and returns the version's ID, and is_locked() asserts that a version is intact and
+cannot be deleted.
+"""
 import glob
 import os
 import pathlib
@@ -14,7 +24,8 @@ from s3 import MIB, texts
 from supervised import ServerTest
 from waiting import wait_for
 
-BLOCK = 32 * 1024
+BLOCK = 32 * 1024  # An object of more than 1 MiB has a checksum for each block of this size.
+RELEASE_1_4, RELEASE_1_5 = "7081097b", "4fd1e56f"  # A commit of each release.
 
 
 def paths_of(store, key, version=""):
@@ -73,6 +84,7 @@ class OneDisk(RebuildTest):
         self.expect(self.s3.get("/plain/lost"), 503)
         self.expect(self.s3.get(self.object_key, versionId=self.old), 503)
         listing = self.read_back(self.plain)
+        # The listing has "again" with its new size, and "lost" with its original size and ETag.
         self.assertEqual(texts(listing, "Contents/Size"), ["9", "5"])
         self.assertIn(md5(b"value"), texts(listing, "Contents/ETag")[1])
 
@@ -105,7 +117,7 @@ class OneDisk(RebuildTest):
 
     def test_the_quarantine_of_release_1_5(self):
         store = self.cluster = self.store(volumes=1, subvolumes=1)
-        self.restart_volume_from(build_release("4fd1e56f"))
+        self.restart_volume_from(build_release(RELEASE_1_5))
         self.corrupt_objects()
         self.restart_volume_from(BIN)
         self.rebuild(store, status=1)
@@ -114,7 +126,7 @@ class OneDisk(RebuildTest):
     def test_the_quarantine_of_release_1_4(self):
         store = self.cluster = self.store(volumes=1, subvolumes=1)
         [volume] = store.volumes
-        self.restart_volume_from(build_release("7081097b"))
+        self.restart_volume_from(build_release(RELEASE_1_4))
         self.corrupt_objects()
         self.restart_volume_from(BIN)
         self.assertNotIn("uncertain", store.run_larder("lost").output)  # This index knows of the deletion.
@@ -144,6 +156,8 @@ class OneDisk(RebuildTest):
 
 
 class Salvage(RebuildTest, CodedTest):
+    """If the files are corrupt in different blocks, the master can assemble the object from them."""
+
     def check_salvaged(self, store, value):
         """Quarantines all files for different blocks. After a rebuild, the object must be repaired."""
         paths = [file.path for file in files_of(store, "/key")]
@@ -176,6 +190,7 @@ class Salvage(RebuildTest, CodedTest):
         self.assertTrue(self.expect(store.get("/key"), 200).body == value)
 
     def test_a_file_that_the_rebuilt_record_does_not_list(self):
+        """The quarantined replica must not make a later rebuild bring back the deleted key."""
         store = self.new_cluster(volumes=2, replicas=2, subvolumes=1, master_options=["--grace", "0"])
         self.expect(store.put("/key", "value"), 201)
         store.master.stop()
@@ -191,6 +206,7 @@ class Salvage(RebuildTest, CodedTest):
 
 class Server(ServerTest):
     def test_replace(self):
+        """`larder server --replace` rebuilds the lost index, which must remember the corrupt object."""
         store = self.local_machine()
         store.start("a")
         (store / "file").write_bytes(b"value of the object")

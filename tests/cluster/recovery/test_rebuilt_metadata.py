@@ -1,4 +1,11 @@
-"""A rebuild or restore gives back the times, headers and locks that were acknowledged, or says so."""
+"""A rebuild or restore gives back the times, headers and locks that were acknowledged, or says so.
+
+A replica's headers, tags and lock are in its file's extended attributes, which `cp -r` does not copy. If an
+object's tags are lost, a Deny that depends on tags must apply to it until they are set again.
+
+`self.bucket` has object lock. put() stores a version of `self.object_key` in it and returns the version's ID,
+and is_locked() asserts that a version is intact and cannot be deleted.
+"""
 import os
 import pathlib
 import re
@@ -19,7 +26,8 @@ from waiting import wait_for
 
 LOCKED = {MODE: "COMPLIANCE", UNTIL: LATE, "Content-Type": "text/odd", "x-amz-meta-m": "kept"}
 COMPARED_HEADERS = (*LOCKED, "Last-Modified")
-FIELDS = "user.larder.fields"
+FIELDS = "user.larder.fields"  # This attribute has the stored headers, including the lock.
+RELEASE_0_1 = "d51e1cb"  # A commit of release 0.1.0.
 
 
 def copy_without_attributes(volume):
@@ -75,7 +83,7 @@ class LostAttributes(MetadataTest):
         self.check_rebuild_after(store, copy_two_disks)
 
     def test_the_master_compares_the_replicas_of_older_volume_servers(self):
-        earlier = build_release("d51e1cb")
+        earlier = build_release(RELEASE_0_1)
         store = self.new_cluster(**with_endpoint(volumes=3), start=False)
         for volume in store.volumes:
             volume.argv = from_release(earlier, volume.argv)
@@ -88,6 +96,8 @@ class LostAttributes(MetadataTest):
         def spoil():
             for number, path in enumerate(self.files_with_attribute(store, store.volumes[0])):
                 fields = os.getxattr(path, FIELDS)
+                # The attribute becomes nonsense, is truncated, or gets a retention date in the past or an
+                # unknown mode. It has the line `Larder-Retention: COMPLIANCE 5...`, in milliseconds.
                 corruptions = [b"\xff\x01rot", fields[:20], fields.replace(b"CE 5", b"CE 1"),
                                fields.replace(b"COMPL", b"COMPM")]
                 os.setxattr(path, FIELDS, corruptions[number % len(corruptions)])
@@ -119,6 +129,7 @@ class LostAttributes(MetadataTest):
         secret = {"StringEquals": {"s3:ExistingObjectTag/t": "secret"}}
         rules = policy(statement("s3:*", "*"),
                        statement("s3:GetObject", "*", Effect="Deny", Condition=secret))
+        # The lines define an admin, the user ann with the policy "p", and that policy.
         accounts = file_with("root pw admin\nann pw download #+iam policies=p\n"
                              f"policy#p unused download #+iam document={rules.replace(' ', '')}\n")
         store.master.argv += ["--credentials", accounts]
@@ -162,7 +173,7 @@ class LostAttributes(MetadataTest):
         store = self.new_cluster(**with_endpoint(volumes=1))
         self.expect(store.put("/plain/other", b"value"), 201)
         self.ok(endpoint_of(store.master).put("/plain/k", b"value", {"x-amz-tagging": "t=secret"}))
-        deny_attributes(store.volumes[0])
+        deny_attributes(store.volumes[0])  # The volume server can then store no attributes.
         copy_without_attributes(store.volumes[0])
         root, ann = self.rebuild_with_a_deny(store)
 
@@ -183,10 +194,12 @@ class LostAttributes(MetadataTest):
         return store
 
     def test_a_copy_without_the_hidden_directory_is_not_minikeyvalues(self):
+        """The disk lacks .larder, but the bucket's marker shows that larder wrote it, so tags may be lost."""
         store = self.store_of_bare_files("/plain/k", "/admin/s3/b/plain")
         self.assert_denied_until_untagged(store, "/plain/k")
 
     def test_minikeyvalues_objects_are_untagged(self):
+        """minikeyvalue, whose disks larder can take over, has no tags, so none can have been lost."""
         _, ann = self.rebuild_with_a_deny(self.store_of_bare_files("/plain/k"))
         self.patiently(lambda: ann.get("/plain/k"), 200)
 
@@ -276,6 +289,8 @@ class Times(MetadataTest):
 
 
 class CompleteEntries(MetadataTest):
+    """The new index has each object's metadata itself, so listings work while the volume is stopped."""
+
     def test_a_rebuilt_index_lists_without_the_volumes(self):
         store = self.store(volumes=1)
         self.put(LOCKED)
