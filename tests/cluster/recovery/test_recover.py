@@ -1,4 +1,15 @@
-"""`larder recover` brings back what only an old disk has, and says whether that disk may be erased."""
+"""`larder recover` brings back what only an old disk has, and says whether that disk may be erased.
+
+one_replica() starts a store with a single volume. upload() stores random objects and notes them in
+`self.values`, and forget() deletes an object and its note. is_intact() and survives_a_rebuild() read all
+noted objects back, and the arguments of survives_a_rebuild() are keys that must stay absent.
+
+recovers(STATUS, ...) runs `larder recover`, expects that exit status, and returns the output. Except in a dry
+run, status 0 comes with the verdict "You may erase", and erase() deletes the directories that the verdict
+names. give_up() replaces volumes with empty ones, and returns a directory that contains the old disks.
+wait_for_owners() waits until each disk has saved its owner file, which records how far the index had got. The
+command needs that to prove that an object was deleted later.
+"""
 import os
 import pathlib
 import shutil
@@ -12,13 +23,16 @@ from locks import HOLD
 from old_disks import OldDiskTest, snapshot
 from shards import ShardsTest
 
+RELEASE_1_4 = "7081097b"  # A commit of that release.
+
 
 class Replicas(OldDiskTest):
     def test_a_disk_that_was_given_up(self):
         store = self.one_replica(subvolumes=4)
+        # A file's name is its key in base64. "/???" gives a name with "/", and the long name is split.
         self.upload("/twice", "/twice", "/???", "/" + "long" * 100, "/deleted", "/reused", "/unlinked")
         self.upload("/large", size=2 << 20)
-        held = self.put({HOLD: "ON"})
+        held = self.put({HOLD: "ON"})  # This is a version in a bucket with object lock.
         self.put()
         self.expect(store.request("UNLINK", "/unlinked"), 204)
         del self.values["/unlinked"]
@@ -48,6 +62,7 @@ class Replicas(OldDiskTest):
         self.is_locked(held)
 
     def test_a_volume_is_down(self):
+        """The object is recovered, but the disk may not be erased while its volume is still in the store."""
         store = self.one_replica()
         self.upload("/key")
         down = store.volumes[0]
@@ -93,6 +108,8 @@ class Replicas(OldDiskTest):
 
 
 class Fragments(OldDiskTest):
+    """begin() starts three volumes. A coded object has a fragment on each, and needs any two."""
+
     def test_two_disks_that_were_given_up(self):
         store = self.begin()
         self.write_coded("/coded")
@@ -157,6 +174,7 @@ class Mistakes(OldDiskTest):
 
         # A link and another file are in the way of the two objects.
         os.mkdir(store.path("elsewhere"))
+        # The link replaces the first directory in the object's path, such as /ab.
         os.symlink(store.path("elsewhere"), store.volumes[0].dir + file_path("/linked")[:3])
         other = pathlib.Path(store.volumes[0].dir + file_path("/occupied"))
         other.parent.mkdir(parents=True)
@@ -171,13 +189,15 @@ class Mistakes(OldDiskTest):
         old = self.give_up(store.volumes[0])
         store.client.close()
         store.master.stop()
-        store.master.argv = from_release(build_release("7081097b"), store.master.argv)
+        store.master.argv = from_release(build_release(RELEASE_1_4), store.master.argv)
         store.start_master()
         self.assertIn("upgrade it", self.recovers(2, old))
         self.assertEqual(files_of(store, "/key"), [])
 
 
 class Announcements(OldDiskTest):
+    """The command announces a file to the master before it puts the file into a volume's directory."""
+
     def test_a_deletion_waits_for_the_announced_file(self):
         store = self.one_replica()
         self.upload("/key")
@@ -188,7 +208,8 @@ class Announcements(OldDiskTest):
             return fetch("POST", store.url + "/admin/findings?key=/key" + "".join(
                 f"&{name}={value}" for name, value in query.items()), b"")
 
-        # Malformed and outdated announcements are refused.
+        # Malformed and outdated announcements are refused. `files` is a bit mask, in which only 1 is valid
+        # for a replica. The object's generation, which is the number of its version, is 0.
         for bad in {"arrival": "nowhere"}, {"files": 2}, {"code": "9"}, {"md5": "x"}, {"size": "x"}:
             self.expect(announce(**bad), 400)
         self.expect(announce(generation=1), 412)

@@ -1,4 +1,17 @@
-"""Wherever `larder recover` is killed or delayed, it leaves no file that outlives its object's deletion."""
+"""Wherever `larder recover` is killed or delayed, it leaves no file that outlives its object's deletion.
+
+The command prepares a temporary file, announces it to the master, and gives it its name with linkat(). The
+master locks the key for five seconds after the announcement, so that a DELETE cannot miss the file. The tests
+use strace to kill, stop or delay the command in a system call.
+
+one_replica() starts a store with a single volume. upload() stores random objects and notes them in
+`self.values`, and forget() deletes an object and its note. is_intact() and survives_a_rebuild() read all
+noted objects back, and the arguments of survives_a_rebuild() are keys that must stay absent.
+
+recovers(STATUS, ...) runs `larder recover`, expects that exit status, and returns the output. Except in a dry
+run, status 0 comes with the verdict "You may erase", and erase() deletes the directories that the verdict
+names. give_up() replaces volumes with empty ones, and returns a directory that contains the old disks.
+"""
 import os
 import pathlib
 import shutil
@@ -68,6 +81,7 @@ class Killed(OldDiskTest):
                     process = self.start_recover(self.old_disk_with(key), "linkat", "delay_exit=600s")
                     wait_for("the file has its name", lambda key=key: files_of(store, key))
                     self.kill(process)
+            # After the loop, `key` is the "deleted" one.
             self.forget(key)
             self.assertEqual(files_of(store, key), [])
 
@@ -76,6 +90,8 @@ class Killed(OldDiskTest):
         self.survives_a_rebuild(*("/deleted-" + step for step in steps))
 
     def test_between_an_unknown_record_and_its_file(self):
+        """The command is killed after it has given the rebuilt index the object's record, but before the file
+        has its name. A second run finishes the job without --all-unknown."""
         store = self.one_replica()
         self.upload("/key")
         old = self.copy_of(store.volumes[0])
@@ -101,7 +117,9 @@ class Killed(OldDiskTest):
 
     def test_the_file_appears_after_the_lock_has_ended(self):
         store = self.store_that_has_lost("/key")
+        # The delay of eight seconds outlasts the lock.
         process = self.start_recover(self.old_disk_with("/key"), "linkat", "delay_enter=8s:when=1")
+        # The master notes an announced file as garbage, so that a deletion removes it.
         wait_for("the file is announced", lambda: store.record("/key").get("garbage"))
         self.forget("/key")
         self.kill_after_line(process, "Waiting")

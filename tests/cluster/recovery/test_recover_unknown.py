@@ -1,4 +1,23 @@
-"""`larder recover` brings back the objects that the index has forgotten, but not the deleted ones."""
+"""`larder recover` brings back the objects that the index has forgotten, but not the deleted ones.
+
+An object on an old disk is unknown if the index has no record of it, and cannot prove that it was deleted. It
+returns only with --all-unknown, or with --unknown KEY. wait_for_owners() waits until each disk has saved its
+owner file, which records how far the index had got. The command needs that to prove that an object was
+deleted later.
+
+one_replica() starts a store with a single volume. upload() stores random objects and notes them in
+`self.values`, and forget() deletes an object and its note. is_intact() and survives_a_rebuild() read all
+noted objects back, and the arguments of survives_a_rebuild() are keys that must stay absent.
+
+recovers(STATUS, ...) runs `larder recover`, expects that exit status, and returns the output. Except in a dry
+run, status 0 comes with the verdict "You may erase", and erase() deletes the directories that the verdict
+names.
+
+`self.bucket` has object lock. put() stores a version of `self.object_key` in it and returns the version's ID,
+and is_locked() asserts that a version is intact and cannot be deleted. A sidecar is an internal object that
+holds later changes to a version's tags, lock and ACL. keyed() returns the headers for encryption with a
+client's key (SSE-C).
+"""
 import json
 import os
 import pathlib
@@ -34,6 +53,7 @@ class UnknownTest(OldDiskTest):
         for volume in store.volumes:
             self.copy_of(volume, "mount/" + volume.name)
             for key, path in self.keys_in(volume.dir):
+                # The keys of an object's older versions and sidecars are /admin/s3/hKEY, \1 and a suffix.
                 if key.removeprefix("/admin/s3/h").split("\1")[0] in keys or key in keys:
                     path.unlink()
         store.run_larder(*self.rebuild_options(), "--replicas", str(store.replicas))
@@ -129,6 +149,7 @@ class Objects(UnknownTest):
         old = self.rebuild_without(*keys) + "/" + store.volumes[0].name
         self.upload("/rewritten")
         flip_in_file(old + file_path("/flipped"), 7)
+        # This attribute has the object's MD5, size and time.
         os.removexattr(old + file_path("/bare"), "user.larder.info")
 
         # Keys can be named in several spellings. Only the first two of these can return.
@@ -139,6 +160,7 @@ class Objects(UnknownTest):
                      "/rewritten: the store has another file"):
             self.assertIn(line, report)
 
+        # /unwanted, /flipped and /bare stay absent.
         for key in keys[1:4]:
             self.expect(store.get(key), 404)
             del self.values[key]
@@ -168,6 +190,8 @@ class Objects(UnknownTest):
         self.is_intact()
 
     def test_an_old_file_without_an_md5_is_read(self):
+        """Both keys are written again. Only the content can show that /same is identical, and /other is
+        not."""
         store = self.one_replica()
         self.upload("/same", "/other")
         old = self.rebuild_without(*self.values) + "/" + store.volumes[0].name
@@ -197,6 +221,7 @@ class Objects(UnknownTest):
             self.ok(self.s3.put(key, b"value", public))
         for path in "/pln", "/pln/closed":
             self.ok(self.s3.put(path, None, {"x-amz-acl": "private"}, acl=""))
+        # These tags are too large for a file's attributes.
         tags = "".join(f"<Tag><Key>{n}</Key><Value>{'é' * 200}</Value></Tag>" for n in range(10))
         self.ok(self.s3.put("/pln/large", f"<Tagging><TagSet>{tags}</TagSet></Tagging>".encode(), tagging=""))
 
@@ -222,7 +247,7 @@ class Objects(UnknownTest):
             self.has(key, b"value")
 
     def test_fragments_need_enough_disks(self):
-        store = self.begin()
+        store = self.begin()  # A coded object has a fragment on each of three volumes, and needs two.
         keys = "/coded", "/" + "long" * 100
         self.write_coded(*keys)
         old = self.rebuild_without(*keys)
@@ -273,20 +298,23 @@ class Objects(UnknownTest):
         self.assertEqual(self.client_view(key), before)
 
     def test_malformed_revivals(self):
+        """A revival is the request with which the command gives the index an unknown version's record."""
         store = self.one_replica()
 
         def revival(location):
+            # The record has an MD5 and a location. The metadata has the generation, size, time, and the start
+            # of the MD5.
             return '{"version":{"value":"HASH%s%s","meta":"I1 0 1 1 00000000%%0A"}}' % ("0" * 32, location)
 
         valid = revival(store.volumes[0].address)
         cases = [
             # The key, the request's body, and the expected status.
-            ("/k", "{}", 400),
-            ("/k", revival("nowhere:1"), 400),
-            ("/admin/s3/h/k%01" + "0" * 17, valid, 400),
-            ("/admin/s3/c/admin", valid, 412),
+            ("/k", "{}", 400),  # It has no record.
+            ("/k", revival("nowhere:1"), 400),  # The store has no such volume.
+            ("/admin/s3/h/k%01" + "0" * 17, valid, 400),  # This is the internal key of a version.
+            ("/admin/s3/c/admin", valid, 412),  # The stored access keys never return.
             ("/k", valid, 204),
-            ("/k", valid, 200),
+            ("/k", valid, 200),  # The index already has the record.
         ]
         for key, body, status in cases:
             self.expect(fetch("POST", f"{store.url}/admin/findings?revival&key={key}", body.encode()), status)
@@ -317,6 +345,7 @@ class Versions(UnknownTest):
 
         # The older version of that key returns only if the key is named.
         self.recovers(1, "--unknown", corrupt, old)
+        # Only the corrupt version, which was first in the listing, is missing.
         self.assertEqual(texts(self.read_back(bucket, versions=""), "Version/VersionId"), before[1:])
 
     def test_a_delete_marker_is_not_superseded(self):
@@ -360,6 +389,8 @@ class Versions(UnknownTest):
     def test_a_sidecar_cannot_lift_a_compliance_lock(self):
         store = self.one_replica()
         version = self.put({MODE: "COMPLIANCE", UNTIL: LATE})
+        # The test sends the command's request for a lost sidecar itself, with a sidecar that has no
+        # retention. A version's ID is its generation and one letter.
         sidecar = {"value": "HASH" + "0" * 32 + store.volumes[0].address,
                    "meta": "I1 0 23 1 00000000%0ALarder-Legal-Hold: OFF%0A"}
         body = json.dumps({"sidecar": sidecar, "generation": int(version[:-1])})
@@ -491,6 +522,7 @@ class Quarantine(UnknownTest):
         quarantine(lambda key: "\1" in key)
         old = self.copy_of(volume)
         shutil.rmtree(volume.dir + "/.larder/quarantine")
+        # The version's own file also remains only on the old disk.
         dict(self.keys_in(volume.dir))[self.object_key].unlink()
         store.run_larder(*self.rebuild_options(), "--replicas", "1")
         store.start_master()
@@ -513,6 +545,8 @@ class Quarantine(UnknownTest):
 
 
 class Deletions(UnknownTest):
+    """An index has an unbroken history if it has seen every change since the old disk left the store."""
+
     def test_verify_accepts_the_changes_in_an_unbroken_history(self):
         def set_tags(value):
             for path in self.bucket, self.object_key:
@@ -566,7 +600,10 @@ class Deletions(UnknownTest):
 
 
 class PendingMd5(UnknownTest, LateTest):
-    upload = S3Test.upload
+    """pending() stores a multipart object with the content WHOLE. Its MD5 is not computed while the upload
+    from postpone_md5s() is open, so only the digest of its block checksums can verify its file."""
+
+    upload = S3Test.upload  # pending() needs the method that begins a multipart upload.
 
     def old_disk_with(self, key, name):
         """Copies only the object, because the store is still removing its parts."""
@@ -584,7 +621,7 @@ class PendingMd5(UnknownTest, LateTest):
         bad, good = self.old_disk_with(key, "bad"), self.old_disk_with(key, "good")
         flip_in_file(bad + file_path(key), 7)
         unfinished.close()
-        self.values[key] = WHOLE
+        self.values[key] = WHOLE  # forget() expects the key here.
         self.forget(key)
 
         self.assertIn("the file is corrupt", self.recovers(1, "--all-unknown", bad))

@@ -1,4 +1,12 @@
-"""`larder recover` never permits erasing what the store uses, and root follows no other user's link."""
+"""`larder recover` never permits erasing what the store uses, and root follows no other user's link.
+
+The command copies missing objects from an old disk, and ends with a verdict. recovers(STATUS, ...) runs
+`larder recover`, expects that exit status, and returns the output. Status 0 comes with the verdict "You may
+erase". give_up() replaces volumes with empty ones, and returns a directory that contains the old disks.
+
+local_machine() runs `larder server`, whose disks are directories with short names such as "a". `store / NAME`
+is a path beside them.
+"""
 import os
 import re
 import shutil
@@ -28,6 +36,7 @@ class Secrets(ServerTest):
         for entry in [*(store / "home").glob("??"), store / "home/.larder"]:
             os.renames(entry, store / "home/store/volume" / entry.name)
         store.run_larder("rm", "/key")
+        # Without its owner file, the old volume cannot show that the key was deleted, so it can return.
         (store / "home/store/volume/.larder/owner").unlink()
         store.settle()
         report = store.run_larder("recover", "--unknown", "key", store / "home").stdout
@@ -77,7 +86,7 @@ class Verdicts(OldDiskTest):
 
 
 class AccessKeys(ServerTest):
-    def test_a_rebuilt_store_must_have_inherited_them(self):
+    def test_a_disk_is_needed_unless_its_access_keys_were_inherited(self):
         store = self.local_machine()
         args = ["a", "b", "--tls", "--replicas", "2"]
         store.start(*args)
@@ -92,7 +101,7 @@ class AccessKeys(ServerTest):
         store.settle()
         store.run_larder("recover", store / "old")
 
-        # Later keys hide whether it has done so.
+        # After more access keys have been added, the command can no longer tell whether it has done so.
         for name in "second", "third":
             store.run_larder("key", "add", name, "--permissions", "read")
         finished = store.run_larder("recover", store / "old", exit_status=1)

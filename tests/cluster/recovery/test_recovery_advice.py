@@ -6,7 +6,7 @@ from tool_cases import BackupTest
 
 
 class Verify(BackupTest):
-    def test_masters_refuses_the_options_of_other_checks(self):
+    def test_the_masters_option_excludes_the_options_of_other_checks(self):
         store = self.new_cluster(volumes=1)
         for option in "--json", "--repair", "--deep":
             refusal = store.run_larder("verify", "--masters", option, exit_status=2)
@@ -24,6 +24,7 @@ class Verify(BackupTest):
         store.volumes[0].start()
         self.restore(store, backup)
         store.start_master(ready=False)
+        # The master refuses the empty disk, because it is not the one that the backup knows.
         wait_state(store, store.volumes[0], "foreign")
 
         # The repair fails with a command to run, and succeeds after that command.

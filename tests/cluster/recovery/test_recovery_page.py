@@ -1,4 +1,9 @@
-"""Runs the procedures for recovery as written, and then reads the disks without larder."""
+"""Runs the procedures for recovery as written, and then reads the disks without larder.
+
+procedures.run() takes the commands from a section of the manual, fills in their placeholders, and runs them.
+A test supplies functions instead of the `systemctl` lines. With shards, each master has the index for a part
+of the keys.
+"""
 import collections
 import os
 import unittest
@@ -64,6 +69,7 @@ class RecoveryPageTest(ShardsTest):
         return store
 
     def recover(self, store, master, skip, shard=None):
+        """Deletes the master's index, follows the procedure, and checks the store."""
         store.lose_index(master)
 
         def start():  # systemctl returns when the master is ready, or after five seconds
@@ -91,6 +97,7 @@ class RecoveryPageTest(ShardsTest):
                                  for key, data in self.objects.items()})
 
     def test_every_procedure_is_tested(self):
+        """This fails if a page gets a new section with commands. The constants above say what tests each."""
         self.assertEqual(procedures.headings(PAGE, blocks=True),
                          [CHECK, *SERVER_INDEX, EXTRA, ERASE, UNKNOWN, TOO_LATE, OLDER_COPY, TAR_COPY,
                           LOSS, CLOCK])
@@ -119,6 +126,7 @@ class RecoveryPageTest(ShardsTest):
             if way == REBUILD:
                 wait_for("the master is ready", lambda: store.admin("/admin/status", first)["ready"])
 
+        # Each recovered index begins a new cluster, under a new prefix in etcd.
         for prefix, way in ("/restored", RESTORE), ("/rebuilt", REBUILD):
             for master in store.masters:
                 store.lose_index(master)
@@ -140,6 +148,7 @@ class RecoveryPageTest(ShardsTest):
         # The last step waits until all shards are running.
         follow_procedure(store, second, second.start, REBUILD, shard="2")
         with racing():  # The status stays partial until the index is repaired.
+            # This is a rebuild that includes the last step, `larder verify --repair`.
             follow_procedure(store, third, third.start, ["larder restore"], shard="3")
             self.assert_intact(store)
 

@@ -1,4 +1,13 @@
-"""What the index knows of locks and settings outlasts the loss of attributes and of volumes."""
+"""What the index knows of locks and settings outlasts the loss of attributes and of volumes.
+
+A sidecar is an internal object that holds later changes to a version's tags, lock and ACL. A bucket's
+settings are an internal object too. rebuild() deletes the index, builds a new one from the volumes' files,
+and starts the master. repair() runs `larder verify --repair`, which reconciles a restored index with the
+files on the volumes.
+
+`self.bucket` has object lock, and put() stores a version of its `object_key`. lock_of() returns a version's
+retention mode, retention date and legal hold.
+"""
 import json
 import os
 
@@ -9,7 +18,7 @@ from s3 import files_of, text
 from waiting import wait_for
 
 LOCKED = {MODE: "COMPLIANCE", UNTIL: LATE}
-FIELDS = "user.larder.fields"
+FIELDS = "user.larder.fields"  # This extended attribute has a replica's stored headers, including the lock.
 
 
 def paths_on(store, volume):
@@ -45,7 +54,7 @@ class RepairedMetadata(RebuildTest):
         store.run_larder("drain", store.names()[0])
         wait_for("the old replicas are gone", lambda: not store.files(store.volumes[0]))
         self.rebuild(store)
-        self.read_back(keys[0])
+        self.read_back(keys[0])  # This waits until the master serves reads.
         self.assertEqual([self.lock_of(key) for key in keys], [("COMPLIANCE", LATE, None)] * 4)
 
     def test_sidecars_and_settings_are_rewritten_to_another_volume(self):
@@ -56,6 +65,7 @@ class RepairedMetadata(RebuildTest):
         self.ok(self.s3.put(other, versioning("Enabled"), versioning=""))
         store.settle()
         lost = store.volumes[0]
+        # These prefixes select the one sidecar, and the settings of the two buckets.
         contents = set(map(self.read, files_of(store, "/admin/s3/h") + files_of(store, "/admin/s3/c/")))
         self.assertEqual(len(contents), 3)
 
@@ -96,6 +106,7 @@ class RepairedMetadata(RebuildTest):
         # The locks come from the backup.
         self.start_restored(store, backup)
         report = self.repair(store)
+        # The report counts both versions as moved, because their replicas differ from the backup's.
         self.assertRegex(report, r"moved +2 ")
         self.assertNotIn("metadata lost", report)
         for version in versions:

@@ -1,4 +1,11 @@
-"""A restore keeps what was written to a key after its deletion, whatever the clocks said."""
+"""A restore keeps what was written to a key after its deletion, whatever the clocks said.
+
+Each overwrite gives a key a higher generation, which is part of its file's name. After a deletion, the key
+can start again at generation 0, so the backup may have a higher generation than the newest object.
+
+lose_index() kills the master and deletes its index. repair() runs `larder verify --repair`, which reconciles
+a restored index with the files on the volumes.
+"""
 import os
 import shutil
 
@@ -33,6 +40,7 @@ class RestartedKeys(S3Test, BackupTest):
         return backup
 
     def check_restore(self, backup, *keys, status=0):
+        """Restores the backup, expects `status` from the repair, and checks that each key contains "last"."""
         self.cluster.settle()
         self.lose_index(self.cluster)
         self.start_restored(self.cluster, backup)
@@ -47,7 +55,7 @@ class RestartedKeys(S3Test, BackupTest):
         for key in keys:
             self.write(key, b"first", b"second")
         store.settle()
-        path = max(files_of(store, left), key=len)
+        path = max(files_of(store, left), key=len)  # The overwrite's file has the longer name.
         shutil.copy2(path, store.path("second"))
 
         # Both keys are deleted and written again after the backup.

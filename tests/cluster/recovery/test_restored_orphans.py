@@ -1,4 +1,8 @@
-"""A restore does not silently bring back a file that the index had forgotten."""
+"""A restore does not silently bring back a file that the index had forgotten.
+
+Such a file is an orphan. The repair after a restore cannot tell whether it is current, so the repair keeps
+the object, warns about it, and exits with 1.
+"""
 import os
 
 from rebuilds import RebuildTest
@@ -13,7 +17,7 @@ class RestoredOrphans(RebuildTest):
             self.ok(self.s3.put(key, value))
         store.settle()
         orphan, = files_of(store, key)
-        os.link(orphan, store.path("orphan"))
+        os.link(orphan, store.path("orphan"))  # The link preserves the file when the overwrite removes it.
         self.ok(self.s3.put(key, b"third"))
         store.settle()
 

@@ -1,4 +1,9 @@
-"""A volume that a restore left out loses only its superseded files, and the advice is true."""
+"""A volume that a restore left out loses only its superseded files, and the advice is true.
+
+After a restore of the index, `larder verify --repair` reconciles it with the volumes' files, and --without
+makes it skip a volume. A file is superseded if its object has since been overwritten. An object is "in doubt"
+if the repair finds no file, but keeps its record.
+"""
 import os
 import shutil
 
@@ -7,6 +12,7 @@ from s3 import files_of
 from tool_cases import BackupTest
 from waiting import wait_for
 
+# --settle shortens the pause before `verify` checks its findings again.
 VERIFY = ("verify", "--settle", "1ms")
 OPTIONS = ["--overwrite", "--grace", "0s"]
 
@@ -49,6 +55,7 @@ class SkippedVolumes(HealingTest, BackupTest):
         self.write_a(store, "v3")
         away.start()
         self.wait_state(store, away, "up")
+        # The repair has kept /b, so it must be deleted again.
         self.expect(store.delete("/b"), 204)
         store.run_larder("repair", "--wait")
         store.settle()
@@ -108,7 +115,7 @@ class SkippedVolumes(HealingTest, BackupTest):
         backup, _ = self.backup(store)
         self.expect(store.put("/b", "b"), 201)
         store.master.stop()
-        store.start_master()  # The backup does not know this epoch.
+        store.start_master()  # This begins an epoch, a run of the master, that the backup does not know.
         store.settle()
 
         # The status explains that the newer epoch is usual after a restore.

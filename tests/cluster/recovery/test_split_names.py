@@ -1,4 +1,9 @@
-"""A rebuild finds a file whose long name is split just before its generation."""
+"""A rebuild finds a file whose long name is split just before its generation.
+
+A file's name is its key in base64, followed by a dot and the generation, which numbers the versions. If the
+name is longer than 255 bytes, each 250 bytes become a directory. A key of 374 bytes has exactly 500 in
+base64, so the rest of its name begins with the dot. nginx does not list such files.
+"""
 import os
 import unittest
 
@@ -19,6 +24,7 @@ class SplitNames(RebuildTest):
     def test_a_rebuild_warns_that_nginx_hides_it(self):
         store = self.new_cluster(volumes=1, subvolumes=1, nginx=True,
                                  master_options=["--overwrite", "--grace", "0"])
+        # Only the middle length is split at the dot. The overwrite adds the generation to the name.
         for length in 372, 374, 376:
             for value in b"old", b"new":
                 self.expect(store.put("/".ljust(length, "k"), value), 201, 204)

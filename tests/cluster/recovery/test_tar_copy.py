@@ -1,11 +1,16 @@
 """A store that tar has copied while clients were writing works again after the remedy that its status names.
 
-The writes come between the two halves of the copy, so every run has the same mismatch."""
+The writes come between the two halves of the copy, so every run has the same mismatch.
+
+The store is a `larder server` with the one disk "a", which has the index in a/index and the objects in
+a/volume. The disk's owner file records the last sequence number of the index that the disk has seen.
+"""
 
 from command_runner import ANY, run_command
 from supervised import ServerTest, objects, wipe
 from waiting import wait_for
 
+# These are tar's arguments for the two halves.
 INDEX, REST = ["a/index"], ["--exclude=a/index", "a"]
 REMEDY = "restored from a tar file or snapshot, run 'larder verify --repair --adopt'"
 
@@ -50,6 +55,7 @@ class TarCopy(ServerTest):
 
         self.unpack(store, *options)
         store.start("a")
+        # For the five overwritten objects, the index refers to files that the copy lacks.
         self.assertEqual([store.request("GET", key).status for key in before], [503] * 5 + [200] * 7)
         return store, before, changed
 
@@ -93,7 +99,7 @@ class TarCopy(ServerTest):
         self.assertIn("in doubt", self.follow_advice(store).output)
 
         # The files are still there, so a rebuild from the archive brings back the earlier objects.
-        self.assertEqual(store.holds("a", before), set(before))
+        self.assertEqual(store.holds("a", before), set(before))  # holds() returns the keys that have a file.
         self.unpack(store, "--xattrs")
         (store / "a/index").rename(store / "old-index")
         store.start("a", "--replace", "a")

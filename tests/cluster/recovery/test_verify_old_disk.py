@@ -1,4 +1,8 @@
-"""`larder verify --old-disk` finds the objects that a rebuilt index has never known."""
+"""`larder verify --old-disk` finds the objects that a rebuilt index has never known.
+
+The command reports such an object as "unknown". The store is a `larder server`, whose disks are directories
+with short names. The first disk, "a", also has the index. `store / NAME` is a path beside the disks.
+"""
 import pathlib
 import re
 import shutil
@@ -11,6 +15,7 @@ from waiting import wait_for
 
 class OldDisksTest(ServerTest):
     def replace_first_disk(self, store, *args):
+        """Renames the disk "a" to "old", and replaces it with an empty one, which rebuilds the index."""
         store.stop()
         (store / "a").rename(store / "old")
         store.run(*args, "--replace", "a", "--setup-only")
@@ -28,7 +33,7 @@ class OldDisksTest(ServerTest):
         store.start(*args)
         stored = self.fill(store, objects(40))
         store.settle()
-        lost = store.holds("a", stored)
+        lost = store.holds("a", stored)  # These keys have their only replica on that disk.
         self.replace_first_disk(store, *args)
         before = snapshot(store / "old")
 
@@ -47,7 +52,8 @@ class OldDisksTest(ServerTest):
 
         # Wrong directories and options are refused.
         (store / "unmounted").mkdir()
-        part = "old/volume" + file_path(min(lost))[:3]
+        part = "old/volume" + file_path(min(lost))[:3]  # This is one subdirectory of the volume, such as /ab.
+        # The first is the running store's own disk, and the others are not the top of a volume.
         for directory in "a", "unmounted", "old/volume/.larder", part:
             refusal = self.verify_old_disk(store, directory, exit_status=2).output
             self.assertIn("no volume with objects", " ".join(refusal.split()))
@@ -72,6 +78,7 @@ class OldDisksTest(ServerTest):
         (store / "two/lost+found/#12").write_text("object")
 
         report = self.verify_old_disk(store, "one", store / "two", exit_status=2).output
+        # The object is reported once, with its newest generation, which is the suffix of a file's name.
         self.assertEqual(re.findall(r"unknown +/lost .*generation (\d+)", report), ["9"])
         for cause in "is not mounted", "fsck", "the check is not complete":
             self.assertIn(cause, " ".join(report.split()))

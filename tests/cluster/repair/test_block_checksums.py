@@ -1,4 +1,11 @@
-"""No corrupt byte leaves a volume server, whatever the range, and checksum files look after themselves."""
+"""No corrupt byte leaves a volume server, whatever the range, and checksum files look after themselves.
+
+An object of more than 1 MiB has a checksum file, with a hash of each block. The file consists of 512-byte
+pages and a trailer. If it is missing or corrupt, the volume server verifies the object against its MD5, and
+creates the file again, which is called a backfill. forget_checksums() deletes all checksum files, so that the
+objects look like those of an older release. A volume server moves a file to its quarantine folder when it
+finds the file corrupt.
+"""
 import contextlib
 import glob
 import os
@@ -16,7 +23,7 @@ from waiting import wait_for, wait_for_log
 
 BLOCK = 32 * 1024
 PAGE = 63 * BLOCK  # bytes of an object that one page of its checksum file covers
-DATA = random.Random(7).randbytes(9 * MIB + 77)
+DATA = random.Random(7).randbytes(9 * MIB + 77)  # The last block is incomplete.
 
 
 def checksum_files(cluster):
@@ -107,6 +114,7 @@ class RangeTest(ChecksumTest):
         self.one_replica()
         flip_in_file(self.path, 5 * MIB)
         self.expect_range(0, 100)
+        # The server may report the replica as missing or unavailable, or redirect the client.
         self.expect(self.get_range(5 * MIB - 10, 5 * MIB + 10), 404, 302, 503)
         wait_for("the replica is in the quarantine", lambda: not os.path.exists(self.path))
 
@@ -120,6 +128,7 @@ class RangeTest(ChecksumTest):
     def test_a_corrupt_replica_breaks_off_only_one_download(self):
         """The scrub needs much longer to examine this object than the client needs to try again."""
         cluster = self.store(volumes=2)
+        # A volume server that knows its master redirects a request for a missing file there.
         missing = cluster.volumes[0].url + file_path("/none")
         wait_for("the volume knows its master", lambda: fetch("GET", missing, follow=False).status == 302)
         key, data = self.bucket + "/large", DATA * 6
@@ -181,6 +190,8 @@ class FileTest(ChecksumTest):
         file, = checksum_files(cluster)
         written = read(file)
 
+        # The corruption is in the first page, in the fourth page and in the trailer. The last case truncates
+        # the file within its second page.
         for spoil, offset in ((flip_in_file, 3), (flip_in_file, 3 * 512 + 9),
                               (flip_in_file, len(written) - 20), (os.truncate, 700)):
             spoil(file, offset)
@@ -201,7 +212,7 @@ class FileTest(ChecksumTest):
     def test_the_scrub_adds_missing_files_and_removes_stale_ones(self):
         cluster = self.one_replica()
         file, = checksum_files(cluster)
-        written, stale = read(file), file[:-4] + "0000"
+        written, stale = read(file), file[:-4] + "0000"  # No object has this checksum file's name.
         os.rename(file, stale)
         os.utime(stale, (1, 1))  # It dates from 1970.
 
