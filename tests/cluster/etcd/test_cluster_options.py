@@ -1,5 +1,10 @@
-"""The master's options for a cluster that `larder server` manages: certificates for etcd, --cluster-join and
---cluster-maintain. The status reports differing options, and the health of each member of etcd."""
+"""Tests the options of a master whose etcd `larder server` manages, and the cluster's status.
+
+The masters of a cluster append every change of the index to a shared log in etcd. A checkpoint is a copy of
+the index, which a master fetches if the log cannot bring it up to date. --cluster-join makes a master wait
+for another to create the log, and `larder server` passes --cluster-maintain to its masters. cluster.state()
+returns the "cluster" section of a master's status, and refuse() checks that a start fails with a message.
+"""
 import os
 import unittest
 from pathlib import Path
@@ -65,6 +70,7 @@ class ClusterOptionsTest(MastersTest):
         # On its own, the joining master waits and refuses requests.
         joiner.start()
         wait_for_log(joiner, "waiting-for-log")
+        # With ?stale, a read does not wait for the index to be up to date, but it is refused too.
         for query in ("", "stale"):
             self.assertIn(b"--cluster-join", self.expect(cluster.get_at(joiner, "/key", query), 503).body)
         self.assertNotIn("store-published", joiner.log_text())
@@ -89,7 +95,8 @@ class ClusterOptionsTest(MastersTest):
         cluster.put_soon(cluster.master, "/key", "value", seconds=60)
         cluster.master.stop()
 
-        # Without the log in etcd, a new master needs a checkpoint from the stopped one.
+        # Without the log in etcd, a new master needs a checkpoint from the stopped one. "0"
+        # follows "/" in ASCII, so each range has all the keys below the name.
         for name in (b"/larder/log", b"/larder/members"):
             cluster.etcd("kv/deleterange", key=base64_of(name + b"/"), range_end=base64_of(name + b"0"))
         joiner = cluster.add_master()
@@ -102,7 +109,7 @@ class ClusterOptionsTest(MastersTest):
     def test_advice_with_a_managed_etcd(self):
         cluster = self.new_masters(masters=1, master_options=["--cluster-maintain"])
         cluster.put_soon(cluster.master, "/key", "value", seconds=60)
-        head = base64_of(b"/larder/head")
+        head = base64_of(b"/larder/head")  # This key has the log's last sequence number.
 
         def await_advice(event):
             """Returns the first line about the event, which must not suggest --cluster-prefix."""
@@ -148,6 +155,8 @@ class ClusterOptionsTest(MastersTest):
         wait_for_health(True, False, True)
 
     def test_a_high_term_of_an_earlier_log_pauses_no_writes(self):
+        """A term is the period of one leader. Volume servers that have seen a much higher term than the
+        leader's must still accept its writes."""
         cluster = self.new_masters(masters=1)
 
         def write_succeeds():

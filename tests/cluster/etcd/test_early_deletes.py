@@ -1,4 +1,8 @@
-"""In a cluster, a DELETE responds before its last commit, and later requests do not notice."""
+"""In a cluster, a DELETE responds before its last commit, and later requests do not notice.
+
+A DELETE first replaces the key's record with a tombstone, which stays until the replicas are gone. The last
+commit removes that tombstone. Each commit reaches the other masters through an append to their log in etcd.
+"""
 import json
 
 from http11 import Client
@@ -22,6 +26,7 @@ class EarlyDeletes(MastersTest):
     def count_appends(self):
         """Returns how often the masters have appended to their log in etcd."""
         head = self.cluster.etcd("kv/range", key=base64_of(b"/larder/head"))[1]["kvs"][0]
+        # Each append rewrites this key, and etcd's `version` counts the writes of a key.
         return int(head["version"])
 
     @has_speed_limit
@@ -49,7 +54,8 @@ class EarlyDeletes(MastersTest):
             self.put_and_delete()
             self.assertNotIn(b"tombstone", self.send("GET", "/admin/checkpoint").body)
 
-            # Later writes find the key absent, and a new object begins at generation 0.
+            # Later writes find the key absent, and a new object begins at generation 0. It would get a
+            # higher generation (version number) if the index still had a record of the key.
             self.put_and_delete()
             self.expect(self.send("DELETE", "/k"), 404)
             self.put_and_delete()

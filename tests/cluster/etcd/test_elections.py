@@ -1,4 +1,9 @@
-"""What clients see while a master cluster changes its leader."""
+"""What clients see while a master cluster changes its leader.
+
+The leader, which the status and the helpers call "writer", holds the key /larder/writer in etcd under a lease
+that lasts for --session-ttl. With a lease of ten minutes, a paused leader still believes in its lease after
+the test has revoked it.
+"""
 import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
@@ -66,6 +71,7 @@ class ElectionTest(MastersTest):
         cluster.put_soon(leader, "/before", "value")
         lease = lease_of_leader(cluster)
         with Raw(leader.port) as reader, Raw(leader.port) as deleter, Raw(leader.port) as shard:
+            # A first request makes sure that the leader has accepted each connection before its pause.
             for connection in (reader, deleter, shard):
                 connection.send(b"HEAD /admin/health HTTP/1.1\r\nHost: a\r\n\r\n")
                 self.assertEqual(connection.answer("HEAD").status, 200)
@@ -76,7 +82,8 @@ class ElectionTest(MastersTest):
             self.assertEqual(cluster.etcd("lease/revoke", ID=lease)[0], 200)
             cluster.put_soon(other, "/new", "value", seconds=60, timeout=15)
 
-            # Requests about the new key await it when it resumes, and none of them gets a 404.
+            # Requests about the new key await it when it resumes, and none of them gets a 404. It may
+            # redirect or refuse them. /admin/stored/KEY is the route by which another shard deletes a key.
             shard.send(b"DELETE /admin/stored/new HTTP/1.1\r\nHost: a\r\n\r\n")
             reader.send(b"GET /new HTTP/1.1\r\nHost: a\r\n\r\n")
             deleter.send(b"DELETE /new HTTP/1.1\r\nHost: a\r\n\r\n")  # A 404 would need no append.
@@ -118,7 +125,8 @@ class ElectionTest(MastersTest):
         cluster.put_soon(cluster.master, "/before", "value")
         cluster.etcds[0].pause()
         self.addCleanup(cluster.etcds[0].resume)
-        time.sleep(0.5)  # longer than a read lease
+        # The leader trusts its index without asking etcd for 250 ms (READ_LEASE_MS) after its last poll.
+        time.sleep(0.5)
         self.expect(fetch("DELETE", cluster.master.url + "/missing", timeout=60 * SLOW), 503)
 
 

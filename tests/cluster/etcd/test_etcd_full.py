@@ -1,4 +1,9 @@
-"""A master cluster whose etcd is at its quota keeps its leader, and frees the space if it may."""
+"""A master cluster whose etcd is at its quota keeps its leader, and frees the space if it may.
+
+The leader commits each change by an append to a log in etcd, so it cannot write while etcd is full. The
+status calls the leader "writer". With --cluster-maintain, the masters defragment etcd and clear its alarm.
+Without that option, the test does so with end_alarm().
+"""
 import threading
 import unittest
 

@@ -1,5 +1,8 @@
-"""Master clusters with other versions of etcd than the installed one, and with an etcd that reads a config
-file. tools/internal/etcds.sh builds those versions."""
+"""Master clusters with other versions of etcd, and with an etcd that reads a config file.
+
+The masters talk to etcd through its JSON gateway. tools/internal/etcds.sh builds the other versions into
+CACHE, and each version there gets a class with the tests of QuotaCases.
+"""
 import glob
 import os
 import unittest
@@ -35,6 +38,7 @@ class EtcdWithConfigFile(masters.Masters):
     etcd's address with a trailing slash."""
 
     def command(self, name, argv):
+        """The harness passes the command lines of etcd and of the masters through this method."""
         if not name.startswith("etcd"):
             return [word + "/" if word == self.etcds[0].url else word for word in argv]
         self.etcd_settings = dict(zip(argv[1::2], argv[2::2]))
@@ -51,7 +55,7 @@ class EtcdWithConfigFile(masters.Masters):
 class ConfigFileTest(masters.MastersTest):
     cluster_class = EtcdWithConfigFile
 
-    def test_gateway(self):
+    def test_a_disabled_gateway_is_reported_until_it_is_enabled(self):
         cluster = self.new_masters(masters=1)
         (master,), (etcd,) = cluster.masters, cluster.etcds
         self.expect(cluster.put_at(master, "/before", "value"), 201)

@@ -1,4 +1,8 @@
-"""On a congested network, the leader renews its lease through every endpoint of etcd."""
+"""On a congested network, the leader renews its lease through every endpoint of etcd.
+
+The leader keeps its place by renewing a lease in etcd. Here, the endpoints are two slow relays in front of
+the same etcd.
+"""
 import json
 import os
 import time
@@ -32,7 +36,8 @@ def simulate_congestion(master, library):
 
 class LeaseKeepersTest(MastersTest):
     def test_every_endpoint_gets_renewals(self):
-        # With this lease, the election thread sends a renewal only every 150 seconds.
+        # With this lease, the election thread sends a renewal only every 150 seconds. Three renewals
+        # per endpoint therefore show that the master has reacted to the congestion.
         cluster = self.new_masters(masters=1, volumes=1, master_options=["--session-ttl", "10m"])
         master = cluster.writer()
         master.stop()

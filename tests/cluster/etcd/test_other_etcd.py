@@ -1,4 +1,9 @@
-"""A master of `larder server` does not use another store's etcd that runs at one of its endpoints."""
+"""A master of `larder server` does not use another store's etcd that runs at one of its endpoints.
+
+The masters of a cluster append every change of the index to a shared log in etcd. A master that followed the
+other store's log would get that store's keys, such as /other/29. --cluster-maintain tells a master that
+`larder server` manages its etcd.
+"""
 import http.server
 import json
 import threading
@@ -33,9 +38,10 @@ class OtherEtcd(MastersTest):
         ours.master.argv[ours.master.argv.index("--cluster") + 1] += "," + other.etcds[0].url
         return ours, other
 
-    def test_its_log_is_not_followed(self):
+    def test_the_log_of_the_other_store_is_not_followed(self):
         ours, other = self.two_stores()
         ours.start_master()
+        # Only the other store's etcd still responds. The master must refuse reads, and add no key.
         ours.etcds[0].kill()
 
         def count_keys():
@@ -72,8 +78,9 @@ class OtherEtcd(MastersTest):
         self.expect(ours.get_at(ours.master, "/ours"), 200)
         self.expect(ours.get_at(ours.master, "/other/29", follow=False), 404)
 
-    def test_no_log_is_begun_there(self):
+    def test_no_log_is_begun_in_the_other_etcd(self):
         ours, other = self.two_stores("--cluster-prefix", "/ours")
         ours.etcds[0].kill()
         ours.master.start()
+        # The other etcd has nothing under our prefix. etcd omits "kvs" if it finds no key.
         self.assertNotIn("kvs", other.etcd("kv/range", key=base64_of(b"/ours/store"))[1])

@@ -1,4 +1,8 @@
-"""Under `larder server`, the leader's commits return to its own member of etcd."""
+"""Under `larder server`, the leader's commits return to its own member of etcd.
+
+With --cluster-maintain, which `larder server` passes, a master regards the first endpoint in --cluster as the
+member of etcd on its own machine.
+"""
 import re
 
 from harness import fetch

@@ -1,4 +1,10 @@
-"""While a commit is held up, only the reads that it may concern wait for it."""
+"""While a commit is held up, only the reads that it may concern wait for it.
+
+The leader commits a change by appending it to a log in etcd, from which every master applies it to its index.
+Keys are hashed into slots. For each slot, the leader knows the sequence number in the log that a master must
+have applied before it serves a read. A read lease is the short time for which the leader may respond without
+asking etcd.
+"""
 import base64
 import collections
 import contextlib
@@ -15,11 +21,12 @@ from timing import no_stalls
 from waiting import wait_for
 
 LOG = base64_of(b"/larder/log/").encode()
-DELETED = "/plain/only"  # Its bucket has no marker, so the bucket exists only as long as this key does.
+DELETED = "/plain/only"  # Nobody creates its bucket, so the bucket exists only as long as this key does.
 
 
 def changes_deleted_key(transaction):
     puts = [put for operation in json.loads(transaction).get("success", []) for put in operation.values()]
+    # A commit announces the change of a key with an operation on "!e" (INDEX_EVENT) and that key.
     return any(b"!e" + DELETED.encode() in base64.b64decode(put.get("value", "")) for put in puts)
 
 
@@ -155,15 +162,19 @@ class ReadsBesideCommitsTest(MastersTest):
         return have_passed
 
     def test_only_the_reads_that_a_commit_concerns_wait(self):
+        # The leader may give up the held commit before all reads are served, so one success suffices.
         self.assertTrue(any(self.hold_a_deletion() for _ in range(5)), "reads of other objects have waited")
 
     def needed_by_other(self):
         """Returns the sequence number that a read of /bucket/other needs, according to the leader."""
+        # 3860 is the slot of /bucket/other. The response has "LEASE N.N", with "-" for a change that is still
+        # being committed. A leader without a read lease responds with a single number, the head of the log.
+        # Asking for the slot twice tells these two responses apart.
         url = self.cluster.writer().url + "/admin/health?log-head=3860.3860"
 
         def numbers():
             found = fetch("GET", url).headers["larder-log-head"].split()[1].split(".")
-            return len(found) == 2 and "-" not in found and found  # It takes a read lease.
+            return len(found) == 2 and "-" not in found and found
         return int(wait_for("the leader responds for each slot", numbers)[0])
 
     def test_writes_of_objects_change_nothing_that_all_reads_wait_for(self):

@@ -7,7 +7,7 @@ from s3 import endpoint_of
 from tcp_relay import TcpRelay
 from waiting import wait_for
 
-FILE = b"L2J1Y2tldC9r"  # The names of the files of /bucket/k begin with this.
+FILE = b"L2J1Y2tldC9r"  # The names of the files of /bucket/k begin with this, the key in base64.
 
 
 class OvertakingRelay(TcpRelay):

@@ -1,4 +1,8 @@
-"""Masters that respond but cannot work. The fault suite has the cases that need root."""
+"""Tests masters that respond but cannot work; the fault suite has the cases that need root.
+
+Such a master calls itself "sick" in its response to /admin/ready. SlowIndex delays the master's reads from
+its index. cluster.writer() returns the leader.
+"""
 import random
 import unittest
 from concurrent.futures import ThreadPoolExecutor
@@ -62,7 +66,7 @@ class FullLeaderTest(MastersTest):
         cluster = self.new_masters(masters=3, start=False)
         first, second, third = cluster.masters
         for master in first, second:
-            master.argv += ["--reserve", "1000T"]
+            master.argv += ["--reserve", "1000T"]  # No disk has that much free space, so it is full.
         for server in *cluster.volumes, first:
             server.start()
         self.assertIs(cluster.writer(), first)

@@ -1,4 +1,9 @@
-"""A leader that loses etcd before its first commit cannot know that it has been replaced."""
+"""A leader that loses etcd before its first commit cannot know that it has been replaced.
+
+The leader holds the key /larder/writer in etcd under a lease, and commits changes by appending them to a log
+in etcd. Its term is its period as the leader. The lease lasts for ten minutes here, so the old leader still
+believes in it after the test has revoked it.
+"""
 import json
 
 from harness import SLOW, fetch
@@ -33,6 +38,7 @@ class UnconfirmedLeaderTest(MastersTest):
     def test_it_does_not_report_a_missing_key(self):
         cluster = self.new_masters(masters=2, master_options=["--session-ttl", "10m"])
         successor, old = cluster.writer(), cluster.followers()[0]
+        # Both masters stop with the same index, so either can become the leader.
         self.wait_same(cluster)
         old.stop()
         successor.stop()

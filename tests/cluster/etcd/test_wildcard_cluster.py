@@ -1,4 +1,9 @@
-"""A master of a cluster that listens on all addresses publishes one that others can use."""
+"""A master of a cluster that listens on all addresses publishes one that others can use.
+
+Each master publishes its position, which says how much of the shared log it has applied, in etcd under its
+address. The master runs with its own host name and /etc/hosts, in which "known" is this machine and
+"elsewhere" is not.
+"""
 import unittest
 
 from masters import Masters, base64_of, have_etcd
