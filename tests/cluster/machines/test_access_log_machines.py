@@ -1,4 +1,11 @@
-"""The manual's recipe says who deleted an object through a follower, also after a failover."""
+"""The manual's recipe says who deleted an object through a follower, also after a failover.
+
+The recipe is the first shell block in larder-access-log(7). Each machine has two access logs: "changes" for
+the changes to the store, and "other" for refused requests.
+
+start_cluster() starts three machines, each with the disk "a", and stores /photos/0 to /photos/4. The
+machines' own access key is "admin", and the status calls the leader "writer".
+"""
 import json
 import pathlib
 import re
@@ -54,7 +61,8 @@ class WhoDeleted(FailoverTest):
         # A client deletes objects through a follower. The logs name that client, and not a machine.
         self.soon(lambda: follower.s3().delete("/photos/cat.jpg"), 204)
         self.soon(lambda: follower.request("DELETE", "/photos/0"), 204)
-        self.soon(lambda: follower.s3().delete("/photos/cat.jpg"), 204)  # The recipe must skip this one.
+        # This object is already gone, so the logs mark the deletion as "absent", and the recipe skips it.
+        self.soon(lambda: follower.s3().delete("/photos/cat.jpg"), 204)
         for machine in leader, follower:
             await_line(machine.home / "access-log", "changes", object="cat.jpg", absent=True)
         for machine, name in ((leader, "cat.jpg"), (leader, "0"), (follower, "cat.jpg")):
@@ -62,13 +70,14 @@ class WhoDeleted(FailoverTest):
         client = host_of(line["client"])
         self.assertNotIn(client, [machine.host for machine in machines])
 
+        # `larder top` on the third machine shows that traffic, by access key and by bucket.
         self.assertRegex(third.run_larder("top").stdout, r"(?s)  admin\n.*  photos\n")
 
         # The follower's log still has the deletion when the leader has died.
         leader.stop(signal.SIGKILL)
         self.assertEqual(self.deletions([follower, third], "cat.jpg"), [("admin", client)])
 
-        # The new leader logs what a lifecycle rule deletes.
+        # The new leader logs what a lifecycle rule deletes. This rule expires /photos/1 at once.
         rules = f"<LifecycleConfiguration>{rule(PAST, '1')}</LifecycleConfiguration>".encode()
         wait_for("a new leader accepts the rule",
                  lambda: third.s3().put("/photos", rules, lifecycle="").status == 200,
@@ -78,6 +87,8 @@ class WhoDeleted(FailoverTest):
                  every=0.1, ignoring=OSError)
         wait_for("the pass is logged at the default level",
                  lambda: " info lifecycle " in follower.output() + third.output())
+        # The follower and the former leader have both logged the S3 deletion. The native deletion was
+        # redirected, so only the leader has logged it as done.
         self.assertEqual(self.deletions(machines, "cat.jpg"), [("admin", client)] * 2)
         self.assertEqual(self.deletions(machines, "0"), [("admin", client)])
 

@@ -1,4 +1,12 @@
-"""An empty machine joins the right store, although --machines lists one that runs a second store."""
+"""An empty machine joins the right store, although --machines lists one that runs a second store.
+
+The machines run like the pods of the Helm chart. `self.pods` has those that launch() lists in --machines.
+install() sets that list and starts a store, and replace() restarts a machine with empty disks.
+
+`self.stored` has the objects that the store must have. assert_serves() writes one more object through a
+machine, and reads them all back. The roster is the store's list of its machines. A machine's members.json,
+which record() returns, names its store.
+"""
 import json
 
 from failover import roster
@@ -12,11 +20,11 @@ from waiting import wait_for
 class SecondStore(OrchestratedTest):
     def install_beside_a_second_store(self, spares=0):
         """Returns the store's three machines, and any empty ones. The second store is first in the list."""
-        retired, *machines = pods = self.new_pods(4 + spares)
+        other_store, *machines = pods = self.new_pods(4 + spares)
         self.install(machines[:3])
         self.stored = self.fill(machines[0], objects(4))
         self.store_id = machines[0].record()["store"]
-        self.install([retired])
+        self.install([other_store])
         self.pods = pods
         return machines
 
@@ -24,7 +32,7 @@ class SecondStore(OrchestratedTest):
         record = wait_for("the machine has chosen", (machine / "a/members.json").read_text, ignoring=OSError)
         self.assertEqual(json.loads(record)["store"], self.store_id)
         machine.await_banner()
-        self.assertEqual(len(roster(self.pods[0])["machines"]), 1)
+        self.assertEqual(len(roster(self.pods[0])["machines"]), 1)  # The second store has not grown.
         self.assert_serves(machine)
 
     def assert_waits(self, machine):

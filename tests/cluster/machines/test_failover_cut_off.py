@@ -1,4 +1,15 @@
-"""Machines that were only cut off during a takeover give way as soon as the survivor reaches them."""
+"""Machines that were only cut off during a takeover give way as soon as the survivor reaches them.
+
+In a takeover, `larder server --sole-master` continues the store from one machine's index. The status calls
+that index "restored" until `larder verify --repair` has reconciled it with the disks. A machine gives way
+when it abandons its own state for the survivor's. If its volume has writes that the survivor lacks, the
+volume is set aside, that is, renamed to volume.old-TIME.
+
+change_store() adds, replaces and deletes objects, and write_apart() makes conflicting changes on the other
+side. assert_unchanged() checks that a machine serves only the changes of change_store(). found() creates a
+store on a machine's disk "a", and join() adds a machine. snapshot() stops a machine and copies its disk, and
+found() also restarts it. holds() returns the keys of which a disk has a replica.
+"""
 import os
 import time
 import unittest

@@ -1,4 +1,12 @@
-"""`larder server --sole-master` continues a store that has lost its quorum for good."""
+"""`larder server --sole-master` continues a store that has lost its quorum for good.
+
+That is called a takeover. The status calls the machine's index "restored" until `larder verify --repair` has
+reconciled it with the disks. await_sole() waits until its first argument has the only master.
+
+start_cluster() starts three machines, each with the disk "a", and stores /photos/0 to /photos/4. Machine N is
+storeN at 10.9.0.N, with its master on port 3000 and its first volume on 3001. `self.stored` has the objects
+that the store must have. assert_serves() writes one more object through a machine, and reads them all back.
+"""
 import shutil
 import signal
 
@@ -23,6 +31,7 @@ class SoleMaster(FailoverTest):
 
         third.start("a")
         self.await_cluster(first, second, third)
+        # The refused --replicas 1 has had no effect.
         self.assertEqual(status(third)["replicas"], 3)
 
     @real_timeouts
@@ -91,6 +100,8 @@ class SoleMaster(FailoverTest):
     @real_timeouts
     def test_all_addresses_change(self):
         first, second, third = machines = self.start_cluster()
+        # The roster is the store's list of its machines. Its number `log` rises when a takeover begins a new
+        # history.
         old_log = roster(first)["log"]
         for number, machine in enumerate(machines):
             machine.stop()

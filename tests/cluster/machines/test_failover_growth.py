@@ -1,4 +1,15 @@
-"""A store of `larder server` forms a cluster when it has three machines, and dissolves it again."""
+"""A store of `larder server` forms a cluster when it has three machines, and dissolves it again.
+
+found() creates a store on a machine's disk "a", and join() adds a machine. Machine N is storeN at 10.9.0.N,
+with its master on port 3000 and its first volume on 3001. parts() names the programs that a machine runs,
+with each volume server under the name of its disk. The roster is the store's list of its machines. A machine
+has a seat if it runs one of the three members of etcd. await_sole() waits until its first argument has the
+only master.
+
+`self.stored` has the objects that the store must have. assert_serves() writes one more object through a
+machine, and reads them all back. give_etcd() makes a machine find a shell script, or nothing, as its etcd.
+`machine.more` has further options for a machine's master and volume servers.
+"""
 import signal
 
 from command_runner import ANY, FAILURE, run_command
@@ -38,6 +49,7 @@ class Growth(FailoverTest):
         self.await_cluster(first, second, third)
         self.join(fourth, second)
         self.await_cluster(*machines)
+        # The permission "admin" does not allow managing access keys, so the first access key must stay.
         fourth.run_larder("key", "add", "monitor", "--permissions", "admin")
         self.assertIn("last access key that can manage",
                       fourth.run_larder("key", "remove", "admin", exit_status=1).stderr)
@@ -51,11 +63,12 @@ class Growth(FailoverTest):
             wait_for("the console responds",
                      lambda host=machine.host: fetch("GET", f"https://{host}:3080/").status < 500,
                      every=0.1, ignoring=OSError)
-            self.assertEqual(machine.record()["format"], 2)
+            self.assertEqual(machine.record()["format"], 2)  # This is members.json in a cluster.
 
     def test_etcd_admits_only_the_machines(self):
         first = self.start_cluster()[0]
         security = first.home / "security"
+        # 2998 is etcd's port for clients.
         curl = [*first.prefix, "curl", "-sk", "-o", "/dev/null", "-w", "%{http_code}",
                 "https://10.9.0.2:2998/version"]
         self.assertEqual(run_command(*curl, "--cert", security / "etcd.pem").stdout, "200")
@@ -88,6 +101,7 @@ class Growth(FailoverTest):
         self.assertEqual(roster(first)["options"],
                          {"protect": "true", "cors": "", "name": "store.example", "repair-share": "50",
                           "client-keys": "true"})
+        # --protect, which requires an UNLINK before a DELETE, is still in effect.
         self.expect(second.request("DELETE", "/photos/0"), 403)
 
         def is_certified(machine):
@@ -115,10 +129,10 @@ class Growth(FailoverTest):
         third.home = third / "a"
 
         # At each step, the machine that has just taken it is killed and restarted.
-        steps = [(first, lambda: roster(first)["mode"] != "single"),
-                 (third, lambda: (third / "a/etcd").exists()),
-                 (first, lambda: roster(first)["mode"] == "cluster"),
-                 (second, lambda: (second / "a/index").exists())]
+        steps = [(first, lambda: roster(first)["mode"] != "single"),  # Forming has begun.
+                 (third, lambda: (third / "a/etcd").exists()),  # A member of etcd has started.
+                 (first, lambda: roster(first)["mode"] == "cluster"),  # All three members are healthy.
+                 (second, lambda: (second / "a/index").exists())]  # A follower has started.
         for machine, has_happened in steps:
             wait_for("the next step is taken", has_happened, every=0.005)
             machine.stop(signal.SIGKILL)
@@ -150,7 +164,7 @@ class Shrinking(FailoverTest):
         third.restart("a", "--no-failover")
         self.await_sole(first, second, third)
         self.assert_serves(first)
-        self.assertEqual(first.record()["format"], 1)
+        self.assertEqual(first.record()["format"], 1)  # Earlier releases can read members.json again.
 
         # A start without the option does not turn failover on again.
         third.restart("a")
@@ -199,6 +213,7 @@ class WithoutEtcd(FailoverTest):
     def test_a_firewall_blocks_etcd(self):
         """The first attempt is given up after a minute. The next uses a machine that has joined since."""
         first, second, third, fourth = self.new_hosts(4)
+        # The third machine drops all packets for etcd's two ports.
         self.inside(third, "nft", "add table inet t;"
                                   "add chain inet t c { type filter hook input priority 0; };"
                                   "add rule inet t c tcp dport 2998-2999 drop")

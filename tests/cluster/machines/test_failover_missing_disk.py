@@ -1,4 +1,12 @@
-"""A machine of a cluster runs only its volumes while the disk with its index is missing."""
+"""A machine of a cluster runs only its volumes while the disk with its index is missing.
+
+Each machine keeps its index on the disk "a". The first two also have a disk "b", whose volume server has port
+3002. A machine prints its banner again whenever it has restarted its programs, which await_banner(2) waits
+for. snapshot() returns the contents of a directory.
+
+`self.stored` has the objects that the store must have. assert_serves() writes one more object through a
+machine, and reads them all back.
+"""
 from command_runner import ANY
 from failover import FailoverTest
 from supervised import snapshot, wipe
@@ -54,12 +62,13 @@ class MissingDisk(FailoverTest):
         first.stop()
         (first / "a").rename(first / "away")
         (first / "a").mkdir()
-        with racing():  # The machine has no master for the barrier to ask.
+        with racing():  # The harness must not wait for this machine's master, because it has none.
             first.start("a", "b")
         self.assert_runs_only_volumes(first, third)
         (first / "away").rename(first / "a")
         first.await_banner(2)
         self.assert_healthy(first, machines)
+        # The machine still uses its index, and has not renamed it as outdated.
         self.assertFalse((first / "a/index.old").exists())
 
         # The first disk of another machine dies while it runs, and is replaced as the manual says.

@@ -1,4 +1,13 @@
-"""A cluster of `larder server` repairs itself after one machine has failed, moved or been replaced."""
+"""A cluster of `larder server` repairs itself after one machine has failed, moved or been replaced.
+
+start_cluster() starts three machines, each with the disk "a", and stores /photos/0 to /photos/4. Machine N is
+storeN at 10.9.0.N, with its master on port 3000 and its first volume on 3001. The roster is the store's list
+of its machines. A machine has a seat if it runs one of the three members of etcd. A token is the file with
+which a machine joins the store.
+
+`self.stored` has the objects that the store must have. assert_serves() writes one more object through a
+machine, and reads them all back.
+"""
 import shutil
 import signal
 
@@ -39,7 +48,8 @@ class OneMachine(FailoverTest):
         self.assertEqual(first.account(), account)
         self.await_replicas(first, "a", self.stored)
 
-        # The old machine is repaired, and starts with another address.
+        # The old machine is repaired, and starts with another address. It must leave its seat to the
+        # replacement, so that the store still survives the loss of another machine.
         successor = first.record()["machine"]
         old_machine.launch("a")
         old_machine.home = old_machine / "a"
@@ -65,6 +75,7 @@ class OneMachine(FailoverTest):
         # The write-ahead log of another machine's etcd is corrupt.
         second.stop()
         for log in (second / "a/etcd/member/wal").glob("*.wal"):
+            # A record begins with its length, here 8, as a little-endian 64-bit number.
             log.write_bytes(b"\x08" + b"\0" * 7 + b"nonsense" * 100)
         second.start("a")
         self.await_cluster(*machines)
@@ -102,7 +113,7 @@ class OneMachine(FailoverTest):
         spare.more["master"] = ["--down-after=8s"]
         spare.restart("a")
 
-        # When a machine with a seat (a member of etcd) stays down, the spare takes its seat.
+        # When a machine with a seat stays down for --down-after, the spare takes its seat.
         first.stop(signal.SIGKILL)
         wait_for("the seat has moved", lambda: seats(spare) == ["10.9.0.2", "10.9.0.3", "10.9.0.4"],
                  ignoring=OSError)
@@ -118,7 +129,7 @@ class OneMachine(FailoverTest):
 
 class PowerCycle(FailoverTest):
     @real_timeouts
-    def test_in_another_order(self):
+    def test_machines_that_start_in_another_order_form_the_cluster_again(self):
         first, second, third = machines = self.start_cluster()
         self.assert_serves(second)
         for machine in machines:

@@ -1,4 +1,13 @@
-"""Machines that return with outdated disks do not undo what the store has done since."""
+"""Machines that return with outdated disks do not undo what the store has done since.
+
+In a takeover, `larder server --sole-master` continues the store from one machine's index. The status calls
+that index "restored" until `larder verify --repair` has reconciled it with the disks. A returning volume is
+either set aside (renamed to volume.old-TIME) and refilled, or refused, which the status shows as "foreign".
+
+start_cluster() starts three machines, each with the disk "a", and stores /photos/0 to /photos/4. Machine N is
+storeN at 10.9.0.N, with its master on port 3000 and its first volume on 3001. `self.stored` has the objects
+that the store must have. assert_serves() writes one more object through a machine, and reads them all back.
+"""
 import itertools
 import json
 import shutil
@@ -57,6 +66,7 @@ class Returns(FailoverTest):
         """The lost volumes are killed before they have saved how far the index had come."""
         machines = self.new_hosts(3)
         for machine in machines:
+            # No file is then too young for an audit, which removes the files that the index does not list.
             machine.more["master"].append("--orphan-after=1ms")
         first, second, third = self.start_cluster(*machines)
         third.stop()
@@ -107,6 +117,7 @@ class Returns(FailoverTest):
 
         third.stop()
         self.assert_serves(first)
+        # assert_serves() has just written a key with "through" in its name, which the survivor never gets.
         self.stored = {key: body for key, body in self.stored.items() if "through" not in key}
         wait_for("the volumes have seen a later change",
                  lambda: first.request("PUT", "/far/side", b"only there").status == 201,
@@ -118,7 +129,8 @@ class Returns(FailoverTest):
             (third / name).rename(third / "a" / name)
         files = {machine: object_files(machine) for machine in (first, second)}
 
-        # After the takeover, the deleted objects stay deleted.
+        # After the takeover, the deleted objects stay deleted. The repair reminds the operator to repeat
+        # recent revocations of access keys.
         third.run("a", "--sole-master", "--replicas", "1", "--setup-only")
         third.start("a")
         lost = ("10.9.0.1:3001", "10.9.0.2:3001")

@@ -1,4 +1,16 @@
-"""A machine that is restored from a snapshot, or wiped, never becomes a second store unnoticed."""
+"""A machine that is restored from a snapshot, or wiped, never becomes a second store unnoticed.
+
+A machine gives way when it abandons its outdated state for the store's. If its volume has writes that the
+store lacks, the volume is set aside, that is, renamed to volume.old-TIME. The status calls an index
+"restored" while the master distrusts it. The roster is the store's list of its machines. A roster outranks
+any roster with a lower number `log`. A machine has a seat if it runs one of the three members of etcd.
+
+snapshot() stops a machine and copies its disk, and restore() puts that copy back. found() starts a machine
+without a token, which creates a store only if its disk has none. change_store() adds /later/*, replaces
+/photos/1 and deletes /photos/0. write_apart() makes conflicting changes, and assert_unchanged() checks that a
+machine serves only those of change_store(). add_key() creates the access key "leaked", and assert_revoked()
+checks that it is refused.
+"""
 import os
 import signal
 import time
@@ -49,7 +61,7 @@ class Snapshots(SnapshotTest):
 
         # The store changes, and then the first two machines are restored from their snapshots.
         self.change_store(third)
-        # The new object may get a lower generation than the one in the snapshots.
+        # The new object may get a lower generation (version number) than the one in the snapshots.
         self.soon(lambda: third.request("DELETE", "/photos/3"), 204)
         self.stored |= self.fill(third, {"/photos/3": b"stored again"})
         self.await_replicas(third, "a", self.stored)

@@ -1,4 +1,8 @@
-"""`larder status` follows a store of three machines from full health to the loss of its quorum."""
+"""`larder status` follows a store of three machines from full health to the loss of its quorum.
+
+await_phrases() is the check of each step: it fails unless the phrases appear. The rows of the status table
+have the address of a master, its state, and the state of its member of etcd.
+"""
 import os
 import re
 import signal

@@ -1,4 +1,9 @@
-"""Two of three machines serve after a power cut, even if the third has most of the disks."""
+"""Two of three machines serve after a power cut, even if the third has most of the disks.
+
+The large machine has the disks "a", "b" and "c", and each small machine has only "a". holds() returns the
+keys of which a disk has a replica. `self.stored` has the objects that the store must have. assert_serves()
+writes one more object through a machine, and reads them all back.
+"""
 import unittest
 
 from failover import FailoverTest, is_redundant

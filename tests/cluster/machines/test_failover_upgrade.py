@@ -1,4 +1,12 @@
-"""Upgrades of larder and etcd on the machines of `larder server`, and etcd's quota."""
+"""Upgrades of larder and etcd on the machines of `larder server`, and etcd's quota.
+
+found() creates a store on a machine's disk "a", and join() adds a machine. give_etcd() makes a machine find a
+shell script as its etcd. await_sole() waits until its first argument has the only master. The roster is the
+store's list of its machines.
+
+`self.stored` has the objects that the store must have. assert_serves() writes one more object through a
+machine, and reads them all back.
+"""
 import glob
 import os
 
@@ -9,6 +17,7 @@ from supervised import LARDER, objects
 from waiting import wait_for
 
 CACHE = os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "larder-tests")
+RELEASE_WITHOUT_FAILOVER = "d51e1cb"  # This is a commit.
 
 
 class Upgrades(FailoverTest):
@@ -18,7 +27,7 @@ class Upgrades(FailoverTest):
                            *curl_options, "https://127.0.0.1:2998" + path)
 
     def test_an_existing_store_waits_for_its_operator(self):
-        earlier_larder = build_release("d51e1cb") + "/larder"
+        earlier_larder = build_release(RELEASE_WITHOUT_FAILOVER) + "/larder"
         first, second, third = machines = self.new_hosts(3)
         for machine in machines:
             machine.program = earlier_larder
@@ -104,7 +113,7 @@ class Upgrades(FailoverTest):
             self.give_etcd(machine, f'exec {ETCD} "$@" --quota-backend-bytes=4000000')
         first, second, _ = self.start_cluster(*machines)
 
-        # Each request writes 300 kB to the key "junk". The store must free that space by itself.
+        # Each request writes 300 kB to the key "junk", in base64. The store must free that space itself.
         request = first / "put"
         request.write_text('{"key":"anVuaw==","value":"%s"}' % ("QUFB" * 100000))
         wait_for("etcd is full",

@@ -1,6 +1,7 @@
 """A store that has long been idle notices failures as quickly as a busy one.
 
 TEST_IDLE_SECONDS sets the length of the idle time. The test also runs with an earlier release in LARDER_BIN.
+The numbers in speed_limit() are seconds, and only `make bench` enforces them.
 """
 import json
 import os
@@ -23,6 +24,7 @@ IDLE_SECONDS = float(os.environ.get("TEST_IDLE_SECONDS", "30"))
 
 def sees_failure(machine):
     """Returns whether the master has a volume or disk that is not up, without ending its idleness."""
+    # A master does not count a request with Larder-Routine as work.
     headers = basic(":".join(machine.account())) | {"Larder-Routine": "1"}
     volumes = json.loads(fetch("GET", machine.url + "/admin/volumes", None, headers).body)["volumes"]
     return any(part["state"] != "up" for volume in volumes
@@ -59,16 +61,19 @@ class FailuresWhileIdle(FailoverTest):
 
         self.assertFalse(any(map(sees_failure, (dying, hanging, follower))))
 
+        # One disk dies, which the test simulates by renaming its directory.
         os.rename(dying / "b/volume", dying / "b/gone")
         speed_limit("seconds until a dead disk is noticed",
                     seconds_until("the dead disk is noticed", lambda: sees_failure(dying)), 2)
 
+        # Another disk stops responding.
         self.addCleanup(disk.go_on)
         disk.hang()
         speed_limit("seconds until a hung disk is noticed",
                     seconds_until("the hung disk is noticed", lambda: sees_failure(hanging)), 13)
         disk.go_on()
 
+        # The cluster's leader loses its network.
         self.disconnect(leader)
         self.addCleanup(self.reconnect, leader)
         began = time.monotonic()

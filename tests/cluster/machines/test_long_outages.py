@@ -1,4 +1,10 @@
-"""A machine that has been down for longer than --down-after still counts as down."""
+"""A machine that has been down for longer than --down-after still counts as down.
+
+The roster is the store's list of its machines. A machine has a seat if it runs one of the three members of
+etcd. A spare is a machine without a seat. After --down-after, the status calls a volume "lost" instead of
+"down", and the seat of a dead machine moves to a spare. await_sole() waits until its first argument has the
+only master.
+"""
 import signal
 
 from failover import FailoverTest, roster, seats
@@ -32,6 +38,7 @@ class LongOutages(FailoverTest):
         return first, second, third, spare, dead
 
     def assert_seat_moves(self, first, second, third, spare):
+        """Kills the third machine, and checks that its seat moves to the running spare."""
         third.stop(signal.SIGKILL)
         wait_for("the roster changes",
                  lambda: third.host not in seats(first) or roster(first)["mode"] != "cluster",

@@ -1,4 +1,9 @@
-"""`larder ok-to-stop` says whether a machine may go, and a grown store calls its machines by one name."""
+"""`larder ok-to-stop` says whether a machine may go, and a grown store calls its machines by one name.
+
+Machine N is storeN at 10.9.0.N, with its master on port 3000 and its first volume on 3001. found() creates a
+store on a machine's disk "a", and join() adds a machine. The command exits with 0 if the machine may stop,
+with 1 if it may not, and with 2 for a wrong argument.
+"""
 import os
 import pty
 import re
@@ -29,6 +34,7 @@ def status_on_terminal(machine):
 class OkToStop(FailoverTest):
     def test_one_of_three_machines_may_stop(self):
         first, second, third = self.start_cluster()
+        # An unknown name gets the list of machines, and a name with a port is refused.
         self.assertIn(f"  store3  {third.host}\n",
                       second.run_larder("ok-to-stop", "store9", exit_status=2).stderr)
         self.assertIn("without a port", second.run_larder("ok-to-stop", "store3:3001", exit_status=2).stderr)
@@ -66,6 +72,7 @@ class OkToStop(FailoverTest):
 
     def test_a_corrupt_fragment_is_repaired_first(self):
         first, second, third = self.new_hosts(3)
+        # The object is converted at once into three fragments, one per machine. Any two can restore it.
         first.more["master"] = ["--grace=0", "--erasure-pause=0"]
         self.found(first, "--no-failover", "--erasure", "2+1")
         self.join(second, first)
@@ -75,8 +82,9 @@ class OkToStop(FailoverTest):
                  every=0.1, ignoring=OSError)
         first.settle()
         [(_, _, fragment)] = files_on(second)
-        flip_in_file(fragment, 7)
+        flip_in_file(fragment, 7)  # This flips a bit in the byte at offset 7.
 
+        # Only the command's scrub finds the corruption. After the repair, the third machine is not needed.
         self.assertIn("only if a scrub", first.run_larder("ok-to-stop", "--no-scrub", "store3").stdout)
         self.assertRegex(first.run_larder("ok-to-stop", "store3").stdout,
                          "(?s)1 corrupt.*may be stopped or replaced")
@@ -89,6 +97,7 @@ class OkToStop(FailoverTest):
         first.start("a")
         refusal = first.run_larder("ok-to-stop", "store1", exit_status=1)
         self.assertIn("it has all of the store's disks", refusal.stdout)
+        # Waiting would not help, so the command must not suggest another attempt.
         self.assertNotIn("again", refusal.output)
 
         first.restart("a", "--listen", "0.0.0.0")
@@ -96,6 +105,7 @@ class OkToStop(FailoverTest):
         wait_for("both machines are listed", lambda: "store2 (10.9.0.2:3000)" in status_on_terminal(first),
                  every=0.1, ignoring=OSError)
 
+        # The first machine began on 127.0.0.1, but the commands now use its name and its network address.
         screen = status_on_terminal(first)
         self.assertIn("store1 (10.9.0.1:3000)", screen)
         self.assertNotIn("127.0.0.1", screen)

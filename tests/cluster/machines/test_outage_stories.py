@@ -1,4 +1,9 @@
-"""On a terminal, `larder status` gives an outage one cause and one step, which ends it."""
+"""On a terminal, `larder status` gives an outage one cause and one step, which ends it.
+
+A story is the text above the status tables. The one test causes each outage in turn, waits for its story, and
+then does what the story advises. Machine N is storeN at 10.9.0.N, with its master on port 3000 and its first
+volume on 3001. A master is "sick" if it responds but cannot work.
+"""
 import os
 import pty
 import re
@@ -84,6 +89,7 @@ class OutageStories(FailoverTest):
     def check_full_disk(self):
         first, second, _ = self.machines
         with open(second / "b/filler", "wb") as filler:
+            # This leaves 2 of the disk's 64 MiB, which is less than its --reserve.
             os.posix_fallocate(filler.fileno(), 0, 62 << 20)
         self.await_story(first,
                          re.escape(f"The disk of {second / 'b'} on store2 is full. Your data is safe, and "
@@ -95,7 +101,7 @@ class OutageStories(FailoverTest):
         leader = status(self.machines[0])["cluster"]["writer"]
         victim = next(machine for machine in self.machines if leader == machine.host + ":3000")
         other = next(machine for machine in self.machines if machine is not victim)
-        with without_descriptors(victim):
+        with without_descriptors(victim):  # Its master cannot open any file.
             self.await_story(other,
                              rf"The master on store{victim.host[-1]} is sick: it cannot write to its index "
                              r"disk \(Too many open files\)\. Your data is safe, and the store is serving.* "
@@ -112,6 +118,7 @@ class OutageStories(FailoverTest):
         self.assertIn("also: ", screen_of(first, "--verbose"))
         self.assertRegex(first.run_larder("status", exit_status=1).stdout,
                          r"larder join.*:\d+ is /\S+/a on store3\.")
+        # A restarted master cannot know when the outage began.
         first.restart("a")
         self.await_story(first, rf"store3 has been down {SINCE} or earlier\.{story}")
 

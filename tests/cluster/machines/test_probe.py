@@ -1,6 +1,15 @@
 """The readiness probe, /admin/ready?serving, passes only when an orchestrator may wipe the next machine.
 
 At least one machine always passes, so that the store stays in service.
+If no other machine passes, the leader "stands in": it passes although objects are at risk. An object is at
+risk if it would be lost with one more machine. A machine has a seat if it runs one of the three members of
+etcd.
+
+The machines run like the pods of the Helm chart. `self.pods` has those that launch() lists in --machines.
+install() sets that list and starts a store, and replace() restarts a machine with empty disks. await_probe()
+waits until the machines pass at the same time. holds() returns the keys of which a disk has a replica.
+`machine.more` has further options for a machine's master and volume servers. `self.stored` has the objects
+that the store must have. assert_serves() writes one more object through a machine, and reads them all back.
 """
 import contextlib
 import os
@@ -17,6 +26,8 @@ from timing import real_timeouts
 from waiting import wait_for
 
 FULL = ["--reserve=1000T"]  # With this option, a volume has no usable space.
+LEAD_SECONDS = 20  # A master must have been the leader for this long before it stands in (LEAD_MS).
+KUBERNETES_LAG = 18  # The seconds that Kubernetes may need to notice that a machine no longer passes.
 
 
 def remove_replicas(key, *machines):
@@ -38,7 +49,7 @@ def frozen(machine, part):
 
 @contextlib.contextmanager
 def hanging_disk(machine):
-    """Every master has noticed the fault when the block begins."""
+    """Freezes the machine's volume server. Every master has noticed that when the block begins."""
     with frozen(machine, "a"):
         for peer in machine.peers:
             wait_for("the volume is down",
@@ -134,12 +145,15 @@ class Probe(OrchestratedTest):
             wait_for("the probe fails again", lambda: reports_risk(second), every=0.1)
             self.await_probe(first, third)
             with frozen(third, "master"):
-                time.sleep(20)  # A leader might stand in by now, so this master must rejoin.
+                # A leader might have stood in after this time, so this master must then check all objects
+                # again, and not only those on its own machine.
+                time.sleep(LEAD_SECONDS)
             wait_for("it reports the objects of other machines too", lambda: reports_risk(third), every=0.1)
         self.await_probe(*self.pods)
 
     def test_machines_without_a_seat(self):
-        """They report their own faults. After `kubectl scale`, the remaining followers report for them."""
+        """The fourth and fifth machines report their own faults. After `kubectl scale` has removed them, the
+        remaining followers report for them."""
         machines = self.new_pods(5)
         kept, later = self.install(machines[:3]), machines[3:]
         self.pods = machines
@@ -194,6 +208,7 @@ class Probe(OrchestratedTest):
         self.await_first_repair()
         remove_replicas("/on-first", second, third)
         remove_replicas("/on-second", first, third)
+        # `larder verify` finds that the replicas are missing.
         first.run_larder("verify", exit_status=1)
         for machine in self.pods:
             machine.stop()
@@ -206,7 +221,7 @@ class Probe(OrchestratedTest):
         self.launch(*self.pods)
         ready = wait_for("a machine passes", lambda: next(filter(passes, self.pods), None), every=0.2)
         # For this long, Kubernetes might take an earlier leader for ready too.
-        self.assertGreater(time.monotonic() - began, 18)
+        self.assertGreater(time.monotonic() - began, KUBERNETES_LAG)
         for machine in self.pods:
             wait_for("only the leader passes",
                      lambda machine=machine: "would be lost" in probe(machine)[1]

@@ -1,4 +1,9 @@
-"""A dead disk casts no doubt on the replicas with which another machine has been refilled."""
+"""A dead disk casts no doubt on the replicas with which another machine has been refilled.
+
+The machines run like the pods of the Helm chart. replace() restarts a machine with an empty disk, and
+await_probe() waits until the machines pass the readiness probe. parts()["a"] is the process of a machine's
+volume server. With --down-after=1h, the store does not give up on the hung volume.
+"""
 import os
 import signal
 import unittest
@@ -35,6 +40,7 @@ class DeadDisk(OrchestratedTest):
             wait_for("the new replicas count",
                      lambda: status(first).get("census", {}).get("copies") == [0, 0, len(stored), 0],
                      every=0.1, ignoring=OSError)
+            # A replica vanishes from the hung disk.
             os.remove(f"{third / 'a'}/volume{file_path('/photos/0')}")
         finally:
             os.kill(hung, signal.SIGCONT)
@@ -46,6 +52,7 @@ class DeadDisk(OrchestratedTest):
 @real_timeouts
 class DeadDiskWithFragments(CodedPodsTest):
     def test_another_machine_is_replaced(self):
+        # The store gets two objects, each as two data and two parity fragments, one on each machine.
         first, second, third, _ = machines = self.install_coded("2+2", 2, "--down-after=1h", pods=4)
 
         hung = third.parts()["a"]
@@ -54,6 +61,7 @@ class DeadDiskWithFragments(CodedPodsTest):
             wait_for("the volume is down", lambda: "down" in [volume["state"] for volume in first.volumes()],
                      every=0.1, ignoring=OSError)
             self.replace(second)
+            # has_share() is true if the machine has one fragment of each object, and no replica.
             wait_for("the machine is refilled", lambda: self.has_share(second, self.stored),
                      every=0.1, ignoring=OSError)
             self.await_probe(*machines)

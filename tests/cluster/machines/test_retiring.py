@@ -1,4 +1,13 @@
-"""`larder retire` takes a machine with several disks out of a store, and says when failover ends."""
+"""`larder retire` takes a machine with several disks out of a store, and says when failover ends.
+
+found() creates a store on a machine's disk "a", and join() adds a machine. The first machine also has the
+disks "b" and "c". Machine N is storeN at 10.9.0.N, with its master on port 3000 and its first volume on 3001.
+The roster is the store's list of its machines. A machine has a seat if it runs one of the three members of
+etcd. await_sole() waits until its first argument has the only master.
+
+`self.stored` has the objects that the store must have. assert_serves() writes one more object through a
+machine, and reads them all back.
+"""
 import signal
 import subprocess
 
@@ -25,6 +34,7 @@ class RetiringTest(FailoverTest):
                      lambda machine=machine: all(volume["dir"] and volume["state"] == "up"
                                                  for volume in machine.volumes()),
                      every=0.1, ignoring=OSError)
+        # A command on another machine can name a volume as MACHINE:DIRECTORY.
         self.assertIn("10.9.0.1:", second.run_larder("drain", "--stop", f"store1:{first / 'b'}").stdout)
 
         # The command runs on the machine that leaves, whose master and seat go away meanwhile. It is
@@ -45,6 +55,7 @@ class RetiringTest(FailoverTest):
         self.await_cluster(second, third, fourth)
         self.assertEqual(seats(second), ["10.9.0.2", "10.9.0.3", "10.9.0.4"])
         self.assert_serves(second)
+        # The retired machine's name is now unknown, and the refusal names the remaining machines.
         self.assertIn("store2:", second.run_larder("retire", "store1", exit_status=2).stderr)
 
         # Retiring another machine ends failover, and the command says which machine keeps its master.

@@ -1,4 +1,13 @@
-"""With --machines, all machines start with the same command, in any order."""
+"""With --machines, all machines start with the same command, in any order.
+
+Machine N is storeN at 10.9.0.N, with its master on port 3000 and its first volume on 3001. "a" and "b" are
+its disks. launch() starts `larder server` without waiting, and await_banner() waits until its store has
+started. give_etcd() makes a machine find a shell script as its etcd, until `machine.env` is reset.
+assert_refused() checks that a start fails with a message, and changes no file.
+
+`self.stored` has the objects that the store must have. assert_serves() writes one more object through a
+machine, and reads them all back. holds() returns the keys of which a disk has a replica.
+"""
 import http.client
 import json
 import ssl
@@ -11,7 +20,7 @@ from timing import real_timeouts
 from waiting import wait_for
 
 SECRET = "0123456789abcdef" * 4 + "\n"
-MACHINES = "10.9.0.3,10.9.0.1, 10.9.0.2:3000"
+MACHINES = "10.9.0.3,10.9.0.1, 10.9.0.2:3000"  # The order, a space and the default port must not matter.
 COMMAND = ["--machines", MACHINES, "--secret", "secret", "--root-user", "root",
            "--root-password-file", "password", "--buckets", "invoices", "a", "b"]
 
@@ -49,7 +58,8 @@ class SameCommand(FailoverTest):
     def test_founding_and_refilling(self):
         first, second, third = machines = self.prepared_hosts(3)
 
-        # A machine that is silent, or has another secret or another list, may have a store.
+        # A machine that is unresponsive, or has another secret or another list, may have a store. The
+        # others must therefore wait, and create none.
         first.launch(*COMMAND)
         second.launch(*COMMAND)
         self.assert_waits(first, "waiting for 10.9.0.3:3000")
@@ -62,7 +72,8 @@ class SameCommand(FailoverTest):
         self.assert_waits(second, "was given other options")
         third.stop()
 
-        # The first machine has disks for two replicas, but accepts no write without the cluster.
+        # The first machine has disks for two replicas, but accepts no write without the cluster. The
+        # cluster cannot form, because the third machine's etcd fails at every start.
         self.give_etcd(third, 'case $1 in --version) echo "etcd Version: 3.5.0";; *) exit 1;; esac')
         third.launch(*COMMAND)
         first.home = first / "a"  # Its banner comes only after it has waited for the store to be ready.
@@ -85,7 +96,8 @@ class SameCommand(FailoverTest):
         self.stored = self.fill(second, objects(8))
         store_id = first.record()["store"]
 
-        # The machine that created the store loses all its disks, and the state file notices.
+        # The machine that created the store loses all its disks, and the state file notices. That file is
+        # outside the disks, and records that the machine has had a store.
         guarded = [*COMMAND, "--state-file", first.root / "has-store"]
         first.restart(*guarded)
         first.stop()
@@ -168,7 +180,8 @@ class SameCommand(FailoverTest):
         up_to_list = ["a", "--secret", "secret", "--machines"]
         three = [*up_to_list, MACHINES]
 
-        # A second --machines adds to the list.
+        # A second --machines adds to the list. A wrong command line exits with 2, and one that does not suit
+        # this machine exits with 1.
         for args, message, exit_status in [
                 (["a", "--machines", MACHINES], "needs '--secret FILE'", 2),
                 ([*three, "--secret", "short"], "at least 32 random characters", 2),

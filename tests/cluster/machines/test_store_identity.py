@@ -1,4 +1,14 @@
-"""Machines that start without their disks, or with other names, neither damage their store nor leave it."""
+"""Machines that start without their disks, or with other names, neither damage their store nor leave it.
+
+Machine N is storeN at 10.9.0.N, with its master on port 3000 and its first volume on 3001. If its disk is not
+mounted, a machine writes to the bare mount point, and a later mount hides those files. await_banner(2) waits
+until a running `larder server` has started a store for the second time. snapshot() returns the contents of a
+directory. A volume is set aside by renaming it to volume.old-TIME.
+
+The roster is the store's list of its machines. A machine has a seat if it runs one of the three members of
+etcd. `self.stored` has the objects that the store must have. assert_serves() writes one more object through a
+machine, and reads them all back. holds() returns the keys of which a disk has a replica.
+"""
 from failover import FailoverTest, roster, seats, status
 from supervised import objects, snapshot, wipe
 from timing import real_timeouts
@@ -154,7 +164,8 @@ class OneMachine(IdentityTest):
         self.assert_refused(second, ["b", "--token", "token"], "different store from the token's")
 
     def cover_last_replicas(self, unlinks):
-        """A replaced disk is mounted over its successor, and then unmounted again."""
+        """A replaced disk is mounted over its successor, and then unmounted again. Returns the first
+        machine and the objects, which are unlinked (hidden, but not deleted) if `unlinks` is set."""
         first, second = self.prepared_hosts(2)
         first.start(*command_for(first.host), "--replicas", "1")
         self.copy_token(first, second)
@@ -191,7 +202,7 @@ class Names(IdentityTest):
         """The list has the machines' second addresses, which they would not choose."""
         first, second, third = machines = self.filled_cluster()
         for machine in machines:
-            self.inside(machine, "ip", "addr", "add", f"{machine.host}0/24", "dev", "eth0")
+            self.inside(machine, "ip", "addr", "add", f"{machine.host}0/24", "dev", "eth0")  # 10.9.0.N0
             machine.stop()
         self.command = command_for("10.9.0.10,10.9.0.20,10.9.0.30")
 

@@ -1,4 +1,16 @@
-"""A takeover on a machine that is still refilling keeps the keys that its disk lacks."""
+"""A takeover on a machine that is still refilling keeps the keys that its disk lacks.
+
+In a takeover, `larder server --sole-master` continues the store from one machine's index, which `larder
+verify --repair` then reconciles with the disks. A key is "in doubt" if its files were not found, but the
+index keeps it. It is "dropped" if the index forgets it.
+
+Refilling copies the replicas back to a replaced disk. It begins with a sweep, a scan of the index that flags
+the affected keys as "suspect". A returning volume is set aside by renaming it to volume.old-TIME.
+
+start_cluster() starts three machines, each with the disk "a", and stores /photos/0 to /photos/4.
+`self.stored` has the objects that the store must have. assert_serves() writes one more object through a
+machine, and reads them all back.
+"""
 import json
 import os
 import signal

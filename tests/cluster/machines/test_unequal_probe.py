@@ -1,4 +1,13 @@
-"""On unequal machines, the probe and the status ask whether every object would survive a machine."""
+"""On unequal machines, the probe and the status ask whether every object would survive a machine.
+
+The probe is /admin/ready?serving. It passes only when an orchestrator may wipe the next machine, and
+await_probe() waits for that. The machines run like the pods of the Helm chart. `self.pods` has those that
+launch() lists in --machines. install() sets that list and starts a store, and replace() restarts a machine
+with empty disks.
+
+holds() returns the keys of which a disk has a replica. `machine.more` has further options for a machine's
+master and volume servers.
+"""
 import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
@@ -25,6 +34,7 @@ def count_confined(machine):
 class UnequalProbe(OrchestratedTest):
     def launch(self, *machines):
         for machine in machines:
+            # The inherited launch() and replace() use the disks in DISKS.
             self.DISKS = machine.disk_names
             super().launch(machine)
 
@@ -37,6 +47,7 @@ class UnequalProbe(OrchestratedTest):
         machines = self.new_pods(3)
         for machine, names in zip(machines, ["abc", "a", "a"]):
             machine.disk_names, machine.options = names, list(options)
+            # With erasure coding, these options replace the replicas with fragments at once.
             machine.more["master"] = ["--grace=0", "--erasure-pause=0"]
         return machines
 
@@ -131,7 +142,7 @@ class UnequalProbe(OrchestratedTest):
 
         def has_only_fragments():
             labels = [label for _, label, _ in files_on(large)]
-            return len(labels) == 3 * len(stored) and "replica" not in labels
+            return len(labels) == 3 * len(stored) and "replica" not in labels  # 2+1 makes three fragments.
 
         wait_for("only fragments are left", has_only_fragments, every=0.1, ignoring=OSError)
 

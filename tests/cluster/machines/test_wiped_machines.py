@@ -1,4 +1,12 @@
-"""Two of three machines are wiped or given up together, and the advice on the way is safe."""
+"""Two of three machines are wiped or given up together, and the advice on the way is safe.
+
+The status calls a wiped volume "foreign". In a takeover, `larder server --sole-master` continues the store
+from the survivor's index, which `larder verify --repair` then reconciles with the disks. To give up a machine
+is to tell the store that it will not return. await_sole() waits until its first argument has the only master.
+
+`self.stored` has the objects that the store must have. assert_serves() writes one more object through a
+machine, and reads them all back.
+"""
 import contextlib
 import re
 import shutil
@@ -11,6 +19,7 @@ from timing import racing, real_timeouts
 from waiting import wait_for
 
 COMMAND = ["--machines", "10.9.0.1,10.9.0.2,10.9.0.3", "--secret", "secret", "a"]
+# The status must suggest none of these options and steps during the outages below.
 HARMFUL_ADVICE = "--lost|--db|Use another master|add-volume"
 
 
@@ -84,6 +93,8 @@ class WipedMachines(FailoverTest):
         *wiped, survivor = machines = self.start_store()
         self.wipe_and_take_over(survivor, wiped, "--replicas", "1")
 
+        # With --replicas 1, some objects move to the refilled machines, which are then given up. No object
+        # may be lost by that.
         def has_left_the_survivor(key):
             volumes = recorded_volumes(survivor, key)
             return volumes and not any(survivor.host in volume for volume in volumes)
