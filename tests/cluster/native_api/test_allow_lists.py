@@ -1,4 +1,9 @@
-"""A request is carried out as asked or refused, on the S3 endpoint and on the native API."""
+"""A request is carried out as asked or refused, on the S3 endpoint and on the native API.
+
+`self.s3` sends S3 requests, whose keyword arguments are query parameters, with "-" for "_". `expires` makes a
+presigned URL. refused() checks the status and the code of an S3 error, and has() checks an object's content.
+`cluster` sends requests to the native API, where the keyword arguments of put() are headers.
+"""
 from harness import md5
 from masters import MastersTest
 from s3 import S3Test, sha256, text
@@ -6,6 +11,7 @@ from s3_stores import ROOT, S3Masters, credentials
 from waiting import wait_for_log
 
 LOCK = {"x_amz_object_lock_mode": "COMPLIANCE", "x_amz_object_lock_retain_until_date": "2099-01-01T00:00:00Z"}
+# In base64, "AAAAAA==" is 0, the CRC32 of an empty body. "AAAAAQ==" is 1, which matches no body here.
 CHECKSUM_OF_NOTHING = {"x_amz_checksum_crc32": "AAAAAA==", "x_amz_sdk_checksum_algorithm": "CRC32"}
 
 
@@ -21,7 +27,8 @@ class BodyHashTest(S3Test):
             self.soon(lambda key=key, body=body: cluster.put(key, body, x_amz_content_sha256=sha256(body)),
                       201)
 
-        # The hash of an empty body is accepted for any body, but a truncated hash is not.
+        # The hash of an empty body is accepted for any body, because some versions of curl send it with
+        # every upload. A truncated hash is refused.
         self.expect(cluster.put("/hashed/curl", b"v", x_amz_content_sha256=sha256(b"")), 201)
         self.expect(cluster.put("/hashed/cut", b"v", x_amz_content_sha256=sha256(b"w")[:40]), 400)
 
@@ -46,6 +53,7 @@ class AllowListTest(S3Test):
         self.ok(self.s3.put(self.object_key, b"photo"))
 
     def assert_unsupported(self, answer, name):
+        """Checks that the response is a 501 that names `name`, and that the object is intact."""
         self.refused(answer, 501, "NotImplemented")
         self.assertIn(name, text(answer, "Message"))
         self.has(self.object_key, b"photo")
@@ -122,7 +130,8 @@ class AllowListTest(S3Test):
         for name in ("Action", "events", "list-type"):
             self.assertEqual(self.ok(s3.get(key, **{name: "1"})).body, b"photo")
 
-        # The permission for the first setting must not reveal the second.
+        # A request for two settings is refused, because the permission to read the location must not reveal
+        # the policy or the ACL.
         for name in ("policy", "acl"):
             self.assert_unsupported(s3.get(self.bucket, location="", **{name: "1"}), name)
 
@@ -163,15 +172,21 @@ class AllowListTest(S3Test):
 
         # A request with an invalid or unknown parameter does not touch the object.
         for method, query, status in (
+                # A version ID is "null", or a number followed by "v" or "d".
                 ("DELETE", "versionId=12345", 400), ("GET", "versionId=12345", 400),
+                # This ID is valid, but the object has no such version.
                 ("DELETE", "versionId=12345v", 404), ("GET", "versionId=12345v", 404),
+                # An S3 subresource gets 501, and an unknown parameter or an unsupported value gets 400.
                 ("DELETE", "annotation", 501), ("DELETE", "unlnk", 400), ("DELETE", "unlink=false", 400),
                 ("UNLINK", "dry-run", 400), ("REBALANCE", "to=volume", 400)):
             self.expect(cluster.request(method, key, query=query), status)
 
         # A PUT that asks for something unsupported stores nothing.
         for headers, query, status in (
-                ({}, "append", 400), ({}, "from=" + key, 400), ({"x-amz-meta-owner": "ann"}, "", 501),
+                ({}, "append", 400),  # The parameter is unknown.
+                ({}, "from=" + key, 400),  # A copy must not have a body.
+                # Only the S3 endpoint supports these headers.
+                ({"x-amz-meta-owner": "ann"}, "", 501),
                 ({"x-amz-object-lock-legal-hold": "ON"}, "", 501),
                 ({"x-amz-checksum-crc32": "AAAAAA=="}, "", 501)):
             self.expect(cluster.request("PUT", key + "2", b"v", headers, query), status)
@@ -182,6 +197,7 @@ class AllowListTest(S3Test):
         self.expect(cluster.request("DELETE", key, query="versionId=null&x-id=DeleteObject"), 204)
 
     def test_admin_changes(self):
+        """Each request has a parameter or a value that its route does not accept."""
         cluster = self.cluster
         for path, query in (("repair", "dry-run"), ("remove-volume", "lost=false"), ("drain", "stpo")):
             self.expect(cluster.request("POST", "/admin/" + path, b"127.0.0.1:1", query=query), 400)
@@ -195,6 +211,7 @@ class PresignedTest(S3Test, MastersTest):
         for master in cluster.masters:
             self.enter(master, account=ROOT)
             s3, key = self.s3, self.bucket + "/k"
+            # The JavaScript SDK adds this wrong checksum to every presigned upload, so larder ignores it.
             self.ok(s3.put(key, b"v", expires=600, x_amz_meta_owner="ann b", **CHECKSUM_OF_NOTHING))
             self.has(key, b"v", {"x-amz-meta-owner": "ann b"})
 

@@ -1,4 +1,8 @@
-"""An empty or repeated parameter or header never widens a change."""
+"""An empty or repeated parameter or header never widens a change.
+
+For example, a DELETE whose versionId is empty must not delete the current object. `self.s3.port` is the S3
+endpoint, and `self.cluster.port` is the native API. has() checks an object's content.
+"""
 from harness import Raw, md5
 from s3 import S3Test, text, texts
 

@@ -11,7 +11,8 @@ class ConditionListsTest(ClusterTest):
     OPTIONS = {"volumes": 1, "master_options": ["--s3", str(S3_PORT), "--overwrite"]}
 
     def put_and_locate(self, key, value):
-        """Stores an object. Returns its port and target at the volume, the relay and the S3 endpoint."""
+        """Stores an object. Returns its port and target for three ways to read it: from the volume
+        server, through the master's native API (?relay), and through the S3 endpoint."""
         S3(S3_PORT).request("PUT", "/bucket")
         self.expect(S3(S3_PORT).request("PUT", key, value), 200)
         url = urllib.parse.urlsplit(self.cluster.request("GET", key, follow=False).headers["location"])
@@ -24,7 +25,7 @@ class ConditionListsTest(ClusterTest):
             return connection.send(request.encode()).answer()
 
     def test_repeated_lines(self):
-        # A read finds the matching ETag in the first line or the last.
+        # A read finds the matching ETag in the first line or the last. If-Match then yields the range.
         for port, target in self.put_and_locate("/bucket/a", b"value"):
             for name, status in (("If-None-Match", 304), ("If-Match", 206)):
                 for tags in (('"a"', '"b"', etag(b"value")), (etag(b"value"), '"a"', '"b"')):

@@ -1,4 +1,9 @@
-"""A conditional PUT, DELETE or UNLINK checks its condition atomically, and changes nothing after a 412."""
+"""A conditional PUT, DELETE or UNLINK checks its condition atomically, and changes nothing after a 412.
+
+UNLINK hides an object without deleting its files. The keyword arguments of put() are headers, with "-" for
+"_". soon() repeats a request while it gets 409, because the key is busy. A record's generation is the number
+of the object's version.
+"""
 import functools
 import os
 import shutil
@@ -34,8 +39,8 @@ class ConditionsTest(ClusterTest):
         cluster, key = self.cluster, self.key()
         self.expect(cluster.put(key, "1", If_None_Match="*"), 201)
         self.assert_changes_refused(key, If_None_Match="*")
-        self.expect(cluster.request("UNLINK", key, headers={"If-Match": "*"}),
-                    204)  # The key then has no object.
+        # After an UNLINK, the key has no object.
+        self.expect(cluster.request("UNLINK", key, headers={"If-Match": "*"}), 204)
         self.expect(cluster.put(key, "2", If_None_Match="*"), 201)
         self.soon(lambda: cluster.delete(key), 204)
         self.soon(lambda: cluster.put(key, "3", If_None_Match="*"), 201)
@@ -57,6 +62,7 @@ class ConditionsTest(ClusterTest):
         """Tests conditions with the ETags that a read of the key returns."""
         cluster = self.cluster
         first = self.headers_of(key)["etag"]
+        # If-Match needs the exact ETag, whereas If-None-Match also matches its weak form, W/.
         for fields in ({"If_Match": '"x"'}, {"If_Match": "W/" + first}, {"If_None_Match": first},
                        {"If_None_Match": '"x", W/' + first},
                        {"If_Match": first, "If_None_Match": first}):
@@ -89,6 +95,7 @@ class ConditionsTest(ClusterTest):
         cluster, key = self.cluster, self.key()
         self.expect(cluster.put(key, "first"), 201)
 
+        # The files lose the attribute with their MD5. The ETag is then no MD5, which its "-" shows.
         for volume in cluster.volumes:
             for name in cluster.files(volume):
                 if ("/" + name).endswith(file_path(key)):
@@ -162,7 +169,7 @@ class ConditionsTest(ClusterTest):
                 done += answer.status == 201
             client.close()
         self.run_in_threads(increment_five_times, count=4)
-        self.assertEqual(cluster.get(key).body, b"20")
+        self.assertEqual(cluster.get(key).body, b"20")  # Four clients have each added five.
 
 
 @unittest.skipUnless(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"), "no nginx here")

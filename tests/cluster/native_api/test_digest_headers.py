@@ -1,4 +1,8 @@
-"""Content-Digest, Repr-Digest (RFC 9530) and Digest (RFC 3230) are verified or refused."""
+"""Content-Digest, Repr-Digest (RFC 9530) and Digest (RFC 3230) are verified or refused.
+
+`self.native` sends the same requests as `self.s3`, but to the native API, which stores an empty object only
+with the header Larder-Empty. has() checks an object's content.
+"""
 import hashlib
 import itertools
 
@@ -15,8 +19,10 @@ def digest(body, name="sha-256"):
 
 
 def digest_headers_for(body):
+    """Yields the headers of several uploads, each of which has a correct digest of `body`."""
     for name in ("sha-256", "sha-512", "sha", "md5"):
         yield {"Content-Digest": digest(body, name)}
+    # These two also name an algorithm that larder does not know. Digest has no colons around its value.
     yield {"Repr-Digest": "adler=:AAAAAA==:, " + digest(body, "sha-512") + ";a=b"}
     yield {"Digest": "UNIXsum=30637," + digest(body).replace(":", "").replace("sha", "SHA", 1)}
 
@@ -57,6 +63,7 @@ class DigestTest(S3Test):
         self.check_both_apis(large, {"Content-Digest": digest(BODY, "sha-512")})
 
     def test_crc32c(self):
+        # The CRC32C of BODY is E3069283. Content-Digest has it in base64, and Digest in hexadecimal.
         self.check_both_apis(BODY, {"Content-Digest": "crc32c=:4waSgw==:"}, BODY)
         self.check_both_apis(BODY, {"Digest": "crc32c=E3069283"}, BODY)
         self.check_both_apis(BODY, {"Digest": "crc32c=e3069284"})
@@ -68,10 +75,12 @@ class DigestTest(S3Test):
                              says="cannot verify")
 
     def test_malformed(self):
+        # The value is missing, empty or too short, lacks its last colon, or has text after that colon.
         for value in ("sha-256", "sha-256=", "sha-256=:AAAA:", digest(BODY)[:-1], digest(BODY) + "x"):
             self.check_both_apis(BODY, {"Content-Digest": value}, says="malformed")
 
     def test_trailers(self):
+        # A digest in a trailer is refused, but any other trailer is harmless.
         self.check_both_apis(chunks(BODY, "Other: 1\r\n"), {**CHUNKED, "Content-Digest": digest(BODY)}, BODY)
         for name in ("Content-Digest", "repr-digest", "Digest"):
             self.check_both_apis(chunks(BODY, "%s: %s\r\n" % (name, digest(b"x"))), CHUNKED, says="trailer")

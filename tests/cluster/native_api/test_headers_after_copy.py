@@ -41,10 +41,11 @@ class FieldsTest(ClusterTest):
 
     def test_the_headers_may_have_at_most_2048_bytes(self):
         cluster, key = self.cluster, self.key()
-        room = 2048 - len("Content-Disposition: \n")
-        self.expect(cluster.put(key, "x", Content_Disposition="x" * room), 201)
-        self.assertEqual(len(cluster.get(key).headers["content-disposition"]), room)
-        self.expect(cluster.put(key, "y", Content_Disposition="x" * room, Expires="0"), 431)
+        # Each header counts as the line "NAME: VALUE\n".
+        longest = 2048 - len("Content-Disposition: \n")
+        self.expect(cluster.put(key, "x", Content_Disposition="x" * longest), 201)
+        self.assertEqual(len(cluster.get(key).headers["content-disposition"]), longest)
+        self.expect(cluster.put(key, "y", Content_Disposition="x" * longest, Expires="0"), 431)
 
         # The refusal comes before the body, and names the limit.
         with Raw(cluster.port) as connection:
@@ -61,6 +62,7 @@ class FieldsTest(ClusterTest):
                 self.check_headers_after_drain(cluster)
 
     def check_headers_after_drain(self, cluster):
+        # A drain moves all replicas off a volume. The two sizes stand for small and large objects.
         keys = {"/%d/%d" % (size, number): size for size in (1, 70000) for number in range(6)}
         for key, size in keys.items():
             self.expect(cluster.request("PUT", key, os.urandom(size), HEADERS), 201)

@@ -1,4 +1,8 @@
-"""How long a client may pause in the middle of an upload or a download."""
+"""How long a client may pause in the middle of an upload or a download.
+
+--upload-pause and --download-pause set these limits. Some tests talk to a volume server directly, whose paths
+name files, such as /sv00/aa/bb/eHg= on its disk sv00.
+"""
 import hashlib
 import time
 import unittest

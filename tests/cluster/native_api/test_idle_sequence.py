@@ -1,4 +1,8 @@
-"""The index's sequence number stands still while no client writes and nothing is repaired."""
+"""The index's sequence number stands still while no client writes and nothing is repaired.
+
+The sequence number counts the changes to the index. A disk's stamp is a number that rises at each start and
+after writes, so that the master can detect a disk that was restored from an older copy.
+"""
 import unittest
 
 import replicas

@@ -6,6 +6,8 @@ from access import Secret, basic, file_with
 from harness import ClusterTest, fetch
 from masters import MastersTest, have_etcd
 
+# Each line has an access key, its secret key, its permissions, and optionally the prefix that it is limited
+# to.
 ACCOUNTS = "root pw admin\nann pw read /docs/ann/\n"
 KEYS = ["/docs", "/docs/ann/a", "/docs/bob/b", "/other/c"]
 ROOT, ANN = basic("root:pw"), basic("ann:pw")
@@ -29,6 +31,7 @@ class Prefixes(ClusterTest):
             for user in (ROOT, ANN):
                 text = self.expect(self.get(target, user), 200).body.decode()
                 self.assertEqual([key for key in KEYS if f'"{key}"' in text], ["/docs/ann/a"], target)
+        # This prefix is not validly percent-encoded.
         self.expect(self.get("/?list&prefix=100%", ROOT), 400)
 
     def test_the_parameter_grants_nothing(self):
@@ -36,18 +39,22 @@ class Prefixes(ClusterTest):
                        "/docs?prefix=ann/", "/docs?record&prefix=ann/", "/?list&prefix=admin/",
                        "/?list&Prefix=docs/bob/&prefix=docs/ann/"):
             self.expect(self.get(target, ANN), 403)
+        # The parameter cannot lead out of the folder in the path.
         self.assertEqual(json.loads(self.get("/docs/ann/?list&prefix=/other/", ANN).body)["keys"], [])
 
 
 @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
 class PrefixesAtAFollower(MastersTest):
     def test_a_listing_gets_no_ticket_for_a_leader_that_may_ignore_its_prefix(self):
+        """A follower redirects a read with ?avoid to the leader, with a ticket: a signature that authorizes
+        the request there. A leader before 1.6.0 would ignore ?prefix, and list more than Ann may see. The
+        follower must therefore serve the listing itself, with 200."""
         secret = Secret()
         store = self.new_masters(masters=2, etcds=1, volumes=1, subvolumes=1, volume_options=secret.options,
                                  master_options=["--credentials", file_with(ACCOUNTS), *secret.options])
         _, follower = store.leader_and_follower(("root", "pw"))
         url = follower.url + "/docs/?list&prefix=ann/&avoid=x"
-        self.patiently(lambda: fetch("GET", url, None, ANN, False), 200)
+        self.patiently(lambda: fetch("GET", url, None, ANN, False), 200)  # This follows no redirect.
 
 
 class OpenStore(ClusterTest):
@@ -71,6 +78,7 @@ class OpenStore(ClusterTest):
 
     def test_a_form_is_not_the_name_of_a_volume(self):
         port = self.cluster.volumes[0].port
+        # These are a form field and an unexpanded shell variable.
         for host in ("volume=localhost", "$HOST"):
             response = fetch("POST", self.cluster.url + "/admin/add-volume", f"{host}:{port}".encode())
             self.assertIn(b"Give only HOST:PORT", self.expect(response, 400).body)

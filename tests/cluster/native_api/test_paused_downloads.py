@@ -15,6 +15,7 @@ from s3 import S3Test
 from waiting import wait_for
 
 MIB = 1024 * 1024
+RANGE_START = 77  # The downloads from the volume server begin here, as their Range header says.
 
 
 def is_running(server):
@@ -27,6 +28,7 @@ def held_memory(server):
     """Returns the server's private resident memory, plus the bytes that its sockets have yet to send."""
     resident = re.search(r"RssAnon:\s*(\d+)", Path("/proc/%d/status" % server.pid).read_text())
     sockets = [line.split() for line in Path("/proc/net/tcp").read_text().splitlines()[1:]]
+    # In /proc/net/tcp, field 1 is the local address, and field 4 is "UNSENT:UNREAD", all in hexadecimal.
     return 1024 * int(resident[1]) + sum(int(fields[4].partition(":")[0], 16) for fields in sockets
                                          if fields[1].endswith(":%04X" % server.port))
 
@@ -68,11 +70,11 @@ class StalledVolumeDownloadTest(ClusterTest):
             # Every download then continues with the right bytes.
             for download, body in zip(downloads, objects.values()):
                 received = bytearray(download.buffer)
-                while len(received) < len(body) - 77:
+                while len(received) < len(body) - RANGE_START:
                     piece = download.sock.recv(MIB)
                     self.assertTrue(piece)
                     received += piece
-                self.assertTrue(received == body[77:])
+                self.assertTrue(received == body[RANGE_START:])
 
 
 class PausedDownloadTest(S3Test):
@@ -96,7 +98,7 @@ class PausedDownloadTest(S3Test):
             self.assertEqual(download.send(self.s3.request_head("GET", key)).head()[0], 200)
             digest.update(download.buffer)
             left -= len(download.buffer)
-            for stop_at in (46 * MIB, 40 * MIB, 30 * MIB, 0):
+            for stop_at in (46 * MIB, 40 * MIB, 30 * MIB, 0):  # These are the bytes left at each stop.
                 self.wait_asleep(cluster.master, *cluster.volumes)
                 while left > stop_at:
                     piece = download.sock.recv(MIB)

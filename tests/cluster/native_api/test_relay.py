@@ -1,4 +1,8 @@
-"""Tests relayed reads for clients that are slower than the volume server."""
+"""Tests relayed reads for clients that are slower than the volume server.
+
+With ?relay, the master fetches an object from a volume server and passes it on, instead of redirecting the
+client.
+"""
 import hashlib
 import http.client
 import os

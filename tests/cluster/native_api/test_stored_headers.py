@@ -18,7 +18,7 @@ class StoredHeadersTest(ClusterTest):
         cluster, source = self.cluster, self.key()
         self.expect(cluster.put(source, "v", Content_Type="text/css", Cache_Control="public",
                                 Content_Language="de"), 201)
-        query = "from=" + source
+        query = "from=" + source  # This makes a PUT a copy.
 
         # The request's headers replace those of the source, and the others are inherited.
         self.expect(cluster.request("PUT", "/new", b"",
@@ -30,13 +30,15 @@ class StoredHeadersTest(ClusterTest):
         self.expect(curl("-X", "PUT", "-d", "", cluster.key_url("/same", query)), 201)
         self.assertEqual(self.headers_of("/same"), ["text/css", "public", "de"])
 
-        # The limits on the size of headers apply to a copy too.
+        # The limits on the size of headers apply to a copy too. Content-Type may have 255 bytes. The stored
+        # headers may have 2,048 together, which the first request exceeds only with the inherited ones.
         self.expect(cluster.request("PUT", "/none", b"", {"Content-Disposition": "x" * 2020}, query), 431)
         self.expect(cluster.request("PUT", "/none", b"", {"Content-Type": "x" * 256}, query), 431)
         self.expect(cluster.get("/none"), 404)
 
     def test_a_type_that_is_too_long(self):
         cluster, key = self.cluster, self.key()
+        # The limit is 255 bytes.
         self.assertIn(b"Content-Type",
                       self.expect(cluster.put(key, "v", Content_Type="a/" + "b" * 254), 431).body)
         self.expect(cluster.put(key, "v", Content_Type="a/" + "b" * 253), 201)

@@ -1,4 +1,11 @@
-"""A PUT over an unlinked key leaves the hidden object alone until it has stored the new one."""
+"""A PUT over an unlinked key leaves the hidden object alone until it has stored the new one.
+
+UNLINK hides an object without deleting its files. A file's name is the key in base64, followed by
+".GENERATION" unless that version number is 0. The name without that suffix is the "first name".
+
+held() sends an S3 PUT without its last byte, and returns the connection. soon() repeats a request while it
+gets 409, because the key is busy. has() checks an object's content.
+"""
 import os
 from pathlib import Path
 
@@ -26,7 +33,8 @@ class UnlinkedTest(S3Test):
         cluster = self.store("--max-value", "100000", volumes=2, replicas=2)
         key = self.put_and_unlink(cluster, "/k")
 
-        # The uploads have a wrong MD5 or checksum, are too large, or are aborted.
+        # The uploads have a wrong MD5 or checksum, are too large, or are aborted. 186a1 is the chunk's
+        # size in hexadecimal, one byte more than --max-value.
         self.soon(lambda: cluster.put(key, "new", Content_MD5=md5(b"other")), 422)
         self.refused(self.s3.put(key, b"new", {"x-amz-checksum-crc32": "AAAAAQ=="}), 400, "BadDigest")
         self.refused(self.s3.put(key, b"186a1\r\n%s\r\n0\r\n\r\n" % bytes(100001),
@@ -69,6 +77,7 @@ class UnlinkedTest(S3Test):
         key = self.put_and_unlink(cluster, "/k")
         connection = self.held(key, b"slow")
         self.soon(lambda: cluster.put(key, "fast"), 201)
+        # The first upload gets its last byte. It finishes last, so its object wins.
         self.ok(connection.send(b"w").answer("PUT"))
         self.has(key, b"slow")
 
@@ -76,7 +85,7 @@ class UnlinkedTest(S3Test):
         cluster = self.store(volumes=2, replicas=2)
         key = self.put_and_unlink(cluster, "/k")
         connection = self.held(key, b"slow")
-        self.soon(lambda: cluster.request("UNLINK", key),
-                  404)  # It is 409 until the upload lets others go first.
+        # The key is busy until the paused upload lets other requests go first. It then still has no object.
+        self.soon(lambda: cluster.request("UNLINK", key), 404)
         self.ok(connection.send(b"w").answer("PUT"))
         self.has(key, b"slow")

@@ -1,4 +1,8 @@
-"""A volume server stores headers with an object, returns them, and passes them on to other volumes."""
+"""A volume server stores headers with an object, returns them, and passes them on to other volumes.
+
+The tests talk to the volume servers directly. A volume server keeps the headers in extended attributes of the
+object's file.
+"""
 import gzip
 import hashlib
 import os
@@ -17,6 +21,7 @@ SIZES = (20, 5000, 100 * 1000, 3000 * 1000)
 
 
 def path_of(name):
+    """Returns the path of the key /NAME on a volume server's first disk."""
     return "/sv00" + file_path("/" + name)
 
 
@@ -63,6 +68,7 @@ class FieldsTest(ClusterTest):
         for size in SIZES:
             value = os.urandom(size)
             url = self.put("C%d" % size, value, HEADERS)
+            # An empty PUT with Larder-Copy-From: MD5 URL makes the other volume server fetch the object.
             source = "%s %s" % (hashlib.md5(value).hexdigest(), url)
             copy_url = self.put("C%d" % size, b"",
                                 {"Larder-Copy-From": source, "Larder-Copy-Timeout": "60000"},
@@ -83,7 +89,7 @@ class FieldsTest(ClusterTest):
         return answer.body.decode()
 
     def test_oversized_and_unsupported_headers_are_refused(self):
-        half = "x" * 1100
+        half = "x" * 1100  # Two of these exceed the limit of 2,048 bytes.
         text = self.refused_put(431, "Cache-Control: " + half, "Content-Disposition: " + half)
         self.assertIn("2048", text)
         self.assertIn("aws-chunked", self.refused_put(501, "Content-Encoding: gzip,aws-chunked"))
@@ -98,6 +104,8 @@ class FieldsTest(ClusterTest):
         """An attribute may contain anything. The server sends only the valid headers that it knows."""
         url = self.put("Others", b"value", HEADERS)
         file = self.volume.dir + path_of("Others")
+        # Beside one valid header, the texts have a header that larder never stores, empty lines, a carriage
+        # return in a value, and a line without a colon.
         for text in (b"Set-Cookie: a=b\nCache-Control: no-store\n", b"\n\nCache-Control: no-store",
                      b"Expires: a\rX-Evil: 1\nCache-Control: no-store\nCache-Control"):
             os.setxattr(file, "user.larder.fields", text)
