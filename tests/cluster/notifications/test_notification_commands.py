@@ -1,4 +1,9 @@
-"""The `larder` command configures webhooks, shows their state, and waits for a leaving shard's events."""
+"""The `larder` command configures webhooks, shows their state, and waits for a leaving shard's events.
+
+A target is a named webhook in the master's --webhooks file, and a Receiver is the test's HTTP server behind
+it. A target's backlog is its queue of undelivered events. A shard is a master that has a part of the keys,
+and its own queues.
+"""
 import os
 import pathlib
 import re
@@ -38,7 +43,7 @@ class BucketAndStatus(ClusterTest):
     def test_rules_and_figures(self):
         cluster = self.cluster
 
-        # --notify takes a short list of target names.
+        # --notify takes up to 16 target names, or "off" alone. It ignores case, spaces and repetitions.
         too_many = ",".join(f"t{number}" for number in range(17))
         for text in ("", ",", "first,off", self.first.url, too_many):
             self.assertIn("--notify: ", self.run_bucket("--create", "--notify", text, exit_status=2).stderr)
@@ -121,6 +126,7 @@ class Server(ServerTest):
         self.assert_refused(machine, ["--webhooks", url, "disk"], "not a URL", status=2)
         write_targets(path, thumbs="ftp://127.0.0.1/hidden")
         self.assert_refused(machine, ["--webhooks", path, "disk"], "line 1: the URL must begin", status=2)
+        # The word "hidden" marks every URL and token that must not leak.
         for wrong in ("ENDPOINT_A=hidden", "ENABLE_A=maybe", "AUTH_TOKEN_A=hidden #1"):
             machine.env = [f"{MINIO}ENDPOINT_A={url}", MINIO + wrong]
             self.assert_refused(machine, ["disk"], MINIO + "ENDPOINT_A: ", status=2)
@@ -139,7 +145,8 @@ class Server(ServerTest):
             for name in ("cmdline", "environ"):
                 self.assertNotIn(b"hidden", pathlib.Path(f"/proc/{child}/{name}").read_bytes())
 
-        # Only the enabled targets exist, and each gets its own URL and token.
+        # Only the enabled targets exist, and each gets its own URL and token. The variable without a
+        # suffix defines the target "_".
         machine.run_larder("bucket", "photos", "--create", "--notify", "_,MY_APP")
         refusal = machine.run_larder("bucket", "photos", "--notify", "old", exit_status=1)
         self.assertIn("The targets are: _, my_app", refusal.stderr)
@@ -200,7 +207,7 @@ class LeavingShard(ShardsTest):
         self.assertEqual(command.wait(60 * SLOW * patience()), 1)
         self.assertIn("still sending its events", log.read_text())
 
-        # A second run finishes once the target accepts them.
+        # A second run finishes once the target accepts them. It names the shard by its number.
         command, log = self.start_blocked_removal(store, "2")
         receiver.status = 200
         self.assertEqual(command.wait(120 * SLOW * patience()), 0, log.read_text())

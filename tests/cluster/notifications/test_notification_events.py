@@ -1,4 +1,10 @@
-"""Which changes cause which events, and what an event contains."""
+"""Which changes cause which events, and what an event contains.
+
+notifying_store() starts a store whose bucket sends all events to `self.receiver`, the target "app".
+all_events() returns the bucket's events in order, once no more can arrive. It finds that out with writes to
+the bucket /probes. An event's sequencer is a number that rises with each change of its key. UNLINK hides an
+object without deleting its files.
+"""
 import os
 import time
 
@@ -80,17 +86,19 @@ class Events(NotificationTest):
 
         # Requests that change nothing cause none.
         self.expect(s3.put(bucket + "/parts", b"v", {"If-None-Match": "*"}), 412)
-        self.expect(s3.put(bucket + "/parts", b"v", {"Content-MD5": "A" * 22 + "=="}), 400)
+        self.expect(s3.put(bucket + "/parts", b"v", {"Content-MD5": "A" * 22 + "=="}), 400)  # a wrong MD5
         self.expect(s3.copy(bucket + "/missing", bucket + "/parts"), 404)
         if removal == DELETE:
             self.expect(s3.delete(bucket + "/missing"), 204)
             self.expect(cluster.delete(bucket + "/missing"), 404)
             self.soon(lambda: cluster.request("UNLINK", bucket + "/hidden"), 404)
+            # Copying the unlinked object onto its own key restores it, which is a change.
             undo = "from=%s/hidden&unlinked" % bucket
             response = self.soon(lambda: cluster.request("PUT", bucket + "/hidden", b"", query=undo), 201)
             self.expect_event(COPY, "hidden", response)
 
     def test_versions_and_lifecycle(self):
+        # For lifecycle rules, a day then lasts 100 ms. PAST expires objects at a date that has passed.
         cluster = self.notifying_store(*SHORT_DAY)
 
         # Without versioning, an expiry deletes the object.
@@ -108,6 +116,7 @@ class Events(NotificationTest):
         # The last two deletions make an older version current, which is no creation.
         for version in (first, marker, fourth):
             self.expect_event(DELETE, "k", self.s3.delete(key, versionId=version), version)
+        # That version is already gone, so this causes no event.
         self.expect(self.s3.delete(key, versionId=first), 204)
         self.assert_expected_events(cluster)
 
@@ -127,7 +136,7 @@ class Events(NotificationTest):
         self.versioning()
         key = self.bucket + "/0"
         tags = b"<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
-        for name in "00123456":
+        for name in "00123456":  # The object "0" gets two versions.
             self.expect_event(PUT, name, self.s3.put(self.bucket + "/" + name, b"v"))
         self.expect_event(JOIN, "parts", self.put_in_parts(self.bucket + "/parts", [PART, b"end"]))
 

@@ -23,6 +23,7 @@ def run_script(directory, *lines):
 
 class Page(NetworkTest):
     def test_set_up_a_webhook(self):
+        # The port, and the target's name, path and token below, are those in the page's commands.
         receiver, machine = Receiver(self, port=8080), self.machine()
         (*configure, restart), subscribe = procedures.steps(PAGE, "Set up a webhook")
         self.assertEqual(restart, "systemctl restart larder-server")

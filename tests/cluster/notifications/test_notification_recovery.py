@@ -1,4 +1,15 @@
-"""No event is lost when a master is killed or replaced, and a backup carries the queue."""
+"""No event is lost when a master is killed or replaced, and a backup carries the queue.
+
+A target is a named webhook in the master's --webhooks file, and a Receiver is the test's HTTP server behind
+it. notifying_store() starts a store whose bucket sends all events to `self.receiver`, the target "app".
+all_events() returns the bucket's events in order, once no more can arrive. A restored index is reconciled
+when `larder verify --repair` has compared it with the disks.
+
+Writers are clients that write and delete keys. more(N) allows N further changes, and returns when half are
+done, so that a kill interrupts them. check() compares the events with all changes that happened.
+fails_sometimes() refuses the first POST of every tenth event. cluster.writer() waits for a leader, and
+returns it.
+"""
 import shutil
 import time
 
@@ -86,6 +97,7 @@ class SeveralMasters(NotificationTest, MastersTest):
         follower.argv += ["--webhooks", other]
         follower.start()
 
+        # The leader's status reports the difference until the follower's file has the same targets.
         self.wait_problem(cluster.writer(), "--webhooks=app,more")
         write_targets(other, app=receiver)
         self.wait_problem(cluster.writer(), "options differ", is_reported=False)

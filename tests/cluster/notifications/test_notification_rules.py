@@ -1,4 +1,10 @@
-"""A bucket's notification rules: what they select, which ones are refused, and who may set them."""
+"""A bucket's notification rules: what they select, which ones are refused, and who may set them.
+
+A target is a named webhook in the master's --webhooks file, and a Receiver is the test's HTTP server behind
+it. rule() names a target, its events (by default, all) and its filters. notify() replaces the bucket's rules.
+notifying_store() starts a store whose bucket sends all events to `self.receiver`, the target "app".
+all_events() returns the bucket's events in order, once no more can arrive.
+"""
 from access import file_with
 from notifying import NotificationTest
 from receivers import Receiver, document, rule, targets_file
@@ -34,9 +40,11 @@ class Rules(NotificationTest):
         def selected(*target):
             return [(event.key[len(self.bucket) + 1:], event.record["s3"]["configurationId"])
                     for event in self.all_events(cluster.master, *target)]
+        # An event goes to a target only once, under the first rule that matches. Filters are case-sensitive,
+        # but a target's name is not.
         self.assertEqual(selected(), [("in/a.jpg", "photos"), ("in/a.JPG", "rest"), ("in/b &ü", "rest"),
                                       ("in/c.jpg", "rest"), ("in/c &ü", "rest")])
-        self.assertEqual(selected(other, "other"), [("in/c &ü", "odd")] * 2)
+        self.assertEqual(selected(other, "other"), [("in/c &ü", "odd")] * 2)  # The copy, and the delete.
         self.assertEqual(self.receiver.keys(self.bucket + "-2"), set())
 
     def test_wildcards(self):
@@ -84,7 +92,7 @@ class Rules(NotificationTest):
                 (kept.replace("arn:minio:sqs::app:webhook", receiver.url), 400, "InvalidArgument", "arn:"),
                 (kept.replace(":webhook", ":kafka"), 501, "NotImplemented", "only to webhooks"),
                 (rule("app", "s3:ObjectAccessed:*"), 501, "NotImplemented", "--event put,delete"),
-                (rule("app", infix="a"), 400, "InvalidArgument", "'prefix'"),
+                (rule("app", infix="a"), 400, "InvalidArgument", "'prefix'"),  # There is no such filter.
                 (rule("app", name="x" * 256), 400, "InvalidArgument", "255"),
                 ("".join(many) + kept, 400, "MalformedXML", "100"),
                 ("<QueueConfiguration/>", 400, "MalformedXML", "<Queue>"),

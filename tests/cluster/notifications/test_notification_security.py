@@ -1,4 +1,8 @@
-"""Webhooks verify certificates, carry nothing of the cluster's, and keep their URLs and tokens secret."""
+"""Webhooks verify certificates, carry nothing of the cluster's, and keep their URLs and tokens secret.
+
+A target is a named webhook in the master's --webhooks file, and a Receiver is the test's HTTP server behind
+it. wait_queue() waits until a target's queue has the given figures in the status.
+"""
 import os
 
 from access import Secret, basic, file_with
@@ -14,6 +18,8 @@ PATH, TOKEN = "/private-path?private-query", "private-token"
 
 class Security(ClusterTest):
     def test_a_secure_store(self):
+        # These are the store's CA, a CA among the system's certificates, and one that the master does not
+        # know.
         own, system, unknown = Authority(), Authority(), Authority()
         trusted = {"own": Receiver(self, 200, own.issue()), "system": Receiver(self, 200, system.issue()),
                    "plain": Receiver(self)}
@@ -40,6 +46,7 @@ class Security(ClusterTest):
                             "https://127.0.0.1:%d%s" % (s3_port, target), data=body)
             shown.append(str(self.expect(response, status).headers) + response.body.decode())
 
+        # A rule for the unknown target "other" is refused. The bucket then gets a rule for each target.
         s3(200, "/photos", b"")
         s3(400, "/photos?notification=", document(rule("other")))
         s3(200, "/photos?notification=", document(*map(rule, receivers)))

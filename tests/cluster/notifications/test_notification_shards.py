@@ -1,4 +1,13 @@
-"""A key's sequencer rises across an upgrade, and when the key moves between shards."""
+"""A key's sequencer rises across an upgrade, and when the key moves between shards.
+
+The sequencer is the number by which a receiver orders the events of a key. It comes from the index's sequence
+number, which counts its changes. A shard is a master that has a part of the keys, and its own index. A shard
+that receives keys must skip ahead, so that their sequencers still rise. A long skip is one that needs a
+special entry in a cluster's log, which releases before 1.2.0 cannot decode.
+
+join() adds a shard and remove() takes one away, and both wait until the keys have moved. writer() waits for a
+cluster's leader, and returns it. client.close() drops the test's connections to a master that has stopped.
+"""
 import base64
 import os
 import threading
@@ -14,6 +23,7 @@ from tool_cases import BackupTest
 from waiting import wait_for
 
 KEYS = ["/photos/%d" % number for number in range(12)]
+RELEASE_1_1, RELEASE_1_3 = "48906a19", "bcd1197c"  # These are commits.
 
 
 class SequencerTest(ShardsTest, BackupTest):
@@ -51,12 +61,13 @@ class SequencerTest(ShardsTest, BackupTest):
     def assert_rounds_in_order(self):
         events = self.receiver.wait(self.rounds * len(KEYS))
         events = sorted(events, key=lambda event: event.object["sequencer"])
+        # The sequencers have the same length, so their order as text is their order as numbers.
         self.assertEqual({len(event.object["sequencer"]) for event in events}, {16})
         for key in KEYS:
             self.assertEqual([event.object["size"] for event in events if event.key == key],
                              list(range(1, self.rounds + 1)))
 
-    def restart_as_older_release(self, master, release="48906a19"):
+    def restart_as_older_release(self, master, release=RELEASE_1_1):
         master.stop()
         self.cluster.client.close()
         master.argv = from_release(build_release(release), master.argv)
@@ -74,7 +85,7 @@ class Sequencers(SequencerTest):
 
     def test_deleted_keys_move_to_a_shard_with_a_slow_clock(self):
         self.cluster.join()
-        self.cluster.master.kill()  # This makes it skip a million numbers.
+        self.cluster.master.kill()  # After a crash, a master skips a million sequence numbers.
         self.cluster.client.close()
         self.cluster.start_master()
         self.cluster.wait_connected()
@@ -90,7 +101,7 @@ class Sequencers(SequencerTest):
         self.cluster.wait_settled()
         self.write_round()
 
-        # The sequencers still put each key's write, delete and second write in order.
+        # The sequencers still put each key's write, delete and second write in order. A delete has no size.
         events = sorted(self.receiver.wait(3 * len(KEYS)), key=lambda event: event.sequencer)
         for key in KEYS:
             self.assertEqual([event.object.get("size") for event in events if event.key == key], [1, None, 2])
@@ -150,7 +161,7 @@ class Sequencers(SequencerTest):
         shard = self.cluster.join()
 
         # The shard queues one round of events as the older release, and one as the current release.
-        for argv in (from_release(build_release("48906a19"), shard.argv), shard.argv):
+        for argv in (from_release(build_release(RELEASE_1_1), shard.argv), shard.argv):
             shard.stop()
             self.cluster.client.close()
             shard.argv = argv
@@ -169,7 +180,8 @@ class SeveralMasters(SequencerTest):
     layout = {"kind": Groups, "masters": 2, "etcds": 1}
 
     def join_rebuilt_shard(self):
-        """Its numbers are so high that the cluster needs a long skip."""
+        """Returns a stopped shard whose index was rebuilt. Its sequence numbers are then so high that the
+        cluster needs a long skip."""
         shard = self.cluster.join()
         self.cluster.lose_index(shard)
         self.cluster.run_larder("rebuild", "--db", shard.dir, "--join", self.cluster.master.url,
@@ -177,6 +189,8 @@ class SeveralMasters(SequencerTest):
         return shard
 
     def move_and_fail_over(self, shard):
+        """Starts the shard, moves its keys to the cluster, and changes the leader, with writes after each
+        step."""
         self.cluster.client.close()
         shard.start()
         self.cluster.wait_connected()
@@ -211,7 +225,7 @@ class SeveralMasters(SequencerTest):
         leader = self.cluster.writer()
         leader.stop()
         new = self.cluster.writer()
-        self.restart_as_older_release(leader, "bcd1197c")
+        self.restart_as_older_release(leader, RELEASE_1_3)
         new.stop()
         self.assertIs(self.cluster.writer(), leader)
         new.start()
@@ -222,6 +236,8 @@ class SeveralMasters(SequencerTest):
     def test_an_older_follower_is_not_stopped_by_a_long_skip(self):
         follower = self.cluster.followers()[0]
         self.restart_as_older_release(follower)
+        # Each master lists its abilities under this key in etcd. "skips" means that it can decode a long
+        # skip.
         key = base64_of(b"/larder/positions/" + follower.address.encode())
 
         def published_position():
@@ -229,5 +245,6 @@ class SeveralMasters(SequencerTest):
             return b"".join(base64.b64decode(entry["value"]) for entry in entries)
         wait_for("the follower has published its release", lambda: b"skips" not in published_position())
 
+        # The cluster cannot make the long skip, so only the delivery is checked, and not the order.
         self.move_and_fail_over(self.join_rebuilt_shard())
         self.wait_delivered()

@@ -1,4 +1,10 @@
-"""How soon an event arrives, and how fast a backlog drains. Only `make bench` uses a long one."""
+"""How soon an event arrives, and how fast a backlog drains.
+
+A backlog is a queue of undelivered events. notifying_store() starts a store whose bucket sends all events to
+`self.receiver`, the target "app". write_targets() replaces the file of targets, which the master reloads.
+wait_queue() waits until a target's queue has the given figures in the status. Only `make bench` sets
+ENFORCES_SPEED.
+"""
 import statistics
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -12,18 +18,20 @@ from waiting import wait_for
 
 UNSYNCED = ["--sync", "none"]
 BACKLOG = 100000 if ENFORCES_SPEED else 200
+RELEASE_1_1 = "48906a19"  # This is a commit.
 
 
 def cpu_seconds(server):
     """Returns the CPU time of a process, whose clock Linux derives from the PID."""
+    # This is the ID that clock_getcpuclockid(3) would return.
     return time.clock_gettime(~server.pid << 3 | 2)
 
 
 class Speed(NotificationTest):
     def measure_backlog(self, cluster, count):
         """Returns the master's CPU time per event, and the time from the first event to the last."""
-        wait_queue(cluster.master, "app",
-                   backlog=0)  # An event that has just arrived may still be in the queue.
+        # An event that has just arrived may still be in the queue.
+        wait_queue(cluster.master, "app", backlog=0)
 
         # Without its target, the queue fills.
         write_targets(self.targets)
@@ -79,7 +87,7 @@ class Speed(NotificationTest):
         cluster = self.notifying_store(*UNSYNCED, volume_options=UNSYNCED)
         current = earlier = cluster.master.argv[0]
         if ENFORCES_SPEED:
-            build = run_command(ROOT + "/tools/internal/build-commit.sh", "48906a19")
+            build = run_command(ROOT + "/tools/internal/build-commit.sh", RELEASE_1_1)
             earlier = build.stdout.strip() + "/larder-master"
 
         def seconds(program):

@@ -1,4 +1,14 @@
-"""Receivers that misbehave, the limits on a queue, and changes to the file of targets."""
+"""Receivers that misbehave, the limits on a queue, and changes to the file of targets.
+
+A target is a named webhook in the master's --webhooks file, and a Receiver is the test's HTTP server behind
+it. A Receiver's second argument is its HTTP status, or a function that chooses one. With HANG, it never
+responds, and with ENDLESS, it sends a 200 whose body never ends. notifying_store() starts a store whose
+bucket sends all events to `self.receiver`, the target "app".
+
+write_targets() replaces the file, which the master reloads. wait_queue() waits until a target's queue has the
+given figures in the status. The backlog is the number of undelivered events. An event's sequencer is a number
+that rises with each change of its key.
+"""
 import re
 import threading
 
@@ -24,6 +34,7 @@ class Targets(NotificationTest, ShardsTest):
         targets = {"good": good, "endless": endless, "redirecting": redirecting, "hanging": hanging,
                    "choosy": choosy, "closed": "http://127.0.0.1:%d/" % free_port()}
         cluster = self.store("--webhooks", targets_file(**targets), volumes=1)
+        # The endless receiver gets only the event of the key "00".
         self.notify(*(rule(name, prefix="00" if name == "endless" else "") for name in targets))
 
         # The good receiver gets every event.
@@ -70,10 +81,14 @@ class Targets(NotificationTest, ShardsTest):
         self.notify(rule("hanging"))
         for number in range(10):
             self.put(str(number))
-        hanging.wait(5)  # The pace falls, so up to seven timeouts follow each other.
+        # After a timeout, the master sends fewer POSTs at once, so up to seven timeouts follow each other.
+        # The test therefore waits in two steps.
+        hanging.wait(5)
         wait_queue(cluster.master, "hanging", backlog=0, delivered=10, dropped=0)
 
     def test_a_receiver_that_serves_one_connection_at_a_time(self):
+        """A connection that is kept alive blocks the others until their POSTs time out. After a timeout, the
+        master must ask for each connection to be closed."""
         is_queued = threading.Event()
         receiver = Receiver(self, lambda event: is_queued.wait(600) and 200, connections=1)
         self.store("--webhooks", targets_file(single=receiver), volumes=1)
@@ -88,6 +103,7 @@ class Targets(NotificationTest, ShardsTest):
     def test_many_refused_events_delay_no_other(self):
         cluster = self.notifying_store(*UNSYNCED, volume_options=UNSYNCED,
                                        status=lambda event: 400 if "/bad" in event.key else 200)
+        # The 1,100 refused events are more than the sender holds in memory.
         cluster.run_larder("bench", "--op", "put", "--size", "1", "--keys", "1100",
                            "--prefix", self.bucket + "/bad")
         self.put("good")
@@ -110,7 +126,7 @@ class Targets(NotificationTest, ShardsTest):
         limit, excess = 1100, 150  # The limit is more than the sender holds in memory.
         cluster = self.notifying_store("--webhook-backlog", str(limit), *UNSYNCED, volume_options=UNSYNCED)
         write_targets(self.targets)
-        wait_for_log(cluster.master, "webhooks-read", count=2)
+        wait_for_log(cluster.master, "webhooks-read", count=2)  # The first was at the start.
 
         # While the target is not configured, the queue stops growing at its limit.
         keys = ["%s/%04d" % (self.bucket, number) for number in range(limit + excess)]

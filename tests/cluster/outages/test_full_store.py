@@ -1,4 +1,9 @@
-"""Whatever frees space or protects data works on a full store."""
+"""Whatever frees space or protects data works on a full store.
+
+A disk counts as full if it has less free space than its --reserve, and writes then get 507. In LargeReserve,
+the bucket has object lock. put() stores a version of `self.object_key`, and returns its ID. patiently()
+repeats a request while it gets 503.
+"""
 import json
 import os
 
@@ -102,7 +107,7 @@ class SmallDisk(NetworkTest):
                     break
                 keys.append(key)
         disk = os.statvfs(store.seen(store / "disk"))
-        self.assertGreater(disk.f_bavail * disk.f_frsize, 16 << 20)
+        self.assertGreater(disk.f_bavail * disk.f_frsize, 16 << 20)  # The master's default --reserve.
 
         # Deletes still work, and make space for uploads.
         for key in keys:

@@ -1,4 +1,9 @@
-"""A client that follows a redirect late never reads a file that the master has not published."""
+"""A client that follows a redirect late never reads a file that the master has not published.
+
+The master redirects a GET to a file on a volume server. After a DELETE, the key's next object gets the same
+file name, so the redirect also names the object's MD5. A volume server treats a file with another MD5 as
+missing. It then redirects the client back to the master, or responds with 404 if it knows no master.
+"""
 from harness import ClusterTest, Raw, fetch
 from waiting import wait_for
 

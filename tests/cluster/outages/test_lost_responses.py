@@ -1,4 +1,9 @@
-"""A change whose response is lost is not sent again, because it could destroy a newer object."""
+"""A change whose response is lost is not sent again, because it could destroy a newer object.
+
+A LossyRelay stands in front of a master, and loses the first request that begins with a given text, or the
+response to that request. Its `count` is the number of such requests that it has seen. has() checks an
+object's content.
+"""
 import contextlib
 import socket
 import socketserver
@@ -92,6 +97,8 @@ class CommandTest(S3Test):
 
 
 class FailedDeleteTest(ClusterTest):
+    """With its only volume down, the master changes the index, but cannot confirm the change on the disk."""
+
     def test_a_delete_that_failed_after_taking_effect(self):
         cluster = self.new_cluster(volumes=1, subvolumes=1)
         self.expect(cluster.put("/folder/key", b"old"), 201)
@@ -129,6 +136,8 @@ class ClosedConnectionTest(ClusterTest):
     def test_a_change_avoids_a_connection_that_was_closed(self):
         authority = Authority()
         master = self.enterContext(LoopbackServer(ClosingMaster, authority.issue()))
+        # The command fails, and with it the test, if it sends a DELETE on a connection that is already
+        # closed.
         run_larder("rm", "--tls-ca", authority.cert, "-m", master.address, "a", "b", "c")
 
 
@@ -183,7 +192,7 @@ class ShardTest(Forwarding, ShardedS3Test):
         shard.start()
         store.wait_settled()
 
-        keys_of_shard = self.keys_at(2, [1, 2])
+        keys_of_shard = self.keys_at(2, [1, 2])  # Of the shards 1 and 2, the second owns these keys.
         self.check_delete(relay, next(keys_of_shard))
 
         # The same applies to a key in a DeleteObjects request.

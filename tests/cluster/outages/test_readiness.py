@@ -1,5 +1,7 @@
-"""Once a restarted master reports that it is ready, a write gets all its replicas. A write that arrives a
-moment earlier waits."""
+"""Once a restarted master reports that it is ready, a write gets all its replicas.
+
+A write that arrives a moment earlier waits, and is not refused.
+"""
 import os
 import threading
 import unittest
@@ -69,7 +71,8 @@ class ReadyTest(ClusterTest):
 @real_timeouts
 class MastersReadyTest(MastersTest):
     def test_first_start_and_others(self):
-        """A store accepts its first object only after it has claimed its disks."""
+        """A store accepts its first object only after it has claimed its disks, that is, recorded on each
+        disk that the disk belongs to this store."""
         cluster = self.new_masters(masters=1, etcds=1, volumes=3, start=False)
         for volume in cluster.volumes:
             volume.start()

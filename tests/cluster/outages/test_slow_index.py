@@ -1,4 +1,8 @@
-"""Once a master has seen that its index is on a slow disk, a cached key does not wait for that disk."""
+"""Once a master has seen that its index is on a slow disk, a cached key does not wait for that disk.
+
+SlowIndex delays the master's reads from its index by a number of milliseconds, and release() lets the waiting
+reads finish. A native GET or HEAD succeeds with a 302 to a volume server.
+"""
 import random
 from concurrent.futures import ThreadPoolExecutor
 
@@ -65,8 +69,10 @@ class SlowIndexTest(ClusterTest):
         self.expect(self.with_hanging_reads(s3.copy, KEYS[300], KEYS[350]), 200)
         self.expect(self.with_hanging_reads(s3.delete, KEYS[400]), 204)
         self.expect(self.with_hanging_reads(self.native_request, "DELETE", KEYS[450]), 204)
+        # Without --overwrite, the native API refuses to replace an object.
         self.expect(self.with_hanging_reads(self.native_request, "PUT", KEYS[500], b"new"), 403)
 
+        # The nine requests have really waited for the disk, with at least nine releases in all.
         self.assertGreater(self.disk.releases, 8)
         self.assertEqual(s3.get(KEYS[200]).body, b"new")
         self.expect(s3.get(KEYS[400]), 404)

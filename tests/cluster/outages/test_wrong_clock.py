@@ -1,4 +1,13 @@
-"""A wrong clock may delay expiry, but never destroys data, ends a lock, reorders writes or reuses an ID."""
+"""A wrong clock may delay expiry, but never destroys data, ends a lock, reorders writes or reuses an ID.
+
+clock.shift() sets how many seconds the clock of the servers under govern() is ahead of the real one. A master
+that distrusts its clock says so in its status, until the clock is right again or `larder confirm-clock`
+confirms it.
+
+In OneMaster, the bucket has object lock. put() stores a version of `self.object_key`, and returns its ID.
+is_locked() checks that a version cannot be deleted, and listed() returns a field of each version, newest
+first.
+"""
 import re
 import shutil
 import time
@@ -122,7 +131,7 @@ class OneMaster(LockTest, LifecycleTest):
         # The manual's procedure confirms the time, and the confirmation survives a crash.
         procedures.run(self.cluster, "tools/manual/larder-recovery.7.md",
                        "The master does not trust its clock")
-        self.cluster.run_larder("status")
+        self.cluster.run_larder("status")  # It must exit with 0.
         self.cluster.master.kill()
         self.cluster.start_master()
         self.assertEqual(self.clock_warning(), "")
@@ -148,7 +157,7 @@ class OneMaster(LockTest, LifecycleTest):
         self.assertGreater(newer, older)
 
     def test_a_clock_that_was_never_set(self):
-        self.start(DAY - time.time())
+        self.start(DAY - time.time())  # The clock shows 2 January 1970.
         self.wait_warning("1970")
 
         self.put()
@@ -180,6 +189,7 @@ class OneMaster(LockTest, LifecycleTest):
         self.rebuild(5 * YEAR)
         self.assert_kept(version)
 
+        # Even a confirmation does not help while the volume servers' clocks, which are right, disagree.
         self.cluster.run_larder("confirm-clock")
         self.wait_warning("volume servers' clocks")
         self.assert_kept(version)
@@ -240,7 +250,6 @@ class Followers(MastersTest):
         clock.govern(follower)
         clock.shift(-YEAR)
         follower.start()
-
 
         def warns():
             return "already reached" in str(cluster.admin("/admin/status", follower)["problems"])
