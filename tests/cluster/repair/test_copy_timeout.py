@@ -1,4 +1,8 @@
-"""A volume waits for the source of a copy for as long as the master's --voltimeout."""
+"""A volume waits for the source of a copy for as long as the master's --voltimeout.
+
+copy() and ask() send requests straight to `self.volume`, as its master would. The `Timeout` of copy() is the
+header in which a master passes on its --voltimeout, in milliseconds.
+"""
 import socket
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -20,7 +24,8 @@ class CopyTimeoutTest(VolumeTest):
         source, self.volume = sorted(store.volumes, key=lambda volume: volume.address not in holders)
         copy = self.key_on(store, self.volume)
 
-        # The source pauses for four seconds. The volume waits, so the master need not relay the bytes.
+        # The source pauses for longer than a volume's default of 3 seconds, but not for the 60 seconds of the
+        # harness's --voltimeout. The volume waits, so the master need not relay the bytes.
         source.pause()
         resuming = threading.Timer(4, source.resume)
         resuming.start()
@@ -57,5 +62,6 @@ class CopyTimeoutTest(VolumeTest):
             copying = pool.submit(self.copy, url, md5(DATA), path, Timeout="9" * 15)
             silent.settimeout(30 * SLOW)
             with silent.accept()[0]:
+                # The DELETE finds no file yet, but it cancels the copy, which then fails.
                 self.expect(self.ask("DELETE", path), 404)
                 self.expect(copying.result(), 400)

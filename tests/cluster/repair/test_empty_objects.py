@@ -5,6 +5,7 @@ from tool_cases import ToolTest
 class WithoutMd5(ToolTest):
     def test_an_empty_object_can_be_drained(self):
         store = self.new_cluster(volumes=1, master_options=["--no-md5sum", "--grace", "0s"])
+        # The native API accepts an empty object only with the header Larder-Empty.
         self.expect(store.put("/empty", b"", Larder_Empty="1"), 201)
         store.new_volume()
 

@@ -1,4 +1,10 @@
-"""Work that cannot succeed sends no requests until something changes, and then begins at once."""
+"""Work that cannot succeed sends no requests until something changes, and then begins at once.
+
+The janitor is the master's background job that works through the queue of keys to repair. A GET with the
+header Larder-Internal reads one particular replica. If that is corrupt, its volume server moves it to the
+quarantine folder and reports it to the master. files_of() returns a key's files, each with `volume` and
+`path`.
+"""
 import contextlib
 import os
 import pathlib
@@ -32,7 +38,9 @@ class FutileTest(CodedTest):
         return store
 
     def run_janitor_rounds(self, store):
-        """A refused acknowledgement wakes the janitor, which then offers every key again."""
+        """Causes three rounds, in each of which the janitor offers every queued key again.
+
+        Acknowledging the loss of /bell is refused because /bell is intact, but it wakes the janitor."""
         for _ in range(3):
             before = store.admin("/admin/status")["repair"]["rounds"]
             self.expect(fetch("POST", store.url + "/admin/acknowledge-loss?key=/bell"), 409)
@@ -59,12 +67,12 @@ class OfflineVolume(FutileTest):
             self.expect(store.put(key, "value"), 201)
         return store
 
-    def test_a_lost_volume(self):
+    def test_the_janitor_rests_until_a_lost_volume_is_replaced(self):
         store = self.filled_store("--down-after", "1s")
 
         # With one of three volumes lost, no key can be repaired.
         store.volumes[2].kill()
-        self.await_queue(store, len(KEYS) + 1)
+        self.await_queue(store, len(KEYS) + 1)  # The additional key is /bell.
         self.assert_comes_to_rest(store)
 
         # Deletes and overwrites do not keep the janitor busy either.
@@ -79,7 +87,8 @@ class OfflineVolume(FutileTest):
         self.await_queue(store, 0)
 
     def test_suspect_keys(self):
-        """The keys stay suspect, because one of their replicas cannot be checked."""
+        """A key is suspect if a replica may be missing or corrupt. These keys stay suspect, because their
+        replica on the offline volume cannot be checked."""
         store = self.filled_store()
         store.volumes[2].kill()
         wait_state(store, store.volumes[2], "down")
@@ -108,7 +117,9 @@ class OfflineVolume(FutileTest):
 
 class CorruptObjects(FutileTest):
     def put_corrupt_object(self, store, key, offsets, size=2 * MIB):
-        """A read finds the first corrupt replica. The others are left for the repair to find."""
+        """Stores an object, corrupts each replica at its entry in `offsets`, and returns the bytes and files.
+
+        A read finds the first corrupt replica. The others are left for the repair to find."""
         value = content(key, size)
         self.expect(store.put(key, value), 201)
         files = files_of(store, key)
@@ -134,7 +145,7 @@ class CorruptObjects(FutileTest):
             for key, value in values.items():
                 self.reads(store, key, value)
 
-    def test_replicas_that_verify_has_found_corrupt(self):
+    def test_replicas_that_verify_has_found_corrupt_are_repaired(self):
         """These files are not in quarantine, so no location is free for the result."""
         store = self.start_store(volumes=2)
         value = content("/key", 2 * MIB)
@@ -148,7 +159,7 @@ class CorruptObjects(FutileTest):
         for file in files_of(store, "/key"):
             self.assertTrue(pathlib.Path(file.path).read_bytes() == value)
 
-    def test_fragments_that_verify_has_found_corrupt(self):
+    def test_fragments_that_verify_has_found_corrupt_are_repaired(self):
         store = self.coded_store("2+1", volumes=3)
         value = self.put_coded(store, "/key", 4 * MIB)
         for file, offset in zip(files_of(store, "/key"), (7, MIB // 2, MIB), strict=True):
@@ -164,6 +175,7 @@ class CorruptObjects(FutileTest):
         # The same block is corrupt in all three replicas, so neither a repair nor a conversion can succeed.
         value, files = self.put_corrupt_object(store, "/lost", [MIB] * 3)
         store.run_larder("repair", "--wait", exit_status=1)
+        # REBALANCE asks for the conversion to erasure coding, which --erasure-pause has put off.
         store.request("REBALANCE", "/lost")
         store.run_larder("lost", "--acknowledge", "/lost")
         self.assert_comes_to_rest(store, b"sent_bytes_total", MIB // 2)

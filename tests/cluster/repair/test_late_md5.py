@@ -1,4 +1,13 @@
-"""CompleteMultipartUpload leaves the object's MD5 for later, and whatever shows that MD5 waits for it."""
+"""CompleteMultipartUpload leaves the object's MD5 for later, and whatever shows that MD5 waits for it.
+
+Until then the MD5 is "pending". The janitor, which is the master's background job, computes it unless a
+request needs it first.
+
+pending() stores a multipart object of PARTS, whose bytes are WHOLE and whose MD5 is MD5, and returns its key.
+postpone_md5s() opens a large upload, and the janitor leaves MD5s pending until that is closed. keep_busy()
+has the same effect for up to 15 seconds, also across a restart. work() returns a key's record without asking
+for the MD5, whereas store.record() asks for it. assert_finished() waits until every replica has the MD5.
+"""
 import shutil
 import time
 import unittest
@@ -34,7 +43,8 @@ class RequestTest(LateTest):
         def copy_natively(key):
             return store.request("PUT", key + "2", b"", query="from=" + key).headers["content-md5"]
 
-        def delete_if_match(key):
+        def refuse_conditional_delete(key):
+            """The response has no MD5, but its 412 proves that the master has compared the real MD5."""
             self.expect(store.request("DELETE", key, headers={"If-None-Match": etag(WHOLE)}), 412)
             return MD5
 
@@ -46,7 +56,7 @@ class RequestTest(LateTest):
             "list": lambda key: store.list(key, "list&sizes")["values"][0]["md5"],
             "copy": copy_natively,
             "s3-copy": copy_in_s3,
-            "condition": delete_if_match,
+            "condition": refuse_conditional_delete,
             "ls": lambda key: store.run_larder("ls", "--long", key).stdout,
         }
         for name, view in views.items():
@@ -93,7 +103,7 @@ class RequestTest(LateTest):
             self.assert_pending(store, waiting)
         self.assert_finished(store, waiting)
 
-    def test_overwrite_and_delete(self):
+    def test_an_overwrite_or_delete_cancels_the_pending_md5(self):
         store = self.store(volumes=2)
         unfinished = self.postpone_md5s(store)
 
@@ -223,16 +233,16 @@ class FollowerTest(LateTest, MastersTest):
     @no_stalls  # The test limits the duration of a request.
     def test_a_follower_asks_the_leader(self):
         store = self.new_masters(masters=2, etcds=1, volumes=1)
-        plain = store.writer()
+        without_s3 = store.writer()  # This is the leader at first.
         with_s3 = store.followers()[0]
 
         # Only the second master gets an S3 endpoint.
         with_s3.stop()
         with_s3.argv += ["--s3", str(free_port())]
         with_s3.start()
-        plain.stop()  # The master with the S3 endpoint becomes the plain.
+        without_s3.stop()  # The master with the S3 endpoint becomes the leader.
         wait_for("it accepts writes", lambda: endpoint_of(with_s3).put("/ready").status == 200)
-        plain.start()
+        without_s3.start()
         store.wait_master_ready()
 
         self.enter(with_s3)
@@ -241,7 +251,7 @@ class FollowerTest(LateTest, MastersTest):
 
         # A read at the follower gets the MD5 without waiting for the leader's janitor.
         began = time.monotonic()
-        self.assertEqual(store.get_at(plain, key, follow=False).headers["content-md5"], MD5)
+        self.assertEqual(store.get_at(without_s3, key, follow=False).headers["content-md5"], MD5)
         self.assertLess(time.monotonic() - began, 12, "the follower did not ask the leader at once")
 
 

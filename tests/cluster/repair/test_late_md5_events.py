@@ -1,4 +1,10 @@
-"""A pending MD5 is completed on every replica after a shard move, a change of leader or a drain."""
+"""A pending MD5 is completed on every replica after a shard move, a change of leader or a drain.
+
+CompleteMultipartUpload leaves an object's MD5 "pending". The janitor, which is the master's background job,
+computes it unless a request needs it first. pending() stores such an object, and returns its key. The janitor
+waits while the upload from postpone_md5s() is open, or for up to 15 seconds while keep_busy() sends requests.
+assert_intact() waits until the record and both files have the right MD5.
+"""
 import unittest
 
 from harness import free_port
@@ -41,7 +47,7 @@ class ShardMoveTest(EventTest, ShardsTest):
         self.assertIn(returning, store.own_keys(store.master))
         self.assert_pending_everywhere(store, returning)
 
-
+        # Nothing holds the janitor back any longer.
         busy.set()
         for upload in uploads:
             upload.close()

@@ -1,4 +1,7 @@
-"""Garbage is removed, and corruption is reported, even under awkward conditions."""
+"""Garbage is removed, and corruption is reported, even under awkward conditions.
+
+Garbage is a file that the master has listed for removal, such as the replica of an overwritten object.
+"""
 import base64
 import os
 import shutil
@@ -15,7 +18,8 @@ class LeftoverFiles(RebuildTest):
         store = self.store(volumes=1)
         key = self.plain_bucket("/plain") + "/k?k?k?"
 
-        # The key's base64 has a slash, so the old and the new naming give it different file names.
+        # A file is named after its key's base64. minikeyvalue's naming keeps a slash in it, and larder's
+        # naming replaces that with "_". This key thus has two possible paths.
         name = base64.b64encode(key.encode()).decode()
         self.assertIn("/", name)
 
@@ -45,6 +49,7 @@ class LeftoverFiles(RebuildTest):
         self.expect(store.put("/k", b"old"), 201)
         clock.shift(5 * YEAR)
         self.expect(store.put("/k", b"new"), 201)
+        # The clock is corrected. The removal must not wait for a time that is now five years away.
         clock.shift(0)
         wait_for("the old file is gone", lambda: len(files_of(store, "/k")) == 1)
 

@@ -1,4 +1,9 @@
-"""Files without extended attributes are verified against the MD5 in the index."""
+"""Files without extended attributes are verified against the MD5 in the index.
+
+A replica keeps its MD5, size and headers in extended attributes, which strip() removes as `cp -r` would.
+url_of() returns the URL of a file on its volume server. LARGE has 3 MiB, so it also has a file of block
+checksums, whereas SMALL has 20,000 bytes and no such file.
+"""
 import json
 import os
 import shutil
@@ -55,7 +60,7 @@ class ReplicasTest(AttributesTest):
         for name, data, method in (("small", SMALL, "GET"), ("large", LARGE, "GET"),
                                    ("empty", b"", "HEAD"), ("head", SMALL, "HEAD")):
             _, (path, *_) = self.put_without_attributes(self.cluster, name, data)
-            forget_checksums(self.cluster)
+            forget_checksums(self.cluster)  # This removes the files of block checksums.
 
             modified = os.stat(path).st_mtime_ns
             response = self.ok(fetch(method, url_of(self.cluster, path), follow=False))
@@ -119,17 +124,18 @@ class ReplicasTest(AttributesTest):
         store = self.cluster
         _, (path, *_) = self.put_without_attributes(store, "asked", SMALL)
         disk, _, name = path[len(store.volumes[0].dir) + 1:].partition("/")
+        # With this question, a volume server asks for the MD5 of a file that has no attributes.
         question = {"id": store.admin("/admin/health", store.volumes[0])["id"], "place": "/" + disk,
                     "path": name}
 
         cases = [
             # The change to the question, and the master's response.
             ({}, 200),
-            ({"place": "/sv09"}, 204),
-            ({"path": name + ".7"}, 204),
-            ({"id": "0" * 32}, 503),
+            ({"place": "/sv09"}, 204),  # The record has no replica on this disk.
+            ({"path": name + ".7"}, 204),  # The suffix names another generation (version) of the object.
+            ({"id": "0" * 32}, 503),  # No volume server has this identity.
             ({"id": ""}, 400),
-            ({"path": "x"}, 400),
+            ({"path": "x"}, 400),  # This is not the name of an object's file.
         ]
         for change, status in cases:
             body = json.dumps(question | change).encode()
@@ -176,6 +182,7 @@ class SingleReplicaTest(AttributesTest):
                 response = self.ok(fetch("GET", url_of(store, good)))
                 self.assertTrue(response.body == data)
                 self.assertEqual({name: response.headers.get(name) for name in HEADERS}, HEADERS)
+                # The volume sends the reader back to the master, or responds that it has no such file.
                 self.expect(fetch("GET", url_of(store, bad), follow=False), 302, 404)
 
     def test_a_restored_index_is_not_used(self):
@@ -209,7 +216,7 @@ class SingleReplicaTest(AttributesTest):
 
 
 class OtherStoresTest(AttributesTest):
-    def test_minikeyvalue(self):
+    def test_files_from_minikeyvalue_are_verified(self):
         store = S3Test.new_cluster(self, volumes=2, start=False)
 
         # Write the files and the index as minikeyvalue does. The last object has no MD5.
@@ -229,6 +236,7 @@ class OtherStoresTest(AttributesTest):
         flip_in_file(paths[b"/corrupt"][0], 5000)
         os.truncate(paths[b"/truncated"][0], 500)
         start(store)
+        # A master responds with 503 for a missing key while it doubts its index.
         wait_for("the master trusts its index", lambda: store.get("/absent").status == 404)
 
         # Readers get the right bytes, and the corrupt replicas are repaired.

@@ -1,4 +1,8 @@
-"""Objects whose pending MD5 keeps failing do not hold up the MD5s of other objects."""
+"""Objects whose pending MD5 keeps failing do not hold up the MD5s of other objects.
+
+CompleteMultipartUpload leaves an object's MD5 "pending". The janitor, which is the master's background job,
+computes it once the upload from postpone_md5s() has been closed.
+"""
 import os
 import unittest
 
@@ -7,14 +11,14 @@ from s3 import files_of
 
 
 class RetryTest(LateTest):
-    def test_many_failing_keys(self):
+    def test_an_md5_is_computed_after_many_failing_keys(self):
         store = self.store(volumes=1)
         unfinished = self.postpone_md5s(store)
         # There are more of these keys than the master has jobs, and the janitor reaches them first.
         for number in range(70):
             key = "%s/lost-%02d" % (self.bucket, number)
             self.put_in_parts(key, PARTS)
-            os.unlink(files_of(store, key)[0])
+            os.unlink(files_of(store, key)[0])  # Without its only file, the MD5 cannot be computed.
         key = self.pending(store, "the-last")
         unfinished.close()
         self.assert_finished(store, key, replicas=1)

@@ -30,7 +30,7 @@ class OneMaster(ClusterTest):
         self.assertEqual(answer.headers["location"], "%s/k?avoid=%s" % (store.url, place.replace(":", "%3A")))
         self.assertEqual(fetch("GET", url).body, b"value")
 
-    def test_a_disk_that_has_just_gone(self):
+    def test_a_reader_of_a_disk_that_has_just_gone_gets_another_replica(self):
         """The master has not noticed yet, so it may still send readers there."""
         store = self.new_cluster(volumes=2)
         self.expect(store.put("/k", "value"), 201)
@@ -47,10 +47,10 @@ class OneMaster(ClusterTest):
 
 
 class TwoMasters(MastersTest):
-    def test_the_first_master_is_frozen(self):
+    def test_the_redirect_avoids_a_frozen_master(self):
         store = self.new_masters(masters=2, volumes=2)
         frozen = store.followers()[0]
-        other = store.writer()
+        other = store.writer()  # This is the leader.
         for volume in store.volumes:
             volume.stop()
             volume.argv += ["--master", frozen.address + "," + other.address]

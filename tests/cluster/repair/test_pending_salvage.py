@@ -1,4 +1,10 @@
-"""An object that goes bad before its MD5 is known can be read, salvaged and repaired like any other."""
+"""An object that goes bad before its MD5 is known can be read, salvaged and repaired like any other.
+
+CompleteMultipartUpload leaves an object's MD5 "pending". The master does not compute it in the background
+while the upload `self.unfinished` is open. The object consists of PARTS, of 5 MiB and about 3 MiB. Its bytes
+are WHOLE, and its MD5 is MD5. A volume server moves a corrupt file to its quarantine folder, where the intact
+blocks remain usable.
+"""
 import glob
 import pathlib
 import shutil
@@ -11,7 +17,7 @@ from placed_parts import ON_ANY_EXT4, is_on_ext4, uploads_on
 from s3 import MIB, files_of, with_endpoint
 from waiting import wait_for
 
-BLOCK = 32 * 1024
+BLOCK = 32 * 1024  # Each block of this size has its own checksum.
 
 
 class PendingSalvage(LateTest):
@@ -44,6 +50,7 @@ class PendingSalvage(LateTest):
         self.cluster.master.kill()
 
     def assert_repaired(self):
+        """Lets the master compute the MD5, and checks that both replicas end up intact."""
         self.unfinished.close()
         self.assert_finished(self.cluster, self.key)
         self.cluster.run_larder("verify", "--deep")
@@ -75,7 +82,8 @@ class PendingSalvage(LateTest):
         upload = self.upload(self.key, PARTS[:1])
         self.ok(self.s3.put(self.key, PARTS[1], uploadId=upload, partNumber=2))
 
-        # A different part is corrupted on each volume.
+        # On ext4, a volume writes all parts of an upload into one file, "data". A different part is corrupted
+        # on each volume.
         for volume, offset in zip(self.cluster.volumes, (MIB, 6 * MIB)):
             [shared] = uploads_on(volume)
             flip_in_file(shared + "/data", offset)
@@ -86,6 +94,8 @@ class PendingSalvage(LateTest):
         self.assert_repaired()
 
     def test_a_vote_repairs_a_block_that_is_bad_everywhere(self):
+        """A vote compares the corrupt files byte by byte. Here they are corrupt at opposite ends of a
+        block."""
         paths = self.store_pending_object(replicas=2)
         self.stop_master()
         self.quarantine(paths[0], MIB)
@@ -97,6 +107,7 @@ class PendingSalvage(LateTest):
     def test_only_one_replica_has_the_md5(self):
         paths = self.store_pending_object(replicas=2)
         self.stop_master()
+        # Only the first volume server is told to compute the MD5.
         self.ok(fetch("POST", url_of(self.cluster, paths[0]), b"", {"Larder-MD5": "compute"}))
 
         for number, path in enumerate(paths):

@@ -1,4 +1,11 @@
-"""The intact blocks of corrupt files are used until the files have been replaced."""
+"""The intact blocks of corrupt files are used until the files have been replaced.
+
+A large file has a checksum for each BLOCK. A volume server that finds a bad block moves the file to its
+quarantine folder, from where it can still serve ("salvage") the other blocks. A code "K+M" stores an object
+as K data fragments and M parity fragments, of which any K suffice. files_of() returns the files outside the
+quarantine, with the fragments in order. Their labels are "replica", or "2of2+1" for the second fragment of
+2+1.
+"""
 import contextlib
 import glob
 import os
@@ -57,6 +64,7 @@ class SalvageTest(CodedTest):
         for position, places in offsets.items():
             for offset in places:
                 flip_in_file(files[position].path, offset)
+            # Reading a corrupt byte makes the volume server quarantine the file.
             fetch("GET", url_of(self.cluster, files[position].path), None,
                   {"Larder-Internal": "1", "Range": f"bytes={places[0]}-{places[0]}"})
         wait_for("the files are in the quarantine", lambda: len(self.quarantined()) == len(offsets))
@@ -96,6 +104,7 @@ class SalvageTest(CodedTest):
         os.unlink(path)
 
     def await_repair(self, labels):
+        """Waits until the files equal `self.intact` and have these labels, and then verifies the store."""
         intact = list(map(md5, self.intact))
         wait_for("the files are intact again", lambda: self.file_md5s() == intact, every=0.2)
         wait_labels(self.cluster, self.key, labels)
@@ -134,6 +143,7 @@ class Fragments(SalvageTest):
         os.unlink(lost.path)
         store.start_master()
         self.assert_only_a_block_is_lost(5)
+        # The first fragment stays in the quarantine and the third was removed, so only the second is left.
         self.assertEqual([file.label for file in files_of(store, self.key)], ["2of2+1"])
 
     def test_the_command_finds_ranges_at_the_ends_of_fragments(self):
@@ -144,9 +154,12 @@ class Fragments(SalvageTest):
         self.corrupt_and_stop_master({0: [0, BLOCK, WIDTH - 1], 1: [3 * BLOCK, WIDTH - 2]})
         os.unlink(lost.path)
         store.start_master()
+        # The parity is gone, so every corrupt block is lost. The second fragment begins at WIDTH. A
+        # fragment's last block has 5 bytes, and the object is one byte shorter than both fragments.
         self.assert_salvaged((0, 2 * BLOCK), (WIDTH - 5, WIDTH), (WIDTH + 3 * BLOCK, WIDTH + 4 * BLOCK),
                              (2 * WIDTH - 5, 2 * WIDTH - 1))
 
+        # The command needs an output file, and a key that exists.
         store.run_larder("get", "--salvage", self.key, exit_status=2)
         finished = store.run_larder("get", "--salvage", "/absent", store.path("file"), exit_status=FAILURE)
         self.assertIn("does not exist", finished.stderr)
@@ -169,7 +182,8 @@ class Fragments(SalvageTest):
         self.expect(store.get(self.key), 404)
         self.assertEqual(files_of(store, self.key), [])
 
-        # The name is used again, and the new object loses too many fragments.
+        # The name is used again, and the new object loses too many fragments after REBALANCE has converted
+        # it. The old object's quarantined fragments must not be used instead.
         self.expect(store.put(self.key, content("other", len(self.value))), 201)
         store.request("REBALANCE", self.key)
         wait_labels(store, self.key, labels_of("2+1"))
@@ -240,7 +254,7 @@ class Replicas(SalvageTest):
 
         self.corrupt_and_stop_master({0: [0]})
         full.stop()
-        full.argv += ["--reserve", "1000T"]
+        full.argv += ["--reserve", "1000T"]  # No disk has this much free space, so the volume is full.
         full.start()
         store.start_master(ready=False)
 
@@ -290,7 +304,10 @@ class Replicas(SalvageTest):
 
 
 class Votes(SalvageTest):
-    """Files without block checksums are compared with each other."""
+    """Files without block checksums are compared with each other. Only a file above 1 MiB has checksums.
+
+    For each byte, every replica or group of K fragments casts a "ballot", and two equal ballots win.
+    Otherwise the repair tries the candidates in turn, until the MD5 is right."""
 
     def restart_volumes(self, change):
         """Calls change() with the .larder directory of each stopped volume, and starts all servers."""
@@ -350,17 +367,21 @@ class Votes(SalvageTest):
 
     def test_a_wrong_majority_reaches_nobody(self):
         store = self.store_replicas(size=100)
+        # All replicas agree on the same wrong byte, so only the MD5 can reject the result.
         self.corrupt_and_stop_master(dict.fromkeys(range(3), [5]))
         store.start_master()
 
         wait_for_log(store.master, "expected MD5")
         self.expect(self.s3.get(self.key), 500, 503)
         self.assertEqual(files_of(store, self.key), [])
+        # The volume server sends unverified bytes only to other servers, which add Larder-Internal.
         self.expect(fetch("GET", f"{self.urls[0]}?salvage=100&md5={md5(self.value)}&unverified", None,
                           {"Range": "bytes=0-"}), 404)
 
     def test_checksums_follow_their_file_after_a_crash(self):
         def undo_their_move(folder):
+            """Moves quarantine/.HASH.checksums back to checksums/H/HASH, as if a crash had prevented the
+            move."""
             for path in folder.glob("quarantine/.*.checksums"):
                 original = folder / "checksums" / path.name[1] / path.stem[1:]
                 path.rename(original)

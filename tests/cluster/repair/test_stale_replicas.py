@@ -17,7 +17,7 @@ class StaleReplicaTest(BackupTest):
             return states.count("down") == 3 - up and "unknown" not in states
         wait_for("%d volumes are up" % up, settled)
 
-    def test_only_a_rolled_back_volume_is_up(self):
+    def test_a_rolled_back_volume_serves_only_unchanged_keys(self):
         store = self.new_cluster(volumes=3, subvolumes=1)
         first = store.volumes[0]
         for key in "/changed", "/same":
@@ -34,6 +34,8 @@ class StaleReplicaTest(BackupTest):
         store.wait_idle()
         self.soon(lambda: store.put("/changed", "new"), 201)
         store.wait_idle()
+        # A disk's write stamp rises with each write. Once the index has the current stamps, the master can
+        # recognize an older copy of the disk.
         replicas.wait_recorded(store, [store.master])
 
         # All volumes stop, and only the first returns, with the older copy of its disk.
@@ -54,7 +56,8 @@ class StaleReplicaTest(BackupTest):
             sweep = store.admin("/admin/status")["sweep"]
             return sweep["finished"] and not sweep["running"]
 
-        # The changed key is unavailable before and after the sweep.
+        # The changed key is unavailable before and after the sweep, which is the master's scan of its index
+        # for keys that need repair.
         check_reads()
         wait_for("the sweep has ended", swept)
         check_reads()
@@ -73,6 +76,7 @@ class StaleReplicaTest(BackupTest):
         check_reads()
 
     def test_a_restored_index_sees_tombstones(self):
+        """A tombstone on a volume records that a key was deleted, until all its replicas are gone."""
         for subvolumes in 1, 2:
             store = self.new_cluster(volumes=3, subvolumes=subvolumes)
             for key in "/deleted", "/kept":

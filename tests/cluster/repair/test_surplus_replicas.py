@@ -19,11 +19,12 @@ class SurplusTest(ClusterTest):
         for volume in volumes:
             wait_state(store, volume, "up")
 
-    def test_copy_that_was_not_seen(self):
+    def test_a_surplus_replica_is_removed_when_the_offline_volume_returns(self):
         """The repair makes two replicas while a third volume is offline, so it cannot know yet that the
         fourth replica is not needed."""
         store = self.new_cluster(volumes=4, replicas=3, master_options=["--grace", "0s"])
         key = "/surplus"
+        # These are the key's locations in order of preference, so the fourth is only a substitute.
         places = placement(key, store.names())
         first, second, third, fourth = (store.volume_of(place) for place in places)
 

@@ -1,4 +1,8 @@
-"""The audit takes back a file that is an object's last one, and a reader follows an object that moves."""
+"""The audit takes back a file that is an object's last one, and a reader follows an object that moves.
+
+The audit compares the index with the files on the disks, and `larder scrub` runs it. To take a file back is
+to list it in its object's record again.
+"""
 import os
 import shutil
 
@@ -11,7 +15,7 @@ from waiting import wait_for
 class TakenBack(HealingTest):
     def test_files_that_were_copied_from_a_given_up_disk(self):
         store = self.new_cluster(volumes=1, subvolumes=1)
-        values = self.fill(store)
+        values = self.fill(store)  # This stores 20 objects, and returns their bytes by key.
         [old] = store.volumes
         for key in "/deleted", "/replaced":
             self.expect(store.put(key, "old"), 201)
@@ -39,7 +43,7 @@ class TakenBack(HealingTest):
         for key, value in values.items():
             self.assertEqual(self.expect(store.get(key), 200).body, value)
         self.expect(store.get("/deleted"), 404)
-        self.expect(store.get("/replaced"), 503)
+        self.expect(store.get("/replaced"), 503)  # The new object is lost, and the old file is no substitute.
 
     def test_a_relayed_download_outlasts_its_volume(self):
         store = self.new_cluster(volumes=1, subvolumes=1)
@@ -48,6 +52,7 @@ class TakenBack(HealingTest):
         self.expect(store.put("/large", value), 201)
         with Raw(store.port, 60 * SLOW, rcvbuf=65536) as download:
             download.send(b"GET /large?relay HTTP/1.1\r\nHost: larder\r\n\r\n")
+            # The client reads one byte and keeps it for answer(). Its small buffer then stalls the download.
             download.buffer = download.sock.recv(1)
 
             # While the download stalls, the object moves to another volume, and the first volume dies.

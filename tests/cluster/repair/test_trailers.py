@@ -1,4 +1,8 @@
-"""The master computes the MD5 of a streamed object, and sends it to the volumes in a trailer."""
+"""The master computes the MD5 of a streamed object, and sends it to the volumes in a trailer.
+
+The trailer is 72 hex digits after the object: 32 for the MD5, 32 for a digest of the object's blocks, and 8
+for the CRC32C of those 64. With "Larder-Trailer: md5,checksum", an S3 checksum adds 128 bytes.
+"""
 import hashlib
 import random
 import unittest
@@ -16,7 +20,8 @@ class TrailerTest(ClusterTest):
                                  master_options=["--min-replicas", "3"])
         rng = random.Random(1)
 
-        # The trailer lies before, across and after the ends of the rings and chunks.
+        # The master streams an object above 64 KiB through a ring buffer of up to 512 KiB. With these sizes,
+        # the trailer lies before, across and after the ends of the rings and chunks.
         for size in (65537, MIB // 4 - 10, MIB // 2, MIB - 10, MIB, MIB + 1, MAX_VALUE):
             with self.subTest(size=size):
                 key = "/sizes/%d" % size
@@ -34,6 +39,7 @@ class TrailerTest(ClusterTest):
         # A volume refuses each of these malformed uploads, and stores nothing.
         url = "http://" + placement("/direct", store.names())[0] + file_path("/direct")
         data = rng.randbytes(100000)
+        # These fields have the right MD5, but a wrong digest of the blocks.
         fields = hashlib.md5(data).hexdigest().encode() + b"0" * 32
         cases = [
             # The name, the Larder-Trailer header, the body, and the expected status.

@@ -1,4 +1,9 @@
-"""A truncated replica without attributes never makes the intact ones look corrupt."""
+"""A truncated replica without attributes never makes the intact ones look corrupt.
+
+minikeyvalue's files have no extended attributes with their size and MD5, and its index has no sizes. url_of()
+returns the URL of a file on its volume server. A HEAD with ?relay makes the master ask a volume server
+itself.
+"""
 import os
 
 import minikeyvalue
@@ -35,6 +40,7 @@ class TruncatedTest(S3Test):
 
     def start_imported(self, store):
         start(store)
+        # A master responds with 503 for a missing key while it doubts its index.
         wait_for("the master trusts its index", lambda: store.get("/absent").status == 404)
 
     def test_verify_and_stat_blame_no_replica_without_an_md5(self):
@@ -60,6 +66,8 @@ class TruncatedTest(S3Test):
     def test_an_unverified_size_is_not_recorded(self):
         store, _, paths = self.imported_store(LARGE)
         self.start_imported(store)
+        # The master may learn a size from this request, but must not record it. The intact replica then still
+        # reports its own size, and flags it as unverified because the index has no size.
         self.ok(fetch("HEAD", store.url + KEY.decode() + "?relay"))
         response = self.ok(fetch("HEAD", url_of(store, paths[1]), follow=False))
         self.assertEqual(response.headers["content-length"], str(len(LARGE)))

@@ -15,6 +15,8 @@ class UnderReplication(ClusterTest):
 
         def counted():
             census = store.admin("/admin/status")["census"]
+            # The census counts the keys that have too few replicas in "below", and the keys with N available
+            # replicas in copies[N].
             return census["below"] == 1 and census["copies"][8:] == [1, 0]
         wait_for("the key counts as under-replicated", counted, every=0.1)
 
@@ -25,7 +27,8 @@ class UnderReplication(ClusterTest):
         store.wait_master_ready()
         self.soon(lambda: store.request("PUT", "/k", b"v", basic(ROOT)), 201)
 
-        # The listing omits what only an admin may know, instead of guessing it.
+        # The listing omits what only an admin may know, instead of guessing it. "few" says whether the key is
+        # under-replicated, and "generation" is the number of the object's version.
         for (access_key, secret_key), expected in (ROOT, (False, 0)), (READER, (None, None)):
             variables = {"LARDER_ACCESS_KEY": access_key, "LARDER_SECRET_KEY": secret_key}
             (entry,) = store.run_larder("ls", "--json", variables=variables).json()["keys"]

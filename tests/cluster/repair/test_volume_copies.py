@@ -16,7 +16,7 @@ from s3_stores import ShardedS3Test
 from waiting import wait_for, wait_for_log
 
 DATA = random.Random(3).randbytes(3 * MIB + 77)
-FALLBACK = "event=copy-through-master"
+FALLBACK = "event=copy-through-master"  # The master logs this when it relays the bytes of a copy.
 
 
 def read(path):
@@ -72,7 +72,7 @@ class LocalTest(CopyTest):
             answer = self.ok(self.s3.copy(source, copy))
         self.assertLess(traffic(store, "sent") - sent, MIB // 2)
 
-        # The copy is complete, and its files are no hard links.
+        # The copy is complete. None of the six files (three replicas of each object) is a hard link.
         self.assertEqual(text(answer, "ETag"), etag(DATA))
         self.has(copy, DATA, fields)
         self.expect_replicas(store, copy)
@@ -118,7 +118,7 @@ class LocalTest(CopyTest):
         store = self.cluster
         source = self.put_source()
         copy = self.put_source(b"hidden", name="copy")
-        self.expect(store.request("UNLINK", copy), 204)
+        self.expect(store.request("UNLINK", copy), 204)  # This soft delete leaves the files on the disks.
         self.ok(self.s3.copy(source, copy))
         self.has(copy, DATA)
         self.assertEqual(len(store.places_with(copy)), 3)
@@ -130,7 +130,7 @@ class LocalTest(CopyTest):
         copy = self.bucket + "/copy"
         other = DATA[::-1]
 
-        blocker = self.held(copy, b"unfinished")
+        blocker = self.held(copy, b"unfinished")  # This open upload locks the key of the copy.
         with self.s3.begin("PUT", copy, b"", {"x-amz-copy-source": source}) as connection:
             self.expect(self.s3.delete(source), 204)
             self.put_source(other)
@@ -170,7 +170,7 @@ class LocalTest(CopyTest):
 
 
 class RemoteTest(CopyTest):
-    """Most candidates have no replica of the source."""
+    """With two replicas on four volumes, a volume that stores a copy often has no replica of the source."""
     SHARED = True
 
     @classmethod
@@ -196,6 +196,7 @@ class RemoteTest(CopyTest):
         # Some of the bytes came from other volumes.
         self.assertGreater(traffic(store, "sent") - sent, len(DATA))
         store.wait_idle()
+        # Each of the five copies has two replicas.
         self.assertEqual([read(path) == DATA for path in files_of(store, self.bucket + "/copy")], [True] * 10)
 
     def test_ranges_become_parts(self):
@@ -245,6 +246,7 @@ class FallbackTest(CopyTest):
 class ShardTest(ShardedS3Test, CopyTest):
     def test_a_source_on_another_shard(self):
         store = self.sharded(2)
+        # Of the shards 1 and 2, the second owns the source and the first owns the copy.
         source, copy = next(self.keys_at(2, [1, 2])), next(self.keys_at(1, [1, 2]))
         self.ok(self.s3.put(source, DATA))
         with self.assert_not_relayed(store):
