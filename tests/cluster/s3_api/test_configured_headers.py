@@ -1,6 +1,10 @@
 """Some clients send the headers of their configuration, such as an SSE-C key or a lock, with every request.
 
 The store accepts those headers, but they neither gain a permission nor lose a lock.
+
+Each test has a bucket with object lock. keyed() returns the three headers of an SSE-C key, or with `source`
+those for the source of a copy. put() stores b"value" as `object_key`. EARLY and LATE are dates in the future.
+With `expires`, a request is presigned.
 """
 from access import file_with
 from client_keys import OTHER_KEY, blocking, keyed
@@ -36,6 +40,7 @@ class ConfiguredHeaders(LockTest):
         s3 = self.s3
         for name in "a", "b":
             self.ok(s3.put(f"{self.bucket}/{name}", b"", keyed()))
+        # From here on, the bucket refuses uploads with an SSE-C key. It still accepts listings and deletes.
         self.ok(s3.put(self.bucket, blocking(b"SSE-C"), keyed(), encryption=""))
         self.assertEqual(texts(self.ok(s3.get(self.bucket, keyed())), "Contents/Key"), ["a", "b", "k"])
 
@@ -48,11 +53,13 @@ class ConfiguredHeaders(LockTest):
         only_copies = statement("s3:*", "*", Condition={"StringLike": {"s3:x-amz-copy-source": "*/k"}})
         session = Session.of(self.s3, Policy=policy(only_copies))
         self.ok(session.copy(self.object_key, self.object_key + "2", keyed(source=True)))
+        # These operations ignore x-amz-copy-source, so the header must not satisfy the condition.
         self.denied(session.post(self.object_key, None, {"x-amz-copy-source": self.object_key}, uploads=""))
         self.denied(session.delete(self.object_key, {"x-amz-copy-source": self.object_key}))
 
     def test_a_lock_may_be_repeated_but_not_added(self):
         s3, key, lock = self.s3, self.object_key, {MODE: "GOVERNANCE", UNTIL: EARLY}
+        # This upload began without a lock, so its completion cannot add one.
         self.refused(s3.complete(key, self.upload(key, [b"v"]), [b"v"], lock), 400, "InvalidRequest")
 
         upload = self.upload(key, fields=lock)
@@ -71,15 +78,20 @@ class ConfiguredHeaders(LockTest):
         self.ok(self.send_unsigned(key, "PUT", b"new", algorithm, expires=600))
 
         # No other mixture of signed and unsigned headers is accepted.
-        for unsigned, signed, expires in ((key, {}, 600), (key | algorithm, {}, 600),
-                                          (key, {ALGORITHM: ""}, 600), (key, algorithm, None),
+        for unsigned, signed, expires in ((key, {}, 600),  # The algorithm is missing.
+                                          (key | algorithm, {}, 600),  # The algorithm is unsigned too.
+                                          (key, {ALGORITHM: ""}, 600),  # The signed algorithm is empty.
+                                          (key, algorithm, None),  # The request is not presigned.
+                                          # In these two, other headers are unsigned too.
                                           (key | {"x-amz-acl": "public-read"}, algorithm, 600),
                                           (key | keyed(source=True), algorithm, 600)):
             self.denied(self.send_unsigned(unsigned, "PUT", b"other", signed, expires=expires))
+        # An unsigned key cannot replace a key in the signed query. The query may have the algorithm alone.
         self.expect(self.send_unsigned(key, "PUT", b"other", expires=600, **keyed()), 400, 403)
         self.assertEqual(self.ok(self.send_unsigned(key, "GET", expires=600, **algorithm)).body, b"new")
 
     def test_a_copy_onto_itself(self):
+        """Such a copy must change something. These headers count as a change, unless they are empty."""
         metadata = {"content-type": "text/odd", "x-amz-meta-colour": "blue"}
         self.put(metadata)
         for name, value in ("x-amz-storage-class", "STANDARD_IA"), ("x-amz-server-side-encryption", "AES256"):
@@ -97,4 +109,5 @@ class ConfiguredHeaders(LockTest):
         self.assertEqual(text(self.ok(s3.get(key, annotation="", versionId=version)), "AnnotationCount"), "0")
         self.refused(s3.get(key + "2", annotation=""), 404, "NoSuchKey")
         self.denied(endpoint_of(self.cluster.master).get(key, annotation=""))
+        # With a value, the parameter is ignored, and the request is an ordinary download.
         self.assertEqual(self.ok(s3.get(key, annotation="7")).body, b"value")

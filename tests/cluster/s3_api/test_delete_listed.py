@@ -49,6 +49,7 @@ class OneMaster(DeletionTest):
         enabled = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
         self.ok(self.s3.put(self.bucket, enabled, versioning=""))
         self.assert_only_matching_entries_delete(key)
+        # The deletes have only added delete markers, so each PUT has left a version.
         self.assertEqual(len(texts(self.s3.get(self.bucket, versions=""), "Version")), 1 + len(MATCHING))
 
         # An entry with a version is compared with that version, and not with the current one.
@@ -63,4 +64,5 @@ class OneMaster(DeletionTest):
 class SeveralShards(DeletionTest, ShardedS3Test):
     def test_on_another_shard(self):
         self.sharded(2)
+        # The key belongs to shard 2, but the requests go to shard 1.
         self.assert_only_matching_entries_delete(next(self.keys_at(2, [1, 2])))

@@ -1,5 +1,10 @@
 """A follower usually deposits a large upload: it sends the body straight to the volume servers. It forwards
-the body to the leader instead whenever a deposit might fail or break a promise."""
+the body to the leader instead whenever a deposit might fail or break a promise.
+
+The leader later has a deposit adopted as the object, or discarded. counting() checks how many uploads in its
+block had each outcome, so without arguments it proves that nothing was deposited. `self.s3` is a client of
+the follower. held() sends a PUT except for its last byte, and finish() completes it.
+"""
 import http11
 from depositing import BODY, SECRET, DepositTest, SecretMasters, temporary_files
 from harness import start_together
@@ -22,7 +27,7 @@ class Fallbacks(DepositTest):
             self.ok(self.s3.put(key, BODY))
         self.has(key, BODY)
 
-    def test_no_cluster_secret(self):
+    def test_an_upload_is_forwarded_without_a_cluster_secret(self):
         self.cluster_class = S3Masters
         self.use(self.new_masters(volumes=1))
         self.assert_put_is_forwarded(self.object_key)
@@ -37,7 +42,8 @@ class Fallbacks(DepositTest):
         moved = [key for key in uploads if self.cluster.owner(key) is shard]
         self.assertTrue(0 < len(moved) < len(uploads))
 
-        # The uploads of keys that now belong to the new shard fail, and leave nothing behind.
+        # The uploads of keys that now belong to the new shard fail, and leave nothing behind. With several
+        # shards, later uploads are forwarded for every key.
         for key, connection in uploads.items():
             with self.counting(adopted=key not in moved, discarded=key in moved):
                 self.expect(self.finish(connection), 503 if key in moved else 200)
@@ -45,13 +51,13 @@ class Fallbacks(DepositTest):
             self.assert_put_is_forwarded(key)
 
     @no_stalls
-    def test_the_retry_after_a_failed_deposit(self):
+    def test_the_retry_after_a_failed_deposit_is_forwarded(self):
         self.use(self.new_masters(volumes=1))
         self.await_deposits()
         [volume] = self.cluster.volumes
 
         # The volume server restarts, and so loses the deposit before the leader can adopt it.
-        connection = self.deposit_only(self.object_key)
+        connection = self.deposit_only(self.object_key)  # This leaves the leader paused.
         volume.stop()
         self.assertEqual(temporary_files([volume]), [])
         volume.start()
@@ -67,6 +73,7 @@ class Fallbacks(DepositTest):
         cluster = self.new_masters(replicas=2, start=False)
         for volume, zone in zip(cluster.volumes, "aab"):
             volume.argv += ["--zone", zone]
+        # Only the follower gives up on a paused volume quickly. The leader waits for 60 seconds.
         cluster.masters[1].argv += ["--voltimeout=500ms"]
         start_together(cluster.volumes)
         cluster.start_master()

@@ -2,6 +2,9 @@
 
 Such an upload is a deposit. The follower sends the leader a receipt, and the leader then has the deposit
 adopted as the object, or discarded. counting() checks how many uploads had each outcome.
+
+`self.s3` is a client of the follower, and BODY has the smallest size that is deposited. held() sends a PUT
+except for its last byte, and finish() completes it. await_deposits() uploads until an upload is deposited.
 """
 import hashlib
 import json
@@ -135,11 +138,12 @@ class Uploads(DepositTest):
             self.ok(self.s3.put(self.object_key, BODY + b"2", {"If-Match": etag(BODY)}))
         self.has(self.object_key, BODY + b"2")
 
-    def test_a_quota_with_space(self):
+    def test_uploads_are_deposited_under_a_quota_with_space(self):
         self.set_quota(100 * MIB)
         self.await_deposits()
 
     def test_over_an_unlinked_key(self):
+        """UNLINK is a soft delete, which hides the object but leaves its files on the disks."""
         self.ok(self.s3.put(self.object_key, b"hidden"))
         self.soon(lambda: self.cluster.request("UNLINK", self.object_key), 204)
         with self.counting(adopted=1):
@@ -237,10 +241,12 @@ class Uploads(DepositTest):
     def upload_across_expiry(self, seconds):
         """Returns the statuses of uploads whose signature, session or retention expires during the body."""
         end = int(time.time()) + seconds
+        # A session's token has its format (1), the time at which it ends, and its parent's access key.
         session = forge(self.s3.port, ROOT[1], f"1 {end} root\n")
         lock = {MODE: "GOVERNANCE", UNTIL: time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(end))}
         connections = [self.s3.begin("PUT", "/locked/url", BODY, expires=seconds),
                        session.begin("PUT", "/locked/session", BODY),
+                       # A signature's date may be 900 seconds old, so this one expires at `end` too.
                        S3(self.s3.port, ROOT, skew=seconds - 900).begin("PUT", "/locked/date", BODY),
                        self.s3.begin("PUT", "/locked/retention", BODY, lock)]
         wait_for("all of them have expired", lambda: time.time() > end + 2)
@@ -260,6 +266,7 @@ class Uploads(DepositTest):
 
     def test_receipts_that_no_follower_sent(self):
         def send(receipt, signed=True, method="PUT"):
+            """Sends the leader a receipt as a follower would, with "S3-" before each header of the client."""
             path, headers = "/admin/deposited" + self.object_key, {"Larder-Receipt": receipt}
             if signed:
                 headers.update(SECRET.sign(method, self.leader.address, path, headers))
@@ -270,6 +277,7 @@ class Uploads(DepositTest):
                 return connection.send("\r\n".join(lines).encode()).answer()
 
         self.ok(self.s3.put(self.object_key, b"old"))
+        # This receipt is well-formed, but no volume server has a deposit with its ID.
         unknown = json.dumps({"id": "0" * 32, "age_ms": 0, "length": len(BODY),
                               "locations": self.cluster.record(self.object_key)["volumes"]})
 

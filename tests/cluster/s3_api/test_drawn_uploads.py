@@ -1,7 +1,8 @@
 """Multipart uploads that are drawn from a seed give the right object, and leave nothing behind.
 
 Parts arrive out of order, twice, at once, late, with gaps and in unequal sizes. On ext4, many of them are
-written in place. CLUSTER_ROUNDS sets the number of uploads.
+written in place, which means straight into one file that the parts of an upload share. uploads_on() lists the
+uploads that have such a file. CLUSTER_ROUNDS sets the number of uploads.
 """
 import os
 import random
@@ -12,7 +13,13 @@ from placed_parts import MIB, ON_ANY_EXT4, SIZE, content, is_on_ext4, uploads_on
 from s3 import S3Test, etag, parts_document, texts
 from waiting import wait_for
 
-# Each round has one of these in turn, and up to two more.
+# Each round has one of these in turn, and up to two more, which are never "abort" or "none".
+#   gap         The part numbers may skip a number.
+#   unequal     One part is larger than the others.
+#   twice       One part number is sent twice, with different bytes.
+#   subset      The completion names only some of the parts.
+#   late        A part is still arriving when the upload ends.
+#   broken off  A client disconnects before the last byte of a part.
 ODDITIES = "gap", "unequal", "twice", "subset", "late", "broken off", "abort", "none"
 
 

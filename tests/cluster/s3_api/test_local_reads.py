@@ -79,7 +79,7 @@ class LocalReads(S3Test, MastersTest):
 
         wait_for("native reads are redirected to every replica", has_redirected_to_all, every=0.01)
 
-    def test_a_change_of_address(self):
+    def test_the_preference_follows_a_change_of_address(self):
         self.start(self.new_single_master())
         self.await_preference_for(self.local)
 
@@ -122,8 +122,9 @@ class LocalReads(S3Test, MastersTest):
         self.await_preference_for(self.local)
 
     @no_stalls
-    def test_a_busy_volume(self):
+    def test_a_busy_local_volume_is_avoided(self):
         cluster, downloads = self.new_single_master(), []
+        # The relay stalls each connection to the local volume after 1 MiB, until release().
         relay = self.enterContext(StallingRelay(cluster.volumes[0].port, limit=MIB))
         self.start(cluster, relay.address)
         self.ok(self.s3.put(self.bucket + "/large", PART[:2 * MIB]))
@@ -141,6 +142,7 @@ class LocalReads(S3Test, MastersTest):
 
     @no_stalls
     def test_without_a_local_replica_a_large_read_avoids_a_volume_that_has_a_reader(self):
+        # Without --advertise, the master does not know its machine, so even `self.local` is not local to it.
         cluster = self.new_cluster(**with_endpoint(subvolumes=1, start=False))
         relay = self.enterContext(StallingRelay(cluster.volumes[0].port, limit=MIB))
         self.start(cluster, relay.address)
@@ -159,6 +161,7 @@ class LocalReads(S3Test, MastersTest):
 
         wait_for("a download waits for the first volume", stalls_at_the_relay)
 
+        # While that download is stalled, the other volumes serve all reads.
         before = reads_at([self.local])
         for _ in range(READS):
             self.has(self.object_key, BODY)

@@ -1,4 +1,9 @@
-"""The S3 endpoint: buckets, objects and listings."""
+"""The S3 endpoint: buckets, objects and listings.
+
+`self.cluster` sends requests to the native API. has() checks an object's bytes and headers with a GET. held()
+sends a PUT except for its last byte, and returns the connection. The store keeps its own records under
+/admin/s3/, such as /admin/s3/b/BUCKET for a bucket, and no S3 client may reach them.
+"""
 import hashlib
 import random
 import zlib
@@ -57,7 +62,10 @@ class BucketTest(S3Test):
         self.has("/plain/k", b"v", {"content-type": "a/b"})
         self.ok(s3.put("/plain/k", b""))
         self.assertEqual(self.ok(cluster.get("/plain/k")).body, b"")
+        # Unlike S3, the native API does not overwrite by default.
         self.soon(lambda: cluster.put("/plain/k", "w"), 403)
+
+        # The bucket outlives its last key. The record that keeps it, under /admin/, is not listed.
         self.expect(s3.delete("/plain/k"), 204)
         self.ok(s3.head("/plain"))
         self.assertEqual(cluster.list("/adm")["keys"], [])
@@ -76,6 +84,7 @@ class BucketTest(S3Test):
         for name in ("website", "encryption", "logging", "attributes"):
             for path in (bucket, key):
                 self.refused(s3.put(path, b"<x/>", **{name: ""}), 501, "NotImplemented")
+                # Deleting these two settings of a bucket succeeds, although they are not set.
                 unset = path == bucket and name in ("website", "encryption")
                 self.expect(s3.delete(path, **{name: ""}), 204 if unset else 501)
         self.refused(s3.put(key, b"w", {"Content-Range": "bytes 1-1/2"}), 501, "NotImplemented")
@@ -185,12 +194,14 @@ class ValueTest(S3Test):
 
     def test_sizes_and_fields(self):
         key = self.bucket + "/k"
+        # The master buffers an object of up to 64 KiB, and streams a larger one.
         for size in (0, 1, 65536, 65537, 0, 2 * MIB):
             response = self.ok(self.s3.put(key, PART[:size], FIELDS, x_id="PutObject"))
             self.assertEqual(response.headers["etag"], etag(PART[:size]))
             self.has(key, PART[:size], {**FIELDS, "etag": etag(PART[:size])})
             self.assertEqual(self.s3.head(key).headers["content-length"], str(size))
         self.assertEqual(self.s3.head(key, response_content_type="a/b").headers["content-type"], "a/b")
+        # A parameter that overrides a header of the response cannot inject another header.
         response = self.expect(self.s3.head(key, response_expires="1\r\nMore: x"), 400)
         self.assertNotIn("more", response.headers)
 
@@ -209,7 +220,7 @@ class ValueTest(S3Test):
         # Anything beyond the limits is refused.
         self.refused(s3.put(key + "x", b"v"), 400, "KeyTooLongError")
         self.refused(s3.put(key, b"v", {"x-amz-meta-a": "v" * 2048}), 400, "MetadataTooLarge")
-        self.refused(s3.put(key), 411, "MissingContentLength")
+        self.refused(s3.put(key), 411, "MissingContentLength")  # This PUT has no Content-Length.
         self.refused(s3.get(self.bucket + "/\0"), 400, "InvalidURI")
 
     def test_ranges_and_conditions(self):
@@ -266,7 +277,7 @@ class ValueTest(S3Test):
         writer = self.held(key, b"new")
         with self.s3.begin("PUT", key, None, {"x-amz-copy-source": key, **REPLACE}) as copier:
             self.has(key, b"old")
-            self.ok(writer.send(b"w").answer())
+            self.ok(writer.send(b"w").answer())  # This is the last byte of b"new".
             self.expect(copier.answer(), 200, 503)
         self.has(key, b"new")
 
@@ -358,7 +369,7 @@ class PauseTest(S3Test):
         for key in list(values)[1:]:
             self.ok(self.s3.put(key, b"between"))
             self.has(key, b"between")
-        self.ok(second.send(b"d").answer())
+        self.ok(second.send(b"d").answer())  # This is the last byte of b"second".
         self.has(self.bucket + "/old", b"second")
 
         # They replace the other writers' objects when they finish.
@@ -370,21 +381,22 @@ class PauseTest(S3Test):
         cluster.wait_idle()
         for key, value in values.items():
             self.has(key, value, {**FIELDS, "etag": etag(value)})
-            self.assertEqual(len(files_of(cluster, key)), 3)
+            self.assertEqual(len(files_of(cluster, key)), 3)  # These are the three replicas.
 
-    def test_what_happened_meanwhile_counts(self):
+    def test_a_paused_upload_fails_after_a_conflicting_change(self):
         self.store(volumes=2)
         s3, value = self.s3, PART[:MIB]
-        made, changed, deleted, left = keys = [self.bucket + "/%d" % number for number in range(4)]
+        made, changed, deleted, abandoned = keys = [self.bucket + "/%d" % number for number in range(4)]
         for key in (changed, deleted):
             self.ok(s3.put(key, b"before"))
 
+        # Each upload comes with the status that it must get in the end.
         writers = [(self.held(made, value, {"If-None-Match": "*"}), 412),
                    (self.held(changed, value, {"If-Match": etag(b"before")}), 412),
                    (self.held(deleted, value), 503)]
 
         # The keys change while the uploads are in progress, so none of the uploads replaces the newer object.
-        with self.held(left, value):
+        with self.held(abandoned, value):
             self.expect(s3.delete(deleted), 204)
             for key in keys:
                 self.ok(s3.put(key, b"between"))

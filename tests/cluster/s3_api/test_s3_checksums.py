@@ -1,4 +1,8 @@
-"""Every checksum that an S3 client names is verified or refused, and is returned later."""
+"""Every checksum that an S3 client names is verified or refused, and is returned later.
+
+A multipart object's checksum is either FULL_OBJECT, which covers its bytes, or COMPOSITE, which covers its
+parts' checksums. "AAAAAA==" is the CRC32 of an empty body, and serves as a wrong checksum.
+"""
 import functools
 import hashlib
 import shutil
@@ -68,6 +72,8 @@ class Checksums(S3Test):
         return upload, checksums
 
     def assert_checksum(self, key, algorithm, value):
+        """Checks that GetObjectAttributes and HEAD report this checksum, and that the header in which the
+        store keeps it stays internal."""
         kind = "COMPOSITE" if "-" in value else "FULL_OBJECT"
         attributes = self.ok(self.s3.get(key, {"x-amz-object-attributes": "Checksum"}, attributes=""))
         self.assertEqual([text(attributes, "Checksum/Checksum" + name) for name in (algorithm, "Type")],
@@ -173,6 +179,7 @@ class ChecksumTest(Checksums):
         self.assertEqual(texts(s3.get(self.bucket), "Contents/Key"), ["source"])
 
     def test_framing_is_never_stored(self):
+        """These headers announce aws-chunked framing, but x-amz-content-sha256 says that there is none."""
         for fields in ({"Content-Encoding": "aws-chunked"}, {"x-amz-decoded-content-length": 1}):
             response = self.s3.put(self.bucket + "/k", b"1\r\nv\r\n0\r\n\r\n",
                                    {"x-amz-content-sha256": "UNSIGNED-PAYLOAD", **fields})
@@ -182,6 +189,7 @@ class ChecksumTest(Checksums):
 
 class RebuildTest(Checksums):
     def rebuild(self, cluster):
+        """Deletes the index, and rebuilds it from the files on the volumes."""
         cluster.master.stop()
         shutil.rmtree(cluster.path("index"))
         cluster.run_larder("rebuild", "--db", cluster.path("index"), "--subvolumes", "2",
@@ -206,7 +214,8 @@ class RebuildTest(Checksums):
 
         # The trailers arrive later, and both the headers and the checksum are stored intact.
         for key, stored, connection in uploads:
-            # It is 409 until the PUT gives way.
+            # A PUT unlocks its key when its body has paused for a second. UNLINK detects that moment: it gets
+            # 409 while the key is locked, and then 404 because the object does not exist yet.
             self.soon(lambda key=key: cluster.request("UNLINK", key), 404)
             self.ok(connection.send(trailer).answer("PUT"))
             self.has(key, b"data", stored)
@@ -214,6 +223,7 @@ class RebuildTest(Checksums):
 
     def test_checksums_in_trailers(self):
         cluster = self.store()
+        # The master buffers an object of up to 64 KiB, and streams a larger one.
         sizes = (0, 5, 65536, 65537, 1024 * 1024 - 100, 1024 * 1024)
         values = {"%s/%d" % (self.bucket, size): PART[:size] for size in sizes}
         for key, value in values.items():
@@ -244,7 +254,7 @@ class RebuildTest(Checksums):
         self.assertEqual(texts(parts, "ObjectParts/Part/ChecksumSHA256"), checksums)
         self.assertEqual(self.s3.get(moved, partNumber="2").body, PARTS[1])
 
-    def test_checksums_survive(self):
+    def test_checksums_survive_a_rebuild(self):
         cluster = self.store()
         joined, copy = self.bucket + "/joined", self.bucket + "/copy"
         upload, checksums = self.upload_parts(joined, "SHA256", "COMPOSITE")

@@ -78,6 +78,7 @@ class Rules(CorsTest):
     def test_responses_and_errors(self):
         self.ok(self.configure(rule(APP, "GET", ExposeHeader="ETag")))
         key, origin = self.bucket + "/k", {"Origin": APP}
+        # The rule does not allow PUT, so that response has no Access-Control headers.
         self.assertEqual(granted(self.ok(self.s3.put(key, b"v", origin))), {})
         self.assertIn("Origin", self.ok(self.s3.get(key)).headers["vary"])
 
@@ -101,20 +102,24 @@ class Rules(CorsTest):
             self.expect(browser.put(self.bucket + "/k", b"v", {"Origin": origin, **password}), status)
 
     def test_invalid_rules(self):
+        # These have no rule, broken XML, no method, more than 100 rules, an unknown element, and a bad
+        # number.
         for rules in ("", "<", rule(APP), rule(APP, "GET") * 101, rule(APP, "GET", Other="x"),
                       rule(APP, "GET", MaxAgeSeconds="soon")):
             self.refused(self.configure(rules), 400, "MalformedXML")
+        # These have an unsupported method, two wildcards, a list as the origin, and invalid headers to
+        # expose.
         for rules in (rule(APP, "PATCH"), rule("*.*", "GET"), rule(APP + ", " + APP, "GET"),
                       rule(APP, "GET", ExposeHeader="a\nb: c"), rule(APP, "GET", ExposeHeader="*")):
             self.refused(self.configure(rules), 400, "InvalidRequest")
-        self.expect(self.configure(rule("x" * 70000, "GET")), 400)
+        self.expect(self.configure(rule("x" * 70000, "GET")), 400)  # The document may have 64 KiB.
         self.refused(self.s3.get(self.bucket, cors=""), 404, "NoSuchCORSConfiguration")
 
 
 class Sharded(CorsTest, ShardsTest):
     def test_forwarded_requests(self):
         store = self.new_store(**with_endpoint(volumes=1))
-        store.join([])
+        store.join([])  # This adds shard 2. All requests go to shard 1.
         self.enter(store.master)
         self.refused(self.preflight(APP, "PUT"), 403, "AccessForbidden")
         self.ok(self.configure(rule(APP, "PUT")))

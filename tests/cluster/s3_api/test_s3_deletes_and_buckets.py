@@ -21,7 +21,8 @@ class RefusalTest(S3Test):
                                  ("<Size>2</Size>", ["PreconditionFailed"]),
                                  ("<LastModifiedTime>now</LastModifiedTime>", ["NotImplemented"]),
                                  ("<VersionId>7</VersionId>", ["NoSuchVersion"]),
-                                 (tag, []), (tag, ["NoSuchKey"])):
+                                 (tag, []),  # This deletes the key, so the same request then fails.
+                                 (tag, ["NoSuchKey"])):
             body = "<Delete><Object><Key>k</Key>%s</Object></Delete>" % condition
             response = self.ok(s3.post(self.bucket, body.encode(), delete=""))
             self.assertEqual(texts(response, "Error/Code"), codes)
@@ -53,6 +54,7 @@ class RefusalTest(S3Test):
         self.refused(s3.put(name, form % b"<Bucket><Type>Directory</Type></Bucket>"), 501,
                      "NotImplemented")
         self.expect(s3.head(name), 404)
+        # A real configuration is accepted, and so is an empty body in chunks.
         self.ok(s3.put(name, form % b"<LocationConstraint>eu-west-1</LocationConstraint>"))
         self.ok(s3.put(name, b"0\r\n\r\n", {"Transfer-Encoding": "chunked"}))
 
@@ -66,6 +68,8 @@ class RefusalTest(S3Test):
             self.refused(s3.post(key, None, condition, uploads=""), 412, "PreconditionFailed")
 
     def test_a_refused_request_writes_no_bucket_marker(self):
+        """A marker is an internal object which records that a bucket exists. A bucket that the native API has
+        created has no marker, and exists only as long as it has keys."""
         s3, marker = self.s3, "/admin/s3/b/native"
         self.cluster.put("/native/k", b"v")
         self.expect(s3.put("/native/k", b"w", {"Content-MD5": b64(bytes(16))}), 400)
@@ -78,6 +82,7 @@ class RefusalTest(S3Test):
         self.ok(s3.head("/native"))
 
     def test_delete_bucket_aborts_its_uploads(self):
+        # The name of this other bucket begins with that of the deleted bucket. Its upload must survive.
         self.ok(self.s3.put(self.bucket + "x"))
         neighbour = self.upload(self.bucket + "x/k")
         for name in "abc":

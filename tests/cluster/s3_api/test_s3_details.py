@@ -1,4 +1,8 @@
-"""Details of S3's responses that programs rely on."""
+"""Details of S3's responses that programs rely on.
+
+In DetailTest, the bucket has object lock, and put() stores b"value" as `object_key`. With `expires`, a
+request is presigned, and `skew` shifts the client's clock by that many seconds.
+"""
 import email.utils
 import hashlib
 import json
@@ -34,7 +38,7 @@ class DetailTest(LockTest):
     def setUp(self):
         self.enter(self.cluster.master, account=ROOT)
 
-    def test_messages(self):
+    def test_a_missing_key_or_bucket_gets_the_usual_message(self):
         for host in (None, "s3.store.test"):
             s3 = endpoint_of(self.cluster.master, account=ROOT, host=host)
             for response in (s3.get(self.object_key), s3.get(self.object_key, tagging=""),
@@ -89,6 +93,7 @@ class DetailTest(LockTest):
         self.assertEqual([response.headers.get(name) for name in ("content-range", CRC32, TYPE)],
                          ["bytes 0-4/5", crc32(b"value"), "FULL_OBJECT"])
 
+        # Part numbers end at 10,000. Part 1 of an empty object has no range, so it gets 200 instead of 206.
         self.refused(self.s3.get(self.object_key, partNumber=10001), 400, "InvalidArgument")
         self.ok(self.s3.put(self.object_key, b""))
         self.ok(self.s3.get(self.object_key, partNumber=1))
@@ -113,12 +118,13 @@ class DetailTest(LockTest):
     def test_repeated_headers_are_joined(self):
         signed = self.s3.request_head("PUT", self.object_key, b"v",
                                       {"x-amz-meta-tag": "a,b", "cache-control": "c,d"})
+        # The signature covers the joined values, but each header is sent as two lines.
         sent = signed.replace(b"a,b", b"a\r\nX-Amz-Meta-Tag: b").replace(b"c,d", b"c\r\nCache-Control: d")
         with Raw(self.s3.port, 60) as connection:
             self.ok(connection.send(sent + b"v").answer())
         self.has(self.object_key, b"v", {"x-amz-meta-tag": "a,b", "cache-control": "c,d"})
 
-    def test_attributes_are_checked(self):
+    def test_invalid_names_of_attributes_are_refused(self):
         self.put()
         for names in (None, "", "Colour", "ETag,Colour", "ETags"):
             fields = {} if names is None else {"x-amz-object-attributes": names}
@@ -132,12 +138,13 @@ class DetailTest(LockTest):
             self.refused(self.s3.get(self.object_key, expires=expires), 400,
                          "AuthorizationQueryParametersError")
 
-    def test_a_date_without_a_zone(self):
+    def test_a_retention_date_without_a_zone_is_utc(self):
         self.put()
         self.ok(self.retain("GOVERNANCE", "2140-01-02T03:04:05"))
         self.assertEqual(self.lock_of(self.object_key)[1], "2140-01-02T03:04:05.000Z")
 
     def test_a_policy_from_minio(self):
+        """A policy with an empty "ID" and an empty "Sid" is accepted, and takes effect."""
         policy = {"ID": "", "Version": "2012-10-17", "Statement": [{
             "Sid": "", "Effect": "Allow", "Principal": {"AWS": ["*"]}, "Action": ["s3:GetObject"],
             "Resource": ["arn:aws:s3:::%s/*" % self.bucket[1:]]}]}

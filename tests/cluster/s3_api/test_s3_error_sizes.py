@@ -7,6 +7,7 @@ class Sizes(S3Test):
     def test_the_error_has_the_size_and_the_limit(self):
         self.store("--max-value", "1000", volumes=1, subvolumes=1)
         put, key = self.s3.put, self.bucket + "/k"
+        # The key has 1 + 2 * 600 bytes. The metadata counts its name "a" and its 4,000 bytes.
         for response, code, size_element, size, limit in (
                 (put(key, bytes(1001)), "EntityTooLarge", "ProposedSize", "1001", "1000"),
                 (put(key + "é" * 600, b"v"), "KeyTooLongError", "Size", "1201", "1024"),
@@ -18,6 +19,7 @@ class Sizes(S3Test):
     def test_the_limit_applies_to_the_plain_text(self):
         """Encryption makes an object larger, which must not count towards --max-value."""
         self.store("--max-value", "1000", "--client-keys", volumes=1, subvolumes=1)
+        # keyed() returns the headers of an SSE-C key, with which the store encrypts the object.
         key, chunked = self.bucket + "/k", {**keyed(), "Transfer-Encoding": "chunked"}
         for size, status in (1000, 200), (1001, 400):
             self.expect(self.s3.put(key, bytes(size), keyed()), status)

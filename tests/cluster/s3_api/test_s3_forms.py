@@ -1,4 +1,8 @@
-"""Uploads from HTML forms (PostObject)."""
+"""Uploads from HTML forms (PostObject).
+
+signed() returns the fields of a valid form for the key "k". submit() posts fields and a file, by default
+b"content", to `self.bucket` without any other authentication. has() checks an object with a GET.
+"""
 import hashlib
 import hmac
 import json
@@ -91,6 +95,7 @@ class Forms(FormTest):
 
     def test_anonymous_forms(self):
         self.refused(self.submit({"key": "k"}), 403, "AccessDenied")
+        # A page on another site must not be able to use a password that the browser has remembered.
         with_password = {**FORM, **basic(":".join(ROOT)), "Origin": "https://elsewhere.test"}
         self.refused(self.post(body_of({"key": "k"}), with_password), 403, "AccessDenied")
         self.ok(self.s3.put("/dropbox"))
@@ -123,6 +128,8 @@ class Forms(FormTest):
         fields = self.signed(["StArTs-WiTh", "$CoNtEnT-tYpE", "image/"], ["eq", "$x-amz-meta-a", "1"],
                              ["starts-with", "$key", "up/"])
         fields.update({"key": "up/k", "content-type": "image/png", "X-Amz-Meta-A": "1", "x-ignore-me": "x"})
+        # The policy does not allow another key, a field that it does not name, or another bucket. Names
+        # ignore case, so "KEY" is a duplicate of "key".
         for change in ({"key": "other"}, {"extra": "x"}, {"bucket": "other"}):
             self.refused(self.submit({**fields, **change}), 403, "AccessDenied")
         self.refused(self.submit({**fields, "KEY": "other"}), 400, "InvalidArgument")
@@ -130,7 +137,7 @@ class Forms(FormTest):
         self.expect(self.submit(fields), 204)
         self.has(self.bucket + "/up/k", b"content", {"content-type": "image/png", "x-amz-meta-a": "1"})
 
-    def test_policy_documents(self):
+    def test_a_malformed_or_expired_policy_is_refused(self):
         self.refused(self.submit({"key": "k", **sign_v2("{")}), 400, "InvalidPolicyDocument")
         self.refused(self.submit({"key": "k", **sign_v2(self.policy(seconds=-5))}), 403, "AccessDenied")
 
@@ -158,6 +165,7 @@ class Forms(FormTest):
             self.has(self.bucket + "/up/" + name, b"content")
         self.has(self.bucket + "/up/a.txt", b"content", {"x-amz-meta-name": "a.txt"})
 
+        # Without a file name, this key is empty. A policy must allow the key after the substitution.
         self.refused(self.submit({**fields, "key": "${filename}"}, filename=None), 400, "InvalidArgument")
         exact = self.submit(self.signed(key="${filename}"), filename="a.txt")
         self.assertIn("use starts-with", text(self.expect(exact, 403), "Message"))
@@ -208,10 +216,13 @@ class Forms(FormTest):
     def test_malformed_bodies(self):
         fields = self.signed()
         body = body_of(fields)
+        # These are empty, truncated twice, without carriage returns, and without the names of the fields.
         for bad in (b"", body[:-6], body[:100], body.replace(b"\r\n", b"\n"), body.replace(b"name", b"x")):
             self.refused(self.post(bad), 400, "MalformedPOSTRequest")
+        # These have no file, and two files.
         for bad in (body.replace(b'"file"', b'"x"'), body_of(fields, after=part("file", PART[:MIB // 8]))):
             self.refused(self.post(bad), 400, "IncorrectNumberOfFilesInPostRequest")
+        # The fields before the file may have 20 KiB.
         self.refused(self.submit({**fields, "x-ignore-a": "x" * 21000}), 400,
                      "MaxPostPreDataLengthExceededError")
         self.refused(self.post(body, {"Content-Type": "multipart/form-data"}), 400, "MalformedPOSTRequest")
@@ -233,7 +244,7 @@ class Forms(FormTest):
         self.expect(self.post(chunks, {**FORM, "Transfer-Encoding": "chunked"}), 204)
         self.has(self.bucket + "/k", b"content")
 
-    def test_the_bucket(self):
+    def test_the_bucket_may_be_in_the_host_but_must_exist(self):
         hosted = endpoint_of(self.cluster.master, host=self.bucket[1:] + ".s3.example")
         response = self.expect(hosted.post("/", body_of(self.signed()), FORM), 204)
         self.assertEqual(response.headers["location"], "http://%s/k" % hosted.host)
@@ -247,6 +258,7 @@ class Forwarded(FormTest, ShardsTest):
     def test_through_a_follower_to_each_shard_without_credentials(self):
         store = self.new_store(Groups, masters=2, etcds=1, volumes=1, subvolumes=1)
         leader = store.writer()
+        # A second shard joins with its own masters. Only its follower gets an S3 endpoint.
         follower = next(master for master in store.join_group() if not store.report(master)["writes"])
         follower.stop()
         follower.argv += ["--s3", str(free_port())]

@@ -34,7 +34,8 @@ class GrowthTest(S3Test):
     def test_pages_of_buckets_are_complete_and_in_order(self):
         cluster = self.store(volumes=1)
 
-        # A bucket that S3 creates has a marker. The others exist only because they have keys.
+        # A bucket that S3 creates has a marker, which is an internal object. The others exist only because
+        # they have keys. "-" and "." sort before "/", so their keys are in another order than their names.
         marked = ["aaa-c", "aab", "ccc"]
         unmarked = ["aaa", "aaa-b", "aaa-b-1", "aaa-b-2", "aaa-b-3", "aaa-b.4", "aaa.d", "bbb"]
         for name in marked:
@@ -46,7 +47,7 @@ class GrowthTest(S3Test):
         names = sorted([*marked, *unmarked, self.bucket[1:]])
         for size in (1, 2, 3, 5, 100):
             self.assertEqual(self.list_buckets(size), names)
-            self.assertEqual(self.list_buckets(size, prefix="aaa-"), names[1:7])
+            self.assertEqual(self.list_buckets(size, prefix="aaa-"), names[1:7])  # These begin with "aaa-".
 
     @has_speed_limit
     def test_a_page_of_buckets_costs_the_same_among_many(self):
@@ -67,7 +68,7 @@ class GrowthTest(S3Test):
         master's periodic work during that time would count as well."""
         key, before = self.bucket + "/z", cpu_seconds(cluster.master)
         upload = self.upload(key, [b"v"])
-        part = "/admin/s3/p%s\1%s/00001" % (key, upload)
+        part = "/admin/s3/p%s\1%s/00001" % (key, upload)  # This is the internal key of part 1.
         self.assertTrue(cluster.places_with(part))
         self.ok(self.s3.complete(key, upload, [b"v"]))
         wait_for("the part is removed", lambda: not cluster.places_with(part))

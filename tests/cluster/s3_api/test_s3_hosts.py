@@ -1,4 +1,7 @@
-"""Buckets in host names (--s3-domain), and the origins of web pages (--cors)."""
+"""Buckets in host names (--s3-domain), and the origins of web pages (--cors).
+
+The JavaScript and Go SDKs name the operation in the parameter x-id, which `x_id` sends.
+"""
 
 from command_runner import run_command
 from s3 import S3Test, endpoint_of, text, texts
@@ -28,6 +31,9 @@ class HostTest(S3Test):
         cluster = self.store(volumes=1)
         unknown = endpoint_of(cluster.master, host="web.store.test")
         known = endpoint_of(cluster.master, host=self.bucket[1:].upper() + ".store.test:9000")
+
+        # An empty PUT looks like CreateBucket. It is refused if it has an object's headers, or if the host
+        # name begins with the name of an existing bucket, as that of `known` does.
         for response in (unknown.put("/empty.txt", b"", {"Content-Type": "text/plain"}),
                          unknown.put("/folder/", b"", {"Content-Type": "application/x-directory"}),
                          unknown.put("/empty", b"", {"x-amz-checksum-crc32": "AAAAAA=="}),

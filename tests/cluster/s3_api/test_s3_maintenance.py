@@ -8,7 +8,7 @@ from s3 import PART, S3Test, damage, files_of
 
 class UpkeepTest(S3Test):
     @needs_replicas("spoils two of three files")
-    def test_bad_copies_under_a_read(self):
+    def test_a_read_finds_the_intact_replica(self):
         cluster = self.store()
         for name, spoil in (("/gone", os.remove), ("/damaged", damage),
                             ("/cut", lambda path: os.truncate(path, 0))):
@@ -29,9 +29,10 @@ class PlainTest(S3Test):
     def test_relay_copy_sizes(self):
         cluster = self.store(volumes=1)
         self.expect(cluster.put("/p/a", "value", Content_Type="a/b", Cache_Control="no-cache"), 201)
-        self.expect(cluster.put("/p/empty", ""), 411)
+        self.expect(cluster.put("/p/empty", ""), 411)  # An empty object needs the header Larder-Empty.
 
-        # A native copy needs an existing source that is not internal, and does not overwrite.
+        # A native copy needs an existing source, and does not overwrite. The source must not be internal, as
+        # the record of a bucket under /admin/s3/b is.
         for key, source, status in (("/p/d/b", "/p/a", 201), ("/p/d/b", "/p/a", 403),
                                     ("/p/c", "/p/none", 404), ("/p/c", "", 400),
                                     ("/p/c", "/admin/s3/b" + self.bucket, 400)):

@@ -1,4 +1,8 @@
-"""The S3 endpoint: multipart uploads, including failures of volumes and masters."""
+"""The S3 endpoint: multipart uploads, including failures of volumes and masters.
+
+upload() begins an upload, sends the given parts, and returns its ID. held() sends a PUT except for its last
+byte. wait_no_uploads() waits until the files of the bucket's uploads and parts are gone.
+"""
 import os
 import shutil
 import unittest
@@ -18,6 +22,7 @@ class UploadTest(S3Test):
 
     def test_joined_on_the_volumes(self):
         s3, key, parts = self.s3, self.bucket + "/k", [PART, PART[::-1], b"the end"]
+        # Part 3 is replaced, and the completion omits part 4. An open upload is not listed as an object.
         upload = self.upload(key, [*parts[:2], b"sent again", b"not named"], FIELDS)
         self.ok(s3.put(key, parts[2], uploadId=upload, partNumber=3))
         self.assertEqual(texts(s3.get(self.bucket), "Contents"), [])
@@ -65,6 +70,7 @@ class UploadTest(S3Test):
             self.refused(s3.put(key, b"", uploadId=upload, partNumber=number), 400,
                          "InvalidArgument")
         self.refused(s3.complete(key + "2", upload, [b"a"]), 404, "NoSuchUpload")
+        # Another upload creates the object, so that If-None-Match fails.
         self.put_in_parts(key, [b""])
         self.refused(s3.complete(key, upload, [b"a"], {"If-None-Match": "*"}), 412,
                      "PreconditionFailed")
@@ -90,6 +96,7 @@ class UploadTest(S3Test):
                            partNumber=10000)
 
         self.ok(s3.copy(key, key, uploadId=upload, partNumber=7))
+        # The range of a copy needs an end, which must lie within the source.
         self.refused(copy("bytes=1-"), 400, "InvalidArgument")
         self.refused(copy("bytes=0-%d" % len(PART)), 416, "InvalidRange")
         self.assertEqual(text(copy("bytes=2-4"), "ETag"), etag(PART[2:5]))
@@ -121,9 +128,10 @@ class UploadTest(S3Test):
 
 class FailureTest(S3Test):
     def part_files(self, cluster, key, upload, number):
+        """Returns the replicas of a part, which the store keeps as an object with this internal key."""
         return files_of(cluster, "/admin/s3/p%s\1%s/%05d" % (key, upload, number))
 
-    def test_master_killed(self):
+    def test_a_completion_can_be_repeated_after_the_master_is_killed(self):
         cluster = self.store()
         key, body = self.bucket + "/k", parts_document(enumerate(PARTS, 1))
         upload = self.upload(key, PARTS, FIELDS)
@@ -140,7 +148,7 @@ class FailureTest(S3Test):
         self.has(key, WHOLE, FIELDS)
         self.wait_no_uploads(cluster)
 
-    def test_abandoned(self):
+    def test_an_abandoned_upload_is_removed(self):
         cluster = self.store(volumes=1)
         upload = self.upload(self.bucket + "/k", [b"v"] * 140)  # more than are removed at a time
         cluster.master.stop()
@@ -186,7 +194,8 @@ class FailureTest(S3Test):
         self.assertEqual(self.s3.get(key, partNumber=2).body, PARTS[1])
         self.wait_no_uploads(cluster)
 
-        # If all replicas of a part are corrupt, the completion fails and the old object remains.
+        # If all replicas of a part are corrupt, the completion fails and the old object remains. With nginx,
+        # the part counts as unavailable instead of lost, so the status is 503.
         upload = self.upload(key, PARTS)
         for path in self.part_files(cluster, key, upload, 1):
             damage(path)

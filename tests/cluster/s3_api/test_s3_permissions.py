@@ -1,4 +1,9 @@
-"""Permissions at the S3 endpoint, with a single master and with a cluster."""
+"""Permissions at the S3 endpoint, with a single master and with a cluster.
+
+credentials() defines three access keys: ROOT is an admin, ANN may read and write under /home/ann/, and READER
+may read everything. With `expires`, a request is presigned, and `skew` shifts the client's clock by that many
+seconds.
+"""
 from masters import MastersTest
 from s3 import PART, S3Test, delete_document, endpoint_of, etag, text, texts
 from s3_stores import ANN, READER, ROOT, S3Masters, credentials
@@ -19,7 +24,7 @@ class RightsTest(S3Test):
                 ({"account": ("nobody", ROOT[1])}, None, "InvalidAccessKeyId"),
                 ({"account": ROOT, "skew": -2000}, None, "RequestTimeTooSkewed"),
                 ({"account": ROOT, "skew": -100}, 60, "AccessDenied"),
-                ({"account": ROOT}, 604801, "AccessDenied")):
+                ({"account": ROOT}, 604801, "AccessDenied")):  # A URL may be valid for at most seven days.
             for method in ("GET", "DELETE"):
                 response = endpoint_of(cluster.master, **options).request(method, key, expires=expires)
                 self.refused(response, 403, code)
@@ -65,6 +70,7 @@ class RightsTest(S3Test):
     def test_options_that_forbid(self):
         cluster = self.store("--no-overwrite", "--protect", "--max-value", "1000", volumes=1)
         s3, key = self.s3, self.bucket + "/k"
+        # This upload begins before the object exists. Replacing one of its parts is not an overwrite.
         upload = self.upload(key, [b"first"])
         self.ok(s3.put(key, b"w", uploadId=upload, partNumber=1))
         self.put_in_parts(key, [b"v"])
@@ -78,7 +84,8 @@ class RightsTest(S3Test):
         self.refused(s3.put(key + "2", bytes(1001)), 400, "EntityTooLarge")
         self.has(key, b"v")
 
-        # An upload can still be aborted, and an unlinked object does not keep its bucket from being deleted.
+        # An upload can still be aborted. The native UNLINK is a soft delete, which --protect allows. An
+        # unlinked object does not keep its bucket from being deleted.
         self.expect(s3.delete(key, uploadId=upload), 204)
         self.wait_no_uploads(cluster)
         self.soon(lambda: cluster.request("UNLINK", key), 204)

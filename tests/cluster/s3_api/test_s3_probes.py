@@ -7,6 +7,7 @@ from waiting import wait_for, wait_for_log
 
 MINIO_LIVE, MINIO_CLUSTER = "/minio/health/live", "/minio/health/cluster"
 MINIO_READ = "/minio/health/cluster/read"
+# These probes succeed while the master runs, while it can write, and (MINIO_READ) while it can read.
 LIVE = ["/admin/health", MINIO_LIVE]
 WRITABLE = ["/admin/ready", "/minio/health/ready", MINIO_CLUSTER]
 READY = [*WRITABLE, MINIO_READ]
@@ -54,8 +55,9 @@ class ProbeTest(S3Test):
         cluster = self.store(volumes=1)
         [volume] = cluster.volumes
         volume.stop()
-        volume.argv += ["--reserve", "1000T"]
+        volume.argv += ["--reserve", "1000T"]  # No disk has this much free space, so the volume is full.
         volume.start()
+        # The probe for reads succeeds again, but those for writes fail.
         wait_for("the store is full", lambda: self.s3.get(MINIO_READ).status == 200)
         self.check_probes(self.s3, WRITABLE, 503)
 
@@ -81,5 +83,6 @@ class ProbeTest(S3Test):
             self.assertEqual(self.ok(hosted.get(path)).body, b"hosted")
 
         self.stop_volume(cluster)
+        # The path names an object that is now unavailable, and the probe does not respond in its place.
         self.assertEqual(self.s3.get(MINIO_LIVE).status, 503)
         self.check_probes(self.s3, READY, 503)

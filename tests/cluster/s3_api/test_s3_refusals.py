@@ -16,6 +16,7 @@ class RefusalTest(S3Test):
             self.ok(self.s3.put(path, body))
 
     def test_overrides_need_a_signature(self):
+        """An override is a response-* parameter, which replaces a header of the response."""
         for name in ("response-content-type", "response-content-disposition"):
             for headers in ({}, basic(":".join(ROOT))):
                 response = self.anonymous.get("/pub/a.png", headers, **{name: "text/html"})
@@ -24,11 +25,13 @@ class RefusalTest(S3Test):
         self.assertEqual(response.headers["content-type"], "a/b")
 
     def test_an_override_is_never_dropped(self):
+        """An override with a line break or of excessive length is refused instead of being ignored."""
         for value in ("attachment; filename=a\nb", "attachment; filename=" + "a" * 5000):
             self.refused(self.s3.get(self.object_key, response_content_disposition=value), 400,
                          "InvalidArgument")
 
     def test_a_private_acl_on_what_stays_public(self):
+        """The credentials file makes /pub public, so the store refuses an ACL that would have no effect."""
         private = {"x-amz-acl": "private"}
         for path in ("/pub", "/pub/a.png"):
             self.refused(self.s3.put(path, None, private, acl=""), 501, "NotImplemented")
@@ -78,5 +81,6 @@ class RefusalTest(S3Test):
         ids = [wrong.get(self.object_key, expires=60).headers["x-amz-request-id"] for _ in range(200)]
         log = wait_for_log(self.cluster.master, f"request={ids[0]} ")
         self.assertIn("code=SignatureDoesNotMatch", log)
+        # Fewer than half of the 200 refusals are logged, and the log has no parameter of the signature.
         self.assertLess(log.count("event=refused"), 100)
         self.assertNotIn("X-Amz-", log)

@@ -35,6 +35,7 @@ class ReserveTest(S3Test):
         upload = self.upload(key, [PART] * 5)
         self.refused(self.s3.complete(key, upload, [PART] * 5), 507, "InsufficientStorage")
         self.assertEqual(files_of(cluster, key), [])
+        # The store still accepts what fits: a small object, and the same upload with only its first part.
         self.ok(self.s3.put(self.bucket + "/other", b"v"))
         self.ok(self.s3.complete(key, upload, [PART]))
 

@@ -16,6 +16,7 @@ from harness import Raw
 from s3 import PART, V4, S3Test, b64, delete_document, etag, sha256, text, texts
 from s3_stores import ROOT, credentials
 
+# In these values, additions() replaces {crc}, {size} and {sha256} with those of the request's body.
 SIGNED_CHUNKS = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER"
 ATTEMPT = {"amz-sdk-invocation-id": "00000000-0000-4000-8000-000000000000",
            "amz-sdk-request": "attempt=1; max=3"}
@@ -30,6 +31,7 @@ TRAILER = {"content-encoding": "aws-chunked", "x-amz-content-sha256": "STREAMING
 SIGNED_TRAILER = TRAILER | {"x-amz-content-sha256": SIGNED_CHUNKS}
 PART_CRCS, TOTAL = {"x-amz-checksum-algorithm": "CRC32"}, {"x-amz-mp-object-size": str(len(PART) + 3)}
 MODE = {"x-amz-checksum-mode": "ENABLED"}
+# With these headers, a client offers to switch to HTTP/2 without TLS.
 H2C = {"connection": "Upgrade, HTTP2-Settings", "upgrade": "h2c",
        "http2-settings": "AAEAAEAAAAIAAAAAAAMAAAAAAAQBAAAAAAUAAEAAAAYABgAA"}
 
@@ -113,7 +115,7 @@ def crc(data):
 
 
 def chunks_of(data):
-    """The last chunk is empty."""
+    """Splits the data into chunks of 128 KiB, followed by an empty chunk."""
     return [data[start:start + 0x20000] for start in range(0, len(data), 0x20000)] + [b""]
 
 
@@ -247,6 +249,7 @@ class SdkRequests(S3Test):
         for name, self.sdk in SDKS.items():
             with self.subTest(name):
                 self.bucket = "/" + name
+                # The JavaScript SDK ends the path of a bucket with a slash.
                 bucket = self.bucket + "/" if self.sdk is JAVASCRIPT else self.bucket
 
                 self.send("CreateBucket", "PUT", bucket, b"")

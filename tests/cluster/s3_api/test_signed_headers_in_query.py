@@ -54,6 +54,7 @@ class QueryTest(S3Test):
                 "Condition": {"StringEquals": {"s3:x-amz-acl": "bucket-owner-full-control"}}}
         self.expect(self.s3.put("/home", json.dumps({"Statement": [deny]}).encode(), policy=""), 204)
 
+        # The policy denies this ACL, and Ann may not read the source, because she has only /home/ann/.
         for headers in ({"x-amz-acl": "bucket-owner-full-control"},
                         {"x-amz-copy-source": self.bucket + "/secret"}):
             self.refused(self.send(self.presigned(ann, "/home/ann/k", headers)), 403, "AccessDenied")
