@@ -1,4 +1,9 @@
-"""The access log names the sender of every change, keeps secrets out, and never delays a request."""
+"""The access log names the sender of every change, keeps secrets out, and never delays a request.
+
+The log has two series of files: "changes" for successful changes, and "other" for refusals, failures and,
+with --access-log all, reads. await_line() waits for a line with the given members in a series, or in both if
+the name is "". A ticket is a signature in a redirect's URL, and "larder-ticket=for.NAME" names its sender.
+"""
 import json
 import os
 import pathlib
@@ -59,6 +64,7 @@ class AccessLog(LifecycleTest, ShardsTest):
         # Native requests and those of the console are logged. Refusals go to the other file.
         self.expect(fetch("PUT", url + "/top", b"abc", root), 201)
         self.ok(fetch("GET", url + "/top", None, root))
+        # This forged ticket claims to be root's, so its line must have no access key.
         self.expect(fetch("GET", url + "/top?larder-ticket=for.root&larder-ticket=1.abc"), 403)
         self.expect(fetch("DELETE", url + "/top", None, basic(READER)), 403)
         with Console(cluster, "--login", *secret) as console:
@@ -68,6 +74,7 @@ class AccessLog(LifecycleTest, ShardsTest):
         logged("GetObject", "top", "other", access_key=None, status=403)
         logged("DeleteObject", "top", "other", access_key="reader", status=403)
         line = logged("DeleteObject", "top", access_key="root")
+        # "client" is the browser's address, and "via" is that of the console.
         self.assertNotEqual(line["client"], line["via"])
 
         # An administrative change names the volume that it affects.
@@ -79,7 +86,8 @@ class AccessLog(LifecycleTest, ShardsTest):
             self.ok(fetch("POST", url + "/admin/add-volume" + query, volume.encode(), root))
             logged("POST /admin/add-volume", access_key="root", detail=f"{event} {volume}")
 
-        # With versioning, each line names the version that was created or deleted.
+        # With versioning, each line names the version that was created or deleted. The ID of a delete marker
+        # ends with "d".
         self.versioning()
         version = self.ok(self.s3.put(bucket + "/v", b"1")).headers["x-amz-version-id"]
         self.ok(reader.post(bucket, delete_document(["v"]), delete=""))
@@ -106,6 +114,7 @@ class AccessLog(LifecycleTest, ShardsTest):
         # No successful read is logged, and no line contains a secret, a ticket or a signature.
         self.assertEqual({line["access_key"] for line in lines(log, "changes")}, {"root", "(lifecycle rule)"})
         self.assertEqual([line["status"] for line in lines(log) if line["operation"] == "GetObject"], [403])
+        # The reason for refusing the forged ticket has two of the forbidden words, but no secret.
         cause = "'SignatureDoesNotMatch', 'reason': 'the ticket in the URL is not for this request;"
         self.assertNotRegex(str(lines(log)).replace(cause, ""), "the-secret|ticket|Signature|[0-9a-f]{40}")
 
@@ -161,6 +170,7 @@ class AccessLog(LifecycleTest, ShardsTest):
             """Only the log's line for the second request may say that the object was absent."""
             for absent in None, True:
                 response = delete(*target)
+                # Only a master that has forwarded the request may get this header.
                 self.assertIsNone(response.headers.get("larder-absent"))
                 expected.append((response.headers["x-amz-request-id"], absent))
 
@@ -216,7 +226,8 @@ class AccessLog(LifecycleTest, ShardsTest):
         long_key = self.bucket + "/" + "x" * 900
         await_line(log, "changes", operation="CreateBucket")
 
-        # A flood of refusals rotates only its own files, and displaces no change.
+        # A flood of refusals rotates only its own files, and displaces no change. Each series has four files,
+        # and half of the 128 KiB. The unknown parameter causes the refusals.
         for _ in range(150):
             self.expect(self.s3.delete(long_key, unknown=""), 501)
         self.expect(self.s3.delete(self.bucket + "/last", unknown=""), 501)
@@ -266,6 +277,7 @@ class AccessLog(LifecycleTest, ShardsTest):
             self.assertGreaterEqual(await_line(log, "", object="copy")["status"], 500)
         self.assertNotIn("copy", [line["object"] for line in lines(log, "changes")])
 
+        # The addition of a new volume is logged with its address.
         added = cluster.new_volume().address
         self.ok(fetch("POST", cluster.master.url + "/admin/add-volume", added.encode()))
         await_line(log, "changes", operation="POST /admin/add-volume", detail="added " + added)

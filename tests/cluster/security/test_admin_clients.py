@@ -1,4 +1,9 @@
-"""Admin clients other than mc are recognized as such, and see only what their access key may see."""
+"""Admin clients other than mc are recognized as such, and see only what their access key may see.
+
+MinIO's admin API is at PATH, /minio/admin/v3/, which is also a valid path of objects in a bucket "minio".
+call() sends a request with mc's User-Agent. ROOT has the permission "keys", which may manage access keys, and
+ADMIN has only "admin".
+"""
 import json
 
 from access import Secret, file_with
@@ -72,7 +77,7 @@ class OneMaster(ClientsTest):
     def test_other_ways_to_name_an_object(self):
         by_host = S3(self.s3.port, ROOT, host=self.bucket[1:] + ".s3.example")
         self.refused(by_host.get(PATH + "info"), 404, "NoSuchKey")
-        # The native API makes a bucket without a marker.
+        # The native API creates the bucket "minio" just by storing a key in it. mc still reaches the API.
         stored = curl("-u", ":".join(ROOT), "-X", "PUT", "-d", "v", self.cluster.url + PATH + "info")
         self.assertEqual(stored.status, 201)
         self.has(PATH + "info", b"v")

@@ -36,7 +36,8 @@ class AutomaticReloadTest(ClusterTest):
         def status(user, key):
             return fetch("GET", cluster.url + key, None, basic(user + ":pw")).status
 
-        # The incomplete file would let "app" read any key.
+        # The incomplete file would let "app" read any key, so the master refuses it while it is open.
+        # No key exists, so a permitted GET gets 404.
         with path.open("w") as file:
             print("root pw admin\napp pw read", end="", file=file, flush=True)
             self.wait_metric([cluster.master], "credentials_reload_failed", 1)
@@ -64,6 +65,7 @@ class AutomaticReloadTest(ClusterTest):
         self.assertEqual(status("app", "/app/a"), 403)
 
         def reloads():
+            """Returns the number of successful reloads since the last failed one."""
             return cluster.master.log_text().rpartition("event=bad-credentials")[2].count("credentials-read")
 
         wait_for("the reload is logged", lambda: reloads() == 1)
@@ -84,7 +86,7 @@ class AutomaticReloadTest(ClusterTest):
             Path(ca.dir, "next").rename(live)
 
         first, second, third = (ca.issue(days=days) for days in (2, 3, 400))
-        publish("first", *first)
+        publish("first", *first)  # Each of the three is a pair of paths: a certificate and its TLS key.
         tls = ["--tls-cert", str(live / "cert"), "--tls-key", str(live / "key"), "--tls-ca", str(live / "ca")]
         cluster = self.new_cluster(volumes=1, master_options=tls, volume_options=tls)
 

@@ -1,4 +1,7 @@
-"""The status, the console and the log announce that a server's certificate is about to expire."""
+"""The status, the console and the log announce that a server's certificate is about to expire.
+
+The warning begins up to 14 days before the expiry. A certificate for 90 days that is 80 days old has 10 left.
+"""
 import os
 import shutil
 from unittest import mock
@@ -15,7 +18,7 @@ CA = Authority()
 LOGGED = "event=certificate-expiring"
 
 
-def own_files():
+def new_tls_options():
     """Returns the options of a server whose certificate the test can replace."""
     return CA.options(days=90)
 
@@ -26,8 +29,8 @@ def replace_certificate(options, age_days):
     clock.shift(-age_days * DAY)
     with mock.patch.dict(os.environ, clock.environment()):
         cert, key = CA.issue(days=90)
-    shutil.copy(cert, options[1])
-    shutil.copy(key, options[3])
+    shutil.copy(cert, options[1])  # This is the value of --tls-cert.
+    shutil.copy(key, options[3])  # This is the value of --tls-key.
 
 
 def expiry_warning(cluster, *master):
@@ -37,8 +40,8 @@ def expiry_warning(cluster, *master):
 
 class OneMaster(ClusterTest):
     def test_a_master_warns_until_its_certificate_is_renewed(self):
-        tls = own_files()
-        cluster = self.new_cluster(volumes=1, master_options=tls, volume_options=own_files())
+        tls = new_tls_options()
+        cluster = self.new_cluster(volumes=1, master_options=tls, volume_options=new_tls_options())
         self.assertEqual(expiry_warning(cluster), "")
         self.assertNotIn(LOGGED, cluster.master.log_text())
 
@@ -56,8 +59,8 @@ class OneMaster(ClusterTest):
         wait_for("the warning ends", lambda: not expiry_warning(cluster))
 
     def test_the_status_names_a_volume(self):
-        tls = own_files()
-        cluster = self.new_cluster(volumes=1, master_options=own_files(), volume_options=tls)
+        tls = new_tls_options()
+        cluster = self.new_cluster(volumes=1, master_options=new_tls_options(), volume_options=tls)
         volume = cluster.volumes[0]
 
         replace_certificate(tls, age_days=80)
@@ -71,11 +74,12 @@ class OneMaster(ClusterTest):
 
 class SeveralMasters(MastersTest):
     def test_the_leader_names_a_follower(self):
-        tls = own_files()
+        tls = new_tls_options()
         cluster = self.new_masters(masters=2, volumes=1, master_options=tls, volume_options=tls)
-        follower, old = cluster.followers()[0], own_files()
+        follower, old = cluster.followers()[0], new_tls_options()
         replace_certificate(old, age_days=80)
         follower.stop()
+        # Only the follower gets the paths of the old certificate and its TLS key.
         follower.argv = [dict(zip(tls, old)).get(word, word) for word in follower.argv]
         follower.start()
 

@@ -1,4 +1,9 @@
-"""Policies that use the claims of single sign-on."""
+"""Policies that use the claims of single sign-on.
+
+session() exchanges a token of a mock issuer, with the given claims, for a temporary access key. The claim
+"groups" selects the policies of the same names, as far as --oidc-policies allows. abilities() returns "r" if
+a session may read `self.object`, followed by "w" if it may write beside it.
+"""
 import base64
 import json
 
@@ -40,7 +45,8 @@ class ClaimPolicies(WebIdentityTest):
             self.expect(other.get("/home/ann/a/b"), 403)
             self.expect(other.get("/home", prefix="ann/a/"), 403)
 
-        # The console's sign-in asks /userinfo for the claims that the ID token lacks.
+        # The console's sign-in asks /userinfo for the claims that the ID token lacks. `requests` is the
+        # running total of those requests, and a claim of None is left out of the token.
         console = ConsoleClient(self.master, self.secret, self.issuer)
         self.issuer.person["groups"] = ["home"]
         for lacking, requests in (((), 0), (["preferred_username"], 1),

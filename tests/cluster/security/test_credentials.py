@@ -1,4 +1,10 @@
-"""Credentials on the native API, and volume servers that obey only their masters."""
+"""Credentials on the native API, and volume servers that obey only their masters.
+
+A line of ACCOUNTS has an access key, its secret key, its permissions and optionally a prefix. The servers
+share the cluster secret SECRET, and sign their requests with it: SECRET.sign() returns such a header. A
+ticket is a signature in a URL, with which a client can follow a redirect: SECRET.proof() returns one. `life`
+is the number of seconds for which either is valid.
+"""
 import base64
 import hashlib
 import hmac
@@ -76,7 +82,7 @@ class StoreTest(ClusterTest):
         self.expect(request_as(self.cluster, "root", "PUT", key, b"value"), 201)
         return key
 
-    def test_rights(self):
+    def test_each_access_key_has_only_its_permissions(self):
         # Each case has the access key ("-" for none), the method, the target and the expected status.
         for line in """
                 app PUT /app/a 201, root PUT /other 201, writer PUT /public/a 201,
@@ -169,11 +175,14 @@ class StoreTest(ClusterTest):
         self.expect(fetch("GET", volume.url + "/", None, signed), 403)
         self.expect(fetch("GET", other.url + path, None, signed), 403)
         self.expect(fetch("GET", volume.url + path, None, {**signed, "Larder-Check": "none"}), 403)
+        # A signature that has expired, or that ends too far in the future, suggests a wrong clock.
         for life in (-5, 3600):
             skewed = SECRET.sign("GET", volume.address, path, {}, life)
             self.assertIn(b"clock", self.expect(fetch("GET", volume.url + path, None, skewed), 403).body)
 
     def test_the_signature_decides_who_asks_for_copies(self):
+        """A request to copy a replica is refused without a signature, even from the master's address. With a
+        signature, it is accepted from another address."""
         (volume, other), path = self.cluster.volumes, file_path(self.put_new_object())
         os.unlink(volume.dir + path)
         fields = {"Larder-Copy-From": "%s %s" % (md5(b"value"), other.url + path),
@@ -284,6 +293,7 @@ class SetUpTest(ClusterTest):
 
     def test_lines_that_would_mean_something_else(self):
         cluster = self.new_cluster(volumes=1, start=False)
+        # Each row has a line of the credentials file, and a part of the master's reason for refusing it.
         for line, why in (("me pw read /my files/", "%20"),
                           ("me pw read /a/,/b/", "separated by spaces"),
                           ("me pw read s3://a/", "without s3://"),
@@ -293,6 +303,7 @@ class SetUpTest(ClusterTest):
             self.assertIn(why, refusal.stderr)
 
     def test_other_and_missing_secrets_are_named(self):
+        # Each row has the master's options, the volume server's options, and the expected message.
         for master, volume, text in (([], SECRET.options, "only signed requests"),
                                      (SECRET.options, Secret().options, "different cluster secret"),
                                      (SECRET.options, [], "open to anyone")):
@@ -311,6 +322,7 @@ class SetUpTest(ClusterTest):
         cluster = self.new_cluster(**{**STORE, "volumes": 1}, nginx=True)
         self.expect(request_as(cluster, "root", "PUT", "/a", b"value"), 201)
         self.assertEqual(get_as(cluster, "reader", "/a"), b"value")
+        # nginx cannot check signatures, so the master warns about that volume.
         wait_for_log(cluster.master, "event=open-volume ")
 
     def test_rebuild_and_rebalance(self):
@@ -349,6 +361,7 @@ class SetUpTest(ClusterTest):
         self.assertTrue(request_as(cluster, "reader", "GET", "/bucket/a").body == b"".join(parts))
 
     def test_the_fallback_gets_no_signature(self):
+        """The master redirects a request for a missing key to --fallback, which echoes what it receives."""
         class Echo(http.server.BaseHTTPRequestHandler):
             def do_GET(self):
                 self.wfile.write(("HTTP/1.0 200 OK\r\n\r\n%s %s" % (self.path, self.headers)).encode())

@@ -1,4 +1,8 @@
-"""The download permission, and the public access that every account shares, in a store with two shards."""
+"""The download permission, and the public access that every account shares, in a store with two shards.
+
+"download" allows reading objects whose keys are known, whereas "read" also allows listing them. Public access
+is what the credentials file grants to "anonymous".
+"""
 import json
 
 from access import Secret, basic, file_with
@@ -105,6 +109,7 @@ class DownloadPermissionTest(S3Test):
         self.refused(self.app.put(keys[0], b""), 403, "AccessDenied")
         self.expect(self.native(APP, "DELETE", keys[0]), 403)
 
+        # Without public access, the other accounts lose their access too.
         self.change_public_access("remove", "anonymous")
         self.wait_until_all_shards_return((401,), keys[0])
         self.refused(self.app.get(keys[0]), 403, "AccessDenied")

@@ -1,5 +1,9 @@
 """An edit by `larder key`, the console, mc or the file gains only what is listed here. `larder key show` and
-the reported gains agree with real requests."""
+the reported gains agree with real requests.
+
+A "use" is a kind of request, such as "list" or "read"; see try_requests(). A gain is a use in a bucket that
+the access key may make in some folder after the edit, but could not make there before.
+"""
 import html.parser
 import re
 import types
@@ -86,6 +90,7 @@ class GainsTest(ServerTest):
         return self.store.run_larder("key", *command.split(), data=POLICIES.get(document, SECRET), **options)
 
     def sign_in(self):
+        # The harness gives the console the port that is 11 above the store's.
         console = types.SimpleNamespace(url=f"https://{self.store.host}:{self.store.port + 11}")
         return User(console, *self.root.account)
 
@@ -159,6 +164,7 @@ class Edits(GainsTest):
             (["policy set @ - <view", "add @ --policy @"], {}, "policy set @ - <view-and-publish",
              "photos: other actions"),
             (KEEPER, {}, "policy set @ - <keep-less"),
+            # With MinIO's meaning of a policy, s3:DeleteObject also allows destroying a version.
             (KEEPER, {"photos": "destroy_versions"}, "policy set @ - --meaning minio <keep-less",
              "photos: destroy versions"))
 
@@ -193,6 +199,7 @@ class Edits(GainsTest):
              "future users"),
             (VIEWER, {"photos": "read", "payroll": "read"}, "/policy?name=",
              {"document": POLICIES["view-all"].replace("\\u200b", "\u200b")}, "ALL buckets: read"))
+        # The last row's document has passed through the question's form unchanged, despite its odd Sid.
         self.assertEqual(self.run_key("policy show @").output, self.run_key("policy show view-all").output)
 
     def test_mc(self):
@@ -225,6 +232,7 @@ class Edits(GainsTest):
             (READER, {"photos": READING}, "2030/", ""),
             (READER, {"photos": WRITING}, " read", " read,write"),
             (VIEWER, {}, r" policies=\w+", ""),
+            # A line with a mistyped mark grants nothing, instead of losing its limits.
             (VIEWER, {}, r"#\+iam", "# +iam"),
             (DENIED, {}, r"#\+groups", "#groups"))
 
@@ -301,6 +309,7 @@ class Slips(GainsTest):
                          self.run_key("add @ --update --bucket photos --prefix s3://payroll/2030/").output)
 
     def test_an_update_does_not_let_the_access_key_of_a_restore_delete(self):
+        # The prefix /admin/offsite-restore marks the access key of `larder offsite token --restore`.
         self.run_key("add @ --permissions write,ciphertext --prefix /,/admin/offsite-restore")
 
         for option in "--bucket photos", "--permissions read,write":
@@ -321,6 +330,7 @@ class Slips(GainsTest):
         for report in self.run_key("show job").output, text_of(admin.get("/access-keys?show=job")):
             self.assertIn("works until 2999-06-15", report)
             self.assertRegex(report, "Prefixes: +/photos/2030/")
+            # Six uses are allowed in one folder, and configuring the bucket is not allowed.
             self.assertRegex(report, "photos( *partly){6} *no\n")
             self.assertNotIn("payroll", report)
 
@@ -343,6 +353,7 @@ class Slips(GainsTest):
         route = "/admin/accounts?access"
 
         self.expect(fetch("POST", self.store.url + route, b'{"name":"ann"}', basic("ann:" + SECRET)), 403)
+        # These have broken JSON, an invalid edit, and an invalid name of a bucket.
         for body in b"[", b'{"name":"ann","edit":"{}"}', b'{"name":"ann","buckets":["a/b"]}':
             self.expect(self.store.request("POST", route, body), 400)
         self.assertIn("no access key 'bob'", self.run_key("show bob", exit_status=1).output)
@@ -364,10 +375,13 @@ class Slips(GainsTest):
     def test_a_public_bucket_is_shown(self):
         self.store.run_larder("bucket", "photos", "--public", "on")
 
+        # The first columns are list, read, write and delete.
         self.assertRegex(self.run_key("show anonymous").output, "photos +no +yes +no +no")
 
 
 class EarlierMaster(ServerTest):
+    """The master is from an earlier release, which cannot report what an access key may do."""
+
     def test_an_edit_works_without_a_report(self):
         store = self.local_machine(tls=True)
         store.program = build_release("dd3da6e7") + "/larder"
