@@ -1,4 +1,8 @@
-"""What the image `minio` adds, without an image: the first buckets, and the work of root."""
+"""What the image `minio` adds, without an image: the first buckets, and the work of root.
+
+Arguments such as "a" and "b" are the directories of disks, and `store / "a"` is such a directory's path. The
+image's scripts start as root, prepare the directories and read the secrets, and then run larder as user 900.
+"""
 import os
 import pathlib
 import re
@@ -11,6 +15,7 @@ from harness import ROOT, fetch
 from supervised import ServerTest
 from waiting import wait_for
 
+CONSOLE_OFFSET = 11  # local_machine() puts the console this far above the master's port.
 PACKAGE = pathlib.Path(ROOT, "tools/package")
 # "hidden" marks the secrets in these tests.
 PASSWORD = 'hidden"\\$x:@password'
@@ -30,6 +35,7 @@ class BucketFolderTest(ServerTest):
     def test_the_empty_folders_of_a_new_store_become_buckets(self):
         store = self.local_machine()
         store.env = [*ROOT_USER, "LARDER_BUCKETS=listed,photos"]
+        # larder uses these names for its own files in a disk's directory.
         own_names = ["index", "pending", "security", "volume"]
         make_folders(store / "a", "lost+found", "photos", *own_names)
         make_folders(store / "b", "photos", "second")
@@ -50,7 +56,8 @@ class BucketFolderTest(ServerTest):
         self.assert_readable(store, stored)
 
         # Some health checks ask the console's port.
-        self.expect(fetch("GET", f"https://{store.host}:{store.port + 11}/minio/health/live"), 200)
+        self.expect(fetch("GET", f"https://{store.host}:{store.port + CONSOLE_OFFSET}/minio/health/live"),
+                    200)
 
     def test_anything_else_is_refused_and_left_untouched(self):
         store = self.local_machine()
@@ -58,6 +65,8 @@ class BucketFolderTest(ServerTest):
                      "empty", "fine/photos")
         (store / "file/photos/a").write_text("not an object")
         (store / "link/photos").symlink_to(store / "empty")
+        # The disk "fine" would be accepted alone. Each of the others has something that is not an empty,
+        # visible folder.
         for name in "nested", "file", "hidden", "link":
             self.assert_refused(store, ["fine", name], name + " is not empty")
         self.assert_refused(store, ["fine", "name"], "'Photos' cannot become a bucket", status=2)
@@ -75,6 +84,7 @@ class InitialBucketTest(ServerTest):
 
     def test_a_bucket_that_a_client_creates_between_two_attempts_stays_private(self):
         def folders():
+            """Returns the hash folders, such as 3f/a0, in which the volume keeps its files."""
             return set((self.store / "a/volume").glob("[0-9a-f][0-9a-f]/[0-9a-f][0-9a-f]"))
 
         def pause_between_attempts():
@@ -87,7 +97,7 @@ class InitialBucketTest(ServerTest):
                 self.store.server.resume()
             return is_between_attempts
 
-        # Creating the bucket once shows in which folder its marker is stored.
+        # Creating the bucket once shows the folder of its marker, the file that stands for the bucket.
         before = folders()
         self.s3_succeeds("PUT", "/photos")
         (obstacle,) = folders() - before
@@ -107,6 +117,7 @@ class InitialBucketTest(ServerTest):
         self.s3_succeeds("PUT", "/photos")
         self.store.server.resume()
         self.store.await_banner()
+        # The file "pending" lists the buckets that the supervisor has yet to create.
         wait_for("the start is complete", lambda: not (self.store / "a/pending").exists())
         self.expect(fetch("GET", self.url + "/photos"), 403)
         self.assertIn("its permission is not applied", self.store.output())
@@ -188,6 +199,7 @@ class RootTest(unittest.TestCase):
         return sorted(str(path.relative_to(self.top)) for path in self.top.rglob("*") if path.lstat().st_uid)
 
     def test_no_route_keeps_the_privileges(self):
+        # Each command ends up as user 900, without capabilities. It keeps group 44, but not root's group 0.
         for command in ("../lib/entrypoint server data", "../lib/entrypoint larder server data",
                         "minio server data", "minio --version", "larder status", "larder-volume --help"):
             output = self.in_image("setpriv --groups 0,44 " + command).stdout
@@ -201,9 +213,11 @@ class RootTest(unittest.TestCase):
             output = self.in_image("setpriv --bounding-set -setuid " + command, exit_status=2).output
             self.assertIn("never runs as root", output)
             self.assertNotIn("Uid:", output)
-        self.assertEqual(os.listdir(self.top), ["data"])
+        self.assertEqual(os.listdir(self.top), ["data"])  # "other" was never created.
 
     def test_a_program_does_not_learn_the_path_that_keeps_the_privileges(self):
+        """A program suggests commands under its own name, and its real path would bypass the switch to user
+        900. Here, bash stands in for larder, and prints that name."""
         shutil.copy(shutil.which("bash"), self.dir / "lib/programs/larder")
         for user in 0, 1000:
             self.assertEqual(self.in_image(f"setpriv --reuid {user} larder -c 'echo $0'").output, "larder\n")
@@ -274,7 +288,9 @@ class RootTest(unittest.TestCase):
         (self.top / "link").symlink_to("target")
         (self.top / "dangling").symlink_to("target/absent")
 
+        # A start that fails for lack of a root user gives nothing away.
         self.in_image("minio server refused", env=[], exit_status=2)
+        # Only the first three arguments qualify. The others involve a file, a nested folder or a link.
         self.in_image(f"minio server ./empty/ {self.top}//folders new/-disk{{1...2}} file deep deep-file "
                       "has-link link link/ link/. link/inner link/absent link/../target "
                       "dangling dangling/x file/.letter")
@@ -317,6 +333,7 @@ class RootTest(unittest.TestCase):
         output = self.in_image("minio server data",
                                [ROOT_USER[0], f"MINIO_ROOT_PASSWORD_FILE={self.top}/secret"]).stdout
         self.assertIn("\nMINIO_ROOT_PASSWORD=hidden-password\n", output)
+        # No shell runs the file of variables, so $(>ran) stays as it is, and PATH is not applied.
         output = self.in_image("minio server", ["MINIO_CONFIG_ENV_FILE=variables"]).output
         self.assertCountEqual(re.findall(r"(?m)^MINIO_(?:ROOT|DOMAIN|CONFIG).*", output),
                               ["MINIO_ROOT_USER=app", "MINIO_ROOT_PASSWORD=hidden$(>ran)"])

@@ -1,4 +1,10 @@
-"""`larder rebuild` and `larder restore` replace the index of a stopped `larder server`."""
+"""`larder rebuild` and `larder restore` replace the index of a stopped `larder server`.
+
+Arguments such as "a" and "b" are the directories of disks, and `store / "a"` is such a directory's path. The
+index is on "a", and CURRENT is one of its files. A replaced index is kept as index.old-TIME. start() waits
+for the banner that says that the store is up, whereas run() waits for the program to exit. Both return the
+output.
+"""
 import re
 import shlex
 import shutil
@@ -24,7 +30,7 @@ class NewIndex(ServerTest):
         self.store.settle()
         self.store.stop()
 
-    def type_advice(self, message, *more):
+    def run_advised_rebuild(self, message, *more):
         """Runs the one `larder rebuild` that the message quotes."""
         (command,) = set(re.findall(r"'larder (rebuild[^']*)'", message))
         run_larder(*shlex.split(command), *more)
@@ -42,6 +48,7 @@ class NewIndex(ServerTest):
         self.assertEqual(snapshot(self.store.top), before)
 
     def old_indexes(self):
+        """Returns the content of CURRENT in each replaced index."""
         return [(index / "CURRENT").read_text() for index in sorted((self.store / "a").glob("index.old-*"))]
 
     def test_the_advice_for_a_corrupt_index_works(self):
@@ -50,14 +57,16 @@ class NewIndex(ServerTest):
         self.assert_changes_nothing("rebuild", says="add --yes", exit_status=1)
         self.assert_changes_nothing("rebuild", "--dry-run", says="Nothing was changed")
 
-        self.type_advice(log, "--yes")
+        self.run_advised_rebuild(log, "--yes")
         self.assertIn("Rebuilding the index", self.store.start("a", "b"))
         self.assert_recovered()
         self.assertEqual(self.old_indexes(), ["corrupt"])
 
     def test_the_advice_for_a_missing_index_works(self):
         shutil.rmtree(self.store / "a/index")
-        self.type_advice(self.store.run("a", "b", status=1))
+        self.run_advised_rebuild(self.store.run("a", "b", status=1))
+        # The command only plans the rebuild, which the next start carries out. A second command sees the
+        # plan.
         self.assert_changes_nothing("rebuild", says="already been given up")
 
         self.store.start("a", "b")
@@ -96,6 +105,7 @@ class NewIndex(ServerTest):
         self.assertEqual(self.old_indexes(), [])
 
     def test_a_lost_disk_must_be_given_up(self):
+        # --forget refuses a working or unknown disk, and --volumes is only for an index that --db names.
         self.assert_changes_nothing("rebuild", "--yes", "--forget", self.store / "b", says="still works",
                                     exit_status=1)
         self.assert_changes_nothing("rebuild", "--yes", "--forget", "store9", says="no such disk",
@@ -103,12 +113,13 @@ class NewIndex(ServerTest):
         self.assert_changes_nothing("rebuild", "--yes", "--volumes", "store9:3001",
                                     says="--db DIR is required", exit_status=2)
 
+        # Once a disk is lost, only a rebuild with --forget and --allow-loss goes ahead.
         wipe(self.store / "b")
         self.assert_changes_nothing("restore", "--yes", self.backup, says="needs all disks", exit_status=1)
         self.assert_changes_nothing("rebuild", "--yes", "--forget", self.store / "b", says="add --allow-loss",
                                     exit_status=1)
 
         advice = self.store.run_larder("rebuild", "--yes", exit_status=1).stderr
-        self.type_advice(advice, "--yes", "--allow-loss")
+        self.run_advised_rebuild(advice, "--yes", "--allow-loss")
         self.store.start("a", "--replicas", "1")
         self.assert_recovered()

@@ -2,6 +2,10 @@
 
 The credentials file has such a secret key as one word, which begins with "with-spaces:". The constants that
 end with _WORD have this stored form.
+
+The mirror is the file security/credentials, to which the store copies its access keys, and from which it
+accepts edits. /admin/accounts needs the admin permission. Its 403 for APP shows that the words "admin #+keys"
+in APP's secret key were not read as permissions.
 """
 import hmac
 import json
@@ -16,7 +20,8 @@ from sessions import ask
 from supervised import LARDER, Endpoint, ServerTest
 from waiting import wait_for
 
-RELEASE_1_3 = "bcd1197c"
+CONSOLE_OFFSET = 11  # local_machine() puts the console this far above the master's port.
+RELEASE_1_3 = "bcd1197c"  # This is a commit.
 ROOT = ("root", "open  sesame #+keys 100%20 é")
 ROOT_WORD = "with-spaces:open%20%20sesame%20#+keys%20100%2520%20é"
 APP, APP_WORD = ("app", "secret admin #+keys"), "with-spaces:secret%20admin%20#+keys"
@@ -47,17 +52,18 @@ class SecretsWithSpaces(ServerTest):
     def test_the_root_key(self):
         store = self.store
         store.start("a", env=root_variables(ROOT))
-        console = types.SimpleNamespace(url=f"https://{store.host}:{store.port + 11}")
+        console = types.SimpleNamespace(url=f"https://{store.host}:{store.port + CONSOLE_OFFSET}")
         for secret, works in (ROOT[1], True), (ROOT_WORD, False), ("open", False):
             status = 200 if works else 403
             self.expect(Endpoint(store.settings["s3"], ("root", secret)).request("GET", "/photos"), status)
             self.assertEqual(self.status_for(("root", secret)), status)
             self.expect(User(console, "root", secret).sign_in, 303 if works else 403)
 
-        # Secret keys that could be mistaken are refused.
+        # These secret keys are refused: a stored form, outer spaces, quotes, a line break, a no-break space.
         for secret in APP_WORD, " in front", "behind ", "'in quotes'", "a b\nc d admin", "a\u00a0b":
             self.add_account(("app", secret), status=400)
 
+        # A restart recognizes the secret key as unchanged.
         store.stop()
         self.assertNotIn("root access key had another", store.start("a", env=root_variables(ROOT)))
 
@@ -120,7 +126,7 @@ class SecretsWithSpaces(ServerTest):
     def test_sts_forms_and_the_console(self):
         store = self.store
         store.start("a", env=root_variables(ROOT))
-        console = types.SimpleNamespace(url=f"https://{store.host}:{store.port + 11}")
+        console = types.SimpleNamespace(url=f"https://{store.host}:{store.port + CONSOLE_OFFSET}")
         self.expect(User(console, *ROOT).post("/add-access-key", name="app", secret=APP[1],
                                               permissions="read,write"), 200)
         self.assertEqual(self.status_for(APP, "/admin/accounts"), 403)
@@ -137,7 +143,7 @@ class SecretsWithSpaces(ServerTest):
 
             s3 = Endpoint(store.settings["s3"], ("app", secret))
             self.expect(s3.get("/photos/a", expires=60), 200 if works else 403)
-            self.expect(ask(s3), 200 if works else 403)
+            self.expect(ask(s3), 200 if works else 403)  # This sends AssumeRole.
 
     def test_the_banner_explains_the_stored_form(self):
         self.store.start("a", env=root_variables(("root", "one-word")))
@@ -176,7 +182,7 @@ class SecretsWithSpaces(ServerTest):
         self.await_mirror(rotated)
         store.stop()
 
-        # A file without a stamp must not revive the secret key that the earlier release has revoked.
+        # A mirror without a #revision line must not revive the secret key that release 1.3 has revoked.
         self.mirror.write_text(f"root {ROOT_WORD} admin #+keys #root-user\n"
                                "leaver with-spaces:soon%20to%20be%20rotated read,write\n")
         store.program = LARDER

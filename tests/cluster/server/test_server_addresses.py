@@ -1,4 +1,9 @@
-"""`larder server` on several machines with IPv6, changed addresses or disks, or your own certificates."""
+"""`larder server` on several machines with IPv6, changed addresses or disks, or your own certificates.
+
+host() returns a simulated machine with its own network. The first has the address 10.9.0.1, the second
+10.9.0.2, and so on. Arguments such as "a" and "b" are the directories of disks, and `first / "a"` is such a
+directory's path. A machine joins with the store's token, which copy_token() puts into its file "token".
+"""
 from certificates import Authority
 from namespaces import NetworkTest, ip
 from supervised import objects, wipe
@@ -23,6 +28,7 @@ class AddressesTest(NetworkTest):
         second.start("--token", "token", "a")
         stored = self.fill(first, objects(5))
 
+        # Appending a 0 turns 10.9.0.1 into 10.9.0.10, and 10.9.0.2 into 10.9.0.20.
         for machine in (first, second):
             machine.stop()
             ip([f"addr del {machine.host}/24 dev eth0", f"addr add {machine.host}0/24 dev eth0"],

@@ -1,4 +1,10 @@
-"""`larder server` on one machine: its services, its signals and the programs that it restarts."""
+"""`larder server` on one machine: its services, its signals and the programs that it restarts.
+
+`larder server` is a supervisor, which runs a master, a console, and a volume server for each disk. parts()
+returns their process IDs by name, where a volume server has its disk's name. Arguments such as "a" and "b"
+are the directories of disks, and `store / "a"` is such a directory's path. start() waits for the banner that
+says that the store is up, whereas run() waits for the program to exit. Both return the output.
+"""
 import os
 import signal
 import socket
@@ -8,6 +14,8 @@ from harness import SLOW, fetch
 from supervised import ServerTest, objects
 from timing import no_stalls, races
 from waiting import wait_for
+
+CONSOLE_OFFSET = 11  # local_machine() puts the console this far above the master's port.
 
 
 class BasicsTest(ServerTest):
@@ -23,7 +31,7 @@ class BasicsTest(ServerTest):
         self.expect(store.request("PUT", "/greeting", b"again"), 201, 204)
         self.expect(store.s3().put("/bucket"), 200)
         self.expect(store.s3().put("/bucket/key", b"through S3"), 200)
-        console = f"http://{store.host}:{store.port + 11}"
+        console = f"http://{store.host}:{store.port + CONSOLE_OFFSET}"
         self.assertIn(console, banner)
         self.assertIn(b"greeting", self.expect(fetch("GET", console + "/keys"), 200).body)
         self.assertIn("give 'larder server' directories on further disks", store.run_larder("status").output)
@@ -41,15 +49,17 @@ class BasicsTest(ServerTest):
         (store / "master.conf").write_text("cors = https://app.example\nreplicas = 3\n")
         store.start("--config", "server.conf", "--master-config", "master.conf", "--no-overwrite", "--relay",
                     "--s3", "off", "--console", "off")
+        # No console runs. The job "rebalance" may or may not be running.
         self.assertEqual(set(store.parts()) - {"rebalance"}, {"master", "a", "b"})
         self.assertNotIn("s3", store.settings)
         self.expect(store.request("PUT", "/key", b"one"), 201)
         self.expect(store.request("PUT", "/key", b"two"), 403)
+        # The master sends the object itself instead of a redirect, and applies `cors` from its file.
         response = fetch("GET", store.url + "/key", None, {"Origin": "https://app.example"}, follow=False)
         self.assertEqual(response.body, b"one")
         self.assertIn("access-control-allow-origin", response.headers)
 
-        # The zone and the number of replicas are remembered.
+        # The zone and the number of replicas from server.conf are remembered.
         self.assertIn("2 disks and 1 replica", store.restart("a", "b"))
         self.assertEqual({volume["zone"] for volume in store.volumes()}, {"rack-1"})
         self.assertIn("2 disks and 2 replicas", store.restart("a", "b", "--replicas", "auto"))
@@ -68,7 +78,7 @@ class BasicsTest(ServerTest):
         wait_for("the store accepts writes", lambda: store.request("PUT", "/new", b"x").status == 201,
                  every=0.1, ignoring=OSError)
         wait_for("the console responds",
-                 lambda: fetch("GET", f"https://{store.host}:{store.port + 11}/").status == 200,
+                 lambda: fetch("GET", f"https://{store.host}:{store.port + CONSOLE_OFFSET}/").status == 200,
                  every=0.1, ignoring=OSError)
         self.assert_readable(store, stored)
         self.assertFalse({store.parts()[name] for name in before} & set(before.values()))
@@ -102,6 +112,7 @@ class BasicsTest(ServerTest):
         (store / "accounts").write_text("owner first-secret admin\n")
         store.launch("data", "--credentials", "accounts", env=[f"NOTIFY_SOCKET={store.root}/notify"])
         self.assertEqual(manager.recv(100), b"READY=1")
+        # The banner is printed before systemd is told that the store is ready.
         self.assertIn("Try it", store.output())
         store.await_banner()
         self.expect(store.request("PUT", "/key", b"x"), 201)
@@ -115,9 +126,10 @@ class BasicsTest(ServerTest):
         store.stop()
         self.assertEqual(manager.recv(100), b"STOPPING=1")
 
-    def test_a_second_supervisor(self):
+    def test_a_second_supervisor_is_refused(self):
         store, second = self.local_machine(), self.local_machine()
         store.start("data")
+        # The second supervisor can use neither the first one's disk nor its ports.
         self.assertRegex(second.run(store / "data", status=1),
                          f"another 'larder server' is using .* 'kill {store.server.pid}'")
         self.assert_refused(second, ["data", *store.options], f"cannot listen on port {store.port}")

@@ -1,4 +1,12 @@
-"""The certificates of `larder server` fit the S3 domain, and a clock that has been corrected."""
+"""The certificates of `larder server` fit the S3 domain, and a clock that has been corrected.
+
+The store creates its own CA in a/security. A "dated" CA is valid only for 30 years from its creation, as in
+earlier releases, so it is invalid if the clock was wrong at that time. The store then signs it again with the
+same key.
+
+Only programs that get the variables in `wrong_clock` see `clock`. unset() sets it to 1970, and shift(0)
+corrects it. The "barrier" is the wait for a settled store at the end of start(), which racing() skips.
+"""
 import socket
 import ssl
 
@@ -9,6 +17,8 @@ from harness import fetch
 from supervised import ServerTest, objects
 from timing import racing
 from waiting import wait_for
+
+S3_OFFSET, CONSOLE_OFFSET = 10, 11  # local_machine() puts these ports this far above the master's.
 
 
 class CertificateTest(ServerTest):
@@ -90,7 +100,7 @@ class CertificateTest(ServerTest):
         self.clock.shift(0)
         store.await_output("signed again")
         ca = (self.security / "ca.pem").read_text()
-        for port in store.port, store.port + 1, store.port + 11:
+        for port in store.port, store.port + 1, store.port + CONSOLE_OFFSET:  # master, volume, console
             wait_for(f"port {port} has a valid certificate",
                      lambda port=port: self.verify_certificate(port, ca), every=0.1, ignoring=OSError)
 
@@ -98,7 +108,7 @@ class CertificateTest(ServerTest):
         store.await_banner()  # This makes the test's client trust the new CA.
         stored = self.fill(store, objects(1))
         self.assert_readable(store, stored)
-        console = f"https://{store.host}:{store.port + 11}/keys?prefix=/photos/"
+        console = f"https://{store.host}:{store.port + CONSOLE_OFFSET}/keys?prefix=/photos/"
         wait_for("the console reaches the master", lambda: fetch("GET", console).status == 200,
                  every=0.1, ignoring=OSError)
 
@@ -109,7 +119,7 @@ class CertificateTest(ServerTest):
         self.clock.unset()
         self.set_up_store()
         self.install_dated_ca()
-        self.set_up_store()
+        self.set_up_store()  # This writes the dated CA into the token.
         (other / "token").write_text((self.security / "token").read_text())
 
         # The machine joins, although the store has signed its CA again since the token was written.
@@ -121,10 +131,11 @@ class CertificateTest(ServerTest):
     def test_the_s3_domain(self):
         store = self.store
         self.set_up_store()
+        # The certificate covers the domain and its buckets, however untidily the setting is written.
         (store / "master.conf").write_text("S3_Domain = '*.S3.example.' # for buckets\n")
         store.start("a", "--master-config", "master.conf")
         for name in "s3.example", "photos.s3.example", store.host:
-            self.verify_certificate(store.port + 10, (self.security / "ca.pem").read_text(), name)
+            self.verify_certificate(store.port + S3_OFFSET, (self.security / "ca.pem").read_text(), name)
 
         # The next start keeps the certificate.
         store.stop()

@@ -1,4 +1,10 @@
-"""`larder server`: adding, moving and removing disks, and the directories that it refuses."""
+"""`larder server`: adding, moving and removing disks, and the directories that it refuses.
+
+Arguments such as "a" and "b" are the directories of disks, and `store / "a"` is such a directory's path. A
+string such as "abc" stands for three disks. The first disk of a new store gets the index. holds() returns
+those of the keys of which a disk has a replica. record() reads members.json, in which a machine remembers its
+store, disks and volumes.
+"""
 import os
 import pathlib
 import shutil
@@ -31,11 +37,11 @@ class DisksTest(ServerTest):
         store.restart("a", "b", "c", "d")
         wait_for("the rebalance has finished", lambda: "needs_rebalance" not in store.record(),
                  ignoring=OSError)
-        self.assertGreater(len(store.holds("d", stored)), 15)
+        self.assertGreater(len(store.holds("d", stored)), 15)  # Its share is about 30 of the 40.
         self.assert_readable(store, stored)
 
         # Disks are given up, with and without a drain. The number of replicas falls only on request.
-        name = store.record()["disks"][1]["name"]
+        name = store.record()["disks"][1]["name"]  # This is the volume of "b".
         store.run_larder("drain", "--wait", name)
         self.assertIn("3 disks and 3 replicas", store.restart("a", "c", "d", "--forget", "b"))
         self.await_replicas(store, "acd", stored)
@@ -115,7 +121,7 @@ class DisksTest(ServerTest):
 
         # When the disk with the index vanishes too, the status and every write name that cause.
         wipe(store / "a")
-        store.home = store / "c"
+        store.home = store / "c"  # run_larder() passes this directory as --store.
         self.assertRegex(store.run_larder("status", exit_status=1).output,
                          "^writes are refused: the index dir.* is missing")
         wait_for("a write names the cause", lambda: b"/index) is" in store.request("PUT", "/k", b"x").body,
@@ -145,6 +151,7 @@ class DisksTest(ServerTest):
         shutil.copytree(store / "b", store / "copy")
         (store / "used").mkdir()
         (store / "used/letter").write_text("not an object")
+        # The first three rows leave out a disk of the store. "foreign" is the disk of another store.
         for args, message in (("a b", "is not among the directories"),
                               ("b c", "is not among the directories"),
                               ("a b new", "is not among the directories"),
@@ -196,7 +203,8 @@ class FileSystemsTest(NetworkTest):
         store = self.machine_with_disks(a="1g", b="2g", c="4g")
         self.assertIn("same file system", store.start("a", "b", "c/one", "c/two", "--listen", "0.0.0.0"))
 
-        # A weight is a size in TiB. The two directories on "c" share that disk's 4 GiB.
+        # A weight is a size in TiB. The two directories on "c" share that disk's 4 GiB. The volumes have
+        # the ports from 3001 on, in the order of their directories.
         weights = {volume["address"]: volume["weight"] for volume in store.volumes()}
         self.assertEqual([round(weights[f"10.9.0.1:{port}"] * 1024) for port in range(3001, 3005)],
                          [1, 2, 2, 2])
@@ -213,6 +221,7 @@ class FileSystemsTest(NetworkTest):
             self.inside(store, "sh", "-c", '! cat /dev/zero > "$0"', store / disk / "filler")
         self.assertIn("index has no space left", store.run(*args, status=1))
         self.inside(store, "rm", store / "a/filler")
+        # The new zone makes the store write members.json, which fails on "b".
         self.assertIn("cannot write", store.start(*args, "--zone", "changed"))
         self.assert_readable(store, stored)
         store.stop()
@@ -224,4 +233,5 @@ class FileSystemsTest(NetworkTest):
         stored |= self.fill(store, objects(2, "/later/"))
         self.assert_readable(store, stored)
         self.inside(store, "mount", "-o", "remount,rw", store / "c")
+        # Only the first of the two banners lists the disk as missing.
         self.assertEqual(store.await_banner(2).count("MISSING"), 1)

@@ -1,4 +1,9 @@
-"""`larder server` refuses disks that are not declared as encrypted, if the store or a variable needs that."""
+"""`larder server` refuses disks that are not declared as encrypted, if the store or a variable needs that.
+
+larder does not encrypt disks itself. With --encrypted-disks, the operator declares that they are encrypted.
+Arguments such as "a" and "b" are the directories of disks, and `store / "a"` is such a directory's path.
+record() reads members.json, in which a machine remembers its store, disks and volumes.
+"""
 from command_runner import ANY
 from namespaces import NetworkTest
 from s3_stores import DEFAULT_ENCRYPTION
@@ -76,6 +81,7 @@ class Joining(NetworkTest):
         self.copy_token(first, second)
         self.assert_refused(second, ["--token", "token", "a"], REFUSAL, status=2)
 
+        # Without default encryption, the machine joins with a warning, despite MinIO's variable.
         self.expect(first.s3().delete("/photos", encryption=""), 204)
         self.assertIn("has joined the store", second.start("--token", "token", "a", env=[DEMAND]))
         await_warning(first, "does NOT encrypt the objects on the volume " + second.host)

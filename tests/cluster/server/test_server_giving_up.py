@@ -1,4 +1,10 @@
-"""`larder server` refuses to give up a disk that still works if objects would be lost with it."""
+"""`larder server` refuses to give up a disk that still works if objects would be lost with it.
+
+--forget gives a disk up for good, and so does --replace with a new directory. Arguments such as "a" and "b"
+are the directories of disks, and `store / "a"` is such a directory's path. holds() returns those of the keys
+of which a disk has a replica. A disk's "record" is its members.json, which lists the disks of the store.
+found() creates a store on a machine's disk "a", and join() adds another machine with a disk "a".
+"""
 import os
 import shutil
 import socket
@@ -34,6 +40,7 @@ class OneMachine(GivingUpTest):
         store = self.local_machine()
         store.env = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=a-long-password"]
         store.more["master"] = ["--erasure-above=64", "--erasure-pause=0"]
+        # Each object is coded into six fragments, one on each disk, of which any four restore it.
         store.start("a", "b", "c", "d", "e", "f", "--erasure", "4+2")
         stored = self.fill(store, {f"/large/{number}": os.urandom(100000) for number in range(4)})
         store.run_larder("rebalance")
@@ -106,7 +113,7 @@ class OneMachine(GivingUpTest):
         self.expect(store.s3().delete("/versions/key"), 204)
         store.settle()
 
-        # The first disk loses its files without the index knowing.
+        # The first disk loses its files without the index knowing. It keeps its identity in .larder.
         store.stop()
         (store / "a/volume").rename(store / "old")
         (store / "a/volume").mkdir()
@@ -118,6 +125,7 @@ class OneMachine(GivingUpTest):
         store.run("a", "b", "--forget", "c", "--setup-only")
 
     def test_without_an_index(self):
+        """The lost disk had the index, so nothing can tell which objects only "c" has."""
         store = self.local_machine()
         store.start("a", "b", "c", "--replicas", "1")
         self.fill(store, objects(30))
@@ -152,6 +160,7 @@ class SeveralMachines(GivingUpTest, FailoverTest):
         self.assert_readable(first, stored)
 
     def start_volume(self, machine):
+        """Starts a machine while the master is down, and waits only for its volume server."""
         def accepts_connections():
             with socket.create_connection((machine.host, 3001), timeout=10):
                 return True
@@ -166,11 +175,13 @@ class SeveralMachines(GivingUpTest, FailoverTest):
         stored = self.fill(first, objects(30))
         self.await_replicas(second, "a", stored)
         first.settle()
+
+        # A replica on a machine that is down does not count.
         for machine in (second, first):
             machine.stop()
         self.assert_keeps_disks(first, ["a", "--forget", "b"], "would be lost")
 
-        # The volume runs, but lacks files that the index has no doubt about.
+        # The volume runs, but lacks files that the index lists as present.
         folders = list((second / "a/volume").glob("[0-9a-f][0-9a-f]"))
         for folder in folders:
             folder.rename(second / ("hidden-" + folder.name))
@@ -193,6 +204,7 @@ class SeveralMachines(GivingUpTest, FailoverTest):
         stored = self.fill(first, objects(30))
         self.assertTrue(second.holds("a", stored))
 
+        # The rebuild forgets the second machine's volume, which still has the only replica of some objects.
         first.stop()
         shutil.rmtree(first / "a/index")
         first.run("--replace", "a", "--forget", f"{second.host}:3001", "--setup-only")

@@ -1,4 +1,9 @@
-"""`larder server --token`: the token file, and networks that are unusual or broken."""
+"""`larder server --token`: the token file, and networks that are unusual or broken.
+
+A token is a JSON file with the store's address, cluster secret and CA, with which a machine joins. host()
+returns a simulated machine with its own network. The first has the address 10.9.0.1, the second 10.9.0.2, and
+so on. launch() starts `larder server` without waiting for it.
+"""
 import base64
 import json
 import time
@@ -10,7 +15,7 @@ from timing import races
 
 
 class JoiningTest(NetworkTest):
-    @races  # The barrier would add to the measured time, and one machine is unreachable.
+    @races  # Waiting for a settled store would add to the measured time, and one machine is unreachable.
     def test_tokens_and_unreachable_machines(self):
         """The cases share one test, so that their long waits overlap."""
         first, second, early, hidden, other = (self.host() for _ in range(5))
@@ -32,9 +37,10 @@ class JoiningTest(NetworkTest):
         wrong_secret = base64.b64encode(b"x" * 64).decode()
         for content, message, status in (
             (token_text[:len(token_text) // 2], "not a complete token", 2), ("", "not a complete token", 2),
-            (json.dumps({**token, "larder_token": 2}), "newer release", 2),
+            (json.dumps({**token, "larder_token": 2}), "newer release", 2),  # The current format is 1.
             (json.dumps({**token, "secret": wrong_secret}), "cannot join the store", 1),
             (token_text.replace(first.host, "127.0.0.1"), "names a loopback address", 1),
+            # This token has the right address, but another store's CA.
             (foreign_token.replace(other.host, first.host), "certificate", 1)):
             (second / "token").write_text(content)
             self.assert_refused(second, ["--token", "token", "a"], message, status)
@@ -46,6 +52,7 @@ class JoiningTest(NetworkTest):
         # A token still works after Windows has changed its encoding and line endings.
         (second / "token").write_bytes(token_text.replace("\n", "\r\n").encode("utf-16"))
         self.assertIn("has joined the store", second.start("--token", "token", "a"))
+        # Commands work on the joined machine. Without --store, a command advises that option.
         self.assertIn("Added 'app'", second.run_larder("key", "add", "app").output)
         without_store = run_larder("status", prefix=first.prefix, exit_status=FAILURE)
         self.assertIn("use --store DIR", without_store.stderr)

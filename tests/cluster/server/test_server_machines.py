@@ -1,4 +1,11 @@
-"""`larder server` on several secured machines: setting them up, and losing one of them."""
+"""`larder server` on several secured machines: setting them up, and losing one of them.
+
+host() returns a simulated machine with its own network. The first has the address 10.9.0.1, the second
+10.9.0.2, and so on. Its argument is the host name, which becomes the machine's zone, and is "store" by
+default. Arguments such as "a" and "b" are the directories of disks. The first disk's volume has port 3001.
+holds() returns those of the keys of which a disk has a replica. record() reads members.json, in which a
+machine remembers its store, disks and volumes.
+"""
 from command_runner import ANY
 from namespaces import NetworkTest
 from supervised import objects, wipe
@@ -29,7 +36,8 @@ class MachinesTest(NetworkTest):
         self.assertEqual(sorted(volume["zone"] for volume in first.volumes()),
                          ["store1", "store2", "store2", "store3"])
 
-        # S3 works at once. A native GET may be redirected to the machine until the master notices.
+        # The second machine is cut off. S3 works at once, but a native GET may be redirected to that machine
+        # until the master notices that its two volumes are down.
         self.disconnect(second)
         for key, body in stored.items():
             self.assertEqual(self.expect(first.s3().get(key), 200).body, body)
@@ -51,7 +59,7 @@ class MachinesTest(NetworkTest):
 
         # Two machines start before the first, and wait for it. Their zones differ despite the same name.
         first.run("a", "--listen", "0.0.0.0", "--setup-only", "--no-failover")
-        first.home = first / "a"
+        first.home = first / "a"  # copy_token() needs this, and only start() sets it.
         self.copy_token(first, second, third)
         for machine in (second, third):
             machine.launch("--token", "token", "a")

@@ -1,4 +1,10 @@
-"""`larder server` starts without a disk that is missing, and uses it when it appears."""
+"""`larder server` starts without a disk that is missing, and uses it when it appears.
+
+Arguments such as "a" and "b" are the directories of disks, and `store / "a"` is such a directory's path. A
+string such as "abc" stands for three disks, and "a" has the index. Renaming a directory stands for unmounting
+or mounting its disk. A disk is recognized by its members.json. The store prints its banner again each time
+that it restarts its programs to use a disk that has returned, and await_banner(N) waits for the Nth banner.
+"""
 import os
 import shutil
 import socket
@@ -31,6 +37,7 @@ class MissingDisks(ServerTest):
         (store / "away").rename(store / "a")
         (store / "b").rename(store / "away")
         (store / "b").mkdir()
+        # No disk can be added while another is missing.
         self.assert_refused(store, "abcd", "while the disk of")
 
         # The store serves without a disk that has no index, and does not write to its mount point.
@@ -49,6 +56,7 @@ class MissingDisks(ServerTest):
         (store / "b").rename(store / "wrong")
         self.assertEqual(snapshot(store / "wrong"), before)
 
+        # The right disk is used as soon as it appears.
         (store / "away").rename(store / "b")
         store.await_banner(2)
         self.await_healthy(store, stored)
@@ -61,6 +69,7 @@ class MissingDisks(ServerTest):
         stored |= self.fill(store, objects(3, "/last/"))
         store.stop()
 
+        # A new disk replaces the broken one.
         wipe(store / "c")
         store.run("a", "b", "c", "--setup-only", "--replace", "c")
         self.assertNotIn("MISSING", store.start("a", "b", "c"))
@@ -77,7 +86,7 @@ class MissingDisks(ServerTest):
         (store / "b/members.json").unlink()
         os.mkfifo(store / "b/members.json")
         (store / "c").rename(store / "away")
-        # The former server of a disk that hangs cannot exit, and keeps its port.
+        # The former server of a disk that hangs cannot exit, and keeps its port. This is the port of "b".
         self.addCleanup(socket.create_server((store.host, store.port + 2)).close)
 
         # The store starts, names both disks, and does not create the missing directory.

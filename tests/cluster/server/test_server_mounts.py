@@ -1,4 +1,9 @@
-"""`larder server` does not mistake disks that are not mounted for a new store."""
+"""`larder server` does not mistake disks that are not mounted for a new store.
+
+host() returns a simulated machine with its own mounts, inside() runs a command there, and seen() gives the
+path at which the test finds one of its files. start() waits for the banner that says that the store is up,
+whereas run() waits for the program to exit. Both return the output.
+"""
 
 from command_runner import run_command
 from harness import BIN, ROOT
@@ -36,11 +41,13 @@ class FstabTest(NetworkTest):
         self.assert_refused_as_unmounted("my disk")
         self.assert_refused_as_unmounted("link/a/b")
 
-        # A directory whose name only begins like the mount point is accepted.
+        # A directory whose name only begins like the mount point is accepted. Its store cannot grow onto the
+        # unmounted disk, and still starts after that refusal.
         store.run("my disk 2", "--setup-only")
         self.assert_refused_as_unmounted("my disk 2", "my disk/larder")
         store.run("my disk 2", "--setup-only")
 
+        # Binding the mount point onto itself does not count as mounting the disk.
         self.inside(store, "mount", "--bind", self.disk, self.disk)  # systemd does this for ReadWritePaths=.
         self.assert_refused_as_unmounted("my disk/larder")
         self.inside(store, "mount", "-t", "tmpfs", "none", self.disk)
@@ -49,10 +56,12 @@ class FstabTest(NetworkTest):
     def test_other_kinds_of_mounts(self):
         store = self.store
         self.list_in_fstab(self.disk)
+        # A file system that is mounted further down is accepted.
         (self.disk / "inner").mkdir()
         self.inside(store, "mount", "-t", "tmpfs", "none", self.disk / "inner")
         store.run("my disk/inner/larder", "--setup-only")
 
+        # A bind mount counts if fstab asks for one.
         (store / "source").mkdir()
         self.list_in_fstab(self.disk, "bind")
         self.assert_refused_as_unmounted("my disk/larder")
@@ -88,6 +97,7 @@ class FstabTest(NetworkTest):
 
 class ServiceTest(ServerTest):
     def test_the_service_remembers_its_store(self):
+        """The service's memory is the file state/has-store, which says that this machine has had a store."""
         store = self.local_machine()
         (store / "state").mkdir()
         (store / "server.conf").write_text(

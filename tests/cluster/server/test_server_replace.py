@@ -1,4 +1,11 @@
-"""`larder server --replace` and `--forget` after the loss of a disk, with or without the index."""
+"""`larder server --replace` and `--forget` after the loss of a disk, with or without the index.
+
+--replace refills an empty directory in place of a lost disk, and --forget removes a disk from the store.
+Arguments such as "a" and "b" are the directories of disks, and `store / "a"` is such a directory's path. A
+string such as "abc" stands for three disks, and "a" has the index. Their volumes have the ports from
+`store.port + 1` on. holds() returns those of the keys of which a disk has a replica. record() reads
+members.json, in which a machine remembers its store, disks and volumes.
+"""
 import shutil
 import signal
 
@@ -27,6 +34,7 @@ class ReplaceTest(ServerTest):
         self.assertIn("empty-bucket", texts(store.s3().get("/"), "Buckets/Bucket/Name"))
         self.await_replicas(store, disks, self.stored)
         self.assertEqual([volume["state"] for volume in store.volumes()], ["up"] * len(disks))
+        # The store accepts a write to a new key.
         self.fill(store, {self.key(): b"x"})
 
     def test_each_of_two_disks(self):
@@ -40,6 +48,7 @@ class ReplaceTest(ServerTest):
             store.run_larder("repair", "--wait")
             store.stop()
 
+        # --replace leaves an intact disk alone.
         self.assertIn("has no effect", store.start("a", "b", "--replace", "a"))
         self.assert_recovered(store, "ab")
 
@@ -55,7 +64,7 @@ class ReplaceTest(ServerTest):
         store = self.stopped_store("abc")
         for disk in "ba":
             wipe(store / disk)
-            store.options = self.local_machine().options
+            store.options = self.local_machine().options  # These have another address and other ports.
             with racing():  # The objects must be readable while the disk is refilled.
                 self.assertIn("3 disks and 3 replicas", store.start("a", "b", "c", "--replace", disk))
             self.assert_recovered(store, "abc")
@@ -65,12 +74,15 @@ class ReplaceTest(ServerTest):
     def test_with_shifted_ports(self):
         """Disks may take each other's addresses, but not while one of them is being replaced."""
         store = self.stopped_store("abc")
+
+        # The ports shift by one, so "a" gets the former port of "b".
         store.start("a", "b", "c", "--volume-port", store.port + 2)
         self.assert_recovered(store, "abc")
         store.stop()
         wipe(store / "a")
         self.assert_refused(store, ["a", "b", "c", "--replace", "a", "--volume-port", store.port + 2],
                             "by which the store knows another disk")
+        # No disk has had one of these ports.
         store.start("a", "b", "c", "--replace", "a", "--volume-port", store.port + 6)
         self.assert_recovered(store, "abc")
 
@@ -108,7 +120,7 @@ class ReplaceTest(ServerTest):
         wait_for("b has a member list", lambda: self.forgotten in member_list.read_text(), ignoring=OSError)
         store.stop()
         shutil.rmtree(store / "c")
-        for disk in "ab":  # This keeps the volumes from replacing their lists.
+        for disk in "ab":  # A directory in place of the temporary file keeps a volume from updating its list.
             (store / disk / "volume/.larder/members.new").mkdir()
         store.start("a", "b", "--forget", "c", "--replicas", "2")
         self.assertIn(self.forgotten, member_list.read_text())
@@ -131,12 +143,14 @@ class ReplaceTest(ServerTest):
                  ignoring=OSError)
         self.assertIn(self.forgotten, [volume["name"] for volume in store.volumes()])
 
-        # An older index would lack a volume in the same way, and a rebuild must not skip that one.
+        # After a removal, the record keeps the volume with a mark. An older index would lack a volume in the
+        # same way, and a rebuild must not skip such a volume.
         self.expect(store.request("POST", "/admin/remove-volume?lost", self.forgotten.encode()), 200)
         wait_for("the record has changed", lambda: entry not in store.record()["volumes"], ignoring=OSError)
         self.assertIn({**entry, "removed": True}, store.record()["volumes"])
 
     def test_a_corrupt_index(self):
+        """The corrupt index is moved aside, and --replace rebuilds it from the store's only disk."""
         store = self.stopped_store("a")
         (store / "a/index").rename(store / "old-index")
         store.start("--replace", "a")

@@ -1,4 +1,11 @@
-"""`larder server` with a root access key and buckets from its options or its environment."""
+"""`larder server` with a root access key and buckets from its options or its environment.
+
+The root access key is an administrator's access key that the settings of `larder server` define. An account
+is a pair of an access key and its secret key, and None stands for an unsigned request. The mirror is the file
+security/credentials, to which the store copies its access keys. Arguments such as "a" and "b" are the
+directories of disks, and `store / "a"` is such a directory's path. @races makes start() return as soon as the
+banner appears.
+"""
 import pathlib
 
 from access import basic
@@ -9,6 +16,7 @@ from supervised import Endpoint, ServerTest, snapshot
 from timing import races
 from waiting import wait_for
 
+S3_OFFSET = 10  # local_machine() puts the S3 endpoint this far above the master's port.
 OWNER = ("ops+s3@example.com", "#p@ss:w/rd+=$&%'\\é")
 
 
@@ -32,7 +40,7 @@ class AccountChecks:
 class RootKeyTest(AccountChecks, ServerTest):
     def await_probe(self, machine):
         """Returns as soon as a health check passes, without waiting for the banner."""
-        machine.settings = {"s3": f"http://{machine.host}:{machine.port + 10}"}
+        machine.settings = {"s3": f"http://{machine.host}:{machine.port + S3_OFFSET}"}
 
         def is_ready():
             assert machine.running(), machine.output()
@@ -52,7 +60,7 @@ class RootKeyTest(AccountChecks, ServerTest):
         self.assertEqual(self.buckets(store, OWNER), [*many, "one", "two"])
         store.await_banner()
 
-        # The status reports a start whose changes are still pending.
+        # The file "pending" exists until the root key and the buckets are confirmed. The status reports it.
         (store / "a/pending").touch()
         self.assertIn("has yet to confirm", store.run_larder("status", exit_status=1).output)
         (store / "a/pending").unlink()
@@ -85,6 +93,7 @@ class RootKeyTest(AccountChecks, ServerTest):
                              "three", env=root_variables(rotated, "four"))
         self.assertIn("the former root access key was removed", output)
         self.assertIn("--root-user names an existing access key", output)
+        # The buckets b00 to b39 come first, and "four" was not created.
         self.assertEqual(self.buckets(store, ("app", "from-a-file"))[-3:], ["one", "three", "two"])
         self.assert_rejected(store, rotated)
         store.stop()
@@ -113,6 +122,8 @@ class RootKeyTest(AccountChecks, ServerTest):
         self.expect(store.s3().request("DELETE", "/uploads"), 204)
         store.stop()
 
+        # MinIO's variables can change the root key of a store that was created with them. The deleted bucket
+        # does not return.
         self.assertNotIn("ignored", store.start("a", env=root_variables(changed, prefix="MINIO")))
         self.assertEqual(self.buckets(store, changed), [])
         self.assert_rejected(store, default)
@@ -182,6 +193,7 @@ class RootKeyTest(AccountChecks, ServerTest):
             self.assertEqual(self.buckets(store, account), ["one"])
 
     def test_bad_values_create_nothing(self):
+        """The word "hidden" marks the values that no message may show."""
         store = self.local_machine()
         for env, args, message in (
                 (root_variables(("app", "")), [], "LARDER_ROOT_PASSWORD is empty or not set"),
@@ -198,9 +210,11 @@ class RootKeyTest(AccountChecks, ServerTest):
                  "LARDER_ROOT_PASSWORD_FILE must name a file"),
                 (["MINIO_ROOT_USER_FILE=hidden"], [], "MINIO_ROOT_USER_FILE must name a file"),
                 (["LARDER_ROOT_USER_FILE=/dev/null", "LARDER_ROOT_PASSWORD=hidden"], [], "it is empty"),
+                # This file has one word, which is a valid name.
                 (["LARDER_ROOT_USER_FILE=/proc/sys/kernel/ostype"], [],
                  "LARDER_ROOT_USER_FILE is set, but LARDER_ROOT_PASSWORD is empty"),
                 (root_variables(("a" * 600, "hidden")), [], "LARDER_ROOT_USER is not valid"),
+                # The names have a capital letter or an underscore, or are reserved, too short or too long.
                 *((["LARDER_BUCKETS=good," + name], [], f"LARDER_BUCKETS: '{name[:64]}' cannot be a bucket")
                   for name in ("Uploads", "my_files", "admin", "ab", "x" * 100)),
                 *((["LARDER_BUCKETS=good,media:" + permission], [], "media has an unknown permission")

@@ -1,4 +1,9 @@
-"""`larder server` never exposes a store, loses its access keys or lowers its replicas unasked."""
+"""`larder server` never exposes a store, loses its access keys or lowers its replicas unasked.
+
+Arguments such as "a" and "b" are the directories of disks, and `store / "a"` is such a directory's path. A
+machine's record, members.json, lists the store's volumes. start() waits for the banner that says that the
+store is up, whereas run() waits for the program to exit. Both return the output.
+"""
 import json
 
 from harness import free_port
@@ -18,6 +23,7 @@ class SafeguardsTest(ServerTest):
         record["volumes"].append({"name": "127.0.0.1:4001", "address": "127.0.0.1:4001"})
         path.write_text(json.dumps(record))
 
+        # The store stays open and on loopback, although it now has a volume that it does not run itself.
         self.assertIn("open to every user of this machine.\n", store.run("a"))
         self.assertIn("master = http://127.0.0.1:", (store / "a/client.conf").read_text())
 
@@ -26,7 +32,7 @@ class SafeguardsTest(ServerTest):
         store.run("a", "b", "c", "--setup-only")
         accounts = "owner owner-secret admin\n"
         (store / "a/security/credentials").write_text(accounts)
-        store.run("a", "b", "c", "--setup-only")
+        store.run("a", "b", "c", "--setup-only")  # This copies the file to security-copy on the other disks.
 
         # Replacing the first disk fails while a copy of the credentials cannot be read.
         wipe(store / "a")
@@ -36,7 +42,7 @@ class SafeguardsTest(ServerTest):
         self.assertIn(f"cannot restore a file from {broken}",
                       store.run("a", "b", "c", "--replace", "a", "--setup-only", status=1))
 
-        # Afterwards, the original credentials are restored.
+        # Without the unreadable copy, the credentials are restored from the copy on "c".
         broken.rmdir()
         store.run("a", "b", "c", "--setup-only")
         self.assertEqual((store / "a/security/credentials").read_text(), accounts)

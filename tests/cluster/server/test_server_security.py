@@ -1,4 +1,10 @@
-"""`larder server`: the credentials, the cluster secret and the certificates."""
+"""`larder server`: the credentials, the cluster secret and the certificates.
+
+Arguments such as "a" and "b" are the directories of disks, and `store / "a"` is such a directory's path. The
+store keeps its secrets in a/security, and copies them to security-copy on its other disks. An open store is
+one without access keys. host() returns a simulated machine with its own network, and inside() runs a command
+there.
+"""
 import pathlib
 import re
 import shutil
@@ -13,6 +19,7 @@ from namespaces import NetworkTest
 from supervised import ServerTest, objects, wipe
 from timing import racing
 
+S3_OFFSET, CONSOLE_OFFSET = 10, 11  # local_machine() puts these ports this far above the master's.
 # The default ports of a store with two disks.
 MASTER_PORT, VOLUME_PORTS, S3_PORT, CONSOLE_PORT = 3000, (3001, 3002), 9000, 3080
 ALL_PORTS = (MASTER_PORT, *VOLUME_PORTS, S3_PORT, CONSOLE_PORT)
@@ -34,10 +41,10 @@ class LoopbackTest(ServerTest):
 
         # The first access key closes the store and its console.
         added = store.run_larder("key", "add", "owner", "--permissions", "admin").stdout
-        self.assertIn(f"S3 endpoint:  http://{store.host}:{store.port + 10}\n", added)
-        store.await_banner(2)
+        self.assertIn(f"S3 endpoint:  http://{store.host}:{store.port + S3_OFFSET}\n", added)
+        store.await_banner(2)  # The supervisor restarts its programs, and prints the banner again.
         self.expect(fetch("GET", store.url + "/photos/0"), 401)
-        self.expect(fetch("GET", f"http://{store.host}:{store.port + 11}/keys"), 401)
+        self.expect(fetch("GET", f"http://{store.host}:{store.port + CONSOLE_OFFSET}/keys"), 401)
         self.assert_readable(store, stored)
 
         # A key that is added just before the stop also survives the loss of its disk.
@@ -84,6 +91,7 @@ class LoopbackTest(ServerTest):
         store = self.local_machine()
         store.run("a", "--tls", "--setup-only")
         security, authority = store / "a/security", Authority()
+        # The test issues its certificates with the store's own CA.
         authority.cert, authority.key = str(security / "ca.pem"), str(security / "ca-key.pem")
 
         # A certificate with 100 days left is kept, and one with 80 days is renewed.
@@ -129,6 +137,7 @@ class ExposedTest(NetworkTest):
         for port in ALL_PORTS:
             names = served_certificate(store.host, port, security / "ca.pem")["subjectAltName"]
             self.assertLessEqual({("DNS", "store1"), ("DNS", "localhost")}, set(names))
+        # These are the master, a volume, the S3 endpoint and the console.
         for url in ("3000/greeting", "3001/", "9000/", "3080/keys"):
             self.expect(fetch("GET", f"https://{store.host}:{url}"), 401, 403)
         account = store.account()

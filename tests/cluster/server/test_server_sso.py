@@ -1,4 +1,10 @@
-"""`larder server` with an OpenID Connect issuer, from its options or from MinIO's variables."""
+"""`larder server` with an OpenID Connect issuer, from its options or from MinIO's variables.
+
+`issuer` is a mock identity provider, which signs tokens with any claims. A client exchanges such a token for
+a session, which is a temporary access key. A claim such as "groups" or "policy" names the session's policies,
+and "readonly" and "readwrite" are built in. "a" is the directory of the store's disk, and
+`store.more["master"]` has further lines for the master's configuration file.
+"""
 import json
 import os
 import pathlib
@@ -18,7 +24,8 @@ from supervised import LARDER, Endpoint, ServerTest
 from timing import real_timeouts
 from waiting import wait_for
 
-RELEASE_1_3, RELEASE_1_4 = "bcd1197c", "7081097b"
+CONSOLE_OFFSET = 11  # local_machine() puts the console this far above the master's port.
+RELEASE_1_3, RELEASE_1_4 = "bcd1197c", "7081097b"  # These are commits.
 ROOT = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=root-password", "LARDER_BUCKETS=photos"]
 MINIO_ROOT = [variable.replace("LARDER_ROOT", "MINIO_ROOT") for variable in ROOT]
 OPENID = "MINIO_IDENTITY_OPENID_"
@@ -105,7 +112,7 @@ class OneMachine(WithIssuer, ServerTest):
         store, options = self.machine_with(ROOT), self.issuer.options("--oidc-policies", "readonly,readwrite")
         banner = store.start("a", *options)
         self.assertIn(f"Issuer      {self.issuer.url}\n", banner)
-        self.assertIn(f"https://{store.host}:{store.port + 11}/sign-in/callback", banner)
+        self.assertIn(f"https://{store.host}:{store.port + CONSOLE_OFFSET}/sign-in/callback", banner)
         session = self.sign_in(store, groups=["readwrite"])
         self.assert_works(store, session)
         self.assert_secret_is_hidden(store)
@@ -144,6 +151,8 @@ class OneMachine(WithIssuer, ServerTest):
         self.assert_ended(store, session)
 
     def test_the_stored_secret_is_neither_mirrored_nor_listed(self):
+        """The secret from which sessions are derived is stored with the access keys. It must appear neither
+        in their lists nor in the mirror, the file to which the store copies them."""
         store, options = self.machine_with(ROOT), self.issuer.options("--oidc-policies", "readwrite")
         mirror = store / "a/security/credentials"
 
@@ -232,6 +241,8 @@ class OneMachine(WithIssuer, ServerTest):
         joined = self.machine_with(store.env)
         output = joined.run("a", "--token", store / "a/security/token", "--setup-only")
         self.assertCountEqual(ignored(output), ["DISPLAY_NAME"])
+        # The roster holds the settings that all machines share. This flag says that all of MinIO's rules
+        # apply.
         wait_for("the roster has the flag", lambda: store.record()["roster"]["minio_openid_full"],
                  ignoring=OSError)
 
@@ -257,6 +268,7 @@ class OneMachine(WithIssuer, ServerTest):
         present = self.openid_variables("_B", ROLE_POLICY="readonly")
         added = self.openid_variables("_A", CONFIG_URL=self.issuer.url + "/a" + DISCOVERY, CLIENT_ID="a")
 
+        # The starts follow each other on one store, which remembers its main issuer.
         starts = [
             # the variables, the message, whether single sign-on is on
             ([], "", False),
@@ -329,8 +341,8 @@ class OneMachine(WithIssuer, ServerTest):
         self.assertEqual(self.oidc_options(open_store), {})
 
     def test_a_store_of_release_1_3_ignores_the_variables_and_that_release_reads_a_new_store(self):
-        store, earlier = self.machine_with(MINIO_ROOT
-                                           + self.openid_variables()), build_release(RELEASE_1_3) + "/larder"
+        store, earlier = (self.machine_with(MINIO_ROOT + self.openid_variables()),
+                          build_release(RELEASE_1_3) + "/larder")
         store.program = earlier
         store.start("a")
         self.assertIn("upgrade it", store.run_larder("key", "end-sessions", exit_status=1).stderr)
@@ -361,6 +373,7 @@ class OneMachine(WithIssuer, ServerTest):
         session = self.sign_in(store, policy="readwrite")
         self.assert_works(store, session)
         store.stop()
+        # This leaves a public bucket for the next start to create.
         store.run("a", "--setup-only", "--buckets", "open:download")
 
         store.program, store.env = LARDER, self.openid_variables()
@@ -377,7 +390,8 @@ class OneMachine(WithIssuer, ServerTest):
         store.program = LARDER
 
         # These variables enable nothing in a store of release 1.4, and the start says how to opt in.
-        for variables in (self.openid_variables(ROLE_POLICY="readonly"), self.openid_variables()
+        for variables in (self.openid_variables(ROLE_POLICY="readonly"),
+                          self.openid_variables()
                           + self.openid_variables("_B", CLIENT_ID="b", ROLE_POLICY="readonly"),
                           self.openid_variables(CONFIG_URL="http://127.0.0.1:1" + DISCOVERY)):
             self.assertIn("LARDER_MINIO_OPENID=on", store.start("a", *trust, env=variables))
@@ -386,6 +400,8 @@ class OneMachine(WithIssuer, ServerTest):
 
         # MinIO's wider rules for audiences, and its redirect URI, apply only after opting in.
         store.env += self.openid_variables(REDIRECT_URI="https://minio.example/oauth_callback")
+        # The first token names the client only in "azp", and the second only as one of two audiences. Each
+        # row has the expected status for both tokens.
         forms = {"aud": "account", "azp": CLIENT_ID}, {"aud": [CLIENT_ID, "account"], "azp": "ci"}
         for options, env, statuses in (([], [], (400, 400)), (["--oidc-party", CLIENT_ID], [], (200, 400)),
                                        (["--minio-openid"], [], (200, 200)),
@@ -444,7 +460,7 @@ class ThreeMachines(WithIssuer, FailoverTest):
     def leader_of(self, machines):
         def find_leader():
             for machine in machines:
-                if status(machine).get("cluster", {}).get("role") == "writer":
+                if status(machine).get("cluster", {}).get("role") == "writer":  # That is the leader.
                     return machine
             return None
 

@@ -2,6 +2,10 @@
 
 The rows have the shapes of the first 22 setups that a search of public repositories found, in that order.
 Their names and values are our own. Each runs in a network of its own, with a mock issuer.
+
+Each entry of SETUPS becomes a test, which runs check(). A workload is a program that exchanges a token for a
+temporary access key. The policy of a setup allows only the bucket "photos", except for the built-in
+consoleAdmin.
 """
 import dataclasses
 import shlex
@@ -28,9 +32,9 @@ PHOTOS = policy(statement("s3:*", ["arn:aws:s3:::photos", "arn:aws:s3:::photos/*
 class Provider:
     url: str  # The issuer's URL without its port.
     variables: str  # Those besides CONFIG_URL and CLIENT_ID. A name gets OPENID unless it begins with MINIO_.
-    claims: dict
+    claims: dict  # What the issuer says about the person, besides her ID and the user name "ann".
     callback: str | None = PUBLISHED  # The registered redirect URI. None if people cannot sign in.
-    suffix: str = ""
+    suffix: str = ""  # MinIO appends this to the names of a provider's variables.
     policy: str = "team"  # The policy that the claims or ROLE_POLICY name.
     userinfo: bool = False  # The ID token lacks the claims.
     no_console: str = ""  # What the start says if larder cannot let people sign in.
@@ -125,6 +129,7 @@ class Setups(NetworkTest):
         issuer.redirect_uri = provider.callback
         issuer.person = {"sub": "id-of-ann", "preferred_username": "ann", **provider.claims}
         if provider.userinfo:
+            # The value None removes a claim here, and an endpoint below.
             issuer.id_claims = dict.fromkeys(provider.claims)
         if not provider.callback:
             issuer.discovery = dict.fromkeys(name + "_endpoint"
@@ -134,6 +139,7 @@ class Setups(NetworkTest):
     def check_workload(self, provider, issuer, values):
         """A program exchanges a token for a session with the policy. Another client's token is refused."""
         role = role_arn(issuer.client_id) if "ROLE_POLICY" in values else None
+        # A URL with /realms/ stands for Keycloak, whose tokens name the client in "azp".
         client = {"aud": "account", "azp": issuer.client_id} if "/realms/" in issuer.url else {}
         session = assume(S3_PORT, issuer.token(**issuer.person, **client), RoleArn=role)
         self.patiently(lambda: session.put("/photos/cat.jpg", b"meow"), 200)
@@ -143,6 +149,7 @@ class Setups(NetworkTest):
 
     def check_console(self, provider, issuer, values):
         """A person signs in to the console, and sees the workload's object."""
+        # The browser's requests for the public address go to the console's default port.
         person = Visitor(origin_of(provider.callback), f"http://{NEIGHBOUR}:3080", issuer.url)
         wait_for("the console offers single sign-on", lambda: "single sign-on" in person.open("/"),
                  every=0.1, ignoring=OSError)

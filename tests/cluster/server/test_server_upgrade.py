@@ -1,4 +1,10 @@
-"""The directories of `larder server` from earlier releases open intact, also in a running cluster."""
+"""The directories of `larder server` from earlier releases open intact, also in a running cluster.
+
+EARLIER is a commit of the earlier release, which build_release() builds. A machine is upgraded by setting its
+`program` to LARDER before a start. record() reads members.json, in which a machine remembers its store, disks
+and volumes. The roster has what all machines must agree on, and a seat is a membership of etcd. In a cluster,
+assert_serves() checks that a machine accepts a write, and has all objects in `self.stored`.
+"""
 import contextlib
 import itertools
 import json
@@ -88,7 +94,7 @@ class EarlierStore:
 
 
 class OneMachine(EarlierStore, ServerTest):
-    EARLIER = "86706ca"
+    EARLIER = "86706ca"  # release 0.1.0
 
     def test_directories(self):
         store = self.local_machine()
@@ -100,6 +106,7 @@ class OneMachine(EarlierStore, ServerTest):
         store.stop()
 
         store.program = LARDER
+        # The earlier release's state file still keeps an empty directory from becoming a new store.
         self.assert_refused(store, ["c", "--state-file", "has-store"], "this machine has had a store")
         store.start("b", "a", "--state-file", "has-store")
         self.assert_populated(store)
@@ -116,9 +123,10 @@ class OneMachine(EarlierStore, ServerTest):
 
 
 class NotifyingMachine(EarlierStore, ServerTest):
-    EARLIER = "48906a19"
+    EARLIER = "48906a19"  # release 1.1.0
 
     def test_events_access_keys_and_access_log(self):
+        # The webhook responds with 503 until the upgrade.
         receiver, store = Receiver(self, 503), self.local_machine()
         store.env = [f"MINIO_NOTIFY_WEBHOOK_ENDPOINT_APP={receiver.url}",
                      "MINIO_NOTIFY_WEBHOOK_AUTH_TOKEN_APP=token"]
@@ -153,6 +161,7 @@ class NotifyingMachine(EarlierStore, ServerTest):
         events = receiver.wait(3)
         self.assertEqual([event.name for event in events],
                          ["ObjectCreated:Put", "ObjectRemoved:DeleteMarkerCreated", "ObjectCreated:Put"])
+        # Apart from the members that the current release adds, the first event equals the refused one.
         for added in ("userIdentity", "requestParameters", "responseElements", "source"):
             del events[0].record[added]
         del events[0].record["s3"]["bucket"]["ownerIdentity"]
@@ -173,7 +182,7 @@ class NotifyingMachine(EarlierStore, ServerTest):
 
 
 class CodedMachine(EarlierStore, ServerTest):
-    EARLIER = "bcd1197c"
+    EARLIER = "bcd1197c"  # release 1.3.0
 
     def test_the_code_key_policies_and_minios_options(self):
         store, origin, large = self.local_machine(), "https://app.example", content("large")
@@ -183,6 +192,7 @@ class CodedMachine(EarlierStore, ServerTest):
                                                   statement("s3:DeleteObject", "*", "Deny")))
 
         def recorded_labels(key):
+            """Returns the labels of the key's fragments, such as 1of2+1."""
             record = json.loads(store.request("GET", key + "?record").body)
             return sorted(record.get("labels", []))
 
@@ -204,6 +214,7 @@ class CodedMachine(EarlierStore, ServerTest):
         self.assertNotIn("ignored", store.start("a", "b", "c"))
         self.assert_populated(store)
 
+        # The policy still applies to the access key and to its child.
         for account in ann, job:
             s3 = Endpoint(store.settings["s3"], account)
             self.assertTrue(self.expect(s3.get("/photos/ann/large"), 200).body == large)
@@ -211,6 +222,7 @@ class CodedMachine(EarlierStore, ServerTest):
             self.expect(s3.delete("/photos/ann/large"), 403)
             self.expect(s3.get("/photos/held"), 403)
 
+        # MinIO's variable for CORS still applies, and new objects are still coded.
         for asking, is_allowed in (origin, True), ("https://other.example", False):
             preflight = fetch("OPTIONS", store.settings["s3"] + "/photos/a", None,
                               {"Origin": asking, "Access-Control-Request-Method": "PUT"})
@@ -220,7 +232,7 @@ class CodedMachine(EarlierStore, ServerTest):
 
 
 class ThreeMachines(EarlierStore, FailoverTest):
-    EARLIER = "86706ca"
+    EARLIER = "86706ca"  # release 0.1.0
 
     @contextlib.contextmanager
     def writing(self, machine):
@@ -252,6 +264,7 @@ class ThreeMachines(EarlierStore, FailoverTest):
         self.populate(second)
         first.env, first.more["master"] = [], []
         before = roster(first)
+        # Format 2 marks the record of a machine in a cluster. The roster has taken over the master's option.
         self.assertEqual((first.record()["format"], before["options"]["repair-share"]), (2, "50"))
         seats = [machine.record()["seat"] for machine in machines]
 
@@ -281,11 +294,12 @@ class ThreeMachines(EarlierStore, FailoverTest):
 class EncryptingMachines(ThreeMachines):
     """An encrypted object raises the version of the log in etcd."""
 
-    EARLIER = "4fd1e56f"
+    EARLIER = "4fd1e56f"  # release 1.5.0
 
     def populate(self, machine):
         super().populate(machine)
         s3 = Endpoint(machine.settings["s3"], ROOT)
+        # keyed() returns the headers with a client's encryption key (SSE-C).
         wait_for("the upload works", lambda: s3.put("/photos/secret", b"text", keyed()).status == 200,
                  every=0.1, ignoring=OSError)
 
@@ -296,11 +310,11 @@ class EncryptingMachines(ThreeMachines):
 
 
 class OffsiteReleaseMachines(EncryptingMachines):
-    EARLIER = "dd3da6e7"
+    EARLIER = "dd3da6e7"  # release 1.6.0
 
 
 class ListedMachines(EarlierStore, FailoverTest):
-    EARLIER = "48906a19"
+    EARLIER = "48906a19"  # release 1.1.0
 
     def test_a_cluster_that_was_created_with_a_list_of_machines(self):
         first, second, third = machines = self.new_hosts(3)

@@ -1,6 +1,10 @@
 """`larder config` shows the values that the servers have, whichever of its sources a setting comes from.
 
 CLUSTER_ROUNDS sets the number of combinations that are drawn.
+
+The sources are the arguments of `larder server`, its own file ("config"), the files for the master and for
+the volume servers, and environment variables. A store that is created with ROOT counts as one with MinIO's
+variables.
 """
 import os
 import pathlib
@@ -64,7 +68,7 @@ def restart_with(machine, arguments=(), config=(), master=(), volume=(), variabl
     (machine / "server.conf").write_text("".join(line + "\n" for line in config))
     machine.more = {"master": ["--" + line for line in master], "volume": ["--" + line for line in volume]}
 
-    # The barrier of Machine.start() would only add time.
+    # Machine.start() would also wait for the store to settle, which would only add time.
     machine.launch("a", "--config=server.conf", *("--" + word for word in arguments), env=variables)
     return machine.await_banner()
 
@@ -73,6 +77,7 @@ def values_of(machine, server):
     """Returns the options of a running server. Its arguments override the lines of its file."""
     pid = machine.parts()["master" if server == "master" else "a"]
     words = pathlib.Path(f"/proc/{pid}/cmdline").read_text().split("\0")
+    # [::2] drops the "=" from the result of partition().
     arguments = dict(word[2:].partition("=")[::2] for word in words if word.startswith("--"))
     lines = pathlib.Path(arguments["config"]).read_text().splitlines()
     return dict(line.partition("=")[::2] for line in lines) | arguments
@@ -95,7 +100,10 @@ def ignored(output):
 
 class SourcesTest(ServerTest):
     def assert_shown(self, rows, server, name, value):
+        """Checks that the report has the server's `value`, or the default if it is empty or None. The row's
+        name may begin with the server's, as in master-reserve."""
         row = rows.get(f"{server}-{name}")
+        # The row "max-value" applies only to the master, so the volume server must have no limit.
         if not row and (server, name) == ("volume", "max-value"):
             self.assertIsNone(value)
             return
@@ -142,6 +150,7 @@ class SourcesTest(ServerTest):
 
     def test_a_line_that_the_supervisor_overrides_gets_a_warning(self):
         store = self.local_machine()
+        # The supervisor sets overwrite, zone and weight itself. The other two lines take effect.
         output = restart_with(store, master=["overwrite=false", "log-level=warn", "cache=8M"],
                               volume=["zone=rack", "weight=1G"])
         self.assertEqual(sorted(ignored(output)), ["overwrite", "weight", "zone"])

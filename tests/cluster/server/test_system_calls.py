@@ -27,7 +27,8 @@ class SystemCallTest(ServerTest):
                 for call in (self.expand(self.groups[name]) if "@" in name else [name])}
 
     def allowed(self, part):
-        """Applies the filter lines of a unit in their order."""
+        """Returns the calls that the unit "master", "volume" or "server" allows. One template has the filter
+        lines of all units. A line may begin with the units to which it applies, and ~ removes calls."""
         calls = set()
         template = pathlib.Path(ROOT, "tools/package/larder.service.in").read_text()
         for parts, negated, names in re.findall(r"(?m)^(?:([a-z ]+): )?SystemCallFilter=(~?)(.*)", template):
@@ -42,7 +43,7 @@ class SystemCallTest(ServerTest):
             symbols = run_command("nm", "-D", f"{BIN}/larder-{part}").stdout
             imported = set(re.findall(r" U (\w+)", symbols))
             calls = imported & self.expand(["@known"]) - LIBRARY_FUNCTIONS
-            self.assertIn("fsync", calls)
+            self.assertIn("fsync", calls)  # This shows that the symbols were parsed.
             for source in (path for top in (part, "common") for path in pathlib.Path(ROOT, top).rglob("*.c")):
                 calls.update(re.findall(r"\bSYS_([a-z]\w+)", source.read_text()))
             for unit in part, "server":
@@ -55,8 +56,9 @@ class SystemCallTest(ServerTest):
         store.prefix = ["strace", "-DD", "-ff", "-e", "raw=all", "-o", trace]
         (store / "secret").write_text("a cluster secret that is long enough\n")
         store.start("a", "--tls", "--secret", "secret")
-        store.prefix = []
+        store.prefix = []  # The commands below are not traced.
 
+        # The file gets a #revision line once the store has saved its access keys and copied them there.
         mirror = store.home / "security/credentials"
         wait_for("the access keys are stored", lambda: "#revision=" in mirror.read_text(), ignoring=OSError)
         stored = self.fill(store, {**objects(1), "/large": os.urandom(1 << 20)})
@@ -65,7 +67,7 @@ class SystemCallTest(ServerTest):
         store.run_larder("scrub", "--wait")
         store.run_larder("reload", store.server.pid)
 
-        # strace writes one file for each thread.
+        # strace writes one file for each thread. The unit "server" must allow the calls of all of them.
         threads = {part: os.listdir(f"/proc/{store.parts()[name]}/task")
                    for part, name in (("master", "master"), ("volume", "a"))}
         store.stop()
@@ -76,5 +78,5 @@ class SystemCallTest(ServerTest):
             text = "".join(trace.with_suffix("." + number).read_text() for number in numbers)
             # An old strace does not know the name of cachestat().
             calls = set(re.findall(r"(?m)^(\w+)\(", text.replace("syscall_0x1c3(", "cachestat(")))
-            self.assertIn("accept4", calls)
+            self.assertIn("accept4", calls)  # This shows that the trace was parsed.
             self.assertEqual(calls - self.allowed(part), set(), part)

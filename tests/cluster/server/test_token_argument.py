@@ -12,7 +12,7 @@ class TokenArgument(ServerTest):
         store.run("a", "--tls", "--setup-only")
         token = (store / "a/security/token").read_text()
         secret = json.loads(token)["secret"]
-        ca_key = json.loads(token)["ca_key"].splitlines()[1]
+        ca_key = json.loads(token)["ca_key"].splitlines()[1]  # This is the first line of base64 in the PEM.
 
         mistakes = {"quoted": ["--token", token], "unquoted": ["--token", *token.split()],
                     "attached": [f"--token={token}"], "no option": [token], "the secret": ["--token", secret]}

@@ -15,11 +15,14 @@ class TypedSettings(ServerTest):
         self.store.start("data", *self.write_config("reserve = 0.5%", "scrub-days = 2w", "audit-days = 1y"))
 
         volume = self.store.volumes()[0]
+        # The reserve is the free space that objects may not use. The commands only have to accept their
+        # values.
         self.assertAlmostEqual((volume["free"] - volume["usable"]) / volume["total"], 0.005, delta=0.0003)
         self.store.run_larder("verify", "--rate", "50MB/s")
         self.store.run_larder("top", "--minutes", "1h")
 
     def test_a_number_that_probably_lacks_its_unit(self):
+        # Only the first two get a warning. The default of grace is in seconds, and 0 needs no unit.
         lines = "abandon-after = 7", "reserve = 5", "grace = 7", "erasure-pause = 0", "down-after = 7s"
         output = self.store.run("data", "--setup-only", *self.write_config(*lines))
 
@@ -38,8 +41,8 @@ class TypedSettings(ServerTest):
 
     def test_an_existing_store_below_a_tilde_still_opens(self):
         self.store.run("--setup-only", "./~/store")
-        self.store.home = self.store / "~/store"
+        self.store.home = self.store / "~/store"  # run_larder() passes this directory as --store.
 
         self.store.launch(*self.write_config("dir = ~/store"))
-        self.store.await_output(f"'{self.store.home}' status\n")
+        self.store.await_output(f"'{self.store.home}' status\n")  # The banner names this command.
         self.store.run_larder("put", "kept", data=b"content")
