@@ -1,4 +1,9 @@
-"""A removed shard cannot know the current bucket policies, so it must not allow any request."""
+"""A removed shard cannot know the current bucket policies, so it must not allow any request.
+
+A shard is a master with its own index, which owns part of the keys. Its name is a number, starting at 1, and
+`store.master` is shard 1. A shard can consist of several masters, a leader and its followers, which share an
+etcd.
+"""
 import json
 import unittest
 
@@ -16,6 +21,8 @@ AS_ROOT = ("-u", ":".join(ROOT))
 
 class RemovedShard(S3Test, ShardsTest):
     def public_store(self):
+        """Returns a store with credentials, in whose bucket a policy lets anyone do anything. It sets
+        `self.key` to an object there, and `self.options` to the options that another shard needs."""
         secret = Secret().options
         self.options = credentials(self) + secret
         store = self.new_store(Guarded, **with_endpoint(*self.options, volumes=1, volume_options=secret))

@@ -1,4 +1,14 @@
-"""The larder command and the admin pages, at any master of a store with shards."""
+"""The larder command and the admin pages, at any master of a store with shards.
+
+A shard is a master with its own index, which owns part of the keys. Its name is a number, starting at 1, and
+`store.master` is shard 1. When a shard joins or leaves, the records of the keys move between the indexes in
+key order, and the files stay where they are. With ?own, a page covers only the shard that is asked. key_of()
+returns a key that a master's shard owns.
+
+The census in the status is the master's count of the keys, and is "whole" when that count is complete. Groups
+is a store whose shards are clusters of masters. racing() keeps the harness from waiting for the store to
+settle.
+"""
 import contextlib
 import os
 import pathlib
@@ -39,7 +49,7 @@ class BackgroundCommand:
         return self.log.read_text()
 
 
-class Operated(ShardsTest):
+class ShardAdminTest(ShardsTest):
     def start_command(self, store, master, *args):
         command = BackgroundCommand(store, master, args)
         self.addCleanup(command.process.wait)
@@ -74,7 +84,7 @@ class Operated(ShardsTest):
         self.expect(fetch("GET", master.url + "/admin/ready"), status)
 
     @contextlib.contextmanager
-    def holding_up(self, store, master):
+    def blocking_removal(self, store, master):
         """Keeps this shard from leaving, with an unfinished upload whose key sorts after all KEYS."""
         with socket.create_connection(("127.0.0.1", master.port), 30) as upload:
             key = store.key_of(master).encode()
@@ -83,7 +93,7 @@ class Operated(ShardsTest):
             yield
 
 
-class Keys(Operated):
+class Keys(ShardAdminTest):
     def test_commands_find_the_shard_and_stay_with_their_master(self):
         store = self.new_store(shards=3, **SMALL)
         first, second, third = store.shards
@@ -95,6 +105,7 @@ class Keys(Operated):
         store.run_larder("-m", first.url, "put", filed, store.path("file"))
         for key in piped, filed:
             self.assertTrue(store.run_larder("-m", first.url, "get", key).stdout_bytes == value)
+            # `stat` prints "there" for a replica that it has found.
             self.assertIn("there", store.run_larder("-m", first.url, "stat", key).stdout)
 
         # A shard that is down does not keep the command from deleting the next key.
@@ -124,6 +135,7 @@ class Keys(Operated):
         self.assertEqual(sorted(file.read_text() for file in downloads.iterdir()), KEYS)
         finished = store.run_larder("-m", second.url, "ls")
         self.assertEqual(finished.stdout.split(), ["/c" + key for key in KEYS])
+        # The first rebalance has left nothing to move on either shard.
         finished = store.run_larder("-m", second.url, "rebalance")
         self.assertIn("Checked 30 keys; 0 selected for moving", finished.stdout)
         self.assertTrue(store.files(new))
@@ -134,7 +146,7 @@ class Keys(Operated):
         store = self.new_store(master_options=[*secret, "--credentials", accounts],
                                volume_options=secret, **SMALL)
         second = store.new_shard().start()
-        wait_for_log(second, "number=2")  # It has joined.
+        wait_for_log(second, "number=2")  # Version 2 of the shard list completes the join.
 
         with mock.patch.dict(os.environ, LARDER_ACCESS_KEY="writer", LARDER_SECRET_KEY="pw"):
             for n in range(6):
@@ -161,7 +173,7 @@ class StatusCorrupter(TcpRelay):
         return data.replace(b"{", b"(") if connection.note else data
 
 
-class Status(Operated):
+class Status(ShardAdminTest):
     def test_the_status_covers_the_whole_store(self):
         store = self.new_filled_store(volumes=3, subvolumes=1)
         alone = self.await_census(store, store.master)
@@ -169,8 +181,8 @@ class Status(Operated):
 
         # The second shard reports the whole store, with the same fields as a single master.
         status = self.await_status(store, second, lambda status: status["census"]["whole"])
-        self.assertEqual(status["census"]["copies"], [0, 0, 0, 30])
-        self.assertEqual(status["room"]["values_estimate"], 150)
+        self.assertEqual(status["census"]["copies"], [0, 0, 0, 30])  # All keys have three replicas.
+        self.assertEqual(status["room"]["values_estimate"], 150)  # 30 objects have 5 bytes each.
         self.assertEqual(set(status) - set(alone), {"shard", "shards", "partial"})
         for group in "repair", "sweep", "audit":
             self.assertEqual(field_types(alone[group]), field_types(status[group]))
@@ -256,7 +268,7 @@ class Status(Operated):
         self.expect(fetch("GET", first.url + "/admin/volume-keys?volume=" + store.names()[0]), 503)
 
 
-class Removal(Operated):
+class Removal(ShardAdminTest):
     def test_a_shard_is_removed_by_any_name_at_any_master(self):
         store = self.new_filled_store(shards=3, **SMALL)
         first, second, third = store.shards
@@ -292,7 +304,7 @@ class Removal(Operated):
         # The removal waits until all shards are up.
         third.kill()
         self.await_readiness(first, 200, "shard 3")
-        with self.holding_up(store, second):
+        with self.blocking_removal(store, second):
             removal = self.start_command(store, second, "remove-shard", "2")
             wait_for_log(removal, "all shards must be up")
             with racing():  # The test acts during the move.
@@ -323,7 +335,7 @@ class Removal(Operated):
         wait_for_log(scrub, "30 keys compared, 0 with a missing or wrong replica; 30 files")
 
 
-class Volumes(Operated):
+class Volumes(ShardAdminTest):
     def test_one_volume_replaces_another(self):
         store = self.new_filled_store(shards=3, **SMALL)
         _, second, third = store.shards
@@ -364,16 +376,17 @@ class Volumes(Operated):
 
 
 @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
-class SeveralMasters(Operated):
+class SeveralMasters(ShardAdminTest):
     def test_commands_at_a_follower(self):
         store = self.new_filled_store(Groups, masters=2, etcds=1, **SMALL)
         group = store.join_group()
-        follower, writer = sorted(group, key=lambda master: store.report(master)["writes"])
+        # Only the leader reports "writes", so it sorts last.
+        follower, leader = sorted(group, key=lambda master: store.report(master)["writes"])
         wait_for("the follower has reported its address",
                  lambda: follower.address in str(store.map(follower)["shards"]))
         self.assertEqual(self.await_census(store, follower)["shards"][1]["masters"],
-                         [writer.address, follower.address])
-        for key in store.key_of(writer), store.key_of(store.masters[0]):
+                         [leader.address, follower.address])
+        for key in store.key_of(leader), store.key_of(store.masters[0]):
             store.run_larder("-m", follower.url, "put", key, data=b"x")
             store.run_larder("-m", follower.url, "rm", key)
         failed = store.run_larder("-m", follower.url, "remove-volume", store.names()[0], exit_status=1)

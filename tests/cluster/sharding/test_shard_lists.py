@@ -1,4 +1,13 @@
-"""Listings and watches cover the entire store from any master, also while shards join and leave."""
+"""Listings and watches cover the entire store from any master, also while shards join and leave.
+
+A shard is a master with its own index, which owns part of the keys. Its name is a number, starting at 1, and
+`store.master` is shard 1. When a shard joins or leaves, the records of the keys move between the indexes in
+key order, and the files stay where they are. With &own, a listing covers only the shard that is asked.
+
+A watch is a stream of server-sent events, one for each change. Its ID has each shard's name and sequence
+number, as in 1.120-2.55, and a new watch can continue from an ID. Groups is a store whose shards are clusters
+of masters.
+"""
 import contextlib
 import http.client
 import itertools
@@ -81,11 +90,13 @@ class ShardListTest(ShardsTest):
 class Lists(ShardListTest):
     def test_shards_give_the_same_listings_as_one_master(self):
         store = self.new_store(**ONE_DISK)
+        # The odd keys have bytes that need encoding, and one is 1024 bytes long.
         odd = [b"/o/%c%c+&" % (number, 256 - number) for number in range(1, 256, 3)] + [b"/" + b"\xff" * 1023]
         self.fill(store, odd + [b"/d%02d/%d" % (number % 50, number) for number in range(200)])
         for number in range(20):
             self.ask(store.master, "UNLINK", "/d%02d/%d" % (number, number), status=204)
         long = "%FF" * 1000
+        # The targets include an empty result, an encoded "admin", and very long parameters.
         targets = ["/?list", "/o/?list&limit=70", "/?unlinked", "/none?list", "/%61dmin/?list",
                    "/?list&start=/d4", "/?list&start=/d4" + "!" * 3000, "/admin/keys?work",
                    "/%s?list&sizes&start=/%s&delimiter=%s" % (long, long, "!" * 1000)]
@@ -121,11 +132,11 @@ class Lists(ShardListTest):
     def test_while_shards_come_and_go(self):
         store = self.new_store(**ONE_DISK)
         keys = self.fill(store, ["/k%04d" % number for number in range(2500)])
-        turns = itertools.count()
+        numbers = itertools.count()
         written = threading.Event()
 
         def write():
-            key = "/w%d" % next(turns)
+            key = "/w%d" % next(numbers)
             self.ask(store.master, "PUT", key, b"value", 201)
             self.assertEqual(self.page(store.master, "/w?list")["keys"], [key])
             self.ask(store.master, "DELETE", key, status=204)
@@ -184,7 +195,8 @@ class Watch:
         return dict(line.split(": ", 1) for line in lines)
 
     def take(self, count):
-        """Returns `count` events, or fewer if the watch ends or stays idle for long."""
+        """Returns `count` events, or fewer if the watch ends or sends four heartbeats in a row. A heartbeat
+        is a comment line, so its field has an empty name."""
         events, idle = [], 0
         while len(events) < count and idle < 4 and (block := self.block()):
             self.id = block.get("id", self.id)
@@ -196,6 +208,7 @@ class Watch:
 
 class Watches(ShardListTest):
     def new_store(self, *args, options=(), **more):
+        """Also sets up `sizes`, which counts the writes to each of 24 keys."""
         self.sizes = {"/k%d" % number: 0 for number in range(24)}
         return super().new_store(*args, master_options=["--overwrite", *options], **ONE_DISK, **more)
 
@@ -238,7 +251,7 @@ class Watches(ShardListTest):
         resumed = Watch(self, fourth, "/k?watch&since=" + watch.id)
         self.assert_has_every_write(events + resumed.take(len(self.sizes)))
 
-    def test_it_resumes_anywhere_in_the_order_of_each_key(self):
+    def test_a_watch_resumes_at_any_shard_and_keeps_each_keys_order(self):
         store = self.new_store()
         first = since = Watch(self, store.master).id
         for _ in range(2):
@@ -260,7 +273,8 @@ class Watches(ShardListTest):
         self.assertEqual(len(store.run_larder("ls").stdout.split()), 24)
         self.assertIn("24", store.run_larder("du").stdout)
 
-        # A malformed ID gets 400, and an ID that does not fit the shards gets 410.
+        # A malformed ID gets 400. An ID gets 410 if it has an unknown shard, is in the future, or lacks
+        # shard 1.
         self.ask(store.master, "GET", "/?watch&since=1.", status=400)
         for wrong in since + "-4.0", since + "000", since.split("-", 1)[1]:
             self.ask(store.master, "GET", "/?watch&since=" + wrong, status=410)
@@ -274,12 +288,12 @@ class Watches(ShardListTest):
         store = self.new_store(shards=2, options=["--max-watchers", "1"])
         second = store.shards[1]
         watch = Watch(self, store.master)
-        self.expect(fetch("GET", store.url + "/?watch"), 503)
+        self.expect(fetch("GET", store.url + "/?watch"), 503)  # --max-watchers allows no second watch.
 
         # A shard's crash ends the watch with the event "behind", from which a new watch can continue.
         second.kill()
         second.start()
-        behind, = watch.take(2)
+        behind, = watch.take(2)  # The watch ends after one event.
         self.assertEqual(behind["event"], "behind")
         self.write_every_key(second)
         self.ask(second, "GET", "/?list")
@@ -287,6 +301,7 @@ class Watches(ShardListTest):
 
     def test_a_client_has_his_rights_and_no_more(self):
         secret, app = Secret(), basic("app:pw")
+        # Each line has an access key, its secret key, its permissions and perhaps a prefix.
         accounts = file_with("anonymous - admin\napp pw read /k\nreader pw read\n")
         store = self.new_store(shards=2, volume_options=secret.options,
                                options=[*secret.options, "--credentials", accounts])
@@ -295,7 +310,8 @@ class Watches(ShardListTest):
         watch = Watch(self, store.master, "/k?watch", app)
         self.write_every_key(store.master)
         self.assert_has_every_write(watch.take(24))
-        for prefix, count in ("/k1", 11), ("/", 0):  # The parameter can only narrow the path.
+        # /k1 and /k10 to /k19 are 11 keys. The parameter "prefix" can only narrow the path.
+        for prefix, count in ("/k1", 11), ("/", 0):
             page = fetch("GET", f"{store.url}/k1?list&sizes&prefix={prefix}&hidden", None, app)
             self.assertEqual(len(json.loads(page.body)["values"]), count)
 
@@ -303,7 +319,8 @@ class Watches(ShardListTest):
         for target in "/admin/catalog?prefix=/&hidden", "/admin/events?prefix=/":
             self.expect(fetch("GET", store.url + target, None, basic("reader:pw")), 403)
 
-        # Every account may list what anonymous users may list, so they must lose that permission first.
+        # Nor can a client exceed its prefix with &rows, the form of listing that shards merge. Every account
+        # may list what anonymous users may list, so they must lose that permission first.
         with open(accounts, "w") as file:
             file.write("app pw read /k\n")
         wait_for("the master has reloaded its accounts",
@@ -311,7 +328,7 @@ class Watches(ShardListTest):
         self.expect(fetch("GET", store.url + "/?list&own&rows&limit=9", None, app), 403)
 
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
-    def test_it_outlives_the_writer_of_a_group(self):
+    def test_a_watch_outlives_the_leader_of_a_shard(self):
         store = self.new_store(Groups, masters=2, etcds=1)
         follower = next(master for master in store.masters if not store.report(master)["writes"])
         self.ask(follower, "GET", "/?list")

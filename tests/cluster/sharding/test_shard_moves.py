@@ -1,4 +1,15 @@
-"""Shards join and leave, and keys move between them."""
+"""Shards join and leave, and keys move between them.
+
+A shard is a master with its own index, which owns part of the keys. Its name is a number, starting at 1, and
+`store.master` is shard 1. When a shard joins or leaves, the records of the keys move between the indexes in
+key order, and the files stay where they are. owner() computes a key's shard among the given names, and
+key_of() returns a key that a master's shard owns.
+
+report() returns what a master tells the other shards. It has "writes" on a leader, and "astray" if the index
+is outdated. map() returns its shard map, in which "self" is the shard's own name, "last" the highest name so
+far, "number" the version, and "given" the key up to which a move has got. racing() keeps the harness from
+waiting for the store to settle.
+"""
 import json
 import shutil
 import socket
@@ -16,6 +27,7 @@ ODD_KEYS = ["/ü /%41?", "/" + "ä" * 500, "/a\x01", "/a"]
 
 class MoveTest(ShardsTest):
     def fill(self, store, keys=None):
+        """Stores objects whose content is their key, and returns the keys."""
         keys = keys or ["/k%03d" % number for number in range(60)] + ODD_KEYS
         for key in keys:
             self.expect(store.put(key, key), 201)
@@ -27,7 +39,7 @@ class MoveTest(ShardsTest):
             self.assertEqual(answer.body, key.encode())
 
     def assert_spread(self, store, keys, masters):
-        """`masters` maps the name of each shard to its master."""
+        """Checks that each shard has exactly its keys. `masters` maps each shard's name to its master."""
         for name, master in masters.items():
             self.assertEqual(set(store.own_keys(master)),
                              {key for key in keys if owner(key, masters) == name})
@@ -35,7 +47,7 @@ class MoveTest(ShardsTest):
 
 
 class Moves(MoveTest):
-    def test_records_move_and_values_stay(self):
+    def test_records_move_and_files_stay(self):
         store = self.new_store(volumes=2, subvolumes=2)
         keys = self.fill(store)
         files = store.all_files()
@@ -59,6 +71,7 @@ class Moves(MoveTest):
         store = self.new_store(shards=3, **ONE_DISK)
         key = store.key_of(store.shards[2])
         self.expect(curl("-L", "-X", "PUT", "-d", "value", store.url + key), 201)
+        # A wrong master redirects to the owner with 307, and the owner to the volume with 302.
         answer = self.expect(store.at(store.shards[1], "GET", key, follow=False), 307)
         self.assertEqual(answer.headers.get("location"), store.shards[2].url + key)
         self.expect(store.at(store.shards[2], "GET", key, follow=False), 302)
@@ -74,7 +87,7 @@ class Moves(MoveTest):
         store.wait_settled()
         self.assert_spread(store, keys, {store.map(master)["self"]: master for master in store.shards})
 
-    def test_work_and_metadata_move_along(self):
+    def test_a_pending_repair_and_the_metadata_move_with_the_key(self):
         store = self.new_store(volumes=3, subvolumes=1)
         store.volumes[2].kill()
         key = next(key for key in map("/k{}".format, range(99)) if owner(key, [1, 2]) == 2)
@@ -94,8 +107,9 @@ class Moves(MoveTest):
     def test_a_long_upload_holds_up_the_move_and_nobody_else(self):
         store = self.new_store(**ONE_DISK)
         moving = [key for key in map("/k{:02}".format, range(99)) if owner(key, [1, 2]) == 2]
-        before, slow, behind = moving[:3]
+        before, slow, after = moving[:3]
         with socket.create_connection(("127.0.0.1", store.port), 30) as upload:
+            # The upload sends only half of its content, which is the key, and so keeps the key locked.
             upload.sendall(b"PUT %s HTTP/1.1\r\nHost: x\r\nContent-Length: 4\r\n\r\n/k" % slow.encode())
             wait_for("the key is locked", lambda: store.admin("/admin/status")["queues"]["locked_keys"])
 
@@ -103,32 +117,33 @@ class Moves(MoveTest):
             with racing():  # The test acts during the move.
                 second = store.new_shard().start()
             wait_for("the move has reached the key", lambda: store.map(store.master)["given"] == slow)
-            self.fill(store, [before, behind])
+            self.fill(store, [before, after])
             self.assertEqual(store.own_keys(second), [before])
 
             # It finishes after the upload.
             upload.sendall(slow[2:].encode())
             self.assertIn(b" 201 ", upload.recv(4096))
         store.wait_settled()
-        self.assert_spread(store, [before, slow, behind], {1: store.master, 2: second})
+        self.assert_spread(store, [before, slow, after], {1: store.master, 2: second})
 
 
 class Absences(MoveTest):
     def test_a_shard_that_is_down_affects_only_its_own_keys(self):
         store = self.new_store(shards=3, **ONE_DISK)
         first, second, third = store.shards
-        gone, there = self.fill(store, [store.key_of(first), store.key_of(third)])
+        key_of_first, key_of_third = self.fill(store, [store.key_of(first), store.key_of(third)])
 
         first.kill()
         wait_for("the other shard notices",
-                 lambda: store.at(second, "GET", gone, follow=False).status == 503)
-        self.assertIn(first.address.encode(), store.at(second, "GET", gone).body)
+                 lambda: store.at(second, "GET", key_of_first, follow=False).status == 503)
+        self.assertIn(first.address.encode(), store.at(second, "GET", key_of_first).body)
         self.assertIn("some reads and writes", store.admin("/admin/status", second)["verdict"])
-        self.expect(store.at(second, "DELETE", there), 204)
+        self.expect(store.at(second, "DELETE", key_of_third), 204)
+        # No shard can leave meanwhile.
         self.expect(fetch("POST", second.url + "/admin/shards?remove", b"3"), 503)
 
         first.start()
-        wait_for("it is back", lambda: store.at(second, "GET", gone).status == 200)
+        wait_for("it is back", lambda: store.at(second, "GET", key_of_first).status == 200)
 
     def test_a_shard_comes_back_at_another_address(self):
         store = self.new_store(shards=2, **ONE_DISK)
@@ -192,7 +207,7 @@ class Joining(MoveTest):
         store.wait_ready(second)
         for value in b"1", b"2":
             self.expect(store.at(second, "PUT", key, value), 201)
-        self.expect(store.at(second, "DELETE", key), 403)
+        self.expect(store.at(second, "DELETE", key), 403)  # --protect demands an UNLINK first.
         self.assertEqual(len(json.loads(store.at(second, "GET", key, query="record").body)["volumes"]), 2)
 
     def test_a_changed_setting_takes_one_restart(self):
@@ -204,7 +219,7 @@ class Joining(MoveTest):
             with racing():  # They must have the setting from the first moment on.
                 self.assertIn("--protect", store.report(server.start())["settings"])
 
-    def test_a_join_without_keys_is_taken_back(self):
+    def test_a_join_can_be_cancelled_before_a_key_has_moved(self):
         store = self.new_store(shards=2, **ONE_DISK)
         keys = self.fill(store)
 
@@ -236,29 +251,29 @@ class Joining(MoveTest):
         # A shard has lost its index.
         store.lose_index(store.shards[1])
         self.assert_start_fails(store.shards[1], "larder rebuild")
-        self.assertEqual(store.map(store.master)["last"], 2)
+        self.assertEqual(store.map(store.master)["last"], 2)  # None of these masters got a name.
 
     def test_an_unreachable_master_cannot_join(self):
         store = self.new_store(**ONE_DISK)
         with racing():  # It can never join.
             second = store.new_shard(["--advertise", "127.0.0.1:%d" % free_port()]).start()
         wait_for_log(second, "--advertise")
-        self.assertEqual(store.map(store.master)["number"], 0)
+        self.assertEqual(store.map(store.master)["number"], 0)  # There has never been a second shard.
 
     def test_invalid_requests_are_refused(self):
         store = self.new_store(**ONE_DISK)
         for page, body, status in [("shards?remove", store.url, 409),  # the only shard
-                                   ("shards?remove", "7", 404),
-                                   ("shards?join", store.url, 400),
-                                   ("shards", "{}", 400),
-                                   ("take", "x", 400)]:
+                                   ("shards?remove", "7", 404),  # an unknown shard
+                                   ("shards?join", store.url, 400),  # a URL instead of a master's report
+                                   ("shards", "{}", 400),  # an empty report
+                                   ("take", "x", 400)]:  # a malformed batch of moving keys
             self.expect(fetch("POST", store.url + "/admin/" + page, body.encode()), status)
 
 
 @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
 class SeveralMasters(MoveTest):
     @real_timeouts
-    def test_a_shard_outlives_its_writer(self):
+    def test_a_shard_outlives_its_leader(self):
         store = self.new_store(Groups, masters=2, etcds=1, **ONE_DISK)
         keys = self.fill(store)
         group = store.join_group()
@@ -268,7 +283,7 @@ class SeveralMasters(MoveTest):
         leaders = [master for master in store.masters + group if store.report(master)["writes"]]
         for leader in leaders:
             leader.kill()
-        second, first = store.running_masters()
+        second, first = store.running_masters()  # Shards that have joined are listed first.
         third = store.join(via=second)
         self.assert_spread(store, keys, {1: first, 2: second, 3: third})
         store.remove(first)

@@ -1,4 +1,14 @@
-"""Backup, restore, verify and rebuild of a store with shards."""
+"""Backup, restore, verify and rebuild of a store with shards.
+
+A shard is a master with its own index, which owns part of the keys. Its name is a number, starting at 1, and
+`store.master` is shard 1. When a shard joins or leaves, the records of the keys move between the indexes in
+key order, and the files stay where they are. A restored index is outdated until `larder verify --repair` has
+reconciled it with the volumes.
+
+report() returns what a master tells the other shards. It has "writes" on a leader, and "astray" if the index
+is outdated. map() returns its shard map, in which "self" is the shard's own name, "number" the version, and
+"given" the key up to which a move has got. racing() keeps the harness from waiting for the store to settle.
+"""
 import itertools
 import json
 import os
@@ -26,6 +36,7 @@ def index_of(server):
 
 class Recovery(ShardsTest):
     def filled_store(self, shards, **options):
+        """Sets and returns `store`, with 30 objects. `values` tracks the expected content of each key."""
         self.store = self.new_store(shards=shards, **{
             "volumes": 1, "subvolumes": 1, "master_options": ["--overwrite"], **options})
         self.values = {}
@@ -60,6 +71,7 @@ class Recovery(ShardsTest):
                                      **options)
 
     def restore(self, server, name):
+        """Gives a master the index of the shard `name` from the backup, and starts it."""
         if server.running():
             self.store.lose_index(server)
         self.store.run_larder("restore", self.store.path("backup"), "--db", index_of(server), "--shard", name)
@@ -81,6 +93,7 @@ class Recovery(ShardsTest):
         `before` and `after` are the names of the shards, and begin() starts the change between them.
         """
         name = self.store.map(sender)["self"]
+        # This key leaves the sender, and sorts in the middle of the 30 stored keys.
         slow = next(key for key in map("/k15-{}".format, range(999))
                     if owner(key, before) == name != owner(key, after))
         upload = socket.create_connection(("127.0.0.1", sender.port), 30)
@@ -94,11 +107,14 @@ class Recovery(ShardsTest):
         return upload
 
     def hold_join(self):
+        """Returns a store in which shard 2 is joining, and the upload that holds up the move."""
         store = self.filled_store(1)
         with racing():  # The test acts during the move.
             return store, self.hold_move(store.master, [1], [1, 2], store.new_shard().start)
 
     def hold_leave(self):
+        """Returns a store of three shards in which shard 1 is leaving, and the upload that holds up the
+        move."""
         store = self.filled_store(3)
         return store, self.hold_move(store.master, [1, 2, 3], [2, 3],
                                      lambda: store.remove(store.master, wait=False))
@@ -141,13 +157,14 @@ class Backups(Recovery):
                       store.run_larder(*restore, "--shard", "3", data=data).stdout)
 
         # No backup is made of only part of the store.
+        # A checkpoint is the snapshot of a single index, which a shard sends only with ?own.
         self.expect(fetch("GET", store.url + "/admin/checkpoint"), 409)
         os.remove(store.path("backup"))
         store.shards[2].kill()
         self.assertIn("shard 3", self.backup(exit_status=1).stderr)
         self.assertFalse(os.path.exists(store.path("backup")))
 
-    def test_one_shard_after_others_and_volumes_have_come(self):
+    def test_a_shard_is_restored_after_a_shard_and_a_volume_were_added(self):
         store = self.filled_store(2)
         self.backup()
         store.run_larder("add-volume", store.new_volume().address)
@@ -159,8 +176,9 @@ class Backups(Recovery):
             self.assertIn("Shard %d has" % name, self.repair(via=store.shards[2]).stdout)
             self.assert_intact()
 
+        # Shard 2 is restored from the same backup again, this time at a new address.
         store.lose_index(store.shards[1])
-        self.restore(store.new_shard(), 2)  # It has a new address, and its backup is two incarnations old.
+        self.restore(store.new_shard(), 2)
         self.repair(via=store.master)
         self.assert_intact()
 
@@ -194,6 +212,8 @@ class Backups(Recovery):
         self.assert_intact()
 
     def test_old_lists_do_not_take_the_keys_of_a_later_shard(self):
+        """All indexes are lost, and the backup does not know shard 3. The shard list on the volume does, so
+        the repair refuses to share out that shard's keys."""
         store = self.filled_store(2)
         self.backup()
         store.join()
@@ -243,6 +263,7 @@ class Backups(Recovery):
         files = store.all_files()
 
         def post(query, *keys):
+            """Sends a step of the reconciliation, as `larder verify --repair` does."""
             body = json.dumps({"records": [{"key": key} for key in keys]}).encode() if keys else None
             return fetch("POST", store.url + "/admin/reconcile" + query, body)
 
@@ -263,7 +284,7 @@ class Backups(Recovery):
 
 
 class Verify(Recovery):
-    def test_any_master_has_any_key_repaired(self):
+    def test_a_repair_at_one_master_covers_all_shards(self):
         store = self.filled_store(2, volumes=2)
         for path in store.files(store.volumes[0])[:10]:
             os.remove(os.path.join(store.volumes[0].dir, path))
@@ -300,10 +321,12 @@ class Rebuild(Recovery):
     def test_a_rebuild_is_refused_with_advice(self):
         store = self.filled_store(2)
         new = store.new_shard()
+        # The shard to rebuild is not named, is unknown, or is still running.
         self.assertIn("--shard", self.rebuild(new, exit_status=2).stderr)
         self.assertIn("--shard", self.rebuild(new, "--shard", "7", exit_status=2).stderr)
         self.assertIn("stop it first", self.rebuild(new, "--shard", "2", exit_status=1).stderr)
 
+        # While another shard runs, a rebuild needs --join.
         store.master.stop()
         refusal = store.run_larder("rebuild", "--db", index_of(new), "-v", store.names()[0], exit_status=1)
         self.assertIn("--join", refusal.stderr)
@@ -314,6 +337,8 @@ class Rebuild(Recovery):
         self.assert_intact()
 
     def test_senders_and_receivers(self):
+        """During a join or a removal, the shard that sends keys (0) or one that receives them (1) loses its
+        index."""
         for hold, lost in itertools.product([self.hold_join, self.hold_leave], [0, 1]):
             with self.subTest(move=hold.__name__, lost=lost):
                 store, upload = hold()
@@ -325,6 +350,7 @@ class Rebuild(Recovery):
                 self.assert_intact()
 
     def test_two_at_once(self):
+        """Two of three shards lose their indexes during a move, and both are rebuilt."""
         store, _ = self.hold_leave()
         self.change_keys()
         for server in store.shards[:2]:
@@ -376,7 +402,7 @@ class Rebuild(Recovery):
             for key in KEYS[:6]:
                 store.run_larder("put", key, data=b"x")
             second = store.new_shard().start()
-            wait_for_log(second, "number=2")
+            wait_for_log(second, "number=2")  # Version 2 of the shard list completes the join.
 
             # Backup, rebuild, restore and repair all work with TLS and credentials.
             self.backup()
@@ -388,7 +414,7 @@ class Rebuild(Recovery):
             self.assertIn("6 keys", store.run_larder("verify", *secret).stdout)
 
     @unittest.skipUnless(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"), "no nginx")
-    def test_plain_servers(self):
+    def test_rebuilds_from_nginx_volumes(self):
         store = self.filled_store(2, nginx=True)
         store.lose_index(store.shards[1])
         self.rebuild(store.shards[1])
@@ -403,7 +429,7 @@ class Rebuild(Recovery):
 
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     @real_timeouts
-    def test_the_seed_of_a_group(self):
+    def test_a_new_cluster_of_masters_replaces_a_lost_one(self):
         store = self.filled_store(2, kind=Groups, masters=1, etcds=1)
         self.backup()
         self.change_keys()

@@ -1,4 +1,14 @@
-"""Clients that follow no redirects, in a store with shards: S3, relayed reads, copies."""
+"""Clients that follow no redirects, in a store with shards: S3, relayed reads, copies.
+
+A shard is a master with its own index, which owns part of the keys. Its name is a number, starting at 1, and
+`store.master` is shard 1. When a shard joins or leaves, the records of the keys move between the indexes in
+key order, and the files stay where they are. The store's own keys are spread over the shards too:
+/admin/s3/b/BUCKET marks a bucket, and /admin/s3/u/... records a multipart upload.
+
+sharded(N) starts N shards, of which only the first has an S3 endpoint, and sets `s3` and `bucket`. keys_at(2,
+[1, 2]) yields keys that shard 2 owns if the shards are 1 and 2. use_all() sends the common S3 requests for a
+key of each shard, and deletes the bucket. has() asserts an object's content.
+"""
 import itertools
 import os
 import shutil
@@ -35,7 +45,7 @@ class AtRest(ShardedS3Test):
             with open(os.open(options[-1], os.O_CREAT | os.O_WRONLY, 0o600), "w") as file:
                 file.write(content)
         store = self.new_store(Guarded, **with_endpoint(
-            *options, "--s3-domain", "s3.example", volumes=1, volume_options=options[:2]))
+            *options, "--s3-domain", "s3.example", volumes=1, volume_options=options[:2]))  # only --secret
         second = store.join(options)
 
         self.enter(store.master, account=ROOT)
@@ -47,7 +57,8 @@ class AtRest(ShardedS3Test):
         hosted = endpoint_of(store.master, account=ROOT, host=self.bucket[1:] + ".s3.example")
         self.ok(hosted.put(key[len(self.bucket):], b"v", expires=600))
 
-        # Neither forwarding nor the internal routes let a client exceed its permissions.
+        # Neither forwarding nor the routes that shards use among themselves let a client exceed its
+        # permissions. The forged forward carries the root key only in the prefixed header.
         self.s3 = endpoint_of(store.master, account=READER)
         self.refused(self.s3.delete(key), 403, "AccessDenied")
         self.expect(store.at(second, "DELETE", "/admin/stored" + key, headers=basic(READER)), 403)
@@ -107,7 +118,7 @@ class AtRest(ShardedS3Test):
         second.argv[second.argv.index("--db") + 1] = store.path("copy")
         second.start()
         wait_for("it answers", lambda: self.s3.get(self.bucket, uploads="").status == 200)
-        # A 404 would mean it had expired.
+        # A 404 would tell the client that its upload had expired.
         self.refused(self.s3.get(key, uploadId=upload), 503, "ServiceUnavailable")
 
     def test_a_bucket_is_found_without_its_volumes(self):
@@ -129,7 +140,7 @@ class AtRest(ShardedS3Test):
             self.s3.put(key, b"part", uploadId=self.upload(key), partNumber=1)
         self.wait_no_uploads(store)
 
-    def test_a_reader_has_another_shard_repair(self):
+    def test_a_read_makes_the_keys_shard_repair_a_missing_replica(self):
         store = self.sharded(2, volumes=2)
         key = next(self.keys_at(2, [1, 2]))
         self.ok(self.s3.put(key, b"v"))
@@ -162,7 +173,7 @@ class AtRest(ShardedS3Test):
         self.assertEqual([store.get(key).status for key in (first, second, third)], [200, 200, 404])
 
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
-    def test_the_endpoint_of_a_master_that_does_not_write(self):
+    def test_the_endpoint_of_a_follower_serves_all_shards(self):
         store = self.new_store(Groups, masters=2, etcds=1, volumes=1, subvolumes=1)
         follower = next(master for master in store.join_group() if not store.report(master)["writes"])
         follower.stop()
@@ -187,12 +198,12 @@ class Moving(ShardedS3Test):
 
         self.assertEqual(texts(self.s3.get(key, uploadId=upload), "Part/ETag"), list(map(etag, parts)))
         self.assertEqual(text(self.s3.get(self.bucket, uploads=""), "Upload/UploadId"), upload)
-        for _ in range(2):
+        for _ in range(2):  # A repeated completion succeeds too.
             self.ok(self.s3.complete(key, upload, parts))
         self.has(key, b"".join(parts), FIELDS)
         self.wait_no_uploads(store)
 
-    def test_a_complete_follows_its_key(self):
+    def test_a_completion_succeeds_if_its_key_moves_before_the_body_arrives(self):
         store = self.sharded(1)
         key, body = next(self.keys_at(2, [1, 2])), parts_document([(1, b"v")])
         upload = self.upload(key, [b"v"])
@@ -203,10 +214,14 @@ class Moving(ShardedS3Test):
         self.has(key, b"v")
 
     def test_an_upload_that_hangs_gives_way(self):
+        """An S3 upload holds up the move of its key, until it has sent nothing for 5 seconds. It then gets
+        503 if it continues."""
         store = self.sharded(1)
         key, body = next(self.keys_at(2, [1, 2])), bytearray(100000)
 
         def move_waits():
+            """Sends one more byte to keep the upload alive, and returns whether the move has begun. In the
+            shard map, "given" is the move's position, and "number" becomes 2 when the join is complete."""
             connection.send(bytes([body.pop()]))
             state = store.map(store.master)
             # If this process was paused, the upload has given way already, and the move may be over.

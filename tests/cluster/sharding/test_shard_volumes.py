@@ -1,4 +1,13 @@
-"""Shards share their volumes. Each disk has one owner per shard, and each volume has the list of shards."""
+"""Shards share their volumes. Each disk has one owner per shard, and each volume has the list of shards.
+
+A shard is a master with its own index, which owns part of the keys. Its name is a number, starting at 1, and
+`store.master` is shard 1. An epoch is one run of a master on its index. A master claims a disk for its epoch,
+which the volume records in .larder/owner, or owner.N for shard N. Changes from any other epoch get 503, and a
+refused claim gets 409. sv00 and sv01 are disks of a volume.
+
+A claim with Larder-Empty requires an empty disk, and Larder-Saw names the owner to replace. That owner must
+be inactive, which means that it has sent no request for a second.
+"""
 import glob
 import http.client
 import http.server
@@ -25,11 +34,12 @@ def owner_files(volume, disk=""):
     return sorted(os.path.basename(path) for path in paths if not path.endswith(".new"))
 
 
-class PlayedMaster:
+class FakeMaster:
     """Sends the requests that a master would send to a volume server within one epoch."""
 
     def __init__(self, volume, shard, store=STORE, host="127.0.0.1"):
         self.volume, self.store, self.host = volume, store, host
+        # The header Larder-Turn has the epoch's ID and the index's sequence number.
         self.epoch = os.urandom(16).hex() + " 1"
         self.fields = {"Turn": self.epoch, **({"Shard": shard} if shard else {})}
 
@@ -48,6 +58,7 @@ class PlayedMaster:
             connection.close()
 
     def claim(self, **fields):
+        """The owner line ends with the disk's location and the master's address, here both made up."""
         return self.ask("POST", "/admin/owner", Owner="%s %s v:1 m:1" % (self.store, self.epoch), **fields)
 
     def put(self, name="x", **fields):
@@ -62,13 +73,13 @@ class PlayedMaster:
         return json.loads(self.body)
 
 
-class PlayedMastersTest(ClusterTest):
+class FakeMastersTest(ClusterTest):
     def lone_volume(self, *options):
         return self.new_cluster(volumes=0, start=False).new_volume(options=options)
 
     def owners(self, volume, *shards):
-        """Returns a played master for each shard, which has claimed the volume and written a file."""
-        masters = [PlayedMaster(volume, shard) for shard in shards]
+        """Returns a fake master for each shard, which has claimed the volume and written a file."""
+        masters = [FakeMaster(volume, shard) for shard in shards]
         for master in masters:
             self.assertEqual(master.claim(Empty=1), 200)
             self.assertIn(master.put(), (201, 204))
@@ -78,7 +89,8 @@ class PlayedMastersTest(ClusterTest):
         volume = self.lone_volume()
         one, two = self.owners(volume, 1, 2)
 
-        # Each shard has its own owner file and term, and they survive a crash.
+        # Each shard has its own owner file, which survives a crash. The volume refuses an outdated leader's
+        # term only for shard 1, so the terms of shard 2 neither count nor disturb it.
         self.assertEqual(owner_files(volume, "sv00"), ["owner", "owner.2"])
         self.assertEqual([two.put(Term=900), one.put(Term=5), two.put(Term=1)], [204] * 3)
         volume.kill()
@@ -88,21 +100,22 @@ class PlayedMastersTest(ClusterTest):
         self.assertIn(two.epoch, health["subvolumes"]["sv00"]["owner"])
 
         # A new claim for shard 2 succeeds only when the old owner is inactive, and does not affect shard 1.
-        again = PlayedMaster(volume, 2)
+        again = FakeMaster(volume, 2)
         self.assertEqual([again.claim(), again.put()], [409, 503])
         wait_for("shard 2 is silent", lambda: one.put() == 204 and again.claim(Saw=two.epoch) == 200)
         self.assertEqual([two.ask("PUT", "/aa/bb/y", b"late"), one.put()], [503, 204])
 
-        # The files stay protected until both owners have left.
+        # A client without an epoch cannot delete a file until both owners have left.
         for master, status in ((one, 403), (two, 204)):
             self.assertEqual(master.ask("POST", "/admin/owner", Owner="gone"), 200)
             self.expect(fetch("DELETE", volume.url + "/sv00/aa/bb/x"), status)
 
     def test_all_shards_of_one_store_get_a_fresh_disk(self):
         volume = self.lone_volume()
-        masters = [PlayedMaster(volume, shard, (STORE, OTHER_STORE)[shard % 2]) for shard in range(1, 7)]
+        masters = [FakeMaster(volume, shard, (STORE, OTHER_STORE)[shard % 2]) for shard in range(1, 7)]
         with ThreadPoolExecutor(6) as pool:
             statuses = list(pool.map(lambda master: master.claim(Empty=1), masters))
+        # The masters alternate between two stores. All three of one store win, and the others are refused.
         self.assertIn(statuses, ([200, 409] * 3, [409, 200] * 3))
 
     def test_another_store_takes_an_empty_disk_from_all(self):
@@ -110,7 +123,8 @@ class PlayedMastersTest(ClusterTest):
         two, _ = self.owners(volume, 2, 3)
         self.assertEqual(two.send_shard_list("4 3 2= 3="), 200)
 
-        other = PlayedMaster(volume, None, OTHER_STORE)
+        # The claim is refused at first because the owners are active, and then because of the object.
+        other = FakeMaster(volume, None, OTHER_STORE)
         wait_for("values are in the way",
                  lambda: other.claim(Saw=two.epoch, Empty=1) == 409 and b"holds objects" in other.body)
 
@@ -123,11 +137,12 @@ class PlayedMastersTest(ClusterTest):
         volume = self.lone_volume()
         one, two = self.owners(volume, 1, 2)
 
-        # A list from a master that owns nothing is refused, and so are invalid requests.
-        self.assertEqual(PlayedMaster(volume, 3).send_shard_list("9 3 3="), 409)
+        # A list from a master that owns nothing is refused. So are a list with a name above its last name,
+        # an oversized list, and a shard's name that is not a number.
+        self.assertEqual(FakeMaster(volume, 3).send_shard_list("9 3 3="), 409)
         self.assertEqual(two.send_shard_list("4 1 2="), 400)
         self.assertEqual(two.send_shard_list("x" * 600000), 413)
-        self.assertEqual(PlayedMaster(volume, "two").claim(), 400)
+        self.assertEqual(FakeMaster(volume, "two").claim(), 400)
 
         # A list without shard 1 ends its ownership, and an older list does not bring it back.
         self.assertEqual(two.send_shard_list("4 2 2="), 200)
@@ -135,20 +150,23 @@ class PlayedMastersTest(ClusterTest):
         self.assertEqual([one.put(), two.put()], [503, 204])
         wait_for("its lines are gone", lambda: two.health()["shards"] == [2])
 
-        # After a crash, shard 1 is still refused, but a later shard may claim the volume.
+        # After a crash, shard 1 is still refused, but a later shard may claim the volume. A master that
+        # names no shard counts as shard 1.
         volume.kill()
         volume.start()
-        self.assertEqual([PlayedMaster(volume, shard).claim() for shard in (None, 1, 3)], [409, 409, 200])
+        self.assertEqual([FakeMaster(volume, shard).claim() for shard in (None, 1, 3)], [409, 409, 200])
 
     def test_a_known_master_makes_the_others_known(self):
         first, second = ("127.0.0.%d:%d" % (number, free_port()) for number in (1, 2))
         volume = self.lone_volume("--master", first)
         (one,) = self.owners(volume, 1)
-        two = PlayedMaster(volume, 2, host="127.0.0.2")
+        two = FakeMaster(volume, 2, host="127.0.0.2")
         shards = "2 2 1=%s 2=%s" % (first, second)
         path = file_path("/x")
 
         def copy():
+            """The second master tells the volume to fetch a file from a URL, which only known masters may
+            do."""
             return two.ask("PUT", "/sv01" + path, Copy_From=f"{md5(b'value')} {volume.url}/sv00{path}")
 
         # The second master cannot order a copy on the strength of its own list.
@@ -158,7 +176,7 @@ class PlayedMastersTest(ClusterTest):
         self.assertEqual(copy(), 403)
 
         # It can after the master in --master has sent the list, also after a crash.
-        self.assertTrue(one.health()["tell"])
+        self.assertTrue(one.health()["tell"])  # The volume asks this master to send the list.
         self.assertEqual([one.send_shard_list(shards), copy()], [200, 201])
         volume.kill()
         volume.start()
@@ -166,8 +184,10 @@ class PlayedMastersTest(ClusterTest):
         self.assertEqual(two.health(Master=":" + second.split(":")[1])["master"], second)
 
     def test_reports_find_their_shard(self):
-        """The master in --master is gone, each report is redirected three times, and one shard is down."""
-        taken = []
+        """A volume registers itself at /admin/add-volume, and reports corrupt files at /admin/damaged. Both
+        arrive, although the master in --master is gone, each request is redirected three times, and the
+        shard of the files named "down" is unavailable."""
+        accepted = []
 
         class Master(http.server.BaseHTTPRequestHandler):
             def do_POST(self):
@@ -177,7 +197,7 @@ class PlayedMastersTest(ClusterTest):
                 else:
                     status = 503 if b"down" in body else 200
                 if status == 200:
-                    taken.append(self.path.strip("?"))
+                    accepted.append(self.path.strip("?"))
                 self.send_response(status)
                 self.send_header("Location", "http://%s%s?" % (self.headers["Host"], self.path))
                 self.send_header("Content-Length", "0")
@@ -200,7 +220,7 @@ class PlayedMastersTest(ClusterTest):
             self.assertEqual(two.put(name), 201)
             os.truncate(volume.dir + "/sv00/aa/bb/" + name, 1)
             two.ask("GET", "/sv00/aa/bb/" + name, Internal=1)
-        wait_for("both are taken", lambda: sorted(taken) == ["/admin/add-volume", "/admin/damaged"])
+        wait_for("both are taken", lambda: sorted(accepted) == ["/admin/add-volume", "/admin/damaged"])
 
 
 class SharedVolumesTest(ShardsTest):
@@ -216,6 +236,7 @@ class SharedVolumesTest(ShardsTest):
         return key
 
     def wait_for_reason(self, store, server, text):
+        """Waits until the master gives `text` as the reason why it does not use each volume."""
         wait_for("%s says %r" % (server.name, text),
                  lambda: all(text in volume["why"]
                              for volume in store.admin("/admin/volumes", server)["volumes"]))
@@ -224,6 +245,7 @@ class SharedVolumesTest(ShardsTest):
         def listed():
             try:
                 with open(volume.dir + "/.larder/shards") as file:
+                    # The shards follow the store's ID, the list's version and the last name.
                     return tuple(int(word.split("=")[0]) for word in file.read().split()[3:])
             except FileNotFoundError:
                 return ()
@@ -253,7 +275,7 @@ class SharedVolumesTest(ShardsTest):
         self.wait_for_shard_list(store.volumes[0], 1)
         wait_for("its owner is gone", lambda: owner_files(store.volumes[0]) == ["owner"])
 
-    def test_older_copy_of_a_shard(self):
+    def test_an_older_copy_of_an_index_stops_only_its_own_shard(self):
         store = self.sharded_store(shards=2)
         second = store.shards[1]
         store.catch_up()
@@ -316,13 +338,14 @@ class SharedVolumesTest(ShardsTest):
         wait_for("it has no owner", lambda: not owner_files(leaving))
         self.wait_for_shard_list(leaving)
 
-    def test_volume_comes_when_the_first_shard_has_left(self):
+    def test_a_volume_is_added_after_the_first_shard_has_left(self):
         store = self.sharded_store(shards=2)
         second = store.shards[1]
         store.remove(store.master)
         new = store.new_volume(nginx=self.nginx)
         self.expect(fetch("POST", second.url + "/admin/add-volume", new.url.encode()), 200)
         self.wait_for_shard_list(new, 2)
+        # Only an nginx volume also gets the file "owner".
         self.assertEqual(owner_files(new), ["owner"] * self.nginx + ["owner.2"])
 
     def test_rebuilt_as_one_and_sharded_anew(self):
@@ -350,6 +373,8 @@ class SharedVolumesTest(ShardsTest):
 
 @unittest.skipUnless(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"), "no nginx here")
 class SharedPlainVolumesTest(SharedVolumesTest):
+    """Repeats the tests with nginx as the volume server. The masters then write the owner files."""
+
     nginx = True
 
     def test_a_leaving_shard_deletes_its_owner_file_too(self):
@@ -377,7 +402,7 @@ class SharedPlainVolumesTest(SharedVolumesTest):
 
         refusal = run_command(*store.new_shard().argv, exit_status=1)
         self.assertIn("all files in /.larder/", refusal.stderr)
-        self.assertEqual(store.map(store.master)["joins"], 0)
+        self.assertEqual(store.map(store.master)["joins"], 0)  # No shard is joining.
         self.write_through(store, store.master)
 
 
