@@ -1,5 +1,9 @@
 """`larder status`, the console and the metrics say which machines serve, and which failure would stop
-the store."""
+the store.
+
+The roster is the list of a store's machines, which `larder server` keeps in the master's index. Its "seats"
+are the machines that run etcd, and its "mode" says whether they form a cluster.
+"""
 import json
 
 from access import Secret
@@ -28,6 +32,7 @@ class OneMaster(MastersTest):
         columns = zip(IDS, ADDRESSES, self.cluster.names(), extras)
         machines = [{"id": machine_id, "address": address, "volumes": volume, **extra}
                     for machine_id, address, volume, extra in columns]
+        # The PUT must name the log and the revision of the stored roster, or 0 for both if there is none.
         target = "/admin/machines?log=%d&revision=%d" % (self.revision > 0, self.revision)
         self.revision += 1
         roster = {"store": "f" * 32, "log": 1, "revision": self.revision, "mode": "single", "replicas": 3,
@@ -60,6 +65,7 @@ class OneMaster(MastersTest):
         self.store_roster({"volumes": ",".join(self.cluster.names()[::2])}, {}, failover=True)
         text = self.await_phrases(f"\navailability: the store stops if {first} fails\n",
                                   f"\n  Only {first} serves clients.\n", "needs a third machine")
+        # Each row of the table of machines has the address, the master's role and the state of etcd.
         self.assertRegex(text, rf"\n{first} +single +none\n{second} +none +none\n")
 
         # Failover has not been chosen yet, or is turned off.
@@ -81,7 +87,7 @@ class OneMaster(MastersTest):
             console.shows(f"The store stops if {first} fails.")
             console.shows(f"{second} cannot run etcd")
 
-        # The cluster is forming, is dissolving, or lacks a machine.
+        # The cluster is forming, is dissolving, or lacks a machine, whose volume is down.
         self.store_roster({}, {}, {}, failover=True, mode="forming", seats=IDS)
         self.assertRegex(self.await_phrases("forming a cluster"), rf"\n{third} +none +starting\n")
         self.store_roster({}, {"stopped": True}, {}, failover=False, mode="dissolving", seats=IDS)
@@ -93,6 +99,8 @@ class OneMaster(MastersTest):
 
 
 class HandMadeCluster(MastersTest):
+    """The masters and etcd are started without `larder server`, so there is no roster."""
+
     def test_what_can_be_known_without_a_roster(self):
         cluster = self.new_masters(masters=2, etcds=1, volumes=1)
 

@@ -15,7 +15,7 @@ from harness import BIN, ROOT, ClusterTest, Raw, free_port
 from waiting import wait_for, wait_for_log
 
 CA = Authority()
-NOBODY = 65534
+NOBODY = 65534  # This is the ID of the user "nobody".
 
 
 class CauseTest(ClusterTest):
@@ -23,7 +23,7 @@ class CauseTest(ClusterTest):
         self.cluster = self.new_cluster(volumes=0, replicas=1, start=False)
 
     def refusal(self, name, *args, user=None):
-        """Runs a program that must fail, and returns its messages."""
+        """Runs a program that must fail, checks that its messages are not vague, and returns them."""
         os.chmod(self.cluster.dir, 0o755)
         # The program is run by its descriptor, because another user may not reach its directory.
         with open(BIN + "/" + name, "rb") as program:
@@ -54,11 +54,12 @@ class StartTest(CauseTest):
 
     @unittest.skipIf(os.getuid(), "it needs root")
     def test_files_of_another_user(self):
-        self.cluster.master.start().stop()
+        self.cluster.master.start().stop()  # This creates "index" as root.
         for path, cause in (("index", "owned by root.*chown -R nobody index"),
                             ("new", "install -d -o nobody new")):
             self.assertRegex(self.refusal("larder-master", "--db", path, "-p", 0, user=NOBODY), cause)
 
+        # The directory now belongs to the user, but the files in it do not.
         os.chown(self.cluster.path("index"), NOBODY, NOBODY)
         self.assertRegex(self.refusal("larder-master", "--db", "index", "-p", 0, user=NOBODY),
                          "index/LOCK.*chown -R")
@@ -121,6 +122,7 @@ class FileSystemTest(CauseTest):
             self.skipTest("it needs the permission to mount")
         self.addCleanup(run_command, "umount", "-l", self.disk)
 
+        # The "used" directories exist before the disk fails, and the "new" ones do not.
         self.assert_starts("larder-master", "used-master")
         self.assert_starts("larder-volume", "used-volume")
 
@@ -166,10 +168,10 @@ class FileSystemTest(CauseTest):
 
 
 class CommandTest(CauseTest):
-    def test_a_running_master_is_not_to_be_started(self):
+    def test_only_a_stopped_master_gets_the_advice_to_start_it(self):
         self.cluster.master = self.cluster.new_master(CA.options()).start()
 
-        # A TLS problem is not reported as a stopped master.
+        # A TLS problem is not reported as a stopped master. The first URL has https, and the second http.
         for url, cause in ((self.cluster.master.url, "unknown CA"), (self.cluster.url, "speaks TLS only")):
             errors = self.refusal("larder", "ls", "-m", url)
             self.assertIn(cause, errors)
@@ -191,6 +193,7 @@ class CommandTest(CauseTest):
 
     def test_passwords_are_not_echoed(self):
         url = "http://user:hunter2@127.0.0.1:%d" % free_port()
+        # --proxi is misspelled on purpose, because the error for an unknown option quotes the argument.
         for args in (["larder", "ls", "--proxi=" + url], ["larder", "--proxi=" + url, "ls"],
                      ["larder", "ls", "-m", url], ["larder", "ls", "--secret-key=hunter2"],
                      ["larder-master", "-proxi=" + url], ["larder-volume", "--proxi=" + url],
@@ -214,7 +217,7 @@ class ReloadTest(ClusterTest):
         secret = Secret()
         credentials = file_with("me pw admin")
         tls = CA.options()
-        certificate = tls[1]
+        certificate = tls[1]  # This is the value of --tls-cert.
         cluster = self.new_cluster(volumes=1, volume_options=tls + secret.options,
                                    master_options=[*tls, *secret.options, "--credentials", credentials])
 

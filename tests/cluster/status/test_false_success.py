@@ -1,4 +1,8 @@
-"""Lost replicas, a wrong index and the quarantine are reported as they are."""
+"""Lost replicas, a wrong index and the quarantine are reported as they are.
+
+A volume server moves a corrupt file to its quarantine folder. files() returns the paths of a key's replicas,
+and flip_in_file() flips one bit at an offset.
+"""
 import os
 import pathlib
 import random
@@ -22,6 +26,7 @@ class LostObjectTest(ClusterTest):
 
         os.unlink(*files(cluster, "/dir/file"))
         cluster.run_larder("verify", exit_status=1)
+        # "0!" in the listing means that no replica is readable.
         wait_for("the master knows of the loss", lambda: " 0! " in cluster.run_larder("ls", "-l").stdout)
         return cluster, cluster.path("dir")
 
@@ -104,6 +109,7 @@ class QuarantineTest(ClusterTest):
         # The next scrub notices that an operator has removed it.
         quarantine, = pathlib.Path(volume.dir).glob("*/.larder/quarantine")
         for path in quarantine.iterdir():
+            # These two are the notes about a quarantined file, which stay behind.
             if path.suffix not in (".untold", ".reason"):
                 path.unlink()
         wait_for("the scrub starts",

@@ -1,4 +1,9 @@
-"""The master remembers which replicas `larder verify` or a repair has found missing or corrupt."""
+"""The master remembers which replicas `larder verify` or a repair has found missing or corrupt.
+
+A finding is such a mark in a key's record. replicas.fill() stores /object/0, /object/1 and so on.
+replicas.short() returns the keys that have too few intact files, and replicas.confirm() asserts that the
+status and the disks both show a healthy store.
+"""
 import glob
 import os
 import pathlib
@@ -16,6 +21,7 @@ from waiting import wait_for
 
 def file_of(volume, data):
     """Returns the path of the volume's replica with this content."""
+    # A file is named after its key in base64, which begins with "L2" for "/o".
     paths = map(pathlib.Path, glob.glob(volume.dir + "/**/L2*", recursive=True))
     return next(path for path in paths if path.is_file() and path.read_bytes() == data)
 
@@ -28,7 +34,9 @@ def flip_first_bit(path):
 
 
 def report_url(cluster, key, digest, places):
-    """Returns the URL to which `larder verify` reports findings. The caller appends the generation."""
+    """Returns the URL to which `larder verify` reports findings. The caller appends the generation, which is
+    0 for a new key, and "corrupt", a mask with one bit for each replica. The master ignores a report
+    unless its fingerprint matches the MD5 and the replicas in the record."""
     fingerprint = md5("".join(line + "\n" for line in [digest, *places]).encode())
     return "%s/admin/findings?key=%s&fingerprint=%s&generation=" % (cluster.url, key, fingerprint)
 
@@ -120,6 +128,7 @@ class VerifyTest(ClusterTest):
         for seen in (digest, places[::-1]), (md5(b"an earlier object"), places):
             self.expect(fetch("POST", report_url(cluster, key, *seen) + "0&corrupt=1"), 204)
             self.assertNotIn("corrupt", cluster.record(key))
+        # A report without a fingerprint is refused.
         self.expect(fetch("POST", cluster.url + "/admin/findings?key=%s&generation=0&corrupt=1" % key), 400)
 
     def test_a_wrong_report_destroys_nothing(self):
@@ -134,11 +143,12 @@ class VerifyTest(ClusterTest):
         self.expect(fetch("POST", url + "7&corrupt=1"), 204)
         self.assertNotIn("corrupt", cluster.record("/object/0"))
 
-        # This report calls every replica corrupt.
-        changed = [self.replica(0, place).stat().st_ctime_ns for place in range(3)]
+        # This report calls every replica corrupt. The repair rewrites the files, and loses nothing.
+        ctimes_before = [self.replica(0, place).stat().st_ctime_ns for place in range(3)]
         self.expect(fetch("POST", url + "0&corrupt=255"), 204)
         cluster.run_larder("repair", "--wait")  # It combines the replicas, whose blocks are all intact.
-        self.assertNotEqual([self.replica(0, place).stat().st_ctime_ns for place in range(3)], changed)
+        self.assertNotEqual([self.replica(0, place).stat().st_ctime_ns for place in range(3)],
+                            ctimes_before)
         self.assertNotIn("corrupt", cluster.record("/object/0"))
         verify_at_once(cluster)
         replicas.confirm(cluster, self.objects)
@@ -193,6 +203,7 @@ class WithMastersTest(MastersTest):
         for volume in cluster.volumes:
             file_of(volume, data).unlink()
 
+        # A read that finds no file makes the master mark the record as suspect.
         wait_for("the object is suspect",
                  lambda: cluster.get("/object") and cluster.record("/object").get("suspect"))
         wait_unreadable(cluster.followers()[0])

@@ -1,4 +1,7 @@
-"""`larder status` shows the scrubs of the store's own volumes only."""
+"""`larder status` shows the scrubs of the store's own volumes only.
+
+A volume is foreign if it does not have the disk that the store expects. Here, it belongs to another store.
+"""
 
 from command_runner import ANY
 from tool_cases import OperatorTest

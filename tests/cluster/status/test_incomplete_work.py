@@ -1,4 +1,8 @@
-"""A command that could not do all of its work says so, names the cause, and does not hang."""
+"""A command that could not do all of its work says so, names the cause, and does not hang.
+
+files() returns the paths of a key's replicas, and places_with() the disks that have one. damage() overwrites
+the first bytes of a file.
+"""
 import os
 
 import replicas
@@ -18,6 +22,7 @@ class CopyTest(S3Test):
         cluster = self.store(volumes=1)
         key = self.bucket + "/source"
         source = {"Content-Type": "a/b", "Cache-Control": "public", "x-amz-meta-a": "1", "x-amz-meta-b": "2"}
+        # Each of these changes one header, adds one, or lacks some.
         others = [{**source, name: "c/d"} for name in (*source, "x-amz-meta-c")] + [{"Content-Type": "a/b"}]
         self.ok(self.s3.put(key, b"same", source))
 
@@ -64,7 +69,7 @@ class UnavailableTest(ClusterTest):
         wait_for("status counts them",
                  lambda: cluster.admin("/admin/status")["census"]["below"] == len(under_replicated))
 
-        # Listings mark the under-replicated keys.
+        # Listings mark the under-replicated keys, with "!" after the number of replicas or with "few".
         rows = [line.split() for line in cluster.run_larder("ls", "-l").stdout.splitlines()]
         self.assertEqual({key: copies for _, _, _, copies, key in rows},
                          {key: "1!" if key in under_replicated else "2" for key in keys})
@@ -80,6 +85,7 @@ class UnavailableTest(ClusterTest):
             self.assertIn(victim.address + " is down", refusal.stderr)
 
     def test_a_lost_volume_does_not_fail_the_scrub(self):
+        """A volume counts as lost once it has been down for --down-after."""
         cluster = self.new_cluster(volumes=2, replicas=1,
                                    master_options=["--down-after", "1s", "--grace", "0s"])
         victim = cluster.volumes[0]
@@ -107,6 +113,7 @@ class UnavailableTest(ClusterTest):
         self.assertIn("/sv01 is down", refusal.stderr)
 
     def test_volumes_refuse_the_scrub(self):
+        """The master lets anyone in, but the volume demands the cluster secret, which the command lacks."""
         options = ["--secret", file_with("the-cluster-secret-of-this-test-store\n")]
         accounts = file_with("anonymous - admin\n")
         cluster = self.new_cluster(volumes=1, volume_options=options,
@@ -135,11 +142,11 @@ class UnavailableTest(ClusterTest):
 class LostReplicasTest(S3Test):
     def test_an_object(self):
         cluster = self.store(volumes=2)
-        for name, spoil in (("/missing", os.unlink), ("/corrupt", damage)):
+        for name, ruin_file in (("/missing", os.unlink), ("/corrupt", damage)):
             key = self.bucket + name
             self.ok(self.s3.put(key, b"some bytes"))
             for path in files(cluster, key):
-                spoil(path)
+                ruin_file(path)
 
             self.assertIn(NO_REPLICA, text(self.expect(self.s3.copy(key, key + "2"), 503), "Message"))
             self.assertIn(NO_REPLICA.encode(),
@@ -155,10 +162,10 @@ class LostReplicasTest(S3Test):
         upload = self.upload(key, parts)
 
         # A missing or corrupt part is named, and the client can upload it again.
-        for spoil in (os.unlink, damage):
-            for path in files_of(cluster, "/admin/s3/p/"):
+        for ruin_file in (os.unlink, damage):
+            for path in files_of(cluster, "/admin/s3/p/"):  # Parts are stored under this prefix.
                 if os.path.getsize(path) == len(parts[1]):
-                    spoil(path)
+                    ruin_file(path)
             response = self.s3.complete(key, upload, parts)
             self.assertEqual(text(response, "Code"), "InvalidPart")
             self.assertRegex(text(response, "Message"), "Part 2 has no intact replica.*Upload it again")

@@ -23,14 +23,15 @@ def requests_by_kind(server, labels=""):
 
 class MetricsTest(S3Test):
     def wait_metrics(self, cluster, **wanted):
+        """Waits until the master's metrics have these values. The names lack the prefix "larder_"."""
         series = {"larder_" + name: value for name, value in wanted.items()}
         wait_for(str(wanted), lambda: series.items() <= metrics(cluster.master).items(), every=0.1)
 
     def test_keys_and_bytes_are_the_clients(self):
         cluster = self.store(volumes=2)
 
-        # The clients end up with 99 objects of 6000 bytes in all. The bucket, the upload and its part are
-        # the store's own three keys.
+        # The clients end up with 99 objects of 6000 bytes in all: 0 + 1 + ... + 100 = 5050, plus 1000, minus
+        # 20 and 30. The bucket, the upload and its part are the store's own three keys.
         for size in range(101):
             self.ok(self.s3.put("%s/%d" % (self.bucket, size), b"x" * size))
         self.ok(self.s3.put(self.bucket + "/1", b"x" * 1001))
@@ -38,6 +39,7 @@ class MetricsTest(S3Test):
         self.expect(cluster.request("UNLINK", self.bucket + "/30"), 204)
         self.upload(self.bucket + "/open", [b"a part"])
 
+        # The restarted master counts all keys, and census_whole says that this count is complete.
         cluster.master.stop()
         cluster.start_master()
         self.wait_metrics(cluster, keys=99, values_bytes=6000, keys_unsized=0, own_keys=3, census_whole=1)
@@ -68,6 +70,7 @@ class MetricsTest(S3Test):
         self.expect(cluster.delete(key), 204)
         self.ok(fetch("GET", cluster.volumes[0].url + "/"))
 
+        # The other S3 PUT has created the bucket. "plain" is the native API.
         self.assertEqual(requests_by_kind(cluster.master, 'api="s3",'),
                          {"put": 2, "get": 2, "head": 1, "list": 3})
         self.assertEqual(requests_by_kind(cluster.master, 'api="plain",'), {"get": 1, "list": 1, "delete": 1})

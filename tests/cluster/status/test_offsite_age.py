@@ -1,4 +1,9 @@
-"""The store remembers the age of each offsite copy, and only a token's access key may report it."""
+"""The store remembers the age of each offsite copy, and only a token's access key may report it.
+
+`larder offsite` copies a store to another site, and reports each success with PUT /admin/offsite. It uses the
+access key in its token, which is marked by the prefix /admin/offsite together with the permission to read all
+keys. A nightly copy is overdue after 30 hours, and a store remembers at most 16 copies.
+"""
 import json
 import random
 import re
@@ -15,6 +20,7 @@ from timing import real_timeouts
 from waiting import wait_for
 
 HOUR = 3600
+# This is how the JSON, the metrics and `larder status` say that the master could not read the list of copies.
 UNKNOWN = '"offsite_unknown"|\nlarder_offsite_unknown 1|offsite copies: unknown'
 ROOT_KEY = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=the-root-password"]
 
@@ -61,6 +67,7 @@ class OneMachine(ServerTest):
         store = self.local_machine()
         store.start("a", env=ROOT_KEY)
         token = add_key("token", "--permissions", "ciphertext", "--prefix", "/,/admin/offsite")
+        # These lack the prefix, are only a child of the token's access key, or cannot read all keys.
         others = [add_key("reader", "--permissions", "ciphertext,write"), add_key("job", "--parent", "token"),
                   add_key("narrow", "--prefix", "/docs/,/admin/offsite")]
         document = policy(statement("s3:GetObject", "arn:aws:s3:::docs/*", Principal="*")).encode()
@@ -101,6 +108,7 @@ class OneMachine(ServerTest):
         self.expect(report_age(store, hours=5), 200)
         self.assertIn("offsite copy: usb (nightly) last succeeded 5 hours ago", once_known(status))
         self.expect(report_age(store, hours=31), 200)
+        # The reports have created no file on the volume.
         self.assertEqual(paths_without_stamps(store / "a/volume"), volume)
 
         # After 31 hours, a nightly copy is overdue. The store remembers that, and stays ready.
@@ -110,7 +118,7 @@ class OneMachine(ServerTest):
         self.assertIn('larder_offsite_overdue{copy="usb"} 1\n', metrics)
         self.expect(store.request("GET", "/admin/ready"), 200)
 
-        # Invalid reports are refused, and so is a 17th copy.
+        # A report with an invalid name, schedule or age is refused, and so is a 17th copy.
         for query in ("name=a%22b&schedule=nightly", "name=a%00b&forget", "name=a&schedule=weekly",
                       "name=a&schedule=nightly&age=", "name=a&schedule=nightly&age=99999999999"):
             self.expect(put_offsite(store, query), 400)
@@ -118,6 +126,8 @@ class OneMachine(ServerTest):
         self.assertEqual(statuses, [200] * 15 + [412])
 
     def test_a_report_causes_no_new_count(self):
+        """A change to the index normally outdates the counts of the buckets, so that "current" is false. A
+        report must not do that. "sequence" is the number of the index's latest change."""
         def counted():
             status = store.admin("status")
             return status["buckets"].get("current") and status
@@ -142,6 +152,7 @@ class SlowDisk(ClusterTest):
     def test_unread_copies_are_unknown(self):
         """The index does not fit into its cache, so a listing occupies the master's only disk thread."""
         store = self.new_cluster(volumes=1, replicas=1, master_options=["--cache=1M", "--pool-threads=1"])
+        # These keys are long and random, so they take much space in the index.
         for number in range(600):
             self.expect(store.put("/" + random.Random(number).randbytes(490).hex(), b"x"), 201)
         self.expect(report_age(store.master, hours=31), 200)
@@ -183,6 +194,8 @@ class TwoShards(ShardsTest):
         self.expect(report_age(first, hours=31), 200)
         self.assertEqual(overdue(second, "status?own"), {"usb": True})
 
+        # While a shard is down, a copy cannot be forgotten. The shard misses a report, but shows it later,
+        # because the lists of all shards are merged.
         second.stop()
         self.expect(put_offsite(first, "name=other&forget"), 503)
         self.expect(report_age(first, hours=0), 200)
