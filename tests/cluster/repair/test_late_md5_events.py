@@ -5,6 +5,7 @@ computes it unless a request needs it first. pending() stores such an object, an
 waits while the upload from postpone_md5s() is open, or for up to 15 seconds while keep_busy() sends requests.
 assert_intact() waits until the record and both files have the right MD5.
 """
+import re
 import unittest
 
 from harness import free_port
@@ -13,7 +14,7 @@ from masters import Masters, MastersTest, have_etcd
 from s3 import endpoint_of, with_endpoint
 from shards import ShardsTest, owner
 from timing import races, racing
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
 
 class ShardMoveTest(EventTest, ShardsTest):
@@ -74,6 +75,7 @@ class LeaderChangeTest(EventTest, MastersTest):
         store.url = old.url
         self.postpone_md5s(store)
         key = self.pending(store)
+        places = self.work(store, key)["volumes"]
         store.catch_up()  # A new leader claims only the subvolumes that its health checks have seen.
 
         # The leader dies before any replica has the MD5.
@@ -86,6 +88,11 @@ class LeaderChangeTest(EventTest, MastersTest):
         with racing():
             old.start()
         store.wait_master_ready()
+
+        # A volume computes an MD5 only for the master that has claimed the subvolume.
+        for place in places:
+            claim = re.compile(f'owner subvolume="{place.partition("/")[2]}" .* master={new.address}')
+            wait_for_log(store.volume_of(place), claim)
 
         # The janitor of a new leader waits for ten seconds, so a request starts the computation here.
         self.assertEqual(store.get_at(old, key, follow=False).headers["content-md5"], MD5)
