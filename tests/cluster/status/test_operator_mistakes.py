@@ -1,4 +1,8 @@
-"""The messages about operators' mistakes, such as a wrong port, another store's volume or a full disk."""
+"""The messages about operators' mistakes, such as a wrong port, another store's volume or a full disk.
+
+A volume is "foreign" if it is not the disk that the store expects. The master does not use it. self.volume()
+returns the master's description of a volume from /admin/volumes.
+"""
 import contextlib
 import http.server
 import os
@@ -42,7 +46,9 @@ class WrongAddressTest(OperatorTest):
             self.expect(cluster.put("/k/%d" % number, "x"), 201)
         self.assertEqual(len(cluster.list()["keys"]), 20)
 
-    def test_a_volume_that_fails_just_after_the_probe(self):
+    def test_a_volume_that_fails_just_after_the_probe_is_added_but_not_used(self):
+        """The address passes only the master's first request on to a real volume, and then closes its
+        port."""
         cluster = self.new_cluster(volumes=1)
         volume = cluster.new_volume()
         listener = socket.create_server(("127.0.0.1", free_port()))
@@ -110,7 +116,7 @@ def broken_server(status, port=0):
 class MovingTest(OperatorTest):
     """While a volume moves, the server at its old address may hang, fail, or be another volume."""
 
-    def test_a_volume_answers_503(self):
+    def test_a_volume_that_responds_with_503_is_down(self):
         """A 503 says nothing about the server's kind or identity, so the master keeps both."""
         cluster = self.new_cluster(volumes=2)
         volume = cluster.volumes[0]
@@ -146,7 +152,7 @@ class MovingTest(OperatorTest):
         self.assertIn("is now at " + moved.address, cluster.run_larder("add-volume", moved.address).stdout)
         volume.kill()
 
-    def test_replaced_while_it_is_up_elsewhere(self):
+    def test_replace_is_refused_while_the_volume_is_up_elsewhere(self):
         cluster = self.new_cluster(volumes=2)
         volume = cluster.volumes[0]
         volume.stop()
@@ -154,6 +160,7 @@ class MovingTest(OperatorTest):
         cluster.run_larder("add-volume", moved.address)
         wait_state(cluster, volume, "up")
 
+        # An empty volume starts at the old address, which is still the name of the volume that has moved.
         os.mkdir(cluster.path("other"))
         volume.argv[volume.argv.index("--dir") + 1] = cluster.path("other")
         volume.start()
@@ -165,6 +172,9 @@ class MovingTest(OperatorTest):
 
 
 class ReconcileTest(ClusterTest):
+    """`larder verify --repair` corrects a restored index by posting records to /admin/reconcile, between
+    ?begin and ?end. This is called a reconciliation."""
+
     def test_bad_bodies(self):
         """No part of a bad body is applied, and the reconciliation can continue."""
         cluster = self.new_cluster(volumes=1)
@@ -174,12 +184,14 @@ class ReconcileTest(ClusterTest):
             return fetch("POST", cluster.url + "/admin/reconcile" + query, body, timeout=30 * SLOW)
 
         self.expect(post("?begin"), 204)
-        good = b'{"key":"/k","value":null,"work":null}'
-        for body in (b"{", b"[]", b'{"records":[%s,{}]}' % good,
-                     b'{"records":[%s,{"key":"/l","value":"L1 what is this"}]}' % good):
+        deletion = b'{"key":"/k","value":null,"work":null}'  # This valid record would remove /k.
+        # The bodies are invalid JSON, JSON without records, and the deletion followed by a record that has no
+        # key or an unparsable value.
+        for body in (b"{", b"[]", b'{"records":[%s,{}]}' % deletion,
+                     b'{"records":[%s,{"key":"/l","value":"L1 what is this"}]}' % deletion):
             with self.subTest(body):
                 self.expect(post(body=body), 400)
-        self.expect(post(body=b'{"records":[%s]}' % (b" " * (4 << 20))), 413)
+        self.expect(post(body=b'{"records":[%s]}' % (b" " * (4 << 20))), 413)  # The limit is 4 MiB.
 
         self.expect(post("?end"), 204)
         self.assertEqual(self.expect(cluster.get("/k"), 200).body, b"x")
@@ -194,8 +206,8 @@ class WrongIndexTest(OperatorTest):
             self.expect(self.cluster.put("/k/%d" % number, "x"), 201)
         self.cluster.master.stop()
 
-    def test_verify(self):
-        """The command prints one message, and not one for each object."""
+    def test_verify_suspects_a_wrong_db_option(self):
+        """A misspelt --db creates a new index. `larder verify` says so once, and not for each object."""
         cluster = self.cluster
         cluster.master.argv[cluster.master.argv.index("--db") + 1] = cluster.path("index-misspelt")
         cluster.start_master(ready=False)
@@ -205,8 +217,8 @@ class WrongIndexTest(OperatorTest):
         self.assertEqual(refusal.stdout, "")
         self.assertRegex(refusal.stderr, r"^larder: .*belongs to store .*is --db right\?.*\n$")
 
-    def test_other_subvolumes(self):
-        """The last line of the log also says that an option is the cause."""
+    def test_a_changed_number_of_subvolumes_is_refused(self):
+        """The index was made with --subvolumes 10. The log names that number, and then blames an option."""
         cluster = self.cluster
         cluster.master.argv[cluster.master.argv.index("--subvolumes") + 1] = "4"
 
@@ -232,7 +244,7 @@ class DeadVolumeTest(OperatorTest):
 
 
 class NoRoomTest(OperatorTest):
-    def test_draining_without_others(self):
+    def test_a_drain_warns_until_enough_other_volumes_exist(self):
         cluster = self.new_cluster(volumes=3)
         self.expect(cluster.put("/k", "x"), 201)
 
@@ -248,7 +260,7 @@ class NoRoomTest(OperatorTest):
         cluster.run_larder("drain", "--wait", cluster.names()[0])
 
     @unittest.skipUnless(os.getuid() == 0, "needs root to mount")
-    def test_full_to_the_last_value(self):
+    def test_disks_that_puts_have_filled_are_reported_as_full(self):
         """PUTs fill the disks up to the reserve, but not beyond it."""
         base = "/tmp/larder-full.%d" % os.getpid()
         self.addCleanup(shutil.rmtree, base, True)
@@ -273,6 +285,7 @@ class NoRoomTest(OperatorTest):
             def stays_full(volume):
                 """A volume can underestimate its free space for a second, which ends the loop early."""
                 self.expect(fetch("PUT", volume.url + self.key(), b"x" * (128 << 10)), 201, 507)
+                # A full disk stays full until its free space exceeds the reserve by a sixteenth.
                 return (shutil.disk_usage(volume.dir).free < (8 << 20) * 17 // 16 and
                         cluster.admin("/admin/health", volume)["subvolumes"][""]["state"] == "full")
 
@@ -288,7 +301,7 @@ class NoRoomTest(OperatorTest):
     def test_disk_of_the_index_is_full(self):
         """The message must not advise adding a volume, which would not help."""
         cluster = self.new_cluster(volumes=1, start=False)
-        cluster.master.argv += ["--reserve", "4000T"]
+        cluster.master.argv += ["--reserve", "4000T"]  # No disk has that much free space.
         cluster.volumes[0].start()
         cluster.start_master(ready=False)
         wait_for("uploads are refused", lambda: cluster.put("/k", "1").status == 507)
@@ -320,7 +333,8 @@ class SilentEtcdTest(MastersTest):
         self.expect(cluster.put("/k", "x"), 201)
 
     def test_no_json_gateway(self):
-        """etcd 3.4 behaves like this if it was started with a config file."""
+        """A server that responds with 404 stands in for etcd 3.4 without its JSON gateway, which is off if
+        etcd was started with a config file."""
         with broken_server(404) as address:
             cluster = self.new_cluster(volumes=1, start=False)
             cluster.volumes[0].start()

@@ -9,7 +9,7 @@ from waiting import wait_for, wait_for_log
 
 
 class ReasonsTest(ClusterTest):
-    def assert_names_the_dead(self, cluster, body):
+    def assert_names_killed_volumes(self, cluster, body):
         """Checks that the body names the second and the third volume, and not the first."""
         self.assertEqual([volume.address.encode() in body for volume in cluster.volumes], [False, True, True],
                          body)
@@ -26,12 +26,13 @@ class ReasonsTest(ClusterTest):
             self.expect(upload.answer(), 100)
             for volume in cluster.volumes[1:]:
                 volume.kill()
-            self.assert_names_the_dead(cluster, self.expect(upload.send(b"2").answer(), 503).body)
+            self.assert_names_killed_volumes(cluster, self.expect(upload.send(b"2").answer(), 503).body)
 
         def refusal_that_says_down():
             body = cluster.put("/new", "2").body
             return b"are down" in body and body
-        self.assert_names_the_dead(cluster, wait_for("the master has noticed it", refusal_that_says_down))
+        self.assert_names_killed_volumes(cluster,
+                                         wait_for("the master has noticed it", refusal_that_says_down))
 
         # Writes work again when the volumes return.
         for volume in cluster.volumes[1:]:
@@ -40,6 +41,7 @@ class ReasonsTest(ClusterTest):
 
     def test_disk_of_the_index_is_full(self):
         cluster = self.new_cluster(volumes=1, start=False)
+        # No disk has this much free space. The refusal gives the same amount in MiB.
         cluster.master.argv += ["--reserve", "%dG" % (1 << 20)]
         cluster.volumes[0].start()
         cluster.start_master(ready=False)
@@ -72,6 +74,7 @@ class EtcdReasonTest(MastersTest):
         wait_for("reads are refused, too", refuses_reads)
         wait_for_log(master, "event=etcd-does-not-answer")
 
+        # Writes work again when etcd returns. put_soon() retries until the PUT succeeds.
         cluster.etcds[0].start()
         cluster.put_soon(cluster.masters[0], "/k", "3", 30 * SLOW)
 

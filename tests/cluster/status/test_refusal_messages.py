@@ -1,4 +1,8 @@
-"""A refusal names the policy, permission or reserve that caused it, or what to use instead."""
+"""A refusal names the policy, permission or reserve that caused it, or what to use instead.
+
+self.store() starts a store, and creates self.bucket with object lock. self.s3 is its S3 client. Of the access
+keys, ROOT is an administrator, READER may only read, and ANN may read and write only below /home/ann/.
+"""
 import json
 import re
 
@@ -41,7 +45,7 @@ class RefusalMessages(RebuildTest):
     def test_mc_is_told_what_to_use_instead(self):
         self.store(*credentials(self), account=ROOT, volumes=1)
         admin, mc = "/minio/admin/v3/", {"User-Agent": "MinIO (linux; amd64) madmin-go/3.0.70 mc/RELEASE"}
-        self.ok(self.s3.put("/minio"))
+        self.ok(self.s3.put("/minio"))  # mc's admin paths also look like keys in this bucket.
 
         # Each unsupported request of mc is told what larder offers instead.
         for response, advice in ((self.s3.get(admin + "storageinfo", mc), "larder status"),
@@ -61,7 +65,7 @@ class RefusalMessages(RebuildTest):
         cluster = self.store(volumes=1)
         volume, = cluster.volumes
         volume.stop()
-        volume.argv += ["--reserve", "1000T"]
+        volume.argv += ["--reserve", "1000T"]  # No disk has that much free space.
         volume.start()
         wait_for("the upload is refused", lambda: self.s3.put(self.object_key, b"v").status == 507)
         wait_for("the master knows", lambda: '"full"' in json.dumps(cluster.admin("/admin/volumes")))

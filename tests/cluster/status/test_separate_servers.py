@@ -25,7 +25,7 @@ class Advice(ClusterTest):
         def reasons_for_refused_volumes():
             return "".join(volume.get("why", "") for volume in cluster.admin("/admin/volumes")["volumes"])
 
-        for _ in range(2):
+        for _ in range(2):  # At the second start, the new index exists already.
             with racing():
                 cluster.master.start()
             why = wait_for("the volume is refused", reasons_for_refused_volumes)
@@ -43,6 +43,7 @@ class Advice(ClusterTest):
         rebuild = ("rebuild", "--db", cluster.path("rebuilt"), "--replicas", "1",
                    "--volumes", cluster.volumes[0].address)
 
+        # Nothing listens at the added address. Each command must advise how to remove it.
         results = [cluster.run_larder("add-volume", wrong), cluster.run_larder("rebalance", exit_status=1),
                    cluster.run_larder("verify", exit_status=2), cluster.run_larder("status", exit_status=1)]
         cluster.master.stop()
@@ -56,6 +57,8 @@ class Advice(ClusterTest):
             cluster.run_larder(*command)
 
     def test_the_advised_subvolumes_include_the_right_number(self):
+        """The index was made with --subvolumes 4, so the master refuses 1, and says which numbers would
+        fit."""
         cluster = self.new_cluster(volumes=1, subvolumes=4)
         self.expect(cluster.put("/a", "a"), 201)
         cluster.master.stop()
@@ -79,6 +82,7 @@ class Defaults(ClusterTest):
     def test_the_help_begins_with_the_everyday_options(self):
         for program, *command in ["larder-master"], ["larder-volume"], ["larder", "server"]:
             text = run_command(f"{BIN}/{program}", *command, "--help").stdout
+            # Blank lines divide the options into groups. The first group must be short, and no group long.
             sections = text.partition("\nOptions:\n")[2].split("\n\n")[:-1]
             groups = [re.findall(r"(?m)^  (?:-., |    )--(\S+)", section) for section in sections]
 

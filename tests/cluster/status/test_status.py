@@ -1,4 +1,8 @@
-"""`larder status`, /admin/ready and refused writes agree on the store's true state, and say what to do."""
+"""`larder status`, /admin/ready and refused writes agree on the store's true state, and say what to do.
+
+The verdict is the first line of `larder status`. The census is the master's count of the keys by their number
+of available replicas.
+"""
 import contextlib
 import http.client
 import os
@@ -73,7 +77,7 @@ class VerdictTest(ClusterTest):
         wait_state(cluster, cluster.volumes[2], "down")
         self.assertRegex(self.verdict(cluster, exit_status=1)[0], "^writes and reads are refused: ")
 
-    def test_damaged_values(self):
+    def test_a_quarantined_replica_is_reported(self):
         cluster = self.new_cluster()
         self.expect(cluster.put("/k", b"x" * 5000), 201)
         with open(cluster.volumes[0].dir + "/" + cluster.files(cluster.volumes[0])[0], "r+b") as value:
@@ -89,7 +93,7 @@ class VerdictTest(ClusterTest):
         self.assertEqual(first, "ready, but 1 corrupt replica was quarantined (%s)" % cluster.names()[0])
 
     @unittest.skipUnless(os.path.exists(MKVDB), "needs mkvdb")
-    def test_damaged_record(self):
+    def test_a_corrupt_record_is_reported(self):
         """The master finds the corrupt record without any request for its key."""
         cluster = self.new_cluster()
         self.expect(cluster.put("/good", "x"), 201)
@@ -107,6 +111,7 @@ class VerdictTest(ClusterTest):
 
     def test_restored_index(self):
         cluster = self.new_cluster()
+        # This request marks the index as restored from a backup, which stops all writes.
         self.expect(fetch("POST", cluster.url + "/admin/reconcile?begin", b""), 204)
         self.wait_refused(cluster, 503)
         first, rest = self.verdict(cluster, exit_status=1)
@@ -117,9 +122,11 @@ class VerdictTest(ClusterTest):
         cluster = self.new_cluster(start=False)
         for volume in cluster.volumes:
             volume.start()
+        # No disk has that much free space.
         cluster.master = cluster.new_master(options=["--reserve", "4000T"])
         cluster.start_master(ready=False)
         self.wait_refused(cluster, 507)
+        # /admin/ready may give another reason until the master has checked all volumes.
         wait_for("all volumes were asked",
                  lambda: "--reserve" in fetch("GET", cluster.url + "/admin/ready").body.decode())
         first, rest = self.verdict(cluster, exit_status=1)
@@ -166,7 +173,7 @@ class VerdictTest(ClusterTest):
 
     @unittest.skipUnless(have_etcd(), "needs etcd")
     @real_timeouts
-    def test_etcd_is_away(self):
+    def test_an_unreachable_etcd_is_reported(self):
         cluster = Masters(masters=1, etcds=1)
         self.addCleanup(self._close, cluster)
         self.expect(cluster.put("/k", "x"), 201)
@@ -187,6 +194,7 @@ class VerdictTest(ClusterTest):
 
         readiness()  # This opens the connection while the master can still accept one.
 
+        # The three standard streams use up a limit of 3 descriptors.
         limits = resource.prlimit(cluster.master.process.pid, resource.RLIMIT_NOFILE)
         resource.prlimit(cluster.master.process.pid, resource.RLIMIT_NOFILE, (3, limits[1]))
         try:
@@ -213,8 +221,10 @@ class CensusTest(ClusterTest):
         # The census and the estimate of the used space leave out the unlinked key.
         census = self.wait_copies(cluster, 0, 0, 0, 19)
         room = cluster.admin("/admin/status")["room"]
+        # "at_most" would mean that the estimate is only an upper bound.
         self.assertEqual((room["values_estimate"], room["at_most"]), (19 * 5000, False))
         self.assertGreater(room["total"], room["free"])
+        # "below" counts the under-replicated keys.
         self.assertEqual((census["keys"], census["unlinked"], census["below"]), (19, 1, 0))
         cluster.run_larder("status")
 

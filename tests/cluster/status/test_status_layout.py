@@ -1,4 +1,8 @@
-"""`larder status` and the console's overview speak of machines, directories and space."""
+"""`larder status` and the console's overview speak of machines, directories and space.
+
+A volume's free space excludes its --reserve, so a disk of 24 MiB with a reserve of 4 MiB shows 20M.
+console.shows() waits until the console's overview has a text.
+"""
 import contextlib
 import json
 import os
@@ -78,6 +82,7 @@ class LayoutTest(ClusterTest):
         self.assertNotRegex(screen, "warning|encryption|sequence|scrub|ERRORS")
         self.assertRegex(status_on_terminal(cluster, "--verbose"),
                          r"(?s)requests? without a response.*\nsequence ")
+        # With ?part, the master reports only its own share of the status, which has no forecast.
         self.assertNotIn("fits", json.loads(fetch("GET", cluster.url + "/admin/status?part").body)["room"])
         console.shows("Directories on " + HOST)
         console.shows("\xa0MiB more data fits, with 2 replicas")
@@ -103,7 +108,7 @@ class LayoutTest(ClusterTest):
         screen = self.await_screen(cluster, f"{large.dir} {large.address} disk down")
         self.assertLessEqual(max(map(len, screen.splitlines())), 80, screen)
         console.shows(large.address + " disk down")
-        self.assertNotIn(b"state good", console.get().body)
+        self.assertNotIn(b"state good", console.get().body)  # This CSS class marks a healthy state.
         large.kill()
         self.await_screen(cluster, f"{large.dir} {large.address} down - -")
 
@@ -115,16 +120,18 @@ class LayoutTest(ClusterTest):
         self.start(cluster)
         for number in range(40):
             self.expect(cluster.put(f"/{number}", "x"), 201)
-        hidden = sum(path.startswith("sv01/") for path in cluster.files(volume))
+        objects_on_sv01 = sum(path.startswith("sv01/") for path in cluster.files(volume))
 
         run_command("umount", "-l", disks[1])
         self.assertNotIn("sv00", self.await_screen(cluster, volume.address + " degraded", "sv01 down"))
         with Console(cluster) as console:
-            console.shows(f"{hidden} of 40 objects have no available replica")
+            console.shows(f"{objects_on_sv01} of 40 objects have no available replica")
+            # The console says "objects". It uses the word "key" only for an access key.
             self.assertNotRegex(console.text(), r"(?<![Aa]ccess )\bkeys?\b")
 
     def test_encryption_is_declared_by_every_volume(self):
         cluster = self.new_cluster(volumes=0, replicas=1, start=False)
+        # With this option, the administrator declares that the volume's disks are encrypted.
         first = cluster.new_volume(options=["--encrypted-disks"])
         # The name is not UTF-8, and would change a terminal's title.
         second = cluster.new_volume(directory=cluster.path("<b>ü\033]0;\udcff"))

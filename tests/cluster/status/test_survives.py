@@ -1,4 +1,10 @@
-"""Checks that `larder status`, /admin/status and the metrics say which failures a store survives."""
+"""Checks that `larder status`, /admin/status and the metrics say which failures a store survives.
+
+The member "survives" of /admin/status has a sentence in "text", and the numbers of zones, disks and volumes
+that may fail without a loss. A zone is a group of volumes that can fail together. A zone that is named after
+its host counts as a machine. A key is "crowded" if its replicas span fewer zones than they could. A shard is
+a master that owns a share of the keys.
+"""
 import itertools
 import os
 import socket
@@ -18,7 +24,8 @@ OWN_DISK = [*UNSHARE, "-m", "sh", "-c", 'mkdir -p "$0" && mount -t tmpfs none "$
 
 class SurvivesTest(ShardsTest):
     def store(self, zones, own_disks=(), **options):
-        """Starts a store with one volume per zone name. `own_disks` holds positions in `zones`."""
+        """Starts a store with one volume per entry of `zones`, where None means no zone. The volumes at the
+        positions `own_disks` get a file system of their own, and the others share one."""
         trial_mount = *UNSHARE, "-m", "mount", "-t", "tmpfs", "none", "/mnt"
         if own_disks and run_command(*trial_mount, exit_status=ANY).exit_status:
             self.skipTest("this user cannot mount a file system")
@@ -104,6 +111,7 @@ class SurvivesTest(ShardsTest):
                 "any one zone", "no failure: some objects have only one available replica",
                 "no failure: some objects already have no available replica"), strict=True):
             volume.kill()
+            # "machines" is false, because these zones are not the volumes' hosts.
             self.assertFalse(self.wait_text(store, text)["machines"])
 
     def test_keys_that_were_stored_before_the_zones_were_set(self):
@@ -134,7 +142,7 @@ class SurvivesTest(ShardsTest):
         # With space in zone b, repair spreads them.
         for volume in store.volumes[2:]:
             volume.stop()
-            del volume.argv[-2:]
+            del volume.argv[-2:]  # This removes --reserve.
             volume.start()
         self.assertEqual(self.wait_text(store, "any one zone")["crowded"], 0)
 
@@ -150,8 +158,9 @@ class SurvivesTest(ShardsTest):
         store.wait_idle()
         for path in store.files(store.volumes[0]):
             os.remove(os.path.join(store.volumes[0].dir, path))
-        store.run_larder("verify", exit_status=1)
+        store.run_larder("verify", exit_status=1)  # This makes the shard notice the loss.
         self.wait_text(store, "any one zone")
+        # ?own limits the status to the first shard, which has lost nothing.
         self.assertEqual(store.admin("/admin/status?own")["survives"]["text"], "any two zones")
 
         # Nothing is promised while a shard is down.

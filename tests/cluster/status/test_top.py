@@ -1,4 +1,12 @@
-"""The access log, `larder top` and the console show who uses the store, and who is refused."""
+"""The access log, `larder top` and the console show who uses the store, and who is refused.
+
+The access log has the files "changes" for successful changes, and "other" for refused or failed requests. A
+request that fails to authenticate only "claims" its access key.
+
+Of the access keys, ROOT is an administrator, READER may only read, and ANN may read and write only below
+/home/ann/. Each is a pair of a name and a secret key, which begins with "the-secret". self.s3 acts as ROOT,
+and has already sent one request, which created self.bucket.
+"""
 import json
 import pathlib
 import re
@@ -20,7 +28,7 @@ from waiting import wait_for
 
 PAGE = pathlib.Path(__file__).parents[3] / "tools/manual/larder-access-log.7.md"
 RELEASE_1_4 = "7081097b"
-SECRET = Secret().options
+SECRET = Secret().options  # The options for the cluster secret, which gives full access.
 
 
 def top(cluster, *args, **options):
@@ -69,12 +77,14 @@ class OneMaster(S3Test):
         wait_for("the access key expires", lambda: self.client(expired).get(key).status == 403, every=0.2)
 
         # Every kind of request is logged with the access key that it claimed, and with the reason for the
-        # refusal.
+        # refusal. An unknown access key is cut to four characters, because it may be a secret key, as in
+        # the second row, which swaps the two.
         for account, claim, error, reason in (
                 (("reader", "wrong"), "reader", "SignatureDoesNotMatch", "secret key is wrong"),
                 (READER[::-1], "the-...", "InvalidAccessKeyId", "not known"),
                 (disabled, "retired", "InvalidAccessKeyId", "disabled"),
                 (expired, "visitor", "InvalidAccessKeyId", "expired")):
+            # This is a browser's POST form. Its policy is "{}" in base64.
             fields = {"key": "k", "AWSAccessKeyId": account[0], "policy": "e30=", "signature": "x",
                       "file": ""}
             form = "".join(f'--b\r\nContent-Disposition: form-data; name="{name}"\r\n\r\n{value}\r\n'
@@ -88,6 +98,8 @@ class OneMaster(S3Test):
                 line = self.await_log_line(response, access_key=None, claimed_access_key=claim, error=error)
                 self.assertIn(reason, line["reason"])
 
+        # The first client's clock is an hour ahead. In the second request, the slash makes the signature's
+        # credential malformed.
         self.await_log_line(self.client(READER, skew=3600).get(key), claimed_access_key="reader",
                             error="RequestTimeTooSkewed")
         self.await_log_line(self.client(("the-secret/with-a-slash", "x")).get(key),
@@ -111,6 +123,7 @@ class OneMaster(S3Test):
         gallery = self.new_key("gallery", "--policy", "guarding,viewing")
 
         # Each way to delete logs the policy and the statement that denied it, but tells the client neither.
+        # A cause is the policy and the statement's Sid, or its number if it has no Sid.
         for account, name, cause in ((READER, "d", (None, None)), (gallery, "d", ("guarding,viewing", None)),
                                      (gallery, "c", ("guarding", "KeepOut")),
                                      (ROOT, "b", ("(bucket policy)", "2")),
@@ -127,6 +140,8 @@ class OneMaster(S3Test):
         sample = json.loads(re.search(r'{"time".*"statement".*', PAGE.read_text())[0])
         self.assertEqual((list(line), line["reason"]), (list(sample), sample["reason"]))
 
+        # The log also names the inline policy of a temporary access key. If no policy is involved, as for
+        # ANN, the client is told the reason.
         session = Session.of(self.s3, Policy=policy(statement("s3:PutObject", arn + "*")))
         self.await_log_line(session.get(self.bucket + "/d"), action="s3:GetObject", policy="(inline policy)")
         response = self.client(ANN).get(self.bucket + "/missing")
@@ -139,6 +154,7 @@ class OneMaster(S3Test):
         self.assertIn("No statement of the policies guarding,viewing allows s3:DeleteObject", shown)
 
     def test_viewing_an_object_is_no_refusal(self):
+        """The console and `larder stat` also ask for locks and settings that may be absent or forbidden."""
         viewer = self.new_key("viewer", "--policy", "readonly")
         console = self.enterContext(Console(self.cluster, "--login"))
         for key in self.bucket + "/k", "/No_Bucket/k":
@@ -162,9 +178,12 @@ class OneMaster(S3Test):
             run_larder(*args, "-m", self.cluster.master.url, env=env, data=b"v")
 
         self.assertEqual(complete_top(self.cluster, *SECRET)["refusals"], [])
+        # The commands did ask for the status, and were denied. Only the access log shows that.
         await_line(self.log, "other", operation="GET /admin/status", status=403)
 
     def test_a_denied_lookup_stays_in_the_access_log(self):
+        """The console looks up locks at /admin/buckets. `larder top` leaves out ANN's denied lookup there,
+        but shows the one without an access key and the one through S3."""
         url = f"{self.cluster.master.url}/admin/buckets{self.bucket}/k?retention"
         self.await_log_line(fetch("GET", url, None, basic(ANN)), status=403, access_key=ANN[0])
 
@@ -181,6 +200,7 @@ class OneMaster(S3Test):
             self.assertIn(reason, self.await_log_line(response, status=status)["reason"])
             self.assertIn(reason, self.run_as_admin("top").stdout)
 
+        # `larder top` merges the same refusal for different objects into one entry.
         for name in "abb":
             self.await_log_line(self.s3.delete(f"{self.bucket}/{name}", {"x-amz-invented": "1"}), status=501)
         finished = self.run_as_admin("top")
@@ -203,11 +223,13 @@ class OneMaster(S3Test):
         self.expect(fetch("DELETE", url + "/invented/k", None, basic(ROOT)), 404)
 
         # A missing object is no error, and a bucket that does not exist gets no row.
+        # The figures are (requests, errors, bytes received). Root's errors are its two DELETEs.
         report = top(self.cluster, *SECRET)
         self.assertEqual(list(rows(report, "access_keys").items()),
                          [("reader", (7, 0, 0)), ("root", (5, 2, 5003)), ("(not authenticated)", (1, 1, 0))])
         self.assertEqual(rows(report, "buckets"),
                          {bucket: (8, 1, 5000), "native": (1, 0, 3), "(all others)": (4, 2, 0)})
+        # With room for only one row, the other 7 + 1 requests are summed up as "(all others)".
         finished = self.run_as_admin("top", "--sort", "received", "-n", "1")
         self.assertRegex(finished.stdout,
                          r"ACCESS KEY\n +5 +2 +4\.9K +\d+B  root\n +8 +1 +0B +1[56]K  \(all others\)\n\n")
@@ -221,6 +243,7 @@ class OneMaster(S3Test):
         local_admin = self.new_key("local", "--permissions", "admin", "--bucket", bucket)
         with Console(self.cluster, "--login", *SECRET) as console:
             page = User(console, *ROOT).get("/traffic")
+            # "v-60" draws a bar of the graph's full height. The claimed name "<i>" must not become HTML.
             self.assertRegex(page.body.decode(), r"(?s)<svg.* v-60.*<td>reader<td>7<td>0")
             self.assertNotIn(b"<i>", page.body)
             self.assertIn("InvalidAccessKeyId", text_of(page))
@@ -229,10 +252,14 @@ class OneMaster(S3Test):
 
         for account in READER, local_admin, self.new_key("prometheus", "--permissions", "metrics"):
             self.expect(fetch("GET", url + "/admin/traffic?part", None, basic(account)), 403)
+        # A report covers at most 60 minutes.
         self.expect(fetch("GET", url + "/admin/traffic?minutes=61", None, basic(ROOT)), 400)
 
 
 class Followers(DepositTest):
+    """A follower forwards a small upload to the leader. It deposits a large one, such as BODY, on the volumes
+    itself, and the leader only commits it."""
+
     def test_a_request_counts_once_and_a_stopped_master_is_named(self):
         cluster = self.new_masters(master_options=[*credentials(self), "--relay"], volumes=1)
         self.use(cluster, account=ROOT)
@@ -246,6 +273,7 @@ class Followers(DepositTest):
         for query in "", "?redirect":
             self.expect(fetch("PUT", f"{self.follower.url}/home/native{len(query)}{query}", b"22"), 201)
 
+        # The bucket's 7 requests are its creation, ann's four, and the two native PUTs of 2 bytes each.
         for master in cluster.masters:
             report = complete_top(cluster, "-m", master.url)
             self.assertEqual(rows(report, "access_keys")["ann"], (4, 1, 1 + len(BODY)))
@@ -274,6 +302,8 @@ class Sharded(S3Test, ShardsTest):
             self.ok(fetch("GET", store.master.url + key, None, basic(READER)))
         self.ok(self.s3.get(self.bucket))
         self.ok(fetch("GET", f"{store.master.url}{self.bucket}/?list", None, basic(READER)))
+        # Root has created and listed the bucket, and has written and read 4 bytes on each shard. The reader
+        # has sent two GETs and a listing.
         for master in store.master, other:
             self.assertEqual(rows(complete_top(store, "-m", master.url, *SECRET), "access_keys"),
                              {"root": (6, 0, 8), "reader": (3, 0, 0)})

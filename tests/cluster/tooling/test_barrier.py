@@ -1,4 +1,9 @@
-"""After the harness's barrier, a test sees the effects of what it did without waiting for them itself."""
+"""After the harness's barrier, a test sees the effects of what it did without waiting for them itself.
+
+The barrier (support/settling.py) waits until the masters have checked every volume, the followers have caught
+up, and the repairs are done. The harness calls it within start(), and within run_larder() for a command such
+as add-volume. These tests therefore have no wait of their own.
+"""
 import json
 import pathlib
 
@@ -38,7 +43,7 @@ class SeveralMasters(MastersTest):
         [follower] = cluster.followers()
         follower.stop()
         self.expect(cluster.put_at(leader, "/key", "data"), 201)
-        head = cluster.state(leader)["applied"]
+        head = cluster.state(leader)["applied"]  # Its position in the masters' shared log of changes.
 
         follower.start()
 

@@ -1,4 +1,8 @@
-"""`make coverage` and plant.py measure a tiny product, for which the right figures are known."""
+"""`make coverage` and plant.py measure a tiny product, for which the right figures are known.
+
+plant.py applies one bug at a time as a patch, runs the tests that cover the changed line, and reports whether
+one of them fails.
+"""
 import difflib
 import os
 import pathlib
@@ -57,13 +61,14 @@ class Coverage(unittest.TestCase):
     def test_the_report_and_a_sample(self):
         self.assertIn("Run 'make coverage' first", self.plant(exit_status=FAILURE, limit=("3", "4")).stderr)
 
-        # The report has the known figures.
+        # The report has the known figures: 2 of the 3 lines in rules.c run, and so does the master's main().
         report = self.run_in_tree("make", "coverage").stdout
         self.assertRegex(report, r"\ncommon +3 +2 +66.7%\n")
         self.assertRegex(report, r"\nmaster, volume and common +5 +3 +60.0%\n")
         self.assertIn("rules.c", (self.tree / "build/coverage-report/index.html").read_text())
 
         # Each planted bug is reported as caught or missed, and the source is restored afterwards.
+        # `weak` is missed because 2 + 2 equals 2 * 2, and `unrun` because no test calls unused().
         planted = self.plant(limit=("3", "4"), wiring=("* 2", "* 3"), weak=("* 2", "+ 2"),
                              unrun=("+ 1", "- 1"))
         self.assertEqual(planted.stdout.splitlines(), [
@@ -86,6 +91,7 @@ class Coverage(unittest.TestCase):
         self.assertIn("does not apply", self.plant(exit_status=FAILURE, outdated=("3", "5")).stderr)
 
     def test_a_broken_test_or_build_catches_nothing(self):
+        # This unit test fails even without a bug, because fits(1) is true.
         (self.tree / "tests/unit/common_rules.c").write_text("int fits(int);\nint main() { return fits(1); }")
         coverage = self.run_in_tree("make", "coverage", exit_status=FAILURE)
         self.assertIn("tests failed: unit/common_rules", coverage.stderr)

@@ -7,6 +7,8 @@ from unittest import mock
 from command_runner import ANY, FAILURE, run_command
 from waiting import wait_for, wait_for_log
 
+SANITIZER_STATUS = 66  # A sanitizer ends the process with this exit status.
+
 
 class Commands(unittest.TestCase):
     def test_the_streams_stay_apart(self):
@@ -16,6 +18,7 @@ class Commands(unittest.TestCase):
         self.assertEqual(finished.stderr, "complaint\n")
 
     def test_only_the_expected_exit_status_passes(self):
+        # FAILURE accepts any exit status but 0. Only ANY also accepts death by a signal ("kill $$").
         for script, expected in ("exit 2", 2), ("exit 2", (0, 2)), ("exit 2", FAILURE), ("kill $$", ANY):
             run_command("sh", "-c", script, exit_status=expected)
 
@@ -25,7 +28,7 @@ class Commands(unittest.TestCase):
 
     def test_a_sanitizers_report_fails_whatever_status_is_expected(self):
         # A real process with such a report would also make the runner fail this test.
-        for status, errors in (66, b""), (0, b"a.c:1: runtime error: overflow"):
+        for status, errors in (SANITIZER_STATUS, b""), (0, b"a.c:1: runtime error: overflow"):
             process = types.SimpleNamespace(returncode=status, stdout=b"", stderr=errors)
             with mock.patch("subprocess.run", return_value=process):
                 self.assertRaisesRegex(AssertionError, "a sanitizer", run_command, "true", exit_status=ANY)
@@ -53,6 +56,7 @@ class Waits(unittest.TestCase):
         wait_for_log(server, "try", count=2)
         wait_for_log(server, re.compile(r"try \d"))
 
+        # The log has "try" only twice, and a string is literal text, so "." is no wildcard.
         for expected, count in ("try", 3), ("try .", 1):
             with self.assertRaisesRegex(AssertionError, "The log ends with:\ntry 1"):
                 wait_for_log(server, expected, count=count, within=0)

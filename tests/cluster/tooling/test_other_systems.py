@@ -1,4 +1,4 @@
-"""The README's two commands explain what a machine lacks, before they install or compile anything."""
+"""tools/start.sh and tools/test.sh explain what a machine lacks, before they install or compile anything."""
 import os
 import pathlib
 import pty
@@ -42,10 +42,12 @@ class OtherSystems(unittest.TestCase):
             (self.top / "path" / name).symlink_to(shutil.which(name))
 
     def fake(self, name, script=""):
+        """Puts a shell script on the scripts' PATH. By default, it succeeds and prints nothing."""
         (self.top / "path" / name).write_text("#!/bin/sh\n" + script)
         (self.top / "path" / name).chmod(0o755)
 
     def pretend(self, system, processor, bits, glibc):
+        """Fakes uname and getconf. A `glibc` of None means another C library."""
         version = f"echo glibc {glibc}" if glibc else "false"
         self.fake("uname", f"if [ $1 = -s ]; then echo {system}; else echo {processor}; fi")
         self.fake("getconf", f"if [ $1 = LONG_BIT ]; then echo {bits}; else {version}; fi")
@@ -64,6 +66,7 @@ class OtherSystems(unittest.TestCase):
                     self.assertEqual(refusal.stdout, "")
 
     def test_a_failed_sudo_is_not_repeated(self):
+        # No package seems to be installed, and the user is not root.
         self.fake("dpkg-query")
         self.fake("apt-get")
         self.fake("id", "echo 1000")
@@ -74,6 +77,7 @@ class OtherSystems(unittest.TestCase):
         self.assertIn("Run as root: apt-get install", errors)
 
     def test_a_missing_static_leveldb_is_explained(self):
+        # The machine has no apt, and make names the one library that is missing.
         self.fake("cc")
         self.fake("pkg-config")
         self.fake("make", "echo libleveldb.a")

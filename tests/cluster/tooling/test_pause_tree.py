@@ -1,4 +1,7 @@
-"""Stall mode's pause_tree.py stops a whole tree of processes, and resumes only those that it has stopped."""
+"""Stall mode's pause_tree.py stops a whole tree of processes, and resumes only those that it has stopped.
+
+In stall mode (STALL=1), the runner pauses servers and whole tests at random, to imitate a slow machine.
+"""
 import os
 import signal
 import subprocess
@@ -27,12 +30,12 @@ class PauseTreeTest(unittest.TestCase):
         os.kill(stopped_child, signal.SIGSTOP)
         wait_for("one child has stopped", lambda: not pause_tree.is_running(stopped_child))
 
-        # The pause reaches the parent and its other child.
+        # The pause reaches the parent and its other child. It would last 600 seconds.
         pauser = self.start(sys.executable, "-B", pause_tree.__file__, str(parent.pid), "600",
                             stderr=subprocess.DEVNULL)
         wait_for("the tree has stopped", lambda: not any(map(pause_tree.is_running, (parent.pid, child))))
 
-        # An interrupted pause ends as well.
+        # When the pauser is interrupted, it resumes those two, but not the child that the test has stopped.
         pauser.terminate()
         pauser.wait()
         self.assertTrue(pause_tree.is_running(parent.pid))

@@ -1,4 +1,7 @@
-"""The examples in larder-api(7), larder-sizing(7) and larder-minikeyvalue(7) do what the pages say."""
+"""The examples in larder-api(7), larder-sizing(7) and larder-minikeyvalue(7) do what the pages say.
+
+minikeyvalue is the store that larder can replace. It keeps its files on nginx servers.
+"""
 import os
 import pathlib
 import re
@@ -29,7 +32,8 @@ def examples(page):
 
 class ExamplesTest(ClusterTest):
     def assert_prints(self, cluster, script, shown, varying="(?!)"):
-        """Runs the commands, and compares the end of their output, except for the matches of `varying`."""
+        """Runs the commands, and compares the end of their output with `shown`, except for the matches of
+        `varying`. The default pattern matches nothing."""
         variables = {"LARDER_MASTER": cluster.url, "PATH": BIN + os.pathsep + os.environ["PATH"]}
         finished = run_command("bash", "-ec", script.replace("localhost:3000", cluster.url),
                                variables=variables)
@@ -41,6 +45,8 @@ class ExamplesTest(ClusterTest):
 
     def test_native_api(self):
         cluster = self.new_cluster(master_options=["--overwrite"])
+        # These are the page's blocks in order. `keys`, `sizes` and `versions` are the output of the block
+        # before them.
         (basics, copy, unlink, list_keys, keys, list_sizes, sizes, list_versions, versions,
          add_volume) = examples("larder-api.7.md")
         read_copy = "curl -L localhost:3000/notes/b.txt"
@@ -68,7 +74,7 @@ class ExamplesTest(ClusterTest):
         cluster = self.new_cluster(volumes=1)
         [example] = examples("larder-sizing.7.md")
         self.assert_prints(cluster, example, BENCH_REPORT, varying=r"\d+\.\d+|:\d+")
-        self.assertEqual(cluster.list("/")["keys"], [])
+        self.assertEqual(cluster.list("/")["keys"], [])  # The benchmark has deleted its objects.
 
     def test_move_from_minikeyvalue_and_replace_nginx(self):
         cluster = self.new_cluster(replicas=2, nginx=True, start=False)
@@ -82,6 +88,7 @@ class ExamplesTest(ClusterTest):
 
         # larder's master serves minikeyvalue's index and nginx volumes.
         listing, scrub = examples("larder-minikeyvalue.7.md")
+        # Each line has the size, the time and the key. "?" stands for the time.
         self.assert_prints(cluster, listing, "            5 ? /greeting\n            7 ? /wehave",
                            varying=r"\d{4}-\d\d-\d\d \d\d:\d\d(:\d\d)?")
 

@@ -63,6 +63,8 @@ class Verdicts(unittest.TestCase):
         self.assertIn("skipped 2 in test_sample: needs a tape: none is loaded\n", report)
 
     def test_a_sanitizer_fails_a_test_that_ignores_its_command(self):
+        """Two of the CARELESS tests fail: one command has a sanitizer's exit status 66, and one prints a
+        sanitizer's report."""
         (self.suite / "feature/test_sample.py").write_text(CARELESS)
 
         # The output goes to a file, because the report in it would fail this test too.
@@ -94,10 +96,13 @@ class Verdicts(unittest.TestCase):
             finished = run_isolated(*command, variables=variables)
             self.assertEqual((finished.stdout, finished.stderr), (listed, ""))
 
+        # In CI, a skip is expected if it begins with "runs in", or matches EXPECTED_SKIPS. The unexpected one
+        # follows the three lines of the list and the line of the verdict.
         refusal = run_isolated(*command, variables={"CI": "true", "EXPECTED_SKIPS": "in b:"}, exit_status=1)
         self.assertEqual(refusal.stdout.splitlines()[4:], ["  3 in c: needs root"])
 
     def test_every_folder_needs_a_test_in_the_first_tier(self):
+        # quick.txt lists the tests of the first tier.
         (self.suite / "quick.txt").write_text("test_sample.Runs.test_passes\n")
         self.assertEqual(list(check_lists.sample_problems(self.suite)), [])
 
@@ -121,6 +126,7 @@ class Verdicts(unittest.TestCase):
         usage = " ".join(run_isolated(ROOT + "/tools/test.sh", "--help").stdout.split())
         steps = re.findall(r"(?:first tier|full suite)'s steps are: (.*?) (?:The |\S+ has )", usage)
         workflow = pathlib.Path(ROOT, ".github/workflows/test.yml").read_text()
+        # The workflow has its default jobs as a quoted JSON list after `||`.
         jobs = json.loads(re.search(r"(?s)\|\| '(\[.*?\])'", workflow)[1])
 
         # The workflow's jobs name exactly the steps in the script's help.
@@ -148,6 +154,9 @@ class Verdicts(unittest.TestCase):
 
 
 class SharedLists(unittest.TestCase):
+    """ci.txt lists the tests of the second tier, and slow.txt the files to start first. Both serve all
+    suites, so a line begins with its suite. quick.txt and sanitized.txt belong to one suite."""
+
     def setUp(self):
         self.top = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.suite = self.top / "cluster"
