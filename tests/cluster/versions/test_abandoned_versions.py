@@ -28,6 +28,7 @@ class AbandonedVersionsTest(S3Test):
                 if any(path.startswith(volume.dir + "/") for path in paths)]
 
     def versions_after_rebuild(self, store):
+        """Deletes the index, starts the killed volumes, rebuilds the index, and returns the listed IDs."""
         store.master.kill()
         shutil.rmtree(store.path("index"))
         for volume in store.volumes:
@@ -39,17 +40,18 @@ class AbandonedVersionsTest(S3Test):
         return texts(self.patiently(lambda: self.s3.get(self.bucket, versions=""), 200), "Version/VersionId")
 
     def complete_after_failed_join(self):
-        """Returns the store, the key and the version ID."""
+        """Completes a multipart upload whose join on the volumes fails, so that the master starts over and
+        copies the parts itself. Returns the store, the key and the version ID."""
         store, key = self.versioned_store(5, "--min-replicas", "3")
         upload = self.upload(key, [DATA])
-        frozen, away, _ = self.holders(store, "")
+        frozen, killed, _ = self.holders(store, "")
 
         # Of the three volumes with the part, one joins it and dies, and one never responds.
         frozen.pause()
         with ThreadPoolExecutor(1) as pool:
             completing = pool.submit(self.s3.complete, key, upload, [DATA])
-            wait_for("a volume has joined the parts", lambda: away in self.holders(store, key))
-            away.kill()
+            wait_for("a volume has joined the parts", lambda: killed in self.holders(store, key))
+            killed.kill()
             frozen.kill()
             answer = self.ok(completing.result())
         wait_for_log(store.master, "event=parts-through-master")
@@ -57,10 +59,11 @@ class AbandonedVersionsTest(S3Test):
         version, = texts(self.ok(self.s3.get(self.bucket, versions="")), "Version/VersionId")
         return store, key, version
 
-    def test_failed_join(self):
+    def test_a_failed_join_leaves_one_version(self):
         store, _, version = self.complete_after_failed_join()
         self.assertEqual(self.versions_after_rebuild(store), [version])
         store.wait_idle()
+        # Only the three replicas of that version remain.
         self.assertEqual(len(files_of(store, self.bucket + "/k")), 3)
 
     def test_deleted_key_stays_deleted(self):
@@ -69,18 +72,19 @@ class AbandonedVersionsTest(S3Test):
         self.versions_after_rebuild(store)
         self.refused(self.s3.get(key), 404, "NoSuchKey")
 
-    def test_overtaken_put(self):
+    def test_an_overtaken_put_leaves_one_version(self):
         store, key = self.versioned_store(3)
-        away, frozen, _ = store.volumes
+        killed, frozen, _ = store.volumes
 
         # A second PUT overtakes the first, which must therefore start over under a later ID.
+        # held() sends all but the last byte.
         with self.held(key, DATA) as connection:
-            first = self.ok(self.s3.put(key, b"overtakes")).headers["x-amz-version-id"]
+            overtaking = self.ok(self.s3.put(key, b"overtakes")).headers["x-amz-version-id"]
             frozen.pause()
             connection.send(DATA[-1:])
-            wait_for("a volume has stored the paused PUT", lambda: away in self.holders(store, key))
-            away.kill()
+            wait_for("a volume has stored the paused PUT", lambda: killed in self.holders(store, key))
+            killed.kill()
             frozen.resume()
-            last = self.ok(connection.answer("PUT")).headers["x-amz-version-id"]
+            overtaken = self.ok(connection.answer("PUT")).headers["x-amz-version-id"]
 
-        self.assertEqual(self.versions_after_rebuild(store), [last, first])
+        self.assertEqual(self.versions_after_rebuild(store), [overtaken, overtaking])

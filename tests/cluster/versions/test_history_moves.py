@@ -1,4 +1,9 @@
-"""A history that is too long for one batch moves to another shard. The test holds up the move halfway."""
+"""A history that is too long for one batch moves to another shard. The test holds up the move halfway.
+
+A shard is a master that owns a share of the keys. When a shard joins, it receives its keys in batches. A
+history is all versions of one key, and the null version is the one from before versioning. self.write() and
+self.note() record each version, and self.assert_histories() compares the store with that record.
+"""
 import re
 import threading
 import unittest
@@ -24,6 +29,7 @@ class Gate(TcpRelay):
         super().__init__()
 
     def on_request(self, connection, data):
+        # This header has the batch's first index key. The key of an older version contains %01.
         if re.search(rb"Larder-Batch: begin=[^&]*%01", data):
             self.holding.set()
             self.opened.wait()
@@ -35,13 +41,13 @@ class LongHistoryTest(HistoryTest, ShardsTest):
         response = self.patiently(lambda: self.s3.get(key, tagging="", versionId=version), 200)
         self.assertEqual(text(response, "TagSet/Tag/Value"), version)
 
-    def test_move(self):
+    def test_a_history_stays_complete_while_it_moves(self):
         store = self.new_store(**with_endpoint(volumes=1))
         self.enter(store.master)
 
         # The key will belong to the second shard. Three of its versions have their own IDs as tags.
         candidates = (f"{self.bucket}/k{number}" for number in range(100))
-        key = next(key for key in candidates if owner(key, [1, 2]) == 2)
+        key = next(key for key in candidates if owner(key, [1, 2]) == 2)  # The shards are 1 and 2.
         self.write(key, b"null")
         self.set_versioning()
         oldest = self.write(key, b"oldest")

@@ -1,4 +1,13 @@
-"""Object lock: retention, legal hold and the default retention, through S3 and the native API."""
+"""Object lock: retention, legal hold and the default retention, through S3 and the native API.
+
+A retention protects a version until a date, here EARLY or LATE. In the mode GOVERNANCE, a permitted request
+with the header BYPASS can override it, but in the mode COMPLIANCE nobody can. A legal hold protects a version
+until it is turned off.
+
+Each test has a bucket with object lock. The inherited put(), retain() and hold() act on self.object_key.
+is_locked() checks that a version cannot be deleted and is intact. lock_of() returns the mode, the date and
+the hold. batch_errors() tries to delete a version with DeleteObjects, and returns the error codes.
+"""
 import json
 import shutil
 import time
@@ -18,9 +27,9 @@ from waiting import wait_for
 
 
 class Requests(LockTest):
-    SHARED = True
+    SHARED = True  # These tests share the store self.cluster.
 
-    def test_configuration(self):
+    def test_the_lock_enables_versioning_and_cannot_be_turned_off(self):
         self.assertEqual(text(self.s3.get(self.bucket, object_lock=""), "ObjectLockEnabled"), "Enabled")
         self.assertEqual(text(self.s3.get(self.bucket, versioning=""), "Status"), "Enabled")
         self.refused(self.s3.put(self.bucket, versioning("Suspended"), versioning=""), 409,
@@ -55,7 +64,8 @@ class Requests(LockTest):
         self.ok(self.s3.put(self.bucket, configuration("<Mode>COMPLIANCE</Mode><Days>1</Days>"),
                             object_lock=""))
 
-        # The upload finishes while DeleteBucket is aborting the multipart uploads.
+        # The upload finishes while DeleteBucket is aborting the multipart uploads. held() sends all but
+        # the last byte, and the loop waits until the first multipart upload is gone.
         writing = self.held(self.object_key, b"value")
         with ThreadPoolExecutor() as pool:
             deletion = pool.submit(endpoint_of(self.cluster.master).delete, self.bucket)
@@ -74,7 +84,7 @@ class Requests(LockTest):
     def test_only_an_existing_version_can_be_locked(self):
         self.refused(self.hold("ON"), 404, "NoSuchKey")
         self.put()
-        self.refused(self.hold("ON", versionId="1v"), 404, "NoSuchVersion")
+        self.refused(self.hold("ON", versionId="1v"), 404, "NoSuchVersion")  # A valid but unused ID.
         self.refused(self.s3.get(self.object_key, retention=""), 404, "NoSuchObjectLockConfiguration")
         self.refused(self.s3.get(self.object_key, legal_hold=""), 404, "NoSuchObjectLockConfiguration")
         marker = self.s3.delete(self.object_key).headers["x-amz-version-id"]
@@ -100,7 +110,7 @@ class Requests(LockTest):
         version = self.put()
         self.ok(self.retain("COMPLIANCE", LATE))
         self.denied(self.retain("COMPLIANCE", EARLY, BYPASS))
-        self.expect(self.s3.delete(self.object_key, tagging=""), 204)
+        self.expect(self.s3.delete(self.object_key, tagging=""), 204)  # Changing the tags keeps the lock.
         self.is_locked(version, BYPASS)
         self.expect(self.cluster.request("DELETE", self.object_key, query="versionId=" + version), 403)
         self.cluster.run_larder("rm", self.object_key)  # This adds a delete marker.
@@ -120,7 +130,7 @@ class Requests(LockTest):
         self.ok(self.s3.put(self.object_key + "-s3", b"value"))
         self.ok(self.s3.copy(self.object_key, self.object_key + "-copy"))
         self.put_in_parts(self.object_key + "-parts", [b"part"])
-        forged = {"Larder-Retention": "GOVERNANCE 1"}
+        forged = {"Larder-Retention": "GOVERNANCE 1"}  # This retention would have ended in 1970.
         self.expect(self.cluster.request("PUT", self.object_key + "-native", b"value", forged), 201)
         self.expect(self.cluster.request("PUT", self.object_key + "-from", None, forged,
                                          "from=" + self.object_key), 201)
@@ -143,9 +153,9 @@ class S3Groups(Joining, S3Masters):
 class Stores(LockTest, ShardsTest):
     def test_rebuild(self):
         store = self.store(volumes=1)
-        stamped, changed, unlocked = (self.put({MODE: "GOVERNANCE", UNTIL: EARLY}) for _ in range(3))
+        unchanged, changed, unlocked = (self.put({MODE: "GOVERNANCE", UNTIL: EARLY}) for _ in range(3))
         self.ok(self.retain("COMPLIANCE", LATE, BYPASS, versionId=changed))
-        self.ok(self.retain(None, None, BYPASS, versionId=unlocked))
+        self.ok(self.retain(None, None, BYPASS, versionId=unlocked))  # This removes the retention.
 
         store.master.kill()
         shutil.rmtree(store.path("index"))
@@ -154,7 +164,7 @@ class Stores(LockTest, ShardsTest):
         store.start_master()
 
         # The rebuilt index knows which versions are locked and which were released.
-        self.is_locked(stamped)
+        self.is_locked(unchanged)
         self.expect(self.s3.delete(self.object_key, versionId=unlocked), 204)
 
         # A lock holds while its volume is offline.
@@ -184,6 +194,7 @@ class Stores(LockTest, ShardsTest):
         self.assertEqual(self.batch_errors(version, BYPASS), ["AccessDenied"])
         self.denied(self.retain("GOVERNANCE", EARLY, BYPASS))
         self.denied(self.s3.put(self.bucket, configuration(), object_lock=""))
+        # The volume server's response does not reveal the internal header that holds the lock.
         redirected = self.ok(store.request("GET", self.object_key, None, basic(":".join(app))))
         self.assertNotIn("larder-retention", redirected.headers)
         self.expect(admin.delete(self.object_key, BYPASS, versionId=version), 204)
@@ -202,6 +213,7 @@ class Stores(LockTest, ShardsTest):
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     def test_masters_and_shards(self):
         store = self.new_store(S3Groups, masters=2, etcds=1, volumes=1, subvolumes=1)
+        # The client uses the follower. Each key gets a locked version, and then a newer one.
         self.enter(next(master for master in store.masters if not store.report(master)["writes"]))
         versions = {}
         for n in range(8):

@@ -1,12 +1,16 @@
-"""Object tags, and the sidecars that hold later changes to them."""
+"""Object tags, and the sidecars that hold later changes to them.
+
+An object's first tags are stored in the attributes of its file. A sidecar is a small internal object that
+holds the tags if they are changed later, or if they do not fit there.
+"""
 import shutil
 
 from s3 import S3Test, files_of, texts, with_endpoint
 from shards import Shards, ShardsTest
 from waiting import wait_for
 
-SIDECARS = "/admin/s3/h"
-LARGEST = {str(n) + "€" * 127: "€" * 256 for n in range(10)}
+SIDECARS = "/admin/s3/h"  # The key of a sidecar begins with this prefix and its object's key.
+LARGEST = {str(n) + "€" * 127: "€" * 256 for n in range(10)}  # S3's limits on the number and length of tags.
 LARGE = {"%0128d" % n: "%0256d" % n for n in range(10)}  # Too large for a file's attributes.
 LARGE_HEADERS = {"x-amz-tagging": "&".join("%s=%s" % tag for tag in LARGE.items()),
                  "x-amz-meta-m": "m" * 2000}
@@ -21,7 +25,8 @@ class TagsTest(S3Test):
     def tag(self, key, tags, **query):
         return self.ok(self.s3.put(key, tagging(tags.items()), tagging="", **query))
 
-    def has_tags(self, key, tags, **query):
+    def assert_tags(self, key, tags, **query):
+        """Checks the tags, and their number in the response to a HEAD."""
         answer = self.ok(self.s3.get(key, tagging="", **query))
         self.assertEqual(dict(zip(texts(answer, "TagSet/Tag/Key"), texts(answer, "TagSet/Tag/Value"))), tags)
         count = self.ok(self.s3.head(key, **query)).headers.get("x-amz-tagging-count")
@@ -36,24 +41,24 @@ class TagsTest(S3Test):
 
 
 class Requests(TagsTest):
-    SHARED = True
+    SHARED = True  # These tests share the store self.cluster.
 
     def test_a_change_leaves_the_object_as_it_is(self):
         key = self.bucket + "/k"
         self.ok(self.s3.put(key, b"value", {"x-amz-tagging": "a=1&b=2", "x-amz-meta-m": "kept"}))
         before = self.s3.head(key).headers
-        self.has_tags(key, {"a": "1", "b": "2"})
+        self.assert_tags(key, {"a": "1", "b": "2"})
         for tags in ({"c": "3"}, LARGEST, {}, {"d": "4"}):
             self.tag(key, tags)
-            self.has_tags(key, tags)
+            self.assert_tags(key, tags)
         self.expect(self.s3.delete(key, tagging=""), 204)
-        self.has_tags(key, {})
+        self.assert_tags(key, {})
         self.has(key, b"value", {name: before[name] for name in ("etag", "last-modified", "x-amz-meta-m")})
 
     def test_copies_and_multipart_uploads(self):
         key, copy = self.bucket + "/k", self.bucket + "/copy"
         self.put_in_parts(key, [b"part"], {"x-amz-tagging": "a=1"})
-        self.has_tags(key, {"a": "1"})
+        self.assert_tags(key, {"a": "1"})
         self.tag(key, {"b": "2"})
 
         cases = [
@@ -65,12 +70,12 @@ class Requests(TagsTest):
         ]
         for fields, tags in cases:
             self.ok(self.s3.copy(key, copy, fields))
-            self.has_tags(copy, tags)
+            self.assert_tags(copy, tags)
         self.refused(self.s3.copy(key, copy, {"x-amz-tagging-directive": "MERGE"}), 400, "InvalidArgument")
 
         # A copy through the native API keeps the tags.
         self.expect(self.cluster.request("PUT", copy + "2", query="from=" + key), 201)
-        self.has_tags(copy + "2", {"b": "2"})
+        self.assert_tags(copy + "2", {"b": "2"})
 
     def test_refusals(self):
         key = self.bucket + "/k"
@@ -82,26 +87,27 @@ class Requests(TagsTest):
         # Invalid tags and malformed documents leave the object's tags as they are.
         self.ok(self.s3.put(key, b"", {"x-amz-tagging": "a=1"}))
         invalid_tags = [
-            [(number, number) for number in range(11)],
-            [("k" * 129, "")],
-            [("k", "v" * 257)],
-            [("", "v")],
-            [("a", 1), ("a", 2)],
-            [("aws:a", 1)],
-            [("a", "line&#10;break")],
+            [(number, number) for number in range(11)],  # more than 10 tags
+            [("k" * 129, "")],  # a name of more than 128 characters
+            [("k", "v" * 257)],  # a value of more than 256 characters
+            [("", "v")],  # an empty name
+            [("a", 1), ("a", 2)],  # a repeated name
+            [("aws:a", 1)],  # a reserved prefix
+            [("a", "line&#10;break")],  # a control character
         ]
         for pairs in invalid_tags:
             self.refused(self.s3.put(key, tagging(pairs), tagging=""), 400, "InvalidTag")
         for body in (b"", b"<Tagging/>", b"<Other><TagSet/></Other>", b"<Tagging><TagSet>",
                      b"<Tagging><TagSet><Tag><Key>a</Key></Tag></TagSet></Tagging>"):
             self.refused(self.s3.put(key, body, tagging=""), 400, "MalformedXML")
-        self.has_tags(key, {"a": "1"})
+        self.assert_tags(key, {"a": "1"})
 
     def test_clients_cannot_send_the_internal_header(self):
         self.ok(self.s3.put(self.bucket + "/s3", b"1", {"Larder-Tags": "a=1"}))
         self.expect(self.cluster.request("PUT", self.bucket + "/native", b"1", {"Larder-Tags": "a=1"}), 201)
-        self.has_tags(self.bucket + "/s3", {})
-        self.has_tags(self.bucket + "/native", {})
+        self.assert_tags(self.bucket + "/s3", {})
+        self.assert_tags(self.bucket + "/native", {})
+        # Nor do clients receive that header when the master relays a tagged object.
         self.ok(self.s3.put(self.bucket + "/k", b"1", {"x-amz-tagging": "a=1"}))
         relayed = self.ok(self.cluster.request("GET", self.bucket + "/k", query="relay"))
         self.assertNotIn("larder-tags", relayed.headers)
@@ -120,7 +126,7 @@ class Requests(TagsTest):
                 self.expect(self.cluster.request("UNLINK", key), 204)
             self.ok(self.s3.put(key, b"same"))
 
-            self.has_tags(key, {})
+            self.assert_tags(key, {})
             wait_for("the sidecar is removed", lambda: not files_of(self.cluster, SIDECARS + key))
 
 
@@ -136,7 +142,7 @@ class Recovery(TagsTest, ShardsTest):
 
         def assert_complete():
             for key in keys:
-                self.has_tags(key, LARGE)
+                self.assert_tags(key, LARGE)
                 self.has(key, b"value", {"x-amz-meta-m": LARGE_HEADERS["x-amz-meta-m"]})
 
         assert_complete()
@@ -157,7 +163,7 @@ class Recovery(TagsTest, ShardsTest):
         shutil.copy2(store.path("saved"), sidecar)
         self.rebuild(store)
         self.ok(self.s3.put(key, b"same"))
-        self.has_tags(key, {})
+        self.assert_tags(key, {})
 
     def test_shards(self):
         store = self.new_store(Shards, **with_endpoint(volumes=1))
@@ -170,9 +176,9 @@ class Recovery(TagsTest, ShardsTest):
         # After a shard has joined, the tags are intact, and can be changed, copied and set by an upload.
         store.join([])
         for key in keys:
-            self.has_tags(key, {"before": key})
+            self.assert_tags(key, {"before": key})
             self.tag(key, {"after": key})
             self.ok(self.s3.copy(key, key + "-copy"))
-            self.has_tags(key + "-copy", {"after": key})
+            self.assert_tags(key + "-copy", {"after": key})
             self.put_in_parts(key, [b"part"], LARGE_HEADERS)
-            self.has_tags(key, LARGE)
+            self.assert_tags(key, LARGE)

@@ -1,4 +1,9 @@
-"""Many versions of one key are deleted together, by DeleteObjects and by lifecycle rules."""
+"""Many versions of one key are deleted together, by DeleteObjects and by lifecycle rules.
+
+self.write() adds a version, or a delete marker for None, and records it in self.histories. assert_histories()
+compares the store's responses with that record, and wait_replicas() the files. SHORT_DAY makes a day of a
+lifecycle rule last 100 ms. A notifying_store() sends its events to the webhook self.receiver.
+"""
 import random
 import re
 from concurrent.futures import ThreadPoolExecutor
@@ -11,7 +16,7 @@ from receivers import rule as webhook_rule
 from s3 import texts
 from waiting import wait_for
 
-COUNT = 140  # This is more than one round of a batch.
+COUNT = 140  # The master deletes at most 128 versions in one round, so this needs several rounds.
 
 
 def index_writes(master):
@@ -41,7 +46,7 @@ class Batches(HistoryTest, NotificationTest):
     def test_versions_share_index_writes(self):
         """One after the other, each version would take at least two index writes."""
         store = self.store(*SHORT_DAY, volumes=1)
-        self.write(self.bucket + "/newest", b"null")
+        self.write(self.bucket + "/newest", b"null")  # This key also has a version from before versioning.
         self.set_versioning()
 
         # DeleteObjects removes all but two versions of a key, in each of these orders.
@@ -74,7 +79,7 @@ class Batches(HistoryTest, NotificationTest):
         self.set_versioning()
         versions = self.add_versions("k", 13)
         self.set_rules(rule(noncurrent(NoncurrentDays=1), "k"))
-        self.receiver.wait(12, self.bucket + "/")
+        self.receiver.wait(12, self.bucket + "/")  # Every version but the current one expires.
         self.assertCountEqual([event.version for event in self.all_events(store.master)], versions[:-1])
 
     def test_each_version_has_its_own_result(self):
@@ -89,6 +94,7 @@ class Batches(HistoryTest, NotificationTest):
         self.delete_versions("k", [missing])
 
         # Only the held version and the version with a wrong ETag fail. Missing and repeated versions succeed.
+        # Version n has the content n, so the ETag for version 8 is right.
         deleted, errors = self.delete_versions("k", [*versions[::-1], versions[3]],
                                                {changed: md5(b"other"), versions[8]: md5(b"8")})
         self.assertEqual(errors, {held: "AccessDenied", changed: "PreconditionFailed"})
@@ -100,6 +106,8 @@ class Batches(HistoryTest, NotificationTest):
         self.assertCountEqual([event.version for event in self.all_events(store.master)], gone)
 
     def test_protect_follows_the_order_of_the_request(self):
+        """--protect refuses to destroy a current object. Deleting the newest version, a delete marker, makes
+        version 3 current, so only that version is refused."""
         self.store("--protect", volumes=1)
         self.set_versioning()
         versions = self.add_versions("k", 5)

@@ -11,11 +11,13 @@ from s3 import text, with_endpoint
 from shards import Groups, ShardsTest
 from waiting import wait_for
 
+RELEASE_WITHOUT_VERSIONS = "d0d497b"
+
 
 class GuardTest(HistoryTest, ShardsTest):
     @classmethod
     def setUpClass(cls):
-        cls.earlier = build_release("d0d497b")
+        cls.earlier = build_release(RELEASE_WITHOUT_VERSIONS)
 
     def open_store(self, *kind, **options):
         store = self.new_store(*kind, **with_endpoint(replicas=1, **options))
@@ -23,12 +25,14 @@ class GuardTest(HistoryTest, ShardsTest):
         return store
 
     def restart_from(self, server, programs):
+        """Starts the server from a directory of programs: self.earlier, or BIN for the current build."""
         server.stop()
         server.argv = from_release(programs, server.argv)
         return server.start()
 
     def assert_refused(self, server, cause, status=409):
-        """Waits for a refusal that names the server. Versioning must stay off meanwhile."""
+        """Tries to enable versioning until the refusal names the server and the cause. Versioning must stay
+        off meanwhile."""
         def refused():
             response = self.expect(versioning(self.s3, self.bucket), 400, 409, 503)
             message = text(response, "Message")
@@ -50,6 +54,7 @@ class GuardTest(HistoryTest, ShardsTest):
         self.expect(fetch("POST", store.url + "/admin/add-volume", old.url.encode()), 200)
         self.assert_refused(old, "too old")
         old.stop()
+        # A restarted master does not know the release of the stopped volume, and so refuses with 503.
         self.restart_from(store.master, BIN)
         self.assert_refused(old, "has not responded", 503)
         self.restart_from(old, BIN)
@@ -88,10 +93,10 @@ class GuardTest(HistoryTest, ShardsTest):
 
         # With versioning, an old shard may not join.
         another = store.new_shard([])
-        store.joined.remove(another)
+        store.joined.remove(another)  # The test runs this master itself, so the harness must not.
         ended = run_command(*from_release(self.earlier, another.argv), exit_status=1)
         self.assertIn(another.address + " is too old for object versions", ended.stderr)
-        self.assertEqual(len(store.map(store.master)["shards"]), 2)
+        self.assertEqual(len(store.map(store.master)["shards"]), 2)  # The third has not joined.
 
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     def test_masters_of_a_cluster(self):
@@ -100,6 +105,7 @@ class GuardTest(HistoryTest, ShardsTest):
         self.restart_from(old, self.earlier)
         wait_for("the old master has published its position",
                  lambda: len(store.state(store.master)["members"]) == 2)
+        # An old master prevents versioning even while it is stopped.
         old.stop()
         self.assert_refused(old, "too old")
         self.restart_from(old, BIN)

@@ -1,4 +1,14 @@
-"""Repairs, audits, drains and shard moves keep every version, delete marker and sidecar."""
+"""Repairs, audits, drains and shard moves keep every version, delete marker and sidecar.
+
+The null version is the one from before versioning. A sidecar is an internal object that holds a version's
+changed tags. The audit compares the index with the disks, and removes orphans, which are files that the index
+does not know. A tombstone is a file that records a deletion for a volume that has missed it. A shard is a
+master that owns a share of the keys.
+
+self.fill() enables versioning, and gives each key a null version, a version, a delete marker and another
+version. Every second key ends with a further marker. self.histories records each key's versions, oldest
+first. assert_histories() compares the store's responses with that record, and wait_replicas() the files.
+"""
 import os
 import shutil
 import threading
@@ -15,7 +25,8 @@ from s3 import damage, endpoint_of, text, with_endpoint
 from shards import ShardsTest, owner
 from waiting import wait_for
 
-FAST = ["--grace", "10ms", "--orphan-after", "1ms"]
+FAST = ["--grace", "10ms", "--orphan-after", "1ms"]  # Obsolete files may be removed almost at once.
+HISTORY_PREFIX = "/admin/s3/h"  # Older versions and sidecars have index keys of the form PREFIX KEY %01 TAIL.
 TAGS = b"<Tagging><TagSet><Tag><Key>colour</Key><Value>red</Value></Tag></TagSet></Tagging>"
 
 
@@ -55,6 +66,7 @@ class RepairTest(JobTest, LateTest):
                 path = files_by_version(store, key, store.volumes[:1])[version][0]
                 damage(path)
                 url = store.volumes[0].url + path.removeprefix(store.volumes[0].dir)
+                # With this header, the volume fails the read instead of redirecting it.
                 self.expect(fetch("GET", url, None, {"Larder-Internal": "1"}, follow=False), 404, 500)
             self.wait_replicas(store)
 
@@ -88,13 +100,14 @@ class RepairTest(JobTest, LateTest):
             self.tag(key)
             files = files_by_version(store, deleted)
             original = files[list(self.histories[deleted])[1]][0]
-            orphan = original.rpartition(".")[0] + ".77v"
+            orphan = original.rpartition(".")[0] + ".77v"  # The index has no version with this ID.
             shutil.copy2(original, orphan)
             for paths in files.values():
                 os.unlink(paths[0])
             second = int(time.time())  # Listings give the files' times in whole seconds.
             wait_for("all files are old enough to be orphans", lambda: time.time() > second + 1.01)
             report = self.audit(store, store.master)
+            # "suspects" counts the versions that lack a replica.
             self.assertEqual((report["suspects"], report["orphans"]), (len(files), 1))
             self.wait_replicas(store)
             self.assert_tagged(key)
@@ -121,6 +134,7 @@ class RepairTest(JobTest, LateTest):
         store = self.store(*FAST, volumes=4, replicas=2)
         keys = self.fill()
         self.tag(keys[0])
+        # With versioning suspended, a delete replaces the null version with a null delete marker.
         self.set_versioning("Suspended")
         self.write(keys[1], None)
 
@@ -152,9 +166,9 @@ class RepairTest(JobTest, LateTest):
             self.expect(self.s3.delete(key, versionId=version), 204)
             del self.histories[key][version]
         self.assert_histories()
-        tombstones = [name for folder, _,
-                      names in os.walk(store.volumes[1].dir) for name in names if "/tombstones/" in folder]
-        self.assertEqual(len(tombstones), 3)
+        tombstones = [name for folder, _, names in os.walk(store.volumes[1].dir)
+                      for name in names if "/tombstones/" in folder]
+        self.assertEqual(len(tombstones), 3)  # There is one for each deleted version.
 
         # The null version survives the volume's return.
         store.volumes[0].start()
@@ -166,6 +180,7 @@ class RepairTest(JobTest, LateTest):
     def test_a_version_with_a_pending_md5_becomes_noncurrent(self):
         store = self.store(volumes=2)
         self.set_versioning()
+        # The MD5 of a multipart object is computed later. It stays pending while this upload is open.
         unfinished = self.postpone_md5s(store)
         keys, versions = [self.bucket + "/asked", self.bucket + "/left"], []
         for key in keys:
@@ -252,11 +267,11 @@ class MoveTest(JobTest, ShardsTest):
             writers = [pool.submit(self.keep_writing, key, stop) for key in {*moving[:2], *keys[:2]}]
             try:
                 shard = store.join([])
-                self.assertEqual(store.map(store.master)["number"], 2)
+                self.assertEqual(store.map(store.master)["number"], 2)  # The shard map has changed.
                 self.assert_tagged(moving[0])
                 for master, name in (store.master, 1), (shard, 2):
                     records = store.admin("/admin/keys?own&limit=10000", master)["records"]
-                    names = {record["key"].removeprefix("/admin/s3/h").partition("%01")[0]
+                    names = {record["key"].removeprefix(HISTORY_PREFIX).partition("%01")[0]
                              for record in records}
                     self.assertEqual(names & set(keys), {key for key in keys if owner(key, [1, 2]) == name})
                 store.remove(shard)

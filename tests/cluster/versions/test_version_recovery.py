@@ -1,4 +1,9 @@
-"""Rebuild, verify and restore keep versions, delete markers, tags, locks and bucket settings."""
+"""Rebuild, verify and restore keep versions, delete markers, tags, locks and bucket settings.
+
+Each test records what a client sees, loses an index, and compares the view after the recovery. `larder
+rebuild` recreates the index from the files. `larder restore` loads a backup, which self.repair() then brings
+up to date with `larder verify --repair`.
+"""
 import base64
 import collections
 import glob
@@ -14,9 +19,12 @@ from shards import ShardsTest
 from timing import racing
 from tool_cases import BackupTest
 
-# The second name sorts among the version keys of the first, and the last is as long as S3 allows.
+# The index keeps an older version under its key, \x01 and hexadecimal digits. The second name thus sorts
+# among the versions of the first. The last name is as long as S3 allows.
 NAMES = ["a", "a\x01fffffe", "a/b", "b", "c", "d", "n" * 1024]
 UNTIL = "2099-01-01T00:00:00Z"
+EMPTY_MD5 = "1B2M2Y8AsgTpgAmY7PhCfg=="  # The Content-MD5 of an empty body.
+FORMAT_OFFSET = 11  # A backup begins with a magic string of 8 bytes, and a big-endian format number of 4.
 
 Row = collections.namedtuple("Row", "path version kind is_latest etag")
 
@@ -97,7 +105,8 @@ class VersionsTest(S3Test, BackupTest):
         return rng
 
     def while_a_volume_is_down(self, store, change):
-        """Leaves the master stopped, so that the volume still has the files of deleted versions."""
+        """Calls `change` while a volume is down, deletes the index, and returns the client's last view. The
+        master stays stopped, so that the volume still has the files of deleted versions."""
         store.volumes[0].stop()
         change()
         expected = self.client_view()
@@ -112,11 +121,12 @@ class VersionsTest(S3Test, BackupTest):
 
 class OneIndexTest(VersionsTest):
     def lock_versions(self):
-        """Returns the path and ID of a version whose retention is in its own file."""
+        """Writes two versions of /locked/k, and returns the ID of the first, whose retention is in its own
+        file. The second is self.on_hold, which hold() locks afterwards."""
         self.ok(self.s3.put("/locked", None, {"x-amz-bucket-object-lock-enabled": "true"}))
         version = self.write("/locked/k", b"", {
             "x-amz-object-lock-mode": "COMPLIANCE", "x-amz-object-lock-retain-until-date": UNTIL,
-            "Content-MD5": "1B2M2Y8AsgTpgAmY7PhCfg=="})
+            "Content-MD5": EMPTY_MD5})
         self.on_hold = self.write("/locked/k", b"held")
         return version
 
@@ -128,6 +138,7 @@ class OneIndexTest(VersionsTest):
         for version in retained, self.on_hold:  # This comes first, while the index has no metadata.
             self.patiently(lambda version=version: self.s3.delete("/locked/k", versionId=version), 403)
         self.assertEqual(self.client_view(), expected)
+        # `larder verify --deep` finds nothing, and changes nothing that a client sees.
         self.assertTrue(self.verify(store)["ok"])
         self.assertEqual(self.client_view(), expected)
 
@@ -213,7 +224,7 @@ class OneIndexTest(VersionsTest):
     def backup_format(self, store):
         """Format 2 shows that the index has the mark that keeps older masters out."""
         path, _ = self.backup(store, "marked")
-        number = self.read(path)[11]
+        number = self.read(path)[FORMAT_OFFSET]
         os.remove(path)
         return number
 

@@ -1,4 +1,9 @@
-"""Requests for versions: listings against a model, the native API, and other shards and masters."""
+"""Requests for versions: listings against a model, the native API, and other shards and masters.
+
+The null version is the one that is written without versioning, or while it is suspended. The index keeps an
+older version under a "version key", which is /admin/s3/h, the object's key, \\x01, and the complement of the
+version's number in hexadecimal. A shard is a master that owns a share of the keys.
+"""
 import collections
 import json
 import random
@@ -115,6 +120,7 @@ class VersionTest(S3Test, ShardsTest):
             for i, (version, body) in enumerate(versions):
                 for query in [{"versionId": version}] + [{}] * (i == 0):
                     response = self.s3.get(self.bucket + "/" + name, **query)
+                    # A delete marker gets 405 if it is asked for by its ID, and otherwise 404.
                     self.expect(response, 200 if body else 405 if query else 404)
                     self.assertEqual(response.headers["x-amz-version-id"], version)
                     self.assertEqual(body and response.body, body)
@@ -146,14 +152,16 @@ class OneMaster(VersionTest):
     def test_invalid_requests(self):
         self.versioning()
         version = self.put(self.bucket + "/k", b"v")
+        # A version marker needs a key marker, and "x" is not a valid version ID.
         for markers in ({"version-id-marker": version}, {"key-marker": "k", "version-id-marker": "x"}):
             self.refused(self.s3.get(self.bucket, versions="", **markers), 400, "InvalidArgument")
         self.refused(self.s3.put(self.bucket + "/k", b"w", versionId=version), 400, "InvalidArgument")
-        self.assertEqual(list(self.pages(0)), [([], [])])
+        self.assertEqual(list(self.pages(0)), [([], [])])  # max-keys=0 gives one empty page.
 
     def test_a_bucket_with_only_history_exists(self):
         self.versioning()
         self.expect(self.s3.delete(self.bucket + "/k"), 204)
+        # This deletes the internal key that marks the bucket, so only the delete marker is left.
         self.ok(self.cluster.request("DELETE", "/admin/stored/admin/s3/b" + self.bucket))
         self.ok(self.s3.head(self.bucket))
         self.refused(self.s3.delete(self.bucket), 409, "BucketNotEmpty")
@@ -202,7 +210,8 @@ class OneMaster(VersionTest):
             body = b"v" if method == "PUT" else None
             self.expect(store.request(method, key, body, query=query + "versionId=" + one), 400)
 
-        # The route for other shards must not be a way around the rules for versions.
+        # /admin/stored is the route by which shards reach each other's keys. It must not be a way around the
+        # rules for versions.
         version_key = "/admin/s3/h%s\x01%016xv" % (key, 2 ** 64 - 1 - int(one[:-1]))
         self.expect(store.request("DELETE", "/admin/stored" + version_key), 400)
         self.assertEqual(store.get(key).body, b"second")
@@ -229,6 +238,7 @@ class SeveralMasters(VersionTest):
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     def test_a_follower(self):
         store = self.new_store(Groups, masters=2, etcds=1, volumes=1, subvolumes=1)
+        # A second shard of two masters joins. The client uses the one that is not its leader.
         follower = next(master for master in store.join_group() if not store.report(master)["writes"])
         follower.stop()
         follower.argv += ["--s3", str(free_port())]
