@@ -1,4 +1,9 @@
-"""Tests batches of small requests: what a volume server does with one, and when a master sends one."""
+"""Tests batches of small requests: what a volume server does with one, and when a master sends one.
+
+A batch is a POST to /admin/batch whose body has one frame for each HTTP request. It may have 64 frames of at
+most 32 KiB each, and 256 KiB in total. request() builds a request, frames() builds the body, and
+batches.send() returns the responses in order. together() runs an operation with many clients at once.
+"""
 import os
 import shutil
 import unittest
@@ -63,18 +68,21 @@ class VolumeTest(ClusterTest):
         volume.start()
 
         # A status of None means that the batch has no response for the request.
-        cases = [(request("PUT", "/bad", b"x", {"Content-MD5": md5(b"y")}), 422),
-                 (request("PUT", "/../bad", b"x"), 400),
+        cases = [(request("PUT", "/bad", b"x", {"Content-MD5": md5(b"y")}), 422),  # a wrong MD5
+                 (request("PUT", "/../bad", b"x"), 400),  # a path outside the volume
                  (request("PUT", "/bad", b"cut off")[:-1], 400),
-                 (request("PUT", "/bad", None, {"Content-Length": 3000000}), 413),
-                 (request("PUT", "/bad", b"x", {"Larder-Identity": "0" * 32}), 503),
+                 (request("PUT", "/bad", None, {"Content-Length": 3000000}), 413),  # above --max-value
+                 (request("PUT", "/bad", b"x", {"Larder-Identity": "0" * 32}), 503),  # for another volume
+                 # A batch may only read, upload or delete single objects.
                  (request("PUT", "/bad", None, {"Larder-Copy-From": f"{md5(b'')} {volume.url}/a"}), 400),
                  (request("POST", "/admin/batch", frames([request("PUT", "/bad", b"x")])), 400),
                  (request("GET", "/admin/health"), 400),
                  (request("GET", "/"), 400),
                  (request("UNLINK", "/medium"), 400),
+                 # These two responses do not fit in a frame.
                  (request("GET", "/medium"), None),
                  (request("GET", "/large"), None),
+                 # Only the first request in a frame counts.
                  (request("GET", "/absent") + request("PUT", "/bad", b"x"), 404),
                  (b"not HTTP\r\n\r\n", 400),
                  (b"GET /unfinished", None),
@@ -94,7 +102,7 @@ class VolumeTest(ClusterTest):
         volume = self.new_volume()
         put = request("PUT", "/a", b"x")
         malformed = [(b"", 400),
-                     (frames([put])[:-1], 400),
+                     (frames([put])[:-1], 400),  # a truncated frame
                      (frames([put]) + b"junk", 400),
                      (frames([put] * 65), 400),  # too many requests
                      (frames([put, bytes(32769)]), 400),  # a request that is too large
@@ -124,12 +132,16 @@ class VolumeTest(ClusterTest):
         self.assertEqual(self.store.files(volume), ["a"])
 
     def test_a_former_leader_is_fenced_off(self):
+        """An epoch is one run of a master, or one term of a leader. A volume accepts changes only from the
+        current epoch, which the header Larder-Turn names. Larder-Term is an older fence, for which a volume
+        remembers the highest number that it has seen."""
         store = self.new_cluster(volumes=1, subvolumes=1)
         self.expect(store.put("/key", "data"), 201)
         volume = store.volumes[0]
         files = store.files(volume)
 
         # Writes with an old epoch, without an epoch, or with a lower term than the last one are refused.
+        # The two requests for /absent pass, and so get 404. The second raises the term to 5.
         stale = {"Larder-Turn": "1" * 32 + " 1"}
         found = batches.send(volume, [request("DELETE", "/" + files[0], None, stale),
                                       request("PUT", "/new", b"x", stale),
@@ -150,6 +162,7 @@ class VolumeTest(ClusterTest):
         # Unfinished batches use up the budget. Further batches then get 503, but single requests still work.
         unfinished = []
         while not unfinished or unfinished[-1].answer().status == 100:
+            # This bound only ends the loop if the budget never runs out.
             self.assertLess(len(unfinished), 130)
             unfinished.append(Raw(volume.port).send(request(
                 "POST", "/admin/batch", None, {"Content-Length": 262144, "Expect": "100-continue"})))
@@ -184,10 +197,11 @@ class VolumeTest(ClusterTest):
                     request("GET", "/sv00/read")]
         for number in range(20):  # If they kept their reservations, these would exhaust the budget.
             stuck = request("PUT", f"/sv01/{number}", b"x")
+            # The client leaves after the 63 reads, while the PUT is still stuck.
             with batches.Stream(volume, [stuck] + requests[-1:] * 63) as abandoned:
                 self.assertEqual(abandoned.wait_for(63), dict.fromkeys(range(1, 64), 200))
         with batches.Stream(volume, requests) as stream:
-            self.assertEqual(stream.wait_for(3), {2: 201, 3: 204, 4: 200})
+            self.assertEqual(stream.wait_for(3), {2: 201, 3: 204, 4: 200})  # The statuses by position.
             disk.go_on()
             self.assertEqual(stream.wait_for(5), {0: 201, 1: 204, 2: 201, 3: 204, 4: 200})
 

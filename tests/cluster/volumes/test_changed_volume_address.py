@@ -1,5 +1,9 @@
-"""A volume gets a new address without moving, as when a store that began on one machine is to be used from
-other machines."""
+"""A volume gets a new address without moving.
+
+This is needed if a store that began on one machine is to be used from other machines. A volume keeps its
+first address as its name, which the index records. Only the address to which the master connects and
+redirects changes. --base is the address that a volume server announces.
+"""
 import shutil
 import unittest
 

@@ -16,6 +16,7 @@ class ManyUploadsTest(ClusterTest):
     def test_many_stalled_uploads(self):
         volume = self.cluster.volumes[0]
         value = os.urandom(MIB)
+        # These are paths of files on the volume, whose names are keys in base64.
         paths = ["/sv00/%02x/00/eA==" % number for number in range(250)]
         connections = [Raw(volume.port, 60) for _ in paths]
         for path, connection in zip(paths, connections):

@@ -1,4 +1,8 @@
-"""The walks over a volume's directories reach every replica, or say that they did not."""
+"""The walks over a volume's directories reach every replica, or say that they did not.
+
+The scrub is such a walk. The volume servers read their replicas, and the master compares its index with their
+directory listings. --master-only runs only that comparison.
+"""
 import os
 import unittest
 
@@ -17,7 +21,7 @@ class DirectoryWalks(ClusterTest):
         store.start_master()
         self.expect(store.put("/k", "v"), 201)
 
-        # The scrub fails while an object directory is unreadable.
+        # The scrub fails while an object directory is unreadable. Objects are in directories such as "00".
         for name in ("lost+found", "00"):
             os.mkdir(os.path.join(volume.dir, name), 0)
             self.addCleanup(os.rmdir, os.path.join(volume.dir, name))

@@ -1,4 +1,8 @@
-"""Free space is that of the disks that hold objects, and a mistake in mounting them is reported."""
+"""Free space is that of the disks that hold objects, and a mistake in mounting them is reported.
+
+A subvolume is a directory of a volume, such as sv00, on which a disk can be mounted. The "root disk" is the
+one that holds the volume's directory itself.
+"""
 import os
 import unittest
 
@@ -12,6 +16,7 @@ DISK_SIZE = 16 << 20
 
 class LayoutTest(ClusterTest):
     def store_with_disks(self, disks, subvolumes):
+        """Starts a store of one volume, with a tmpfs mounted on each subvolume that `disks` names."""
         cluster = self.new_cluster(volumes=1, subvolumes=subvolumes, start=False)
         for name in disks:
             path = cluster.path("volume1", name)
@@ -47,7 +52,7 @@ class LayoutTest(ClusterTest):
                                "only 4 of its 10 subvolumes (--subvolumes 10), so 60% of its objects "
                                "go to the root disk")
 
-    def test_decimal_names(self):
+    def test_disks_with_decimal_names_are_reported_as_unused(self):
         cluster = self.store_with_disks(["sv%02d" % number for number in range(12)], 12)
         self.assert_warns_once(cluster, "disks that get no objects (sv10, sv11), because --subvolumes 12 "
                                "uses only sv00 to sv0B")

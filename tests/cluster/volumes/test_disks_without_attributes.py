@@ -1,4 +1,9 @@
-"""A disk without extended attributes accepts no lock, tag or ACL that a rebuild would lose."""
+"""A disk without extended attributes accepts no lock, tag or ACL that a rebuild would lose.
+
+larder normally keeps those properties in the attributes of the object's file. A sidecar is a separate file
+that holds the properties that are set later. The inherited put(), retain() and is_locked() act on
+self.object_key, in a bucket with object lock.
+"""
 from locks import HOLD, LATE, MODE, UNTIL, LockTest
 from no_attributes import deny_attributes
 from s3 import texts, with_endpoint
@@ -34,7 +39,7 @@ class WithoutAttributes(LockTest, BackupTest):
         store.run_larder("drain", store.names()[0])
         wait_for("the old replicas are gone", lambda: not store.files(store.volumes[0]))
 
-        # The lock survives a rebuild.
+        # The lock survives a rebuild, whose exit status 1 says that it could not recover everything.
         self.lose_index(store)
         store.run_larder("rebuild", "--db", store.path("index"), "--replicas", "1", "--subvolumes", "2",
                          "--volumes", ",".join(store.names()), exit_status=1)

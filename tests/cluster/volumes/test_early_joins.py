@@ -1,4 +1,9 @@
-"""A volume server joins the parts of a multipart upload while later ones are still arriving."""
+"""A volume server joins the parts of a multipart upload while later ones are still arriving.
+
+This "early join" writes to a temporary file. The final join, which self.join() requests, adopts that file if
+its list begins with exactly the same parts, and otherwise starts from the beginning. The tests send their
+requests straight to the volume server with self.ask().
+"""
 import fcntl
 import glob
 import os
@@ -14,7 +19,7 @@ from volume_requests import MIB, VolumeTest
 from waiting import wait_for
 
 PARTS = [random.Random(i).randbytes(size) for i, size in enumerate((2 * MIB, 2 * MIB + 7, 3 * MIB, 100))]
-FICLONE = 0x40049409
+FICLONE = 0x40049409  # The ioctl that makes two files share their blocks.
 
 
 def can_share_blocks(directory):
@@ -31,6 +36,7 @@ class EarlyJoinTest(VolumeTest):
     OPTIONS = {"volumes": 1}
 
     def setUp(self):
+        # The tests share a second volume, which the first test starts.
         if len(self.cluster.volumes) == 1:
             self.start_volume(self.cluster)
         self.volume = self.cluster.volumes[1]
@@ -39,6 +45,8 @@ class EarlyJoinTest(VolumeTest):
 
     def put_part(self, number, data):
         """Returns the part's MD5 and its path."""
+        # The volume recognizes a part by its key, which has the object's name, the upload's ID and the part's
+        # number.
         path = file_path("/admin/s3/p/bucket/%s\1%s/%05d" % (self._testMethodName, "0" * 32, number))
         self.expect(self.ask("PUT", path, body=data), 201, 204)
         return md5(data), path
@@ -131,6 +139,7 @@ class EarlyJoinTest(VolumeTest):
 
     def test_nothing_is_joined_early_if_space_is_short(self):
         # The volume gets its own file system, because other tests change the free space of the shared one.
+        # An early join needs 1 GiB of free space above the reserve.
         disk = self.cluster.path("small")
         os.mkdir(disk)
         mount = run_command("mount", "-t", "tmpfs", "-o", "size=500m", "larder-test", disk, exit_status=ANY)

@@ -1,4 +1,8 @@
-"""`remove-volume --lost` saves the last replicas of a running volume, and counts those of a dead one."""
+"""`remove-volume --lost` saves the last replicas of a running volume, and counts those of a dead one.
+
+To give a volume up is to tell the store that it will not return. The command first checks that no object
+depends on a running volume. Its HTTP route, /admin/remove-volume?lost, only consults the index.
+"""
 import os
 
 from command_runner import run_command
@@ -12,7 +16,7 @@ from terminals import on_terminal
 
 class GivingUp(ShardsTest):
     def fill(self, store):
-        """Returns the volumes of each key."""
+        """Stores 20 objects for assert_intact(), and returns the set of volumes that has each of them."""
         self.stored = objects(20)
         for key, body in self.stored.items():
             self.expect(store.put(key, body), 201)
@@ -37,6 +41,7 @@ class GivingUp(ShardsTest):
         running, dead = holders[0]
         self.kill(store, dead)
 
+        # The route refuses to lose the last available replicas. The command copies them first.
         self.expect(fetch("POST", store.url + "/admin/remove-volume?lost", running.address.encode()), 409)
         last_replicas = holders.count({running, dead})
         self.assertIn(f"last replica of {last_replicas} object", self.give_up(store, running.address).output)
@@ -44,7 +49,8 @@ class GivingUp(ShardsTest):
         self.assert_intact(store)
 
     def give_up_after_damage(self, volumes, damage, is_refused=False):
-        """The index does not know that the other replicas of the first volume's objects are bad."""
+        """Applies `damage` to the other replicas of the first volume's objects, which the index does not
+        notice. Then gives that volume up, and checks that no object is lost."""
         store = self.new_cluster(volumes=volumes, replicas=2, subvolumes=1)
         self.fill(store)
         running, *others = store.volumes
@@ -83,7 +89,7 @@ class GivingUp(ShardsTest):
         self.assertIn(b"'larder remove-volume --lost'", refusal.body)
         self.expect(fetch("POST", store.url + "/admin/remove-volume?lost", old.address.encode()), 200)
         store.run_larder("add-volume", store.new_volume().address)
-        store.run_larder("scrub", "--wait", exit_status=1)
+        store.run_larder("scrub", "--wait", exit_status=1)  # The scrub notices the loss.
         self.assertEqual(store.files(old), files)
 
         # The missing files are copied back from the old disk.
@@ -146,6 +152,7 @@ class GivingUp(ShardsTest):
         refusal = self.give_up(store, first.address, exit_status=1)
         self.assertRegex(refusal.output, warning + ".*nothing was changed.*--yes")
 
+        # The volume still belongs to the store.
         first.start()
         wait_state(store, first, "up")
         self.assert_intact(store)

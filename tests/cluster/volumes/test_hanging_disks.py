@@ -1,4 +1,9 @@
-"""A disk that hangs blocks no request for another disk, and the health report names it."""
+"""A disk that hangs blocks no request for another disk, and the health report names it.
+
+A subvolume is a directory of a volume, such as sv00, on which a disk can be mounted. Here, a subvolume is a
+link to a disk that the test can freeze with hang(), and resume with go_on(). The health report calls a
+hanging disk "missing", and uses the name "" for the volume's own directory.
+"""
 import json
 import os
 import shutil
@@ -63,6 +68,7 @@ class DisksTest(unittest.TestCase):
         self.assertEqual(self.put("/sv02/aa/bb/first"), 201)
         wait_for("the health report has sv02", lambda: "sv02" in self.states())
         answer = json.loads(fetch("GET", self.volume.url + "/admin/health").body)
+        # The report has the member "attributes" only for a disk that lacks them.
         self.assertEqual({name: sub.get("attributes") for name, sub in answer["subvolumes"].items()},
                          {"": None, "sv00": False, "sv01": False, "sv02": None})
         wait_for_log(self.volume, "has no extended attributes")
@@ -73,7 +79,7 @@ class DisksTest(unittest.TestCase):
         disks = [self.new_disk(1, ("sv00", "sv01")), self.new_disk(2, ("sv02", "sv03"))]
         self.volume.start()
         self.addCleanup(self.volume.kill)
-        for number in range(5):
+        for number in range(5):  # sv04 is an ordinary directory, which never hangs.
             self.assertEqual(self.put("/sv%02d/aa/bb/first" % number), 201)
         time.sleep(2.5)  # After this, all that a disk check reads is in memory.
 
@@ -88,7 +94,7 @@ class DisksTest(unittest.TestCase):
         threads = [threading.Thread(target=put, args=(number,)) for number in range(CLIENTS)]
         for thread in threads:
             thread.start()
-        time.sleep(1)
+        time.sleep(1)  # This gives the uploads time to reach the disks.
 
         # The fifth subvolume keeps working, and the health report names the other four.
         for number in range(20):
@@ -128,6 +134,7 @@ class DisksTest(unittest.TestCase):
         wait_for("it counts as hanging", lambda: self.states()["sv00"] == "missing")
         upload.send(b"b")
         self.assertEqual(self.put("/sv00/aa/bb/late"), 503)
+        # A join concatenates the files that its body lists, as for a multipart upload.
         join = fetch("POST", self.volume.url + "/sv00/aa/bb/joined", b"/sv00/aa/bb/first\n",
                      {"Larder-Joined": "1"}, timeout=10 * SLOW)
         self.assertEqual(join.status, 503)
@@ -147,7 +154,7 @@ class DisksTest(unittest.TestCase):
 
         # The server starts although two subvolumes hang, and serves the third.
         self.volume.stop()
-        disk.mount_again()
+        disk.mount_again()  # This empties the cache, so that the start must read the disk.
         disk.hang()
         self.addCleanup(disk.go_on)  # Otherwise, the volume server could not be killed.
         self.volume.start()

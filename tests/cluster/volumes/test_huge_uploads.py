@@ -10,10 +10,10 @@ MIB = 1024 * 1024
 
 class HugeUploadTest(ClusterTest):
     def test_more_uploads_than_huge_chunks(self):
-        """A volume server has four huge chunks, so these uploads mix them with ordinary ones."""
+        """A volume server has four buffers of huge pages, so six uploads mix them with ordinary buffers."""
         volume = self.new_cluster(volumes=1, start=False).volumes[0]
         volume.start()
-        data = random.Random(2).randbytes(9 * MIB + 77)
+        data = random.Random(2).randbytes(9 * MIB + 77)  # Huge pages are used from 8 MiB on.
         paths = [file_path("/%d" % number) for number in range(6)]
 
         # Six uploads take turns, so that all are in progress at once.

@@ -1,4 +1,9 @@
-"""A disk that is short of inodes loses its empty directories, and the status warns of it."""
+"""A disk that is short of inodes loses its empty directories, and the status warns of it.
+
+A volume keeps each file in a directory aa/bb, as it does the tombstones that record deletions. It normally
+leaves empty directories in place. A disk is short of inodes if fewer than 8,192 are free, so MANY_INODES is
+enough, and INODES is always too few.
+"""
 import os
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -40,7 +45,8 @@ class Inodes(ClusterTest):
         run_command("mount", "-o", f"remount,nr_inodes={count}", self.disk)
 
     def use_inodes(self, percent):
-        """Uses a few inodes more, because the count may include a temporary file of the volume server."""
+        """Limits the disk to INODES, and uses this share of them. It uses four more, because the count may
+        include a temporary file of the volume server."""
         self.limit_inodes(INODES)
         left = INODES * (100 - percent) // 100 - 4
         for number in range(os.statvfs(self.disk).f_favail - left):
@@ -52,6 +58,7 @@ class Inodes(ClusterTest):
 
     def test_old_and_new_empty_directories_are_removed(self):
         for number in range(20):
+            # A long key has further directories below aa/bb.
             self.put_and_delete(f"/old/{number}" + "x" * 40 * number)
         for path in ("00/00", "ff/ff", ".larder/tombstones/00/01", ".larder/tombstones/ff/ff/long-"):
             (self.top / path).mkdir(parents=True, exist_ok=True)
@@ -71,7 +78,7 @@ class Inodes(ClusterTest):
         self.cluster.run_larder("verify")
 
     def test_a_small_disk_never_collects_empty_directories(self):
-        """A cache would use up the inodes between two checks of the disk."""
+        """A client that writes and deletes quickly would otherwise use up the inodes between two checks."""
         self.volume.stop()
         self.limit_inodes(3000)
         self.volume.start()
@@ -89,10 +96,11 @@ class Inodes(ClusterTest):
         warning = "(90% of its inodes used)"
         wait_for("the status warns",
                  lambda: warning in self.cluster.run_larder("status", exit_status=ANY).stdout)
-        self.cluster.run_larder("status")
+        self.cluster.run_larder("status")  # The warning leaves the exit status at 0.
 
     def test_writers_share_a_directory_that_comes_and_goes(self):
         self.use_inodes(60)
+        # The test writes straight to this volume, so that it can choose the directories.
         alone = self.cluster.new_volume(directory=str(self.disk / "alone"), options=["--reserve", "1M"])
 
         def write(number):

@@ -34,7 +34,7 @@ class LetterCase(ClusterTest):
 
     def test_a_new_directory_is_refused(self):
         volume = self.new_cluster(volumes=0, start=False).new_volume(start=False, directory=self.exfat)
-        for _ in range(2):
+        for _ in range(2):  # The first attempt must not leave anything that lets the second succeed.
             self.assertIn(REASON, run_command(*volume.argv, exit_status=1).stderr)
 
     def test_a_new_disk_is_refused(self):
@@ -83,6 +83,7 @@ class LetterCase(ClusterTest):
         for disk in ("", "/sv00"):
             url = volume.url + disk
             for path, other in files.items():
+                # The files exist at the top (204), but are new in the subvolume sv00 (201).
                 self.expect(fetch("PUT", url + path, path.encode()), 201 if disk else 204)
                 for method in "GET", "HEAD", "DELETE", "UNLINK":
                     self.expect(fetch(method, url + other), 404)

@@ -1,4 +1,12 @@
-"""Status, metrics, the console and `repair --wait` agree with the disks when disks or volumes go."""
+"""Status, metrics, the console and `repair --wait` agree with the disks when disks or volumes go.
+
+A "disk" here is a subvolume, which is a directory of a volume such as sv00. The census is the master's count
+of the keys by their number of available replicas, and "below" counts the under-replicated keys.
+
+The module `replicas` reads the disks without larder. short() returns the keys that have too few intact files,
+and confirm() checks that the status is healthy and that the disks agree. wait_recorded() waits until the
+indexes know the identity of every disk, without which a master could not notice a replacement.
+"""
 import glob
 import os
 import shutil
@@ -15,6 +23,8 @@ from waiting import wait_for, wait_for_log
 
 
 def replace_disk(volume, disk):
+    """Stops the volume, and leaves it stopped with an empty disk. As in the manual's procedure, this also
+    deletes the volume's record of the ID that the disk must have."""
     volume.stop()
     os.remove("%s/.larder/subvolumes/%s" % (volume.dir, disk))
     shutil.rmtree("%s/%s" % (volume.dir, disk))
@@ -113,6 +123,7 @@ class ReplacedTest(ClusterTest):
         replace_disk(cluster.volumes[0], "sv01")
         cluster.volumes[0].start()
         lost = len(replicas.short(cluster, objects))
+        # "copies" has the numbers of keys with no replica and with one.
         self.assertEqual(wait_for_under_replicated(cluster, lost)["copies"], [lost, len(objects) - lost])
         self.assertIn("lost with a disk", cluster.run_larder("status", exit_status=1).stdout)
 
@@ -217,6 +228,7 @@ class CorruptTest(ClusterTest):
         cluster.wait_idle()
 
         # All three replicas are corrupted.
+        # A file's name is its key in base64, which here begins with "L2".
         files = [path for volume in cluster.volumes
                  for path in glob.glob(volume.dir + "/**/L2*", recursive=True)]
         self.assertEqual(len(files), 3)
@@ -297,6 +309,7 @@ class RemovedTest(ClusterTest):
         def register():
             """A volume registers when it starts, just as it does every minute."""
             volume.stop()
+            # The volume logs " base=" for an accepted and for a refused registration.
             before = volume.log_text().count(" base=")
             volume.start()
             wait_for_log(volume, " base=", count=before + 1)

@@ -1,4 +1,8 @@
-"""Objects are kept even if they are in an unusual location, or return in an unusual way."""
+"""Objects are kept even if they are in an unusual location, or return in an unusual way.
+
+A store claims a disk by writing its name to the disk's owner file. For every other store, the volume is then
+"foreign", and is not used. The audit compares the index with the disks, and removes unknown files.
+"""
 import os
 import pathlib
 import shutil
@@ -9,7 +13,7 @@ from harness import ClusterTest, fetch
 from healing import volume_states
 from waiting import wait_for
 
-QUICK_CLEANUP = ("--orphan-after", "1ms", "--grace", "100ms")
+QUICK_CLEANUP = ("--orphan-after", "1ms", "--grace", "100ms")  # Unknown files may be removed at once.
 
 
 class KeepingTest(ClusterTest):
@@ -17,7 +21,7 @@ class KeepingTest(ClusterTest):
         wait_for("the volume's reason has " + text,
                  lambda: text in store.admin("/admin/volumes")["volumes"][0]["why"])
 
-    def test_values_below_a_path(self):
+    def test_a_volume_with_objects_below_a_path_cannot_be_claimed(self):
         """Another store cannot claim a volume with objects below a path. Unrelated files do not count."""
         store = self.new_cluster(volumes=1, master_options=QUICK_CLEANUP, start=False)
         volume = store.volumes[0]
@@ -67,7 +71,7 @@ class KeepingTest(ClusterTest):
         self.assertEqual(self.expect(store.get("/a/b"), 200).body, b"value")
         self.assertEqual(len(store.record("/a/b")["volumes"]), 1)
 
-    def test_older_index_takes_no_disk(self):
+    def test_an_older_index_claims_no_disk(self):
         """An older index claims no disk, not even a disk that the newer index has never claimed."""
         store = self.new_cluster(volumes=1)
         self.expect(store.put("/a/b", b"value"), 201)
@@ -100,6 +104,7 @@ class KeepingTest(ClusterTest):
         """A volume of another store stays foreign, even if its owner file is unreadable for a while."""
         store = self.new_cluster(volumes=1, nginx=True, start=False)
         conf, flag = pathlib.Path(store.path("volume1.nginx", "nginx.conf")), pathlib.Path(store.path("flag"))
+        # nginx responds to every request with 403 while the file `flag` exists.
         conf.write_text(conf.read_text().replace(
             "location / {", "if (-f %s) { return 403; }\n    location / {" % flag))
         store.volumes[0].start()

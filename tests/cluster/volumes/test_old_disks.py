@@ -1,4 +1,9 @@
-"""A disk that is put back from an older copy of itself is noticed and refilled; a crash is not."""
+"""A disk that is put back from an older copy of itself is noticed and refilled; a crash is not.
+
+Each disk has a stamp, a number that rises at each start and after writes. The master records the stamps, and
+so notices an older copy. replicas.wait_recorded() waits for that record. replicas.short() reads the disks,
+and returns the keys that have too few intact files.
+"""
 import shutil
 import unittest
 
@@ -16,14 +21,17 @@ class OlderCopyTest(ClusterTest):
         self.objects = replicas.fill(self.cluster, 40)
 
     def copy(self, disk):
+        """Saves a copy of a disk such as "/sv01", or of the whole volume for ""."""
         run_command("cp", "-a", self.volume.dir + disk, self.cluster.path("copy"))
 
     def put_back(self, disk):
+        """Replaces the disk with its copy, and checks that replicas are now missing."""
         shutil.rmtree(self.volume.dir + disk)
         shutil.move(self.cluster.path("copy"), self.volume.dir + disk)
         self.assertTrue(replicas.short(self.cluster, self.objects))
 
     def restart_and_write(self):
+        """Starts the volume, adds objects, and waits until the master has recorded the new stamps."""
         self.volume.start()
         for number in range(20):
             key = "/later/%d" % number

@@ -1,4 +1,8 @@
-"""The checksum and the type in a packed attribute survive every operation that writes a replica."""
+"""The checksum and the type in a packed attribute survive every operation that writes a replica.
+
+If an object's only stored header is an S3 checksum, a volume packs it with the content type and the MD5 into
+the single extended attribute INFO, which saves a block on ext4.
+"""
 import os
 import zlib
 

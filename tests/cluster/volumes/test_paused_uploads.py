@@ -1,4 +1,9 @@
-"""An upload that pauses and then fails leaves nothing that keeps a volume in the store."""
+"""An upload that pauses and then fails leaves nothing that keeps a volume in the store.
+
+An S3 upload locks its key, but unlocks it after a second without data, so that a client's retry is not
+blocked. Its record in the index still names the volumes. wait_idle() fails unless the master removes
+everything that the failed upload has left.
+"""
 import time
 import unittest
 

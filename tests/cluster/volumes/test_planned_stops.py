@@ -17,16 +17,17 @@ PROMPT_SECONDS = 0.3
 @no_stalls
 class PlannedStops(ClusterTest):
     def setUp(self):
-        self.is_done, self.failures, self.waits = threading.Event(), [], []
-        self.trust = ()
+        self.is_done, self.failures, self.durations = threading.Event(), [], []
+        self.trust = ()  # The options with which curl trusts the store's certificate.
 
     def curl(self, urls, *options, output=""):
-        """Records the duration of each request, and each failure."""
+        """Records the duration of each request, and each failure. `urls` has a range such as [1-10], which
+        curl expands, and `output` is the expected bodies of all those requests."""
         options += self.trust
         finished = run_command("curl", "-q", "-sL", "--noproxy", "*", "-m", "60", *options, urls,
                                "-w", "%{stderr}%{exitcode} %{http_code} %{time_total}\n", exit_status=ANY)
         for code, status, seconds in map(str.split, finished.stderr.splitlines()):
-            self.waits.append(float(seconds))
+            self.durations.append(float(seconds))
             if code != "0" or status not in ("200", "201"):
                 self.failures.append((urls, options, code, status))
         if finished.stdout != output:
@@ -55,8 +56,10 @@ class PlannedStops(ClusterTest):
         for client in clients:
             client.result()
 
-        speed_limit(f"failures in {len(self.waits)} requests", len(self.failures), 1)
-        if max(self.waits) < PROMPT_SECONDS:
+        # Only `make bench` enforces a speed_limit(). Otherwise, failures count only if every request was
+        # fast.
+        speed_limit(f"failures in {len(self.durations)} requests", len(self.failures), 1)
+        if max(self.durations) < PROMPT_SECONDS:
             self.assertEqual(self.failures, [])
 
     @has_speed_limit
@@ -82,12 +85,12 @@ class PlannedStops(ClusterTest):
             volume.stop()
 
         speed_limit("stop of all volumes, in seconds", time.monotonic() - start, 0.3)
-        self.assertEqual(store.check(), [])
+        self.assertEqual(store.check(), [])  # No server has crashed, or exited with an error.
 
     def test_a_closed_port_means_down(self):
         store = self.new_cluster(volumes=3)
 
         store.volumes[0].stop()
-        store.catch_up()
+        store.catch_up()  # This waits for the master's next health check.
 
         self.assertIn(f"volume={store.volumes[0].address} from=up to=down", store.master.log_text())

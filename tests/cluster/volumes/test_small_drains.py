@@ -1,5 +1,8 @@
-"""A drain of small objects sends no HEAD to the replica that it copies from. It must still notice if
-that replica is missing or corrupt, and then copy from the draining volume."""
+"""A drain of small objects notices if the replica that it copies from is missing or corrupt.
+
+A drain of small objects sends no HEAD to the replica that it copies from. If that replica is bad, the drain
+must copy from the draining volume instead.
+"""
 import os
 import unittest
 
@@ -38,7 +41,7 @@ class SmallDrainTest(ClusterTest):
                 if key != corrupt or volume is not source[key]:  # That one is left to the scrub.
                     self.assertEqual(content_on(volume, key), objects[key], key)
 
-        # Restore the file, because the harness verifies the store at the end.
+        # This only undoes the corruption. No check follows.
         with open(source[corrupt].dir + file_path(corrupt, 0), "r+b") as file:
             file.write(objects[corrupt])
 

@@ -1,4 +1,8 @@
-"""A volume whose fsync hangs gets no new objects, but one that is only slow still does."""
+"""A volume whose fsync hangs gets no new objects, but one that is only slow still does.
+
+strace delays the syncs of a running volume server. The master calls a volume "stalled" if its syncs do not
+complete, although it still responds.
+"""
 import concurrent.futures
 import os
 import shutil
@@ -45,6 +49,7 @@ class StalledTest(ClusterTest):
         hung, busy = store.volumes[:2]
         for number in range(20):
             self.expect(store.put("/before/%d" % number, "x"), 201)
+        # These keys would normally have replicas on both volumes.
         candidates = ("/key/%d" % number for number in range(10000))
         keys_on_both = (key for key in candidates
                         if {hung.address, busy.address} <= set(placement(key, store.names(), 1)[:3]))
@@ -102,8 +107,8 @@ class StalledTest(ClusterTest):
                 wait_for("the master is not ready",
                          lambda: store.request("GET", "/admin/ready").status == 503, every=0.2)
 
-                # The owner file is due within 5 s. If a disk check waited for that sync, the disk would
-                # count as missing 10 s later.
+                # Within 5 s, the volume server syncs the file that names the disk's owner. If a disk check
+                # waited for that sync, the disk would count as missing 10 s later. 18 s exceeds their sum.
                 wait_for("the stall has lasted long enough", lambda: stalled_seconds() > 18, every=0.2)
                 refusal = self.expect(store.put("/second", "x"), 503).body.decode()
                 self.assertIn("stalled because syncs do not complete", refusal)
@@ -125,7 +130,7 @@ class StalledTest(ClusterTest):
                 pool.submit(fetch, "PUT", store.key_url("/first"), b"x", timeout=120 * SLOW)
                 wait_for("the disk is stalled", lambda: "stalled" in status(), every=0.5)
                 # The server cannot end before strace releases it, so this does not wait for it.
-                store.volumes[0].asked = True
+                store.volumes[0].asked = True  # This tells the harness that the exit is intended.
                 store.volumes[0].process.kill()
             finally:
                 resume()

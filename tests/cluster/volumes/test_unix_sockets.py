@@ -1,4 +1,8 @@
-"""The servers of one machine exchange objects through Unix sockets, and use TCP if they cannot."""
+"""The servers of one machine exchange objects through Unix sockets, and use TCP if they cannot.
+
+Each event loop of a volume server listens on the socket HOST:PORT.N in --socket-dir. The master runs with
+--relay, so that reads pass through it too. Every request must be signed with the cluster secret.
+"""
 import os
 import re
 import resource
@@ -65,7 +69,8 @@ class SocketTest(ClusterTest):
         cls.secret, cls.tls = Secret(), Authority().options()
 
     def start(self, volumes=1, master=(), volume=(), subdirectory="", sockets=True):
-        """Starts a store whose sockets are in self.dir. `master` and `volume` are further options."""
+        """Starts a store whose sockets are in self.dir. `master` and `volume` are further options.
+        self.volume is the first volume, and self.path is its first socket."""
         top = Path(tempfile.mkdtemp(prefix="larder-test.", dir="/dev/shm"))
         self.addCleanup(shutil.rmtree, top, ignore_errors=True)
         self.dir = top / subdirectory
@@ -76,6 +81,7 @@ class SocketTest(ClusterTest):
                                           master_options=[*options, "--relay", *master],
                                           volume_options=[*options, "--threads=1", *volume])
 
+        # The test's HTTP client signs its requests to these ports.
         for server in self.store.servers():
             http11.SIGNERS[server.port] = self.secret.sign
         for server in self.store.volumes:
@@ -85,7 +91,7 @@ class SocketTest(ClusterTest):
         self.path = self.dir / f"{self.volume.address}.0"
 
     def round_trip(self):
-        """Stores and reads objects, and returns the way by which they have travelled."""
+        """Stores and reads objects, and returns "tcp" or "unix" for the way by which they have travelled."""
         before = tcp_bytes(self.volume)
         for body in b"small", LARGE:
             key = self.key()
@@ -94,12 +100,14 @@ class SocketTest(ClusterTest):
         return "tcp" if tcp_bytes(self.volume) - before > MIB else "unix"
 
     def signed(self, server, method, target, body=b""):
+        """Returns the bytes of a signed request."""
         headers = {"Host": server.address, "Content-Length": len(body),
                    **self.secret.sign(method, server.address, target, {})}
         lines = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
         return f"{method} {target} HTTP/1.1\r\n{lines}\r\n".encode() + body
 
     def replace_socket(self):
+        """Puts the test's own socket in place of the volume's, and returns it. It does not listen yet."""
         self.path.unlink()
         listener = self.enterContext(socket.socket(socket.AF_UNIX))
         listener.bind(str(self.path))
@@ -123,6 +131,7 @@ class Routes(SocketTest):
             self.expect(self.store.put(self.key(), b"x"), 201)
         self.assertIn(len(accepted_connections(self.dir)), range(1, 20), "connections are not reused")
 
+        # A volume server removes its socket when it stops.
         self.volume.stop()
         self.assertEqual(list(self.dir.iterdir()), [])
 
@@ -170,12 +179,12 @@ class Routes(SocketTest):
     def test_a_full_backlog_falls_back(self):
         self.start()
         self.replace_socket().listen(0)
-        self.enterContext(UnixConnection(self.path))
+        self.enterContext(UnixConnection(self.path))  # This connection fills the backlog.
         self.restart_master()
         self.assertEqual(self.round_trip(), "tcp")
 
     def test_a_long_path_falls_back(self):
-        self.start(subdirectory="d" * 100)
+        self.start(subdirectory="d" * 100)  # The path of a Unix socket is limited to 108 bytes.
         self.assertEqual(self.round_trip(), "tcp")
         self.assertEqual(list(self.dir.iterdir()), [])
 
@@ -215,6 +224,7 @@ class Guards(SocketTest):
     def test_the_connection_limit_counts_both_kinds(self):
         self.start(volume=["--max-connections=4"])
         self.store.master.stop()
+        # Without its final empty line, a request keeps its connection busy.
         unfinished = self.signed(self.volume, "GET", file_path("/absent"))[:-2]
         for _ in range(4):
             self.enterContext(UnixConnection(self.path)).send(unfinished)
@@ -226,6 +236,7 @@ class Guards(SocketTest):
         self.start()
         self.store.master.stop()
         limits = resource.prlimit(self.volume.pid, resource.RLIMIT_NOFILE)
+        # The three standard streams use up a limit of 3 descriptors.
         resource.prlimit(self.volume.pid, resource.RLIMIT_NOFILE, (3, limits[1]))
         with UnixConnection(self.path) as client:
             client.send(self.signed(self.volume, "GET", "/admin/metrics"))
@@ -280,7 +291,7 @@ class Guards(SocketTest):
         with as_nobody():
             stranger = UnixConnection(self.path)
         with stranger, UnixConnection(self.path) as owner:
-            self.assertIsNone(stranger.send(request).answer())
+            self.assertIsNone(stranger.send(request).answer())  # The server closes the connection.
             self.expect(owner.send(request).answer(), 200)
 
     @needs_root
@@ -324,9 +335,10 @@ class AbandonedWrites(SocketTest):
         self.assertEqual(self.store.files(self.volume), [file_path("/awaited")[1:]])
 
     def check_cleanup(self, unread):
-        """An open connection keeps a complete request after the master has closed it, and so does
-        TCP after a reset. The volume server reads it as soon as it continues, and the janitor waits
-        longer than that."""
+        """Checks that a write which the master has abandoned leaves no file. `unread` returns the bytes that
+        wait in the paused volume server's socket. The request stays there after the master has closed the
+        connection, so the server carries it out when it resumes. The master's cleanup comes later than
+        that."""
         self.expect(self.store.put("/kept", b"x"), 201)
         self.store.wait_idle()
         kept = self.store.files(self.volume)
@@ -360,6 +372,8 @@ class AbandonedWrites(SocketTest):
 
 
 class Supervisor(ServerTest):
+    """`larder server` runs a master, and a volume server for each of the directories "a" and "b"."""
+
     def directory_of(self, machine):
         lines = [Path(f"/proc/{machine.parts()[name]}/cmdline").read_text() for name in ("master", "a", "b")]
         (path,) = {re.search("--socket-dir=([^\0]+)", line)[1] for line in lines}
@@ -373,6 +387,7 @@ class Supervisor(ServerTest):
         self.assertNotEqual(own, other)
         self.assertEqual(own.stat().st_mode & 0o777, 0o700)
         self.expect(first.request("PUT", "/photos/a", LARGE), 201)
+        # Both volume servers have accepted connections on their sockets.
         self.assertEqual(len({name.rpartition(".")[0] for name, _, _ in accepted_connections(own)}), 2)
 
         # A start after a kill removes the old directory, and leaves that of the other store alone.

@@ -14,6 +14,7 @@ class UnreadableTest(ClusterTest):
     def test_listed_as_unreadable(self):
         store = self.new_cluster(volumes=0, start=False)
         volume = store.new_volume(start=False)
+        # The volume server runs as nobody, who must be able to reach its directory.
         for folder in (store.dir, os.path.dirname(store.dir)):
             os.chmod(folder, os.stat(folder).st_mode | 0o055)
         os.makedirs(volume.dir)
@@ -25,6 +26,7 @@ class UnreadableTest(ClusterTest):
         path = "/sv00" + file_path("/key")
         directory = os.path.dirname(path)
         self.expect(fetch("PUT", volume.url + path, b"value"), 201)
+        # Only root may read the second file.
         with open(volume.dir + directory + "/other", "wb") as file:
             file.write(b"0123456")
         os.chmod(file.name, 0o600)

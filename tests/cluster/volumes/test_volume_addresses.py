@@ -9,7 +9,7 @@ from harness import SANITIZED, ClusterTest, fetch
 from timing import real_timeouts
 from waiting import wait_for
 
-# "late-N.test" resolves to this machine, but only after a delay.
+# "late-N.test" resolves to this machine, but only after 2.5 seconds. Other .test names are unknown.
 SLOW_RESOLVER = r"""
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -58,6 +58,7 @@ class VolumeTest(ClusterTest):
     def test_many_subvolumes(self):
         """The volume's health report is longer than 64 KiB."""
         store = self.new_cluster(volumes=1, subvolumes=1500, start=False)
+        # The report has an entry for each of these subvolume directories.
         for number in range(1500):
             os.makedirs(store.path("volume1", "sv%02X" % number))
         store.volumes[0].start(wait=False)

@@ -1,5 +1,12 @@
-"""A deposit is an upload that a volume server holds in a temporary file. It becomes an object only if it is
-intact, and the master that owns the disk adopts it."""
+"""A deposit becomes an object only if it is intact, and the master that owns the disk adopts it.
+
+A deposit is an upload that a volume server holds in a temporary file. A follower sends it under a random
+name, and the leader then adopts it. Its body ends with a trailer of 72 hexadecimal digits, which has its
+checksums. These tests play both masters.
+
+An epoch is one run of a master, or one term of a leader. A volume accepts changes only from the current
+epoch, which the header Larder-Turn names.
+"""
 import os
 
 from depositing import count, temporary_files
@@ -20,6 +27,7 @@ class Deposits(VolumeTest):
 
     def epoch(self):
         owner = self.cluster.admin("/admin/health?owners", self.volume)["subvolumes"][""]["owner"]
+        # The line is STORE TURN NUMBER LOCATION MASTER, and Larder-Turn takes TURN NUMBER.
         return " ".join(owner.split()[1:3])
 
     def deposit(self, body=None, name=None):
@@ -34,7 +42,7 @@ class Deposits(VolumeTest):
         self.expect(self.adopt(), 404)
         self.expect(self.ask("GET", self.file), 404)
         wait_for("no temporary file is left", lambda: not temporary_files([self.volume]))
-        self.assertEqual(count([self.volume]), 0)
+        self.assertEqual(count([self.volume]), 0)  # The metrics count no waiting deposit.
 
     def test_adoption(self):
         self.assertEqual(self.expect(self.deposit(), 200).headers["content-md5"], md5(BODY))
@@ -57,7 +65,7 @@ class Deposits(VolumeTest):
         old = self.epoch()
         self.expect(self.deposit(), 200)
         self.cluster.master.stop()
-        self.cluster.start_master()
+        self.cluster.start_master()  # This begins a new epoch.
 
         self.expect(self.adopt({"Larder-Turn": old}), 503)
         self.expect(self.ask("GET", self.file), 404)
@@ -65,11 +73,13 @@ class Deposits(VolumeTest):
         self.expect_content(self.file, BODY)
 
     def test_corruption_on_the_way(self):
+        # The body does not match its trailer. The volume reports that only at the adoption.
         self.expect(self.deposit(b"rot" + BODY[3:] + trailer(BODY)), 200)
         self.expect(self.adopt(), 422)
         self.assert_nothing_is_left()
 
     def test_malformed_deposits(self):
+        # The trailer is invalid, then it is missing, and then the name is not 32 hexadecimal digits.
         self.expect(self.deposit(BODY + b"0" * 72), 422)
         self.expect(self.ask("POST", self.file, {"Larder-Deposit": self.name}, BODY), 400)
         for name in self.name[1:], self.name + "0", "G" * 32:

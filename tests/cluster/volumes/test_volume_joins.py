@@ -1,4 +1,17 @@
-"""A volume server copies objects and joins parts by their block checksums, and adds an MD5 later."""
+"""A volume server copies objects and joins parts by their block checksums, and adds an MD5 later.
+
+A volume keeps a checksum for each block of a file, and the "digest" is a hash of those checksums. A join
+concatenates the parts of a multipart upload. It may leave the MD5 "pending", and the digest then identifies
+the content.
+
+The tests send their requests straight to the volume server with ask(). put() stores a file with the header
+x-amz-meta-from. copy() takes the source, its MD5 or "-" for an unknown one, and the target. It sends
+x-amz-meta-to and the type text/plain, and each keyword becomes a header Larder-Copy-NAME. pending() joins
+PARTS into DATA, and returns the path and the digest. compute() asks for a pending MD5. recomputations()
+counts how often the server has had to compute a file's checksums again.
+
+The status 422 means that the content is corrupt, or does not have the given MD5 or digest.
+"""
 import json
 import os
 from concurrent.futures import ThreadPoolExecutor
@@ -15,6 +28,7 @@ class SharedVolumeTest(VolumeTest):
     OPTIONS = {"volumes": 1}
 
     def setUp(self):
+        # The tests share a second volume, which the first test starts.
         if len(self.cluster.volumes) == 1:
             self.start_volume(self.cluster)
         self.volume = self.cluster.volumes[1]
@@ -44,6 +58,7 @@ class CopyTest(SharedVolumeTest):
             path = self.put("source%d" % len(data), data)
             target = self.path("copy")
             last = len(data) - 1
+            # Given a URL, the server fetches the source as it would from another server.
             for source in (path, self.volume.url + path):
                 for first, end in ((0, 0), (0, last), (1, last), (BLOCK, last - 1), (last, last)):
                     response = self.copy(source, md5(data), target, Range="%d-%d" % (first, end),
@@ -60,6 +75,7 @@ class CopyTest(SharedVolumeTest):
 
     def test_another_key_on_another_server(self):
         url, target = self.volume.url + self.put("source", DATA), self.path("copy")
+        # A URL may name another key only with "Larder-Copy-Headers: request".
         self.expect(self.copy(url, md5(DATA), target), 400)
         self.expect(self.copy(url, md5(b"other"), target, Headers="request"), 422)
         self.expect(self.copy(url, md5(DATA), target, Headers="request"), 201)
@@ -70,7 +86,7 @@ class CopyTest(SharedVolumeTest):
         target = self.path("copy")
         self.expect(self.copy(self.path("none"), md5(DATA), target), 404)
         self.expect(self.copy(self.put("source", b"text"), md5(DATA), target), 422)
-        self.expect(self.copy("/.larder/id", "-", target), 400)
+        self.expect(self.copy("/.larder/id", "-", target), 400)  # The volume's own files are no objects.
         self.expect(self.ask("HEAD", target), 404)
 
     def test_a_source_without_checksums(self):
@@ -127,6 +143,8 @@ class LateMd5Test(SharedVolumeTest):
     def test_the_md5_of_another_replica_is_stored_without_hashing(self):
         path, digest = self.pending()
         before = self.recomputations()
+        # The rows have no digest, an invalid MD5, a wrong digest, the right pair, the same pair again in
+        # upper case, and an MD5 that contradicts the stored one.
         for headers, status in (({"Larder-MD5": md5(DATA)}, 400),
                                 ({"Larder-MD5": "soon", "Larder-Digest": digest}, 400),
                                 ({"Larder-MD5": md5(DATA), "Larder-Digest": md5(DATA)}, 422),
@@ -141,6 +159,8 @@ class LateMd5Test(SharedVolumeTest):
     def test_joins_that_have_an_md5_at_once(self):
         parts, target = self.put_parts(), self.path("joined")
         digest = self.expect(self.join(parts, target), 201).headers["larder-digest"]
+        # The MD5 is not postponed for a single part, for an object of up to 1 MiB, or unless the request
+        # allows that.
         for chosen, later, data in ((parts[:1], True, PARTS[0]), (parts[2:] * 2, True, PARTS[2] * 2),
                                     (parts, False, DATA)):
             headers = self.expect(self.join(chosen, target, later), 204).headers
@@ -155,6 +175,7 @@ class LateMd5Test(SharedVolumeTest):
             self.assertEqual(response.headers["content-md5"], md5(DATA))
 
     def test_a_range_is_not_fetched_from_a_source_that_may_be_another_object(self):
+        """The source has no MD5 to compare with. 502 means that the source cannot supply the object."""
         url = self.volume.url + self.pending()[0]
         self.expect(self.copy(url, md5(b"other"), self.path("copy"), Range="1-2", Headers="request"), 502)
 
@@ -174,6 +195,7 @@ class LateMd5Test(SharedVolumeTest):
         path, _ = self.pending()
         self.forget_checksums()
         self.expect_content(path, DATA)
+        # Without block checksums, even a read of the first bytes checks the whole file.
         self.forget_checksums()
         flip_in_file(self.volume.dir + path, 4 * MIB)
         self.expect(self.ask("GET", path, {"Range": "bytes=0-9"}), 404)
@@ -184,7 +206,7 @@ class LateMd5Test(SharedVolumeTest):
         for name in os.listxattr(self.volume.dir + path):
             os.removexattr(self.volume.dir + path, name)
         self.expect_content(path, DATA)
-        self.expect(self.compute(path), 409)
+        self.expect(self.compute(path), 409)  # The file has neither an MD5 nor a digest.
         flip_in_file(self.volume.dir + path, 5)
         self.expect(self.ask("GET", path), 404)
 

@@ -82,7 +82,7 @@ class LogTest(unittest.TestCase):
         lost = sum(map(int, re.findall(r"lines_lost=(\d+)", text())))
         self.assertGreater(lost, 0)
         self.assertEqual(text().count("File too large") + lost, count + 1)
-        self.assertIn("signal=15", text().splitlines()[-1])
+        self.assertIn("signal=15", text().splitlines()[-1])  # The line about SIGTERM is not lost.
 
     def test_pipe_that_nobody_reads(self):
         reader, writer = os.pipe()
@@ -104,7 +104,7 @@ class LogTest(unittest.TestCase):
         reader, writer = os.pipe()
         volume = self.start(writer)
         os.close(writer)
-        self.fail_puts(400)
+        self.fail_puts(400)  # These lines are more than the pipe holds.
         volume.terminate()
         self.assertEqual(volume.wait(15 * SLOW), 0)
         os.close(reader)

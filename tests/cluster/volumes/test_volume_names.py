@@ -1,4 +1,8 @@
-"""Commands take a machine's name or a directory, and warn before a change that harms the store."""
+"""Commands take a machine's name or a directory, and warn before a change that harms the store.
+
+on_terminal() runs a command on a terminal, types `answer` or an empty line, and returns the exit status and
+the screen. Exit status 2 means a usage error. To retire a machine is to drain and remove all its volumes.
+"""
 import os
 import socket
 
@@ -12,9 +16,11 @@ from waiting import wait_for
 
 class NamesTest(ClusterTest):
     def volumes(self, member="state"):
+        """Returns this member of each volume's entry in /admin/volumes."""
         return [volume[member] for volume in self.cluster.admin("/admin/volumes")["volumes"]]
 
     def start(self, **layout):
+        """Starts self.cluster, and stores five objects."""
         cluster = self.cluster = self.new_cluster(master_options=["--grace", "0s"], **layout)
         wait_for("the volumes have said where they are", lambda: all(self.volumes("dir")))
         for number in range(5):
@@ -27,6 +33,7 @@ class NamesTest(ClusterTest):
         directory = os.path.realpath(first.dir)
 
         # A directory or an address names one volume, and the machine's name stands for all three.
+        # `drain --stop` changes nothing here, and only shows which volumes a name selects.
         for name in (directory, directory + "/", f"{host.upper()}:{directory}", f"127.0.0.1:{directory}"):
             self.assertEqual(cluster.run_larder("drain", "--stop", name).stdout,
                              first.address + ": the volume is not draining\n")
@@ -59,6 +66,7 @@ class NamesTest(ClusterTest):
         no_master = f"127.0.0.1:{free_port()}"
         for name in ("store1:99999", "", "./disk1", "http://", "http://store1", "store1"):
             for command in ("drain", "remove-volume", "retire"):
+                # A valid name fails only for lack of a master, with 1. `retire` accepts no URL.
                 is_valid = name == "store1" or (name == "http://store1" and command != "retire")
                 run_larder("-m", no_master, command, name, exit_status=1 if is_valid else 2)
 
@@ -120,6 +128,7 @@ class NamesTest(ClusterTest):
     def test_a_retired_machine_may_be_switched_off(self):
         cluster = self.start(volumes=2, replicas=2)
         leaving = [cluster.new_volume(), cluster.new_volume()]
+        # The others are at 127.0.0.1, so "localhost" counts as another machine.
         for volume in leaving:
             cluster.run_larder("add-volume", f"localhost:{volume.port}")
         keys = [f"/spread{number}" for number in range(20)]
@@ -134,6 +143,7 @@ class NamesTest(ClusterTest):
         for volume in leaving:
             volume.kill()
         self.assertEqual(self.volumes(), ["up", "up"])
+        # These are the 5 objects of start(), and the 20 above.
         self.assertIn("25 keys", cluster.run_larder("verify", "--deep").stdout)
 
     def test_retire_does_not_clear_the_disks_while_another_volume_is_offline(self):

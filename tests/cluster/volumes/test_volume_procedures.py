@@ -1,4 +1,9 @@
-"""Runs the procedures for volumes in larder-services(7), and then checks the disks."""
+"""Runs the procedures for volumes in larder-services(7), and then checks the disks.
+
+The commands are read from the page, where a procedure is a row of the table "Volumes", or a section. A
+subvolume is a directory of a volume, such as sv00, on which a disk can be mounted. A volume is "foreign" if
+it is not the disk that the store expects. The master does not use it.
+"""
 import os
 import re
 import shutil
@@ -30,7 +35,9 @@ class ProceduresTest(ClusterTest):
         return self.cluster, self.volume
 
     def follow(self, heading, instead=None, without=None, **fill):
-        """Runs a procedure, checks the replicas, and returns the status. The volume `without` leaves."""
+        """Runs a procedure, checks the replicas, and returns the output of `larder status`. `fill` has values
+        for the page's placeholders. `instead` maps a command, or the number of a step without a command, to
+        the function that replaces it. The volume `without` leaves the store."""
         with racing():  # A procedure must include all the waiting that it needs.
             output = procedures.run(self.cluster, PAGE, heading, dict(self.placeholders, **fill), instead)
             if heading == REMOVE:
@@ -69,11 +76,11 @@ class ProceduresTest(ClusterTest):
 
     def test_replace_a_failed_disk(self):
         cluster, volume = self.filled_store()
-        os.rename(volume.dir + "/sv01", cluster.path("failed"))  # The volume may be writing its stamp there.
+        os.rename(volume.dir + "/sv01", cluster.path("failed"))  # The volume may still be writing there.
         self.assertTrue(replicas.short(cluster, self.objects))
         os.mkdir(volume.dir + "/sv01")
 
-        # Only clients/manual/test_services.py formats and mounts a device.
+        # Only clients/manual/test_services.py formats and mounts a device, which is step 2.
         unmount, _, (chown, *_) = procedures.steps(PAGE, SWAP)
         skipped = dict.fromkeys([*unmount, 2, chown], lambda: None)
         self.follow(SWAP, {**skipped, STOP: volume.stop, START: volume.start})
@@ -102,6 +109,7 @@ class ProceduresTest(ClusterTest):
         volume.stop()
         os.rename(volume.dir + "/sv01", cluster.path("failed"))
         os.mkdir(volume.dir + "/sv01")
+        # This file has the ID that the old disk had.
         os.remove(volume.dir + "/.larder/subvolumes/sv01")
         volume.start()
         wait_for("the disk is used again", lambda: "/sv01" not in self.current_status(), every=0.1)
@@ -114,6 +122,7 @@ class ProceduresTest(ClusterTest):
     def test_move_a_volume_to_another_machine(self):
         cluster, volume = self.filled_store()
         new = cluster.new_volume(start=False)
+        # Step 2 starts the server at its new address.
         output = self.follow(MOVE, {STOP: volume.stop, 2: new.start}, volume,
                              TARGET=new.dir, NEW=new.address)
         self.assertIn("at " + new.address, output)

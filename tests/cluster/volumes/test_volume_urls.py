@@ -1,4 +1,4 @@
-"""The master accepts volumes as Kalavara's commands name them: several URLs after -v, and no port."""
+"""The master accepts several volume URLs after one -v, and a URL without a port."""
 from harness import ClusterTest
 
 
@@ -8,6 +8,7 @@ class UrlsTest(ClusterTest):
         for volume in store.volumes:
             volume.start()
         position = store.master.argv.index("--volumes")
+        # The list of URLs must end at the next option. "server" is the master's default command.
         store.master.argv[position:position + 2] = ["-v", *(volume.url for volume in store.volumes),
                                                     "--grace", "1s", "server"]
         store.start_master()
@@ -15,7 +16,8 @@ class UrlsTest(ClusterTest):
         self.expect(store.put("/k", "v"), 201)
 
     def test_a_url_has_a_default_port(self):
-        """Draining only looks the name up, so nothing connects to port 80."""
+        """The URL is a valid name of an unknown volume (404), but a bare host is invalid (400). Draining only
+        looks the name up, so nothing connects to port 80."""
         store = self.new_cluster(volumes=1)
         self.expect(store.request("POST", "/admin/drain", b"http://127.0.0.1"), 404)
         self.expect(store.request("POST", "/admin/drain", b"127.0.0.1"), 400)

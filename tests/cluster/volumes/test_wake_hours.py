@@ -1,5 +1,9 @@
-"""--wake-hours limits the scrub and the audit to some hours of the day. The fault suite has the tests
-with disks that sleep."""
+"""--wake-hours limits the scrub and the audit to some hours of the day.
+
+The scrub reads every replica on a volume, and the audit compares the master's index with the disks. By
+default, the tests' hours begin in 15 minutes and last for 30. A test enters and leaves them by shifting the
+servers' clock. The fault suite has the tests with disks that sleep.
+"""
 import os
 import pathlib
 import tempfile
@@ -41,6 +45,7 @@ class Hours(ClusterTest):
 
     def test_a_drain_in_the_console_wakes_the_disks(self):
         def read_age():
+            """Returns the seconds since the volume last tested its disk with a read."""
             return store.admin("/admin/volumes")["volumes"][0]["read_age_ms"] / 1000
 
         store = self.store_with_wake_hours()
@@ -106,7 +111,7 @@ class Hours(ClusterTest):
         self.assertEqual((self.scrub_report()["values"], store.admin("/admin/status")["audit"]["keys"]),
                          (1, 1))
 
-        # The scrub counts as behind only after it has missed a whole round.
+        # The scrub counts as behind only after it has missed a whole round of --scrub-days=30.
         self.clock.shift(31 * DAY)
         self.assertNotIn("behind", self.scrub_report())
         self.clock.shift(61 * DAY)  # As if the machine had been off during its hours.
@@ -119,6 +124,7 @@ class Hours(ClusterTest):
         self.expect(store.put("/object", b"content"), 201)
         self.assertRegex(store.run_larder("status").stdout, r"wake hours +[\d:]+-[\d:]+ .*may sleep")
 
+        # The clock is always outside the hours. A round is behind once it is older than --scrub-days=30.
         for days, behind in ((0, False), (29, False), (31, True)):
             store.volumes[0].stop()
             self.clock.shift(days * DAY)
@@ -132,7 +138,7 @@ class Hours(ClusterTest):
         store.volumes[1].argv.append("--wake-hours=off")
         store.volumes[1].start()
         store.start_master()
-        self.assertEqual(store.admin("/admin/status")["audit"]["wake_minutes"], 240)
+        self.assertEqual(store.admin("/admin/status")["audit"]["wake_minutes"], 240)  # From 2:00 to 6:00.
         store.volumes[0].stop()
         wait_for("the hours end", lambda: "wake_minutes" not in store.admin("/admin/status")["audit"])
 
@@ -142,6 +148,9 @@ class Hours(ClusterTest):
 
 
 class Option(ServerTest):
+    """These tests run `larder server` on the directories a and b. Its parts are the processes that it
+    starts."""
+
     def test_it_is_passed_on_but_not_remembered(self):
         machine = self.local_machine()
 

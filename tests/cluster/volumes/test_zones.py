@@ -1,4 +1,9 @@
-"""Zones and weights: where PUT, repair, drain, rebalance, rebuild and restore put the replicas."""
+"""Zones and weights: where PUT, repair, drain, rebalance, rebuild and restore put the replicas.
+
+A zone is a group of volumes that can fail together, and larder spreads an object's replicas over the zones. A
+zone's name ignores case. A volume's weight sets its share of the data. A weight may be given as a size, and
+1T then equals 1. In a key's record, "volumes" is where its replicas are, and "wanted" is where they belong.
+"""
 import os
 import shutil
 import unittest
@@ -70,6 +75,7 @@ class Zones(ClusterTest):
         wait_state(store, second, "down")
         narrow = self.fill(store)
         self.assertLessEqual(self.layouts(store, narrow), {"aab", "abb"})
+        # "few" would mark a key as under-replicated.
         self.assertFalse(any(store.record(key).get("few") for key in narrow))
 
         # Those replicas move when the zone returns.
@@ -103,6 +109,8 @@ class Zones(ClusterTest):
         wait_for("the replicas move by themselves", lambda: self.layouts(store, keys) == {"abc"}, every=0.2)
 
     def test_a_spare_comes_from_the_zone_of_the_volume_that_failed(self):
+        """The heavy volume of zone c refuses every object as too large. The PUT itself must then use the
+        light one, although the other zones have heavier spares, so that no repair has to copy anything."""
         store = self.store_with_volumes("--zone a --weight 9", "--zone a --weight 9", "--zone b --weight 9",
                                         "--zone b --weight 9", "--zone c --weight 9 --max-value 1k",
                                         "--zone c")
@@ -120,7 +128,7 @@ class Zones(ClusterTest):
         keys = self.fill(store)
         self.assertEqual(self.layouts(store, keys), {"aab", "abb"})
         store.run_larder("repair", "--wait")
-        self.assertEqual(store.admin("/admin/status")["sweep"]["flagged"], 0)
+        self.assertEqual(store.admin("/admin/status")["sweep"]["flagged"], 0)  # No key needs a repair.
         store.run_larder("remove-volume", "--lost", store.volumes[4].address)
 
         # The repair moves replicas to a new zone.
@@ -140,6 +148,7 @@ class Zones(ClusterTest):
         store.run_larder("rebalance")
         self.assert_balanced(store, keys)
         self.assertEqual(self.layouts(store, keys), {"abc"})
+        # With 1000 times the weight of its neighbour, it should have nearly all of the 24 keys.
         self.assertGreater(sum(heavy.address in store.record(key)["volumes"] for key in keys),
                            max(before, 20))
 
@@ -148,6 +157,7 @@ class Zones(ClusterTest):
         own_zone, own_weight, plain = store.names()
         self.assertIn("runs with --zone a",
                       store.run_larder("add-volume", "--zone", "b", own_zone, exit_status=1).stderr)
+        # 500G is 500/1024 of 1T.
         self.assertIn("runs with --weight 0.488281",
                       store.run_larder("add-volume", "--weight", "2", own_weight, exit_status=1).stderr)
         self.assertIn("not a zone name",
@@ -179,6 +189,8 @@ class Zones(ClusterTest):
         store.run_larder("add-volume", "--zone", "c", "--weight", "3", store.new_volume(nginx=True).address)
         keys = self.fill(store)
         expected = zones_and_weights(store)
+        # The volumes keep a list of the store's members, from which the recovery learns the zones and weights
+        # that the backup lacks.
         wait_for("the member list is stored", lambda: b'"zone":"c"' in fetch(
             "GET", store.volumes[0].url + "/admin/members", headers={"Larder-Internal": "1"}).body)
 
@@ -213,6 +225,7 @@ class Zones(ClusterTest):
 
 class MultipartZones(S3Test):
     def test_a_completed_upload_spans_the_zones(self):
+        """By weight alone, both replicas would almost always go to zone a."""
         store = self.new_cluster(**with_endpoint(volumes=0, replicas=2, subvolumes=1, start=False))
         start_together([store.new_volume(start=False, options=["--sync", "none", *text.split()])
                         for text in ("--zone a --weight 100", "--zone a --weight 100", "--zone b")])
