@@ -1,4 +1,9 @@
-"""Tests `larder console` over HTTP, as a browser without JavaScript sees it."""
+"""Tests `larder console` over HTTP, as a browser without JavaScript sees it.
+
+The console is a client of the master, and responds with 502 if the master refuses a request or is
+unavailable. A form that succeeds gets the redirect 303. console.post() adds the token that the console's
+forms carry against forged requests. console.shows() waits until the overview page has the given words.
+"""
 import os
 import pathlib
 import re
@@ -14,6 +19,8 @@ from masters import MastersTest, have_etcd
 from waiting import wait_for
 
 MIB = 1 << 20
+KEY_CAPACITY = 1152  # No key has more bytes than this, including its leading slash.
+STREAMS_MAX = 24  # The console serves this many event streams at once.
 
 
 def get_request(path, host="localhost"):
@@ -26,7 +33,7 @@ class PagesTest(ClusterTest):
     def setUp(self):
         self.console = self.enterContext(Console(self.cluster))
 
-    def test_one_copy_is_not_called_safe(self):
+    def test_one_replica_is_not_called_safe(self):
         self.console.shows(self.cluster.volumes[0].address + " up")
         self.assertNotIn("is safe", self.console.text())
         self.assertRegex(self.console.text(), "larder server with another directory.*--replicas 3")
@@ -43,6 +50,7 @@ class PagesTest(ClusterTest):
         for shown in ("<i>&'\"", "%FF%FE", "cr%0D%0AX", "日本%E2%80%AE"):
             self.assertIn(shown, self.console.text(folder))
 
+        # The objects were stored as HTML, but a download must not let the browser render them.
         for name, link in zip(names, self.console.links(folder, "/download"), strict=True):
             response = self.expect(self.console.get(link), 200)
             self.assertEqual(response.body, b"<p>" + name)
@@ -51,7 +59,7 @@ class PagesTest(ClusterTest):
                              r"^attachment(; filename\*=UTF-8''[\w%.]+)?$")
 
     def test_pages_of_a_folder(self):
-        keys = [f"/many/{number:03}" for number in range(205)]
+        keys = [f"/many/{number:03}" for number in range(205)]  # A page has 200 rows.
         for key in keys:
             self.expect(self.cluster.put(key, "x"), 201)
 
@@ -60,8 +68,9 @@ class PagesTest(ClusterTest):
         self.assertEqual(self.console.links(first, "/download") + self.console.links(second, "/download"),
                          ["/download?key=" + key for key in keys])
 
-    def test_what_is_no_key(self):
-        for key in ("/admin/checkpoint", "%61dmin/status", "a%00b", "x" * 1152, "x" * 5000):
+    def test_reserved_and_invalid_keys_are_refused(self):
+        # Keys below /admin/ are reserved, and %61 is "a". The other keys have a NUL or are too long.
+        for key in ("/admin/checkpoint", "%61dmin/status", "a%00b", "x" * KEY_CAPACITY, "x" * 5000):
             self.expect(self.console.get("/download?key=" + key), 400)
             self.expect(self.console.get("/keys?prefix=" + key), 400)
         self.expect(self.console.get("/download?key=absent"), 404)
@@ -90,10 +99,11 @@ class PagesTest(ClusterTest):
 
         self.expect(console.post("/repair", {"Origin": console.url}), 303)
 
-    def test_events_leave_room_for_pages(self):
+    def test_event_streams_are_limited_so_that_pages_are_still_served(self):
+        # This is one stream more than the limit.
         streams = [self.enterContext(Raw(self.console.port, 60)) for _ in range(25)]
         self.assertEqual([stream.send(get_request("/events?prefix=/new/")).head()[0] for stream in streams],
-                         [200] * 24 + [503])
+                         [200] * STREAMS_MAX + [503])
 
         # Pages are still served, and the streams get their events.
         self.expect(self.console.get(), 200)
@@ -125,6 +135,7 @@ class PagesTest(ClusterTest):
         opener.chmod(0o700)
         opened.touch()
 
+        # The cases are: no terminal, no display, --no-open, and finally a terminal with a display.
         for open_channel, display, options in ((os.pipe, "x", []), (os.openpty, "", []),
                                                (os.openpty, "x", ["--no-open"]), (os.openpty, "x", [])):
             ours, theirs = open_channel()
@@ -142,7 +153,7 @@ class PagesTest(ClusterTest):
 
 class CodedSpaceTest(ClusterTest):
     def free_space(self, code):
-        """Returns the text of the figure, and the sizes in it."""
+        """Returns what the overview of three volumes says about free space, and the sizes in that text."""
         cluster = self.new_cluster(volumes=3, subvolumes=1, master_options=["--erasure", code])
         with Console(cluster) as console:
             console.shows("with 3 replicas")
@@ -153,6 +164,7 @@ class CodedSpaceTest(ClusterTest):
     def test_large_objects_come_first(self):
         text, sizes = self.free_space("2+1")
         self.assertRegex(text, r"^[\d.]+\s.iBof large objects.* of small objects, with 3 replicas each")
+        # With 2+1, an object takes 1.5 times its size, which is half of what three replicas take.
         self.assertAlmostEqual(sizes[0] / sizes[1], 2, delta=0.25)
 
     def test_a_code_with_too_few_volumes_promises_nothing(self):
@@ -163,7 +175,7 @@ class CodedSpaceTest(ClusterTest):
 
 class StoreTest(ClusterTest):
 
-    def test_upkeep_and_failures(self):
+    def test_the_overview_follows_scrubs_drains_and_failures(self):
         cluster = self.new_cluster(volumes=2, subvolumes=1)
         console = self.enterContext(Console(cluster))
 
@@ -206,6 +218,7 @@ class StoreTest(ClusterTest):
         console.shows("needs attention")
 
     def test_replicas_on_separate_disks_are_called_safe(self):
+        # This prefix mounts a tmpfs on the first volume's directory, which then counts as another disk.
         own_disk = [*UNSHARE, "-m", "sh", "-c", 'mkdir -p "$0" && mount -t tmpfs none "$0" && exec "$@"']
         cluster = self.new_cluster(volumes=2, subvolumes=1, start=False)
         if run_command(*own_disk, cluster.volumes[0].dir, "true", exit_status=ANY).exit_status:
@@ -219,6 +232,7 @@ class StoreTest(ClusterTest):
 
         console.shows("Your data is safe")
 
+        # This reports a nightly offsite copy that last succeeded 200,000 seconds ago.
         self.expect(fetch("POST", cluster.url + "/admin/offsite?name=usb&schedule=nightly&age=200000"), 200)
         console.shows("The store works, but its offsite copy is overdue")
         console.shows("usb (nightly) is overdue: it last succeeded 2 days ago")
@@ -289,7 +303,7 @@ class StoreTest(ClusterTest):
 @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
 class SeveralMastersTest(MastersTest):
 
-    def test_the_writer_is_shown(self):
+    def test_the_leader_is_shown(self):
         cluster = self.new_masters(masters=2, etcds=1, volumes=1)
         writer = cluster.writer()
         follower = cluster.followers()[0]

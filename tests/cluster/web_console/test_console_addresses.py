@@ -1,4 +1,9 @@
-"""aws:SourceIp is the browser's address for a user of the console, and nobody else can choose it."""
+"""aws:SourceIp is the browser's address for a user of the console, and nobody else can choose it.
+
+The console passes the browser's address to the master in the header Larder-Browser. If it has the cluster
+secret, it proves that address in Larder-Browser-Proof. A download that the master denies gets 403 from the
+master, which the console reports as 502.
+"""
 import http.client
 import json
 
@@ -48,7 +53,7 @@ class AddressTest(S3Test):
                             {**cookie, "Larder-Browser": other + ":1", "X-Forwarded-For": other})
                 for address, other in ((HERE, OFFICE), (OFFICE, HERE))]
 
-    def test_a_console_with_the_secret(self):
+    def test_a_console_with_the_secret_passes_on_the_browsers_address(self):
         with Console(self.cluster, "--login", *self.secret.options) as console:
             self.deny("IpAddress")
             self.assertEqual(self.downloads(console), [200, 502])
@@ -56,6 +61,8 @@ class AddressTest(S3Test):
             self.assertEqual(self.downloads(console), [502, 200])
 
     def test_a_console_without_the_secret_can_only_restrict(self):
+        """Without a proof, the policy must allow both the browser's address and the console's, which is
+        HERE."""
         with Console(self.cluster, "--login") as console:
             self.deny("IpAddress")
             self.assertEqual(self.downloads(console), [200, 502])
@@ -64,6 +71,7 @@ class AddressTest(S3Test):
 
     def test_a_client_cannot_choose_its_address(self):
         self.deny("NotIpAddress")
+        # With ?relay, the master sends the object itself instead of a redirect.
         address, target = OFFICE + ":1", self.key + "?relay"
 
         def status(proof):
@@ -76,10 +84,11 @@ class AddressTest(S3Test):
         # Only a current proof from the cluster secret, for this address and request, is believed.
         kind = "browser " + address
         self.assertEqual(status(self.secret.proof(kind, "GET", target)), 200)
-        for proof in (None, "x", Secret().proof(kind, "GET", target),
-                      self.secret.proof(kind, "GET", self.key),
-                      self.secret.proof(kind, "GET", target, life=-60),
-                      self.secret.proof("master", "GET", target),
-                      self.secret.proof("browser %s:1" % HERE, "GET", target)):
+        for proof in (None, "x",
+                      Secret().proof(kind, "GET", target),  # Another secret.
+                      self.secret.proof(kind, "GET", self.key),  # Another request.
+                      self.secret.proof(kind, "GET", target, life=-60),  # Expired.
+                      self.secret.proof("master", "GET", target),  # Another kind of proof.
+                      self.secret.proof("browser %s:1" % HERE, "GET", target)):  # Another address.
             self.assertEqual(status(proof), 403, proof)
         self.expect(self.s3.get(self.key, {"Larder-Browser": address}), 403)

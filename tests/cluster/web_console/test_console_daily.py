@@ -1,4 +1,9 @@
-"""Permissions, guards and bad input on the console's pages for buckets, access keys and objects."""
+"""Permissions, guards and bad input on the console's pages for buckets, access keys and objects.
+
+Each account has a signed-in User of the same name, whose post() adds the token that guards against forged
+forms. A form that succeeds gets 303, or 200 if it has something to show. If the master refuses, the console
+responds with 409 for a change of access keys or bucket settings, and otherwise usually with 502.
+"""
 import html
 import json
 import re
@@ -12,6 +17,8 @@ from http11 import quote
 from s3 import endpoint_of, text, texts, with_endpoint
 from waiting import wait_for
 
+# Each line has an access key, its secret key, its permissions, and any prefix to which it is limited. The
+# permission "keys" adds the management of access keys to "admin".
 ACCOUNTS = """root root-secret keys
 monitor monitor-secret admin
 editor editor-secret read,write
@@ -72,9 +79,10 @@ class DailyWorkTest(ClusterTest):
 
         # So does changing a bucket's settings, or an object.
         self.expect(self.writer.post("/bucket", prefix="/team/", public="on"), 409)
-        self.expect(self.s3.get("/team", policy=""), 404)
+        self.expect(self.s3.get("/team", policy=""), 404)  # No policy has made the bucket public.
         self.expect(self.owner.post("/bucket", prefix="/team/", quota="1G"), 409)
         self.expect(self.reader.post("/tags", key="/team/plan", name0="a"), 502)
+        # The field "deleted" counts the objects deleted so far. Without it, the console only asks to confirm.
         self.expect(self.reader.post("/delete-selected", prefix="/team/", object="plan", deleted=0), 502)
 
         # An object outside the user's prefixes cannot be shown or shared.
@@ -123,6 +131,7 @@ class DailyWorkTest(ClusterTest):
         self.assertNotIn("--force", refusal)
 
     def test_a_bucket_that_cannot_be_deleted_keeps_its_objects(self):
+        """The editor may delete objects, but is no administrator."""
         for bucket, setting, status, words in (("limited", {"quota": "1G"}, 502, "has a quota"),
                                                ("open", {"public": "on"}, 502, "has a policy"),
                                                ("history", {"versioning": "on"}, 409, "rm -r --versions")):
@@ -178,7 +187,7 @@ class DailyWorkTest(ClusterTest):
         link, = copyable(self.expect(self.reader.post("/share", key="/team/plan", seconds=60), 200))
         self.assertIn("X-Amz-Credential=reader", link)
         self.assertEqual(fetch("GET", link).body, b"text")
-        for seconds in (0, 604801, "x"):
+        for seconds in (0, 604801, "x"):  # A link lasts at most seven days, or 604,800 seconds.
             self.expect(self.reader.post("/share", key="/team/plan", seconds=seconds), 400)
 
         with Console(self.cluster, *SECRET) as console:
@@ -214,6 +223,7 @@ class DailyWorkTest(ClusterTest):
         self.assertRegex(headers["content-disposition"], "^attachment")
 
     def test_the_longest_tags(self):
+        """An object may have ten tags, with names of 128 characters and values of 256."""
         self.put("/team/tagged")
         form = {f"{part}{number}": "語" * (size - 1) + str(number)
                 for number in range(10) for part, size in (("name", 128), ("value", 256))}
@@ -225,12 +235,15 @@ class DailyWorkTest(ClusterTest):
         for key in (b"/team/s/\xff?\r\n", "/team/s/f/a", "/team/s/fx"):
             self.put(key)
 
+        # These are refused: no selection, folders without a name or a slash, a bad escape, a NUL, a name that
+        # is too long, a prefix without its last slash, and a reserved key.
         for form in ({}, {"folder": ""}, {"folder": "f"}, {"object": "%zz"}, {"object": "a%00"},
                      {"object": "x" * 4000}, {"object": "fx", "prefix": "/team/s"},
                      {"object": "admin/status", "prefix": "/"}):
             self.expect(self.root.post("/delete-selected", deleted=0, **{"prefix": "/team/s/", **form}), 400)
         self.expect(self.root.post("/restore-selected", prefix="/team/s/", object="fx"), 400)
 
+        # A valid selection deletes the folder f/, but not the object fx.
         self.expect(self.root.post("/delete-selected", prefix="/team/s/", deleted=0, folder="f/",
                                    object=quote(b"\xff?\r\n")), 303)
         self.assertEqual(texts(self.s3.get("/team", prefix="s/"), "Contents/Key"), ["s/fx"])

@@ -1,4 +1,10 @@
-"""Uploads, deletions and buckets in `larder console`, without a browser."""
+"""Uploads, deletions and buckets in `larder console`, without a browser.
+
+The page's script begins an upload with a POST, whose response has the upload's ID, and then sends pieces of
+up to 1 MiB. The console responds with 202 until the object is stored, and then with 201. user.upload() does
+all of this, and "&replace" is the user's consent to overwrite. A form that succeeds gets 303, and the console
+reports most refusals by the master as 502.
+"""
 import os
 import unittest
 
@@ -11,6 +17,7 @@ from shards import ShardsTest
 from waiting import wait_for
 
 MIB = 1 << 20
+UPLOADS_MAX = 12  # The console accepts this many uploads at once.
 
 
 class EditTest(ClusterTest):
@@ -47,6 +54,7 @@ class EditTest(ClusterTest):
         body = os.urandom(MIB + 1) * 64
         self.expect(self.user.upload("/large", body), 201)
         self.assertTrue(self.cluster.get("/large").body == body)
+        # Twice the body exceeds --max-value.
         self.assertIn("413", text_of(self.expect(self.user.upload("/larger", body * 2), 502)))
         if not SANITIZED:
             self.assertLess(self.console.peak_memory(), 40 * MIB)
@@ -79,7 +87,7 @@ class EditTest(ClusterTest):
             self.expect(self.user.begin_upload("/sized", size), 400)
 
     def test_each_request_can_be_repeated(self):
-        chosen = "&id=" + "a" * 64
+        chosen = "&id=" + "a" * 64  # The browser may choose the upload's ID, which has 64 digits.
         for _ in range(2):
             begun = self.expect(self.user.begin_upload("/twice", 4, chosen), 202)
         for offset, piece, status in (0, b"ab", 202), (0, b"ab", 202), (2, b"cd", 201), (2, b"cd", 201):
@@ -90,9 +98,10 @@ class EditTest(ClusterTest):
         self.expect(self.user.begin_upload("/short", 4, "&id=a"), 400)
 
     def test_the_number_of_uploads_is_limited(self):
+        # This is one upload more than the limit.
         begun = [self.user.begin_upload(f"/many/{number}", 1) for number in range(13)]
-        self.assertEqual([response.status for response in begun], [202] * 12 + [503])
-        for response in begun[:12]:
+        self.assertEqual([response.status for response in begun], [202] * UPLOADS_MAX + [503])
+        for response in begun[:UPLOADS_MAX]:
             self.expect(self.user.send_piece(response, 0, b"x"), 201)
 
     def test_changes_need_the_token(self):
@@ -113,6 +122,7 @@ class EditTest(ClusterTest):
         self.expect(self.user.post("/delete", key="/d/f"), 303)
         self.expect(self.user.post("/delete", key="/d/f"), 404)
 
+        # The whole store, a prefix without its last slash, and the reserved prefix cannot be deleted.
         for prefix in ("", "/", "/d", "/admin/"):
             self.expect(self.user.post("/delete", prefix=prefix), 400)
         self.assertEqual(self.cluster.list("/d/")["keys"], ["/d/fx", "/d/keep"])
@@ -143,6 +153,7 @@ class EditTest(ClusterTest):
         self.assertEqual([name for name in self.buckets() if name.startswith("photos")], ["photos-2"])
 
     def test_the_bucket_route_serves_no_objects(self):
+        """The console manages buckets through the master's /admin/buckets/, which needs no S3 port."""
         self.expect(self.cluster.put("/route/a", "x"), 201)
         for method, path in (("GET", "route"), ("GET", "route/a"), ("DELETE", "route/a")):
             self.expect(fetch(method, f"{self.cluster.url}/admin/buckets/{path}"), 501)

@@ -43,7 +43,7 @@ class FolderTest(ClusterTest):
         objects = sorted(set(sizes) - {"sub/a.txt"})
         folder = "/keys?prefix=/mixed/"
 
-        # Sorting covers the whole folder.
+        # Sorting covers the whole folder, although a page has only 200 rows. A "-" reverses the order.
         self.assertEqual(self.names(folder + "&sort=-name"), ["sub/", *reversed(objects)])
         self.assertEqual(self.names(folder + "&sort=size"), [*sorted(objects, key=sizes.get), "sub/"])
         self.assertEqual(self.names(folder + "&sort=-size"),
@@ -57,9 +57,11 @@ class FolderTest(ClusterTest):
             self.assertEqual(self.names(page), found)
             self.assertNotIn(b"<i>", self.user.get(page).body)
 
+        # The page would have these words if the console had sorted only a part of the folder.
         self.assertNotIn("covers only", text_of(self.user.get(folder + "&sort=size")))
 
     def test_a_large_folder_is_searched_completely(self):
+        """The console lists 1,000 names at a time, so this folder needs three requests."""
         self.cluster.run_larder("bench", "--op", "put", "--prefix", "/large/", "-n", "2100", "--size", "1")
         keys = self.cluster.run_larder("ls", "/large/").stdout.split()
         pages = list(self.pages("/keys?prefix=/large/&filter=99"))
@@ -119,6 +121,7 @@ class FolderTest(ClusterTest):
             for words in (dated_rule, "all old versions after 7 days, except for the newest 3.",
                           "rules in force: 2."):
                 self.assertIn(words, text_of(page))
+            # The page names neither the disabled rule nor larder's own rules, and no field suggests "off".
             self.assertNotRegex(text_of(page), 'rule "(paused|larder)')
             self.assertNotRegex(page.body, rb"name=expire[^>]*placeholder='off'")
 

@@ -1,4 +1,8 @@
-"""The console's forms for groups: who may send them, bad input, and two admins at the same time."""
+"""The console's forms for groups: who may send them, bad input, and two admins at the same time.
+
+A group gives its policies to the access keys that are its members. Only root has the permission "keys", which
+managing groups needs. A form that succeeds gets 303, and one that the master refuses gets 409.
+"""
 from access import Secret, file_with
 from console import Console
 from console_user import User, text_of
@@ -27,7 +31,7 @@ class GroupFormTest(ClusterTest):
         return self.expect(self.root.post("/group", name=name, **fields), expected)
 
     def row(self, name):
-        """Returns the cells of a group in the list, separated by bars."""
+        """Returns a group's row after its name, as "|MEMBERS|POLICIES", or "" if there is no such group."""
         page = self.root.get("/access-keys")
         page.body = page.body.partition(b"id=groups")[2].replace(b"<td", b"|<td")
         return text_of(page).partition("|" + name)[2].partition("|Edit")[0]
@@ -59,6 +63,8 @@ class GroupFormTest(ClusterTest):
 
     def test_a_refused_form_changes_nothing(self):
         self.save("taken")
+        # "eve" does not exist, and "adam" is in the credentials file. With "was_status", the form edits a
+        # group, which must exist.
         for name, fields, status, words in (("taken", {"members": "ann"}, 409, "already exists"),
                                             ("a b", {}, 409, "without spaces"),
                                             ("", {}, 409, "name"),

@@ -1,4 +1,9 @@
-"""`larder console --login`: sign-in, permissions, and the options for other machines."""
+"""`larder console --login`: sign-in, permissions, and the options for other machines.
+
+Creating a User with an access key signs in, and `sign_in` is the response. Its post() adds the token that
+guards against forged forms. A form that succeeds gets 303, and a request without a session gets 401. The
+console reports most refusals by the master as 502.
+"""
 import os
 import pathlib
 import shutil
@@ -11,6 +16,8 @@ from console_user import User, text_of
 from harness import Cluster, ClusterTest, Raw, fetch, raw
 from waiting import wait_for
 
+# Each line has an access key, its secret key, its permissions, and any prefixes to which it is limited.
+# "anonymous" stands for requests without an access key, so everyone may read /public/.
 ACCOUNTS = """root root-secret admin
 team team-secret read,write /team/ /shared/team-
 fetcher fetcher-secret download /team/
@@ -118,6 +125,7 @@ class LoginTest(ClusterTest):
             self.expect(User(console).post("/create-bucket", name="by-secret"), 303)
 
     def test_a_changed_or_removed_key_stops_working(self):
+        # The secret key of "leaver" changes first, and then the access key is removed.
         for old, line in (("old", "leaver new admin\n"), ("new", "")):
             user = User(self.console, "leaver", old)
             self.expect(user.get("/keys"), 200)
@@ -125,6 +133,7 @@ class LoginTest(ClusterTest):
             wait_for("the login ends", lambda user=user: user.get("/keys").status == 401, every=0.1)
 
     def test_strangers_cannot_occupy_the_console(self):
+        """A hundred sign-ins that never finish their bodies block nobody, and a sign-in's size is limited."""
         user = self.user("root")
         for _ in range(100):
             self.enterContext(Raw(self.console.port)).send(
@@ -133,6 +142,7 @@ class LoginTest(ClusterTest):
         self.expect(user.post("/sign-in", padding="x" * 10000), 413)
 
     def test_behind_a_reverse_proxy(self):
+        """The console accepts the name and the HTTPS origin of a proxy only with --no-tls."""
         form = b"access-key=root&secret-key=root-secret"
         request = (b"POST /sign-in HTTP/1.1\r\nHost: store.test\r\nOrigin: https://store.test\r\n"
                    b"Content-Length: %d\r\n\r\n%s" % (len(form), form))

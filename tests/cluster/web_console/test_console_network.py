@@ -32,6 +32,7 @@ class NetworkTest(ClusterTest):
 
     def test_the_limits_of_a_request(self):
         console = self.enterContext(Console(self.cluster))
+        # The headers may have 64 KiB, and the body 1 MiB.
         for size, status in ((60_000, 200), (66_000, 400)):
             self.expect(raw(console.port, GET + b"Cookie: " + b"x" * size + b"\r\n\r\n"), status)
         self.expect(raw(console.port, b"PUT /upload HTTP/1.1\r\nContent-Length: %d\r\n\r\n" % (MIB + 1)), 413)
@@ -39,6 +40,7 @@ class NetworkTest(ClusterTest):
     def test_unfinished_requests_take_limited_memory(self):
         console = self.enterContext(Console(self.cluster, "--login"))
         piece = b"PUT /upload HTTP/1.1\r\nContent-Length: %d\r\n\r\n" % MIB + bytes(MIB - 1)
+        # One request lacks the last byte of its body, and the other the empty line after its headers.
         for unfinished in (piece, GET + b"a:\r\n" * 20_000):
             senders = [self.enterContext(Raw(console.port)).send(unfinished) for _ in range(100)]
             # The deadline is shorter than the timeout for a request, which would close them all anyway.
@@ -52,13 +54,13 @@ class NetworkTest(ClusterTest):
     def test_idle_and_slow_clients_are_disconnected(self):
         console = self.enterContext(Console(self.cluster, "--login"))
 
-        # The oldest idle connections make way for new ones.
+        # The console keeps 512 connections, so the oldest idle ones make way for new ones.
         idle = [self.enterContext(Raw(console.port)) for _ in range(520)]
         self.expect(console.get(), 200)
         self.assertTrue(all(is_closed(connection, 1) for connection in idle[:8]))
         self.assertFalse(is_closed(idle[-1]))
 
-        # A client that keeps sending single bytes is disconnected too.
+        # A client that keeps sending single bytes is disconnected too, because a request has ten seconds.
         slow = idle[-1].send(GET + b"Cookie: ")
         deadline = time.monotonic() + 20 * SLOW
         while not is_closed(slow.send(b"x"), 0.5):
@@ -69,6 +71,7 @@ class NetworkTest(ClusterTest):
             self.skipTest("this user cannot create a network namespace")
 
         authority = Authority()
+        # One file has both the certificate and its TLS key. The socket stands in for systemd.
         both = file_with("".join(pathlib.Path(path).read_text() for path in authority.issue("IP:192.0.2.1")))
         manager = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
         manager.bind(self.cluster.path("notify"))

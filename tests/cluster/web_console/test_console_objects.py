@@ -1,4 +1,8 @@
-"""Ranges, renames and times in the console, and the page that follows a sign-in."""
+"""Ranges, renames and times in the console, and the page that follows a sign-in.
+
+A rename copies each object, and then deletes the original. The console responds with 303 when it has
+finished, with 200 and a form if another round must follow, and with 409 if the new name is taken.
+"""
 import html
 import os
 import re
@@ -50,6 +54,7 @@ class PageTest(TeamCase):
 
     def test_ranges(self):
         self.put({"a": b"012345"})
+        # Several ranges, or an invalid range, get the whole object.
         for wanted, status, content_range, body in (("2-", 206, "bytes 2-5/6", b"2345"),
                                                     ("0-", 206, "bytes 0-5/6", b"012345"),
                                                     ("-1", 206, "bytes 5-5/6", b"5"),
@@ -80,6 +85,7 @@ class PageTest(TeamCase):
 
     def test_times_have_their_zone(self):
         self.put({"a": b"x"})
+        # In the variable TZ, an offset has the opposite sign.
         for zone, shown in ("UTC0", "UTC"), ("IST-5:30", "+05:30"), ("NST3:30", "-03:30"):
             with mock.patch.dict(os.environ, TZ=zone), Console(self.cluster, "--login") as console:
                 page = User(console, "team", "team-secret").get("/keys?prefix=" + self.folder)
@@ -150,11 +156,13 @@ class RenameTest(TeamCase):
 
     def test_refusals_change_nothing(self):
         self.put({"a": b"x", "d/a": b"x"})
+        # The new name is empty, has only dots, is unchanged, ends with a slash or is too long, or a folder
+        # would move onto or into itself.
         for old, new in (("a", ""), ("a", ".."), ("a", "a"), ("a", "b/"), ("a", "n" * 1023), ("d/", "d/"),
                          ("d/", "d/e")):
             self.expect(self.rename(old, new), 400)
         self.assertIn("A folder has this name", text_of(self.rename("a", "d")))
-        for prefix in "/", "/team/":
+        for prefix in "/", "/team/":  # Neither the whole store nor a bucket can be renamed.
             self.expect(self.user.post("/rename", prefix=prefix, name="b"), 400)
         for old in "absent", "absent/":
             self.expect(self.rename(old, "b"), 404)
@@ -167,6 +175,7 @@ class RenameTest(TeamCase):
         self.put({"a": b"a", "b": b"b"})
         question = self.expect(self.rename("a", "b"), 409)
 
+        # The user agrees to replace "b", but "b" has changed meanwhile, so the console asks again.
         self.put({"b": b"newer"})
         question = self.expect(self.user.post(action_of(question)), 409)
         self.assertEqual(self.contents(), {"a": b"a", "b": b"newer"})
@@ -174,14 +183,14 @@ class RenameTest(TeamCase):
         self.expect(self.user.post(action_of(question)), 303)
         self.assertEqual(self.contents(), {"b": b"a"})
 
-    def test_a_new_destination_is_kept(self):
+    def test_a_destination_that_appears_during_the_rename_is_kept(self):
         self.put({"a": b"a"})
         self.before_first("PUT", lambda: self.put({"b": b"theirs"}))
 
         self.expect(self.rename("a", "b"), 409)
         self.assertEqual(self.contents(), {"a": b"a", "b": b"theirs"})
 
-    def test_a_new_source_is_kept(self):
+    def test_a_source_that_is_replaced_during_the_rename_is_kept(self):
         self.put({"a": b"a"})
         self.before_first("DELETE", lambda: self.put({"a": b"theirs"}))
 

@@ -1,4 +1,8 @@
-"""The console's forms for policies and chosen secret keys: what they grant, and who may use them."""
+"""The console's forms for policies and chosen secret keys: what they grant, and who may use them.
+
+A form that succeeds gets 303, or 200 if it shows a new access key. User.post() adds the token that guards
+against forged forms. The S3 client turns keyword arguments into a query, so policy="" means "?policy".
+"""
 import html
 import json
 import re
@@ -10,6 +14,8 @@ from console_user import User, text_of
 from harness import ClusterTest, fetch
 from s3 import endpoint_of, with_endpoint
 
+# Each line has an access key, its secret key, its permissions, and any prefix to which it is limited. The
+# permission "keys" adds the management of access keys to "admin".
 ACCOUNTS = """root root-secret keys
 owner owner-secret admin /team/
 neighbour neighbour-secret admin /other/
@@ -19,7 +25,7 @@ guest guest-secret read /nothing/
 """
 SECRET = Secret().options
 ARN = "arn:aws:s3:::"
-EDITOR = "/bucket-policy?prefix=/team/"
+EDITOR = "/bucket-policy?prefix=/team/"  # This page edits the policy of the bucket "team".
 MARKUP = "</textarea></pre><script>alert('it & 100%41 + 日本')</script>"
 
 
@@ -33,6 +39,7 @@ CLOSED = policy("s3:GetObject", "team/secret/*", "Deny", Principal="*")
 
 
 def document_of(response):
+    """Returns the policy in a page's text area."""
     return html.unescape(re.search(r"(?s)<textarea[^>]*>\n(.*?)</textarea>", response.body.decode())[1])
 
 
@@ -75,6 +82,7 @@ class PolicyTest(ClusterTest):
         return response.body.decode() if response.status == 200 else None
 
     def add_user(self, name, document):
+        """Adds a policy, and an access key of the same name to which that policy is attached."""
         self.expect(self.root.post("/policy", name=name, document=document), 303)
         self.expect(self.root.post("/add-access-key", name=name, secret=name + "-secret",
                                    permissions="read,write", policies=name), 200)
@@ -178,6 +186,7 @@ class PolicyTest(ClusterTest):
 
     def test_a_stored_policy_stays_text_and_keeps_its_bytes(self):
         document = CLOSED.replace("secret/", MARKUP).replace("[", "[\n\t")
+        # The policy has exactly the maximum size of 20 KiB. A browser sends each line break as CRLF.
         document = document.encode().rjust(20480).decode()
         self.expect(self.owner.post(EDITOR, document=document.replace("\n", "\r\n")), 303)
 
@@ -210,6 +219,7 @@ class PolicyTest(ClusterTest):
         self.assertNotIn("\u202e", shown)
 
     def test_an_outdated_form_does_not_undo_another_change(self):
+        """The form's field "was" identifies the policy that the user saw."""
         for seen in (PUBLIC, None):
             self.set_policy(seen)
             was = field_of(self.owner.get(EDITOR), "was")
@@ -219,11 +229,13 @@ class PolicyTest(ClusterTest):
                 self.assertIn(CLOSED, text_of(refusal))
                 self.assertEqual(self.stored_policy(), CLOSED)
 
+            # The refusal keeps the user's text and has a new "was", so a second attempt succeeds.
             self.assertEqual(document_of(refusal), PUBLIC)
             self.expect(self.owner.post("/bucket-policy", prefix="/team/", document=PUBLIC,
                                         was=field_of(refusal, "was")), 303)
 
     def test_no_unchanged_template_is_saved(self):
+        # There are four templates for an access key's policy, and three for a bucket's.
         for page, form, count in (("/policy?", {"name": "untouched"}, 4), (EDITOR, {}, 3)):
             links = re.findall(r"href='([^']*template=[^']*)'", self.root.get(page).body.decode())
             self.assertEqual(len(links), count)
@@ -293,6 +305,8 @@ class PolicyTest(ClusterTest):
         secret = "a+b /<c>&'é=%41"
         form = {"name": "chooser", "permissions": "read"}
 
+        # A secret key needs 8 to 256 characters, not counting outer spaces. It may have no control
+        # characters, and no quotes around it.
         for bad in ("two\twords", "x" * 257, "'quoted'", "a\nb keys", "abc", " 1234567 ", "é" * 7):
             refusal = self.expect(self.root.post("/add-access-key", secret=bad, **form), 400)
             self.assertIn("The field 'Secret key' is invalid", text_of(refusal))

@@ -19,6 +19,7 @@ http { access_log off; server { listen 127.0.0.1:%d;
 class ProxyTest(ServerTest):
     def test_only_given_names_are_accepted(self):
         store = self.local_machine(tls=False)  # The proxy is what provides TLS.
+        # "a" is the directory of the store's only disk.
         store.start("a", "--name", "Store.Example,other.example")
         user = User(types.SimpleNamespace(url=f"http://{store.host}:{store.port + CONSOLE}"))
 
@@ -30,9 +31,12 @@ class ProxyTest(ServerTest):
             response = connection.getresponse()
             return f"{response.status} {response.read().decode()}"
 
+        # A given name is accepted, whatever its case, last dot or port. The redirect 303 means success.
         for host in ("store.example", "STORE.example.:8443", "other.example"):
             for scheme in ("http://", "https://"):
                 self.assertEqual(repair(host, scheme + host), "303 ")
+
+        # A similar name is refused, and so is an origin that differs from the Host header.
         for host in ("store.example.test", "a.store.example", "store"):
             self.assertRegex(repair(host, "http://" + host), "^403 .*'larder server'.* --name HOST")
         for host in ("store.example", "localhost"):
@@ -55,6 +59,7 @@ class ProxyTest(ServerTest):
         # `larder key add` prints the public URL, on the store's machine and elsewhere.
         endpoint = f"S3 endpoint:  {url}\n"
         self.assertIn(endpoint, store.run_larder("key", "add", "owner", "--permissions", "keys").stdout)
+        # The store restarts when it gets its first access key, and then prints its banner a second time.
         store.await_banner(2)
         self.expect(store.request("PUT", "/photos/a%20b", b"content"), 201)
         name, secret = store.account()

@@ -1,5 +1,8 @@
-"""The console's search leads to its results and back. A long search says what it covers, misses no name,
-and leaves threads for other pages."""
+"""The console's search leads to its results and back.
+
+A long search says what it covers, misses no name, and leaves threads for other pages. A page with
+"data-refresh=0" does not reload automatically.
+"""
 import html
 import re
 import threading
@@ -37,6 +40,7 @@ class ResultsTest(ClusterTest):
         self.assertEqual(response.headers["location"], search + "&done=delete")
 
     def test_an_invalid_way_back_is_ignored(self):
+        """The field "back" names the search to return to, and "deleted=0" confirms the deletion."""
         for back in "elsewhere", "?prefix=a\r\nb":
             response = self.user.post("/delete-selected", prefix="/rows/", object="gone", deleted=0,
                                       back=back)
@@ -59,6 +63,10 @@ class ResultsTest(ClusterTest):
 
 
 class LongSearchTest(ClusterTest):
+    """A mock master lists /b/0000 to /b/1299, in order of growing size, and the console asks for 1,000 at a
+    time. The mock calls `before_page` with each page's start, which is empty for the first page. That
+    function may delay the page, or return its HTTP status."""
+
     OPTIONS = {"volumes": 1, "subvolumes": 1}
 
     def setUp(self):
@@ -83,6 +91,7 @@ class LongSearchTest(ClusterTest):
 
     def test_a_failed_search_shows_no_rows_and_is_not_repeated(self):
         self.master.before_page = lambda start: 500 if start else 200
+        # The last round shows that failed searches do not count towards the limit.
         for _ in range(SCANS_MAX + 1):
             page = self.expect(self.console.get(SEARCH), 502)
             self.assertNotIn(b"<tr", page.body)

@@ -1,4 +1,10 @@
-"""Single sign-on in the console, with a mock issuer and the requests that a browser would send."""
+"""Single sign-on in the console, with a mock issuer and the requests that a browser would send.
+
+The issuer is the OpenID Connect provider. The console sends the browser there with a random `state`, and the
+issuer sends it back to the console's callback with that state and a code. The master redeems the code for a
+token. The token's groups "readwrite" and "readonly" grant the policies of those names, and "staff" makes an
+administrator. The "key for tools" is a temporary access key that the page /my-key offers.
+"""
 import base64
 import calendar
 import html
@@ -25,7 +31,9 @@ from waiting import wait_for
 SECRET = Secret().options
 ACCOUNTS = file_with("%s %s keys\n" % ROOT)
 BUTTON = "Sign in with single sign-on"
+# A browser sends these headers when another site, such as the issuer, leads it to a page.
 FROM_ISSUER = {"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Dest": "document"}
+# These are the console's limits on sign-ins that wait for the master, and on one person's sessions.
 SIGN_ONS_MAX, LOGINS_PER_PERSON = 8, 32
 
 
@@ -43,6 +51,7 @@ def query_of(url):
 
 
 def next_url(response):
+    """Returns the URL to which a page forwards the browser."""
     return html.unescape(re.search(r"http-equiv=refresh content='0;url=([^']*)'", response.body.decode())[1])
 
 
@@ -69,7 +78,11 @@ def send(console, method, target, headers):
 
 
 class Flow:
-    """Presses the button, and signs in at the issuer. finish() returns to the console."""
+    """Presses the button, and signs in at the issuer. finish() returns to the console.
+
+    `request` is the query for the issuer, and `result` is the query that the issuer sends to the callback.
+    The keyword arguments of finish() change that result.
+    """
 
     def __init__(self, console, issuer, origin=None, cookie="", page=""):
         origin = origin or console.url
@@ -154,6 +167,7 @@ class SignOnTest(ClusterTest):
         done = self.expect(flow.finish({"Origin": "null"}), 200)
         self.assertEqual(next_url(done), "/keys")
         self.assertIn("Max-Age=0", done.cookies["larder-sign-on"])
+        # A session lasts at most 12 hours, or 43,200 seconds.
         self.assertRegex(done.cookies["larder-console"], r"Max-Age=4\d{4}; HttpOnly; SameSite=Strict$")
         self.assertIn("form-action 'self';", done.headers["content-security-policy"])
 
@@ -234,7 +248,7 @@ class SignOnTest(ClusterTest):
             self.assert_sign_in_refused(self.flow().finish(code=code), "no code", 400)
 
         # The issuer's error is shown, but only if the state is right.
-        self.issuer.person = None
+        self.issuer.person = None  # The issuer now denies every sign-in.
         response = self.flow().finish(error_description="Ask <b>Bob</b>")
         self.assert_sign_in_refused(response, "'access_denied': Ask <b>Bob</b>")
         self.assertNotIn("Bob", text_of(self.flow().finish(error_description="Bob", state="forged")))
@@ -308,6 +322,7 @@ class SignOnTest(ClusterTest):
         ann = self.person("ann", "readwrite")
         self.assertNotIn("7 days", text_of(self.expect(ann.get("/object?key=/team/plan"), 200)))
         self.assertEqual(query_of(ann.share("/team/plan", 900))["X-Amz-Expires"], "900")
+        # A link for seven days is shortened to the rest of the session's 12 hours.
         link = ann.share("/team/plan", 604800)
         self.assertIn(int(query_of(link)["X-Amz-Expires"]), range(40000, 43201))
         self.assertEqual(fetch("GET", link).body, b"text")
@@ -342,6 +357,7 @@ class SignOnTest(ClusterTest):
 
     def test_when_the_key_for_tools_ends(self):
         def expiry(token):
+            """The second word of a decoded session token is the time at which it expires."""
             return int(base64.b64decode(token).split()[1])
 
         began = time.time()
@@ -423,6 +439,7 @@ class SignOnTest(ClusterTest):
         self.assertNotIn("chosen", next_url(begun))
 
     def test_another_console_says_why_it_cannot_finish(self):
+        """The callback reaches a different console than the one at which the sign-in began."""
         flow = self.flow()
         flow.console = self.enterContext(Console(self.cluster, "--login", *SECRET))
         flow.cookie = flow.cookie.replace(f"-{self.console.port}=", f"-{flow.console.port}=")
@@ -497,6 +514,7 @@ class ShardTest(SeveralMastersTest, ShardsTest):
     def test_a_console_of_the_second_shard(self):
         options = issuer_options(self.issuer)
         store = self.new_store(Guarded, **options)
+        # The slice leaves out the first shard's --s3 and its port.
         store.join(["--s3", str(free_port()), *options["master_options"][2:]])
         keys = {store.owner(key): key for key in (f"/work/{number}" for number in range(30))}
         self.assertEqual(len(keys), 2)

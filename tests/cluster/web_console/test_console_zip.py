@@ -54,6 +54,7 @@ class ZipTest(ClusterTest):
         return response
 
     def expect_aborted(self, response, reason):
+        """The download must break off without being a valid ZIP file, and the log must match `reason`."""
         with self.assertRaises(http.client.IncompleteRead) as caught:
             response.read()
         self.assertRaises(zipfile.BadZipFile, entries, caught.exception.partial)
@@ -81,11 +82,13 @@ class ZipTest(ClusterTest):
             self.expect(self.user.get("/zip?prefix=" + prefix), status)
 
     def test_a_folder_of_several_pages(self):
+        # The master's listing of this folder takes more than one page.
         objects = {f"many/{number}": b"" for number in range(1005)}
         self.store(objects)
         self.assertEqual(entries(self.begin("/team/many/").read()), objects)
 
     def test_no_name_leaves_the_folder(self):
+        """Every object is in the archive, under a name that has no "..", backslash or empty component."""
         objects = {"odd/" + name: name.encode() for name in ("../../a", "__/__/a", "/a", "..\\a", "full/")}
         self.store(objects)
         found = entries(self.begin("/team/odd/").read())
@@ -111,6 +114,7 @@ class ZipTest(ClusterTest):
 
     def test_a_lost_object_is_not_left_out(self):
         self.store({"lossy/a": b"a", "lossy/b": b"b"})
+        # This removes the object's only replica, but the index still lists the object.
         os.unlink(self.cluster.volumes[0].dir + file_path("/team/lossy/b"))
         response = self.expect(self.user.get("/zip?prefix=/team/lossy/"), 502)
         self.assertIn("read /team/lossy/b", text_of(response))
@@ -134,6 +138,7 @@ class ZipTest(ClusterTest):
         self.expect_aborted(self.begin("/team/mixed/"), "could not read /team/mixed/secret.*403")
 
     def test_changes_during_a_download(self):
+        """The download stalls in the large first object, so the changes precede the console's other reads."""
         self.store({"busy/a": LARGE, "busy/deleted": b"old", "busy/replaced": b"old"})
         response = self.begin("/team/busy/")
         self.expect(self.s3.delete("/team/busy/deleted"), 204)
