@@ -1,5 +1,9 @@
-"""Bits flip under the ranged reads, part copies and joins of the real `aws` command. It always gets the
-right bytes, and the corrupt replicas are repaired. Half of the objects have no block checksums yet."""
+"""Bits flip under the ranged reads and part copies of the real `aws` command, and under joins.
+
+The client always gets the right bytes, and the corrupt replicas are repaired. In a join, a volume server
+combines the parts of a multipart upload into the object. Parts are stored under internal keys that begin
+with /admin/s3/p. On ext4, a part may be written "in place", into a shared file that becomes the object.
+"""
 import glob
 import hashlib
 import os
@@ -27,6 +31,7 @@ class FlippedBitsTest(S3Test):
         self.seed = means.seed()
         self.rng = random.Random(self.seed)
         self.cluster = self.store(volumes=3, volume_options=ON_ANY_EXT4)
+        # `aws` transfers an object of more than 8 MiB in ranges or parts.
         self.objects = {str(i): self.rng.randbytes(9 * MIB) for i in range(OBJECTS)}
 
     def aws(self, *args):
@@ -45,6 +50,7 @@ class FlippedBitsTest(S3Test):
             for path in self.rng.sample(files_of(self.cluster, key),
                                         1 if os.environ.get("TEST_CODED") else 2):
                 damage(path, self.rng, "flip")
+            # The first half of the objects lose their block checksums.
             if number == OBJECTS // 2:
                 for folder in glob.glob(self.cluster.dir + "/volume*/*/.larder/checksums"):
                     shutil.rmtree(folder)
@@ -66,6 +72,7 @@ class FlippedBitsTest(S3Test):
         wait_for("every object has three intact replicas; seed %d" % self.seed, intact, every=0.5)
 
     def record(self, what):
+        """Adds a row to the suite's report, build/faults.md."""
         table.add_row("a flipped bit under " + what, OBJECTS, OBJECTS, seed=self.seed)
 
     def test_ranged_reads(self):

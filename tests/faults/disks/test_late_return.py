@@ -17,19 +17,26 @@ class LateReturn(FaultTest):
             client.put(key, 3000)
 
         def listed():
+            """Returns the keys for which the index lists a replica on the late volume."""
             return [key for key in keys if late in map(store.volume_of, store.record(key)["volumes"])]
         held, files = listed(), store.files(late)
         self.assertTrue(held)
+
+        # After --down-after, the master repairs the late volume's objects elsewhere. Then the other two fail.
         late.kill()
         wait_for("the objects are repaired elsewhere", lambda: not listed(), every=0.2)
         for volume in others:
             volume.kill()
             wait_state(store, volume, "down", "lost")
+
+        # The late volume's files are now the only available replicas, so the master must not remove them.
         late.start()
         wait_for("the master has decided about the files",
                  lambda: listed() == held or store.files(late) != files, every=0.2)
         self.assertEqual(store.files(late), files)
         for key in held:
             client.get(key, must=True)
+
+        # The other volumes return for the final check of the clients' history and of all files.
         store.start_again()
         self.end(store, "a lost volume returns with the last replicas", 1)

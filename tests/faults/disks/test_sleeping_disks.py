@@ -2,6 +2,10 @@
 
 IDLE_SECONDS is the time for which the disks must stay untouched. By default, it covers the timers of
 a minute; IDLE_SECONDS=3600 covers the hourly ones too.
+
+The disks are simulated, and count their accesses. disk.spin_up(SECONDS) delays the next access by that time.
+`machine.more` has further options for a machine's servers. A machine's master has port 3000, and its disks
+have the ports from 3001 on. The status calls the leader "writer", and a failover changes its "term".
 """
 import concurrent.futures
 import contextlib
@@ -24,12 +28,13 @@ from command_runner import ANY, run_command
 from waiting import wait_for
 
 IDLE_SECONDS = int(os.environ.get("IDLE_SECONDS") or 65)
-SPIN_UP = 15
+SPIN_UP = 15  # larder waits up to 20 seconds for a sleeping disk.
 QUIET = 17  # Ten seconds until a disk rests, and five until ext4 has committed its journal.
 TROUBLE = re.compile(r"(?m)^.*(?:to=(?:down|slow)|state=missing|event=hung|stalled|sick|error=).*$")
 
 
 def distant_hours():
+    """Returns wake hours that begin about six hours from now, so that no scrub or audit wakes the disks."""
     hour = time.localtime().tm_hour
     return f"--wake-hours={(hour + 6) % 24}-{(hour + 10) % 24}"
 
@@ -94,7 +99,7 @@ class SleepingDisks(FailoverTest):
         self.expect(machine.s3().put("/photos"), 200)
         self.small = self.fill(machine, objects(12))
         self.coded = self.fill(machine, {f"/photos/coded{number}": content(number) for number in range(6)})
-        for key in self.coded:
+        for key in self.coded:  # REBALANCE converts an object to erasure coding at once.
             self.soon(lambda key=key: machine.request("REBALANCE", key), 204)
         machine.settle()
 
@@ -135,6 +140,8 @@ class SleepingDisks(FailoverTest):
         return [self.expect(response, 200, 201, 204) for response in responses]
 
     def check_spin_ups(self, machines, disks):
+        """Reads, and then changes, meet sleeping disks. All must succeed, without a repair, a failover or a
+        complaint in the log."""
         first = machines[0]
         offsets = [len(machine.output()) for machine in machines]
         terms = [status(machine).get("cluster", {}).get("term") for machine in machines]
@@ -220,13 +227,14 @@ class SleepingDisks(FailoverTest):
     def test_a_resting_disk_that_loses_its_identity_is_missing(self):
         machine, disks = self.one_machine()
         self.await_rest(disks[1:])
+        # This file identifies the disk to the store.
         os.unlink(disks[1].path + "/larder/volume/.larder/id")
         self.await_report(machine)
 
     def test_a_hung_disk_is_found_once_it_is_used(self):
         machine, disks = self.one_machine()
         self.await_rest(disks[1:])
-        disks[1].spin_up(50)
+        disks[1].spin_up(50)  # This is too long for a spin-up, so the disk counts as hung.
         self.expect(machine.request("PUT", "/object", b"content"), 201)
         self.await_report(machine)
         machine.settle(120)

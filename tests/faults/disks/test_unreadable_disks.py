@@ -1,4 +1,8 @@
-"""A disk that fails every read is down without a client's request, and no verdict counts on it."""
+"""A disk that fails every read is down without a client's request, and no verdict counts on it.
+
+The machines are store1, store2 and store3, and `self.disk` is the simulated disk of store2. A verdict is what
+the status or `larder ok-to-stop` says about the failures that the store would survive.
+"""
 import fcntl
 import os
 import shutil
@@ -15,7 +19,7 @@ from timing import has_speed_limit, speed_limit
 import slow_disk
 from command_runner import run_command
 
-FIBMAP, BLOCK = 1, 4096
+FIBMAP, BLOCK = 1, 4096  # The ioctl FIBMAP tells where on the disk a file's block is.
 
 
 @unittest.skipIf(slow_disk.missing("ext4"), slow_disk.missing("ext4"))
@@ -37,10 +41,12 @@ class UnreadableDisks(FailoverTest):
             self.copy_token(self.first, machine)
             machine.start("--token", "token", disk.path + "/larder", *options)
         self.stored = self.fill(self.first, objects(40))
+        # Some objects must have their two replicas on the second and third machine.
         self.assertNotEqual(self.first.holds(disks[0].path + "/larder", self.stored), set(self.stored))
         self.first.until("a machine may fail", lambda: self.spare_machines() == 1)
 
     def spare_machines(self):
+        """Returns the number of machines that may fail."""
         return status(self.first)["survives"]["zones"]
 
     def volume(self):
@@ -50,6 +56,7 @@ class UnreadableDisks(FailoverTest):
         return {disk["state"] for disk in self.volume()["subvolumes"].values()}
 
     def start_sleeping_store(self):
+        """The wake hours begin about six hours from now, so larder leaves the idle disks alone."""
         hour = time.localtime().tm_hour
         self.start_store(f"--wake-hours={(hour + 6) % 24}-{(hour + 10) % 24}")
 
@@ -66,6 +73,9 @@ class UnreadableDisks(FailoverTest):
     def test_a_bad_sector_and_then_a_dead_disk(self):
         self.start_store()
         run_command("sync", "--file-system", self.disk.path)
+
+        # Only the first sector of the disk's identity file fails. That counts as an error, but the disk stays
+        # up.
         with open(self.disk.path + "/larder/volume/.larder/id") as identity:
             block, = struct.unpack("i", fcntl.ioctl(identity, FIBMAP, struct.pack("i", 0)))
             self.disk.fail_reads(block * BLOCK, block * BLOCK + 512)
@@ -91,7 +101,8 @@ class UnreadableDisks(FailoverTest):
         self.assertIn("store2 may be stopped or replaced",
                       self.first.run_larder("ok-to-stop", "store2").output)
         self.assert_readable(self.first, self.stored)
-        self.disk.fail_reads(0, 0)
+        self.disk.fail_reads(0, 0)  # The range is empty, so all reads succeed again.
+        # A disk that has had an I/O error returns as read-only.
         self.first.until("the disk is back", lambda: self.states() == {"read-only"})
 
     def test_a_sleeping_disk_is_read_before_a_machine_is_given_up(self):
@@ -104,6 +115,6 @@ class UnreadableDisks(FailoverTest):
 
     def test_a_sleeping_disk_hangs(self):
         self.start_sleeping_store()
-        self.disk.spin_up(50)
+        self.disk.spin_up(50)  # The next access takes 50 seconds, but larder waits only 20 for a spin-up.
         self.assert_third_must_stay()
         self.first.until("the disk is back", lambda: self.states() == {"up"})

@@ -1,4 +1,9 @@
-"""The status predicts how much fits into a store with erasure coding."""
+"""The status predicts how much fits into a store with erasure coding.
+
+A volume server refuses uploads once its disk has only its reserve left. leave_free() fills disks with another
+file until the given number of bytes is free. The code 3+1 needs all four disks, so objects stay replicated
+once the small first disk is full.
+"""
 from coded_space import MIB, CodedSpaceTest
 from coding import content
 
@@ -21,7 +26,7 @@ class CodedForecastTest(CodedSpaceTest):
                 refusals += 1
                 continue
             stored += SIZE
-            cluster.request("REBALANCE", key)
+            cluster.request("REBALANCE", key)  # This converts the object at once, if that is possible.
             cluster.wait_idle()
 
         # It has accepted between 90% and 150% of the prediction.

@@ -1,4 +1,9 @@
-"""Conversion on disks that lose their power, and on disks that are full."""
+"""Conversion on disks that lose their power, and on disks that are full.
+
+Conversion replaces an object's three replicas with the fragments of an erasure code, and decoding does the
+reverse. relayed_store() starts a 2+1 store whose background conversion is paused, with relays that can hold
+back the requests to its volume servers. An object's labels say which replicas or fragments it has.
+"""
 import random
 import shutil
 
@@ -22,9 +27,10 @@ class ConversionDisksTest(CodedSpaceTest):
         cluster = self.relayed_store("--orphan-after", "1ms", place=disks.place,
                                      volume_options=["--reserve", "1M"])
         cluster.settle()
+        # This stores one object for each step of a conversion, and holds its conversion at that step.
         self.stop_after_each_step(cluster)
         for server in cluster.servers():
-            server.asked = True
+            server.asked = True  # Its end is not a crash.
         disks.power_off(cluster.servers(), random.Random(means.seed()))
         self.release_all()
         start_together(cluster.volumes)
@@ -40,6 +46,8 @@ class ConversionDisksTest(CodedSpaceTest):
         while min(shutil.disk_usage(volume.dir).free for volume in cluster.volumes) > 6 << 20:
             keys.append("/large/%d" % len(keys))
             self.expect(cluster.put(keys[-1], content(keys[-1])), 201)
+
+        # Each disk is filled up to its reserve of 3 MiB. Conversion must still run, and free some space.
         for volume in cluster.volumes:
             with open(volume.dir + "/../filler", "wb") as file:
                 file.write(bytes(max(0, shutil.disk_usage(volume.dir).free - (3 << 20))))
@@ -50,6 +58,7 @@ class ConversionDisksTest(CodedSpaceTest):
             wait_labels(cluster, key, labels_of("2+1"))
         wait_for("no disk is full", lambda: reported(cluster, "state") == {"up"})
 
+        # Decoding would need more space, so it is refused, and the objects stay readable as fragments.
         self.leave_free(cluster, 5 << 20, *cluster.volumes)  # A tenth of each disk is more than 5 MiB.
         self.restart_with(cluster, "--erasure", "off")
         self.assertIn("less than a tenth", cluster.run_larder("rebalance", exit_status=1).stderr)

@@ -1,4 +1,12 @@
-"""Servers die between the deposit of an upload and its commit, and disks fill up or lose power."""
+"""Servers die between the deposit of an upload and its commit, and disks fill up or lose power.
+
+A follower sends a large upload straight to the volume servers, which keep it as a temporary file: the
+deposit. When the leader commits the upload, each volume server adopts its deposit as the object's file.
+
+`self.s3` is a client of the follower, and use() finds out again which master that is. held() sends a PUT
+without its last byte, and finish() completes it. deposit_only() returns once the deposits are complete, and
+leaves the leader paused. `with self.counting(...)` checks how many uploads are adopted or discarded.
+"""
 import json
 import os
 import random
@@ -24,6 +32,7 @@ class Kills(DepositTest):
         self.prepare()
 
     def prepare(self):
+        """Waits until the current follower deposits uploads, and stores the object OLD."""
         self.cluster.settle()
         self.use(self.cluster)
         self.await_deposits()
@@ -34,6 +43,7 @@ class Kills(DepositTest):
         connection = self.deposit_only(self.object_key)
         self.cluster.volumes[-1].pause()
         self.leader.resume()
+        # The three replicas of OLD still exist.
         wait_for("two volumes have the new file",
                  lambda: len(files_by_version(self.cluster, self.object_key)["null"]) == 3 + 2)
         return connection
@@ -49,7 +59,7 @@ class Kills(DepositTest):
         self.cluster.end_lease(master)
 
     def recovers(self, victim, *allowed):
-        """The key must have one of the allowed objects, with all its replicas, on every master."""
+        """Starts the victim again. The key must then have one of the allowed objects, with three replicas."""
         victim.start()
         self.verify()
         body = self.ok(self.at_leader().get(self.object_key)).body
@@ -125,6 +135,7 @@ class Kills(DepositTest):
 
 class Delays(DepositTest):
     def test_a_late_deposit_does_not_replace_a_newer_object(self):
+        """The follower's upload stalls until another client has stored a newer object through the leader."""
         self.use(self.new_masters(volumes=1, master_options=["--voltimeout=100s"]))
         self.await_deposits()
         with self.counting(discarded=1):
@@ -147,7 +158,7 @@ class Delays(DepositTest):
             connection = self.held(self.object_key, BODY)
             self.cluster.volumes[0].pause()
             connection.send(BODY[-1:])
-            self.assertFalse(connection.closed(8))
+            self.assertFalse(connection.closed(8))  # The client waits eight seconds in vain.
             connection.close()
             self.cluster.volumes[0].resume()
             wait_for("the deposit is discarded", lambda: count(self.cluster.volumes, "discarded"))

@@ -1,4 +1,10 @@
-"""A full store of large replicas converts completely, and conversion hurries before the store is full."""
+"""A full store of large replicas converts completely, and conversion hurries before the store is full.
+
+Conversion replaces an object's replicas with the fragments of an erasure code, and its labels then name those
+fragments. small_store() starts a 2+1 store on small disks with the given reserve, which uploads may not use.
+Its conversion is paused unless --erasure-pause is given. leave_free() fills disks until the given number of
+bytes is free. trap(PROVE, key) holds the key's conversion at the check of its new fragments.
+"""
 import itertools
 import time
 
@@ -45,10 +51,12 @@ class FullConversionTest(CodedSpaceTest):
         self.expect(cluster.put("/first", content(1, SIZE)), 201)
         trap.wait()
         self.expect(cluster.put("/second", content(2, SIZE)), 201)
+        # The first conversion lasts at least five seconds, while a client is active.
         for _ in range(100 * SLOW):
             self.expect(cluster.get("/absent"), 404)
             time.sleep(0.05)
         trap.release()
+
         def is_converted_after_a_request():
             self.expect(cluster.get("/absent"), 404)
             return labels_in_record(cluster, "/second") == labels_of("2+1")

@@ -1,4 +1,9 @@
-"""The repair of fragments comes first for the space of a disk."""
+"""The repair of fragments comes first for the space of a disk.
+
+small_store() starts a 2+1 store on small disks with the given reserve, which uploads may not use. Its
+background conversion is paused, so an object is converted to fragments only on request, as with REBALANCE.
+leave_free() fills a disk until the given number of bytes is free.
+"""
 import shutil
 
 from coded_space import MIB, CodedSpaceTest, free_space
@@ -7,11 +12,14 @@ from healing import wait_state
 from timing import racing
 from waiting import wait_for
 
+# This matches the request with which a repair writes a fragment. NAME stands for the object's file name.
 RESTORE = r"(?s)PUT \S+NAME\S* .*Larder-Manifest"
 
 
 class RepairSpaceTest(CodedSpaceTest):
     def replace(self, cluster, volume):
+        """Empties a volume's disk, and accepts it as a replacement. Until then, the master calls the volume
+        "foreign", because it lacks the expected disk."""
         volume.kill()
         shutil.rmtree(volume.dir)
         wait_state(cluster, volume, "down")
@@ -38,6 +46,7 @@ class RepairSpaceTest(CodedSpaceTest):
         self.leave_free(cluster, 15 * MIB, spare)
         cluster.run_larder("drain", cluster.volumes[0].address)
         cluster.request("REBALANCE", "/coded")
+        # The spare disk has less than its reserve free, so it gets no fragment.
         self.assertEqual(cluster.files(spare), [])
         self.assertGreater(free_space(spare), 14.5 * MIB)
 
@@ -47,7 +56,7 @@ class RepairSpaceTest(CodedSpaceTest):
 
         # While the new disk's repair is held up, a new object stays replicated.
         trap = self.trap(RESTORE, "/coded")
-        with racing():
+        with racing():  # Otherwise, the harness would wait for the repair.
             self.replace(cluster, cluster.volumes[0])
             trap.wait()
             self.soon(lambda: cluster.put("/new", content("/new")), 201)

@@ -1,5 +1,9 @@
-"""Automation restarts and wipes machines in a random order under load, and starts some without a disk. It
-waits only for the probe. No acknowledged object may get 404 at any time, and no deleted one may return."""
+"""Automation restarts and wipes machines in a random order under load, and starts some without a disk.
+
+Like Kubernetes, it waits only for the readiness probe. No acknowledged object may get 404 at any time, and
+no deleted one may return. `self.pods` has all machines, and the clients use those in `self.in_service`.
+Each client notes every wrong response in its `complaints`.
+"""
 import concurrent.futures
 import contextlib
 import itertools
@@ -18,12 +22,13 @@ import table
 from waiting import wait_for
 from write_once import Client
 
+# These are names of methods. means.rounds() returns its second argument in the soak, and otherwise its first.
 FAULTS = means.rounds(("late_disk",), ("restarted", "killed", "wiped", "late_disk", "without_mounts"))
 
 
 @real_timeouts
 class Automation(OrchestratedTest):
-    DISKS = "ab"
+    DISKS = "ab"  # Each machine has the directories "a" and "b".
     maxDiff = None
 
     @contextlib.contextmanager
@@ -59,6 +64,7 @@ class Automation(OrchestratedTest):
 
     @contextlib.contextmanager
     def unmounted(self, machine, disks):
+        """Within the block, the machine runs with empty directories in place of these disks."""
         with self.stopped(machine):
             for disk in disks:
                 (machine / disk).rename(machine / f"{disk}.unmounted")
@@ -129,7 +135,7 @@ class Automation(OrchestratedTest):
                       keys=sum(len(client.expected) for client in self.clients), seed=self.seed,
                       notes=", ".join(FAULTS))
         self.assertEqual(complaints[:20], [])
-        self.assertTrue(any(client.large for client in self.clients))
+        self.assertTrue(any(client.large for client in self.clients))  # The load included large S3 uploads.
 
 
 if __name__ == "__main__":

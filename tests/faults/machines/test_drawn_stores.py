@@ -1,7 +1,13 @@
-"""Stores with unequal machines and small disks are drawn from a seed. Under load, their machines are killed
-and wiped, disks fail, fill up and are removed, bits flip, and the index is rebuilt. Whenever all probes pass,
-the files alone must show that every object would survive the loss of any one machine. In the end, every
-object must be readable, and the idle store must come to rest, also while a machine is down.
+"""Stores with unequal machines and small disks are drawn from a seed, and must survive faults under load.
+
+Their machines are killed and wiped, disks fail, fill up and are removed, bits flip, and the index is rebuilt.
+Whenever all readiness probes pass, the files alone must show that every object would survive the loss of any
+one machine. In the end, every object must be readable, and the idle store must come to rest, also while a
+machine is down. At rest, it makes hardly any requests or writes for a minute. Begin reading at run_store().
+
+`self.pods` has all machines, and the clients use those in `self.in_service`. A client's `expected` maps each
+key to its content, or to None if it was deleted. determine() says whether the intact blocks of some files
+suffice to restore their object, and needed() says how many files that takes.
 
 `make faults FAULTS=test_drawn_stores HOURS=0.5 REPEAT=2` draws new stores for half an hour, and prints their
 seeds. To repeat a store, set FAULTS_FULL=1 and FAULTS_SEED. The seed does not fix the timing."""
@@ -31,6 +37,7 @@ from survival import BLOCK, Inspector, describe, determine, needed
 from waiting import wait_for
 from write_once import Client
 
+# These are names of methods. means.rounds() returns its second argument in the soak, and otherwise its first.
 FAULTS = means.rounds(
     ("flipped_bits", "wiped", "removed_disk", "rebuilt"),
     ("flipped_bits", "wiped") * 3 + ("dead_disk", "filled") * 2
@@ -242,6 +249,7 @@ class DrawnStores(DrawnStoreTest):
         with self.stopped(machine):
             self.wipe(machine)
         # The new disks get consecutive ports, so a removed disk can leave an old volume without a successor.
+        # The first disk has port 3001.
         for volume in machine.volumes():
             host, _, port = volume["address"].rpartition(":")
             if host == machine.host and int(port) > 3000 + len(machine.disks):
@@ -376,6 +384,8 @@ class DrawnStores(DrawnStoreTest):
                           for files in [self.files(key, body)] if any(file.bad for file in files)], [])
 
     def judge_rest(self):
+        """The store must come to rest while it is healthy, and after deletions that a stopped machine
+        misses."""
         print("      healthy:", resting.await_rest(self.pods))
         absent = max(self.pods, key=lambda machine: len(machine.disks))
         absent.stop()
@@ -387,6 +397,7 @@ class DrawnStores(DrawnStoreTest):
         print(f"      without {absent.host}:", resting.await_rest(self.in_service))
 
     def run_store(self, is_coded, fixed_seed, layout=None, faults=FAULTS):
+        """Tests one store. It is drawn from `fixed_seed`, except in the soak or if FAULTS_SEED is set."""
         self.seed, self.began = means.seed(fixed_seed), time.monotonic()
         self.rng = random.Random(f"{self.seed} {is_coded}")
         self.layout, self.faults = layout or Layout.draw(self.rng, is_coded), faults
@@ -423,6 +434,8 @@ class DrawnStores(DrawnStoreTest):
 
     def test_rest_without_a_spare_disk(self):
         """Most drawn stores can replace an absent machine's replicas. This one cannot."""
+        # Three machines have a disk of 40 MiB each. They keep three replicas without a code, are 30% full,
+        # and run with --down-after=5s.
         self.run_store(False, 1, Layout([[40]] * 3, 3, None, 0.3, "5s"), faults=())
 
 

@@ -21,12 +21,13 @@ class FullLinks(FaultyMachinesTest):
         return connection.send(s3.request_head("PUT", path, body) + body)
 
     def test_uploads_fill_the_link_of_a_machine(self):
+        # A volume server has only a second to respond. The long lease keeps the leader in place.
         for machine in self.machines:
             machine.more["master"] = ["--voltimeout=1s", "--session-ttl=60s"]
         self.start_first()
         self.start_others()
         self.await_recovery()
-        leader = self.choose(True)
+        leader = self.choose(True)  # This returns the machine that leads.
         busy, s3 = self.others(leader)[0], leader.s3()
         leader.until("the bucket exists", lambda: s3.put("/full").status == 200)
         run_command("tc", "qdisc", "add", "dev", busy.link, "root", *QUEUE.split())
@@ -37,6 +38,7 @@ class FullLinks(FaultyMachinesTest):
         uploads = [self.start_upload(s3, path, body) for path, body in bodies.items()]
         self.assertEqual([upload.answer("PUT").status for upload in uploads], [200] * UPLOADS)
         host = re.escape(busy.host)
+        # The leader must not declare the volume down, fail to write a replica to it, or stop leading.
         blame = rf".*(?:volume={host}.* to=down|replicate .*place={host}|event=term-over).*"
         self.assertEqual(re.findall(blame, leader.output()[start:]), [])
 

@@ -1,4 +1,8 @@
-"""Restarts of three machines, one at a time, as for an upgrade. Clients of the others get no error."""
+"""Restarts of three machines, one at a time, as for an upgrade. Clients of the others get no error.
+
+Within `with sdk_clients.Clients(...)`, boto3 reads and writes through the given machines. prepare_uploads()
+starts `aws` commands, which send their uploads at release_uploads(). check() fails on the clients' errors.
+"""
 import unittest
 
 import means  # noqa: F401  The import makes the harness available, so it comes first.
@@ -26,6 +30,7 @@ class Restarts(FaultyMachinesTest):
             self.await_recovery()
             clients.await_progress()
         clients.report("the third machine joins")
+        # A request may have failed, but none may have returned wrong data.
         self.assertEqual([call for call in clients.errors() if "AssertionError" in call.error], [])
         first.until("every disk has the object that boto3 reads", lambda: all(
             machine.holds("a", [sdk_clients.FIXED]) for machine in self.machines))
@@ -44,7 +49,7 @@ class Restarts(FaultyMachinesTest):
 
                 machine.stop()
                 clients.await_progress()
-                machine.start("a")
+                machine.start("a")  # "a" is the machine's directory.
                 self.await_recovery()
                 clients.await_progress()
 

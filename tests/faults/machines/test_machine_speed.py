@@ -1,4 +1,9 @@
-"""How soon three machines serve again after one has failed, and what they cost while they are idle."""
+"""How soon three machines serve again after one has failed, and what they cost while they are idle.
+
+The faults are a power loss, a freeze, a network partition and a kill. Each is a context manager, at whose end
+the machine returns. Meanwhile, boto3 and `aws` use the other two machines through sdk_clients.Clients. Only
+`make bench` enforces the limits of speed_limit().
+"""
 import os
 import pathlib
 import re
@@ -21,7 +26,7 @@ from waiting import wait_for
 INTERVAL = 0.2
 IDLE_SECONDS = 20
 SYNCS = "fsync,fdatasync,syncfs,sync,msync,sync_file_range"
-LIMITS = {"GET": 3, "PUT": 10}
+LIMITS = {"GET": 3, "PUT": 10}  # Requests must succeed again within this many seconds.
 
 
 class Probe(threading.Thread):
@@ -65,6 +70,7 @@ class Probe(threading.Thread):
 def cpu_seconds(pids):
     """This includes the children that a process has waited for."""
     rows = [pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2].split() for pid in pids]
+    # These four fields are utime, stime, cutime and cstime.
     return sum(int(ticks) for row in rows for ticks in row[11:15]) / os.sysconf("SC_CLK_TCK")
 
 
@@ -96,6 +102,7 @@ class MachineSpeed(FaultyMachinesTest):
                 clients.release_uploads()
                 self.await_takeover(victim)
                 clients.await_progress()
+                # The fault outlasts the limit, so that a longer outage would show.
                 time.sleep(max(2, began + LIMITS["PUT"] + 1 - time.monotonic()))
                 ended = time.monotonic()
                 for probe in probes:
@@ -139,7 +146,7 @@ class MachineSpeed(FaultyMachinesTest):
 
         programs = {"supervisors": [machine.server.pid for machine in self.machines]}
         for machine in self.machines:
-            for name, pid in machine.parts().items():
+            for name, pid in machine.parts().items():  # A volume server is named after its directory, "a".
                 programs.setdefault("volumes" if name == "a" else name, []).append(pid)
 
         before = {name: cpu_seconds(pids) for name, pids in programs.items()}

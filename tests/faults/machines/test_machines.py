@@ -1,5 +1,8 @@
-"""Each of three machines is killed, frozen, cut off and loses power, under S3 and native load. The history
-must be linearizable, and boto3 and `aws` must report no error through the other two machines."""
+"""Three machines are killed, frozen, cut off and lose power, one at a time, under S3 and native load.
+
+The clients' history must be linearizable, and boto3 and `aws` must report no error through the other two
+machines. Each name in `self.FAULTS` is a context manager, at whose end the machine returns.
+"""
 import unittest
 
 import means  # The import makes the harness available, so it comes first.
@@ -18,16 +21,19 @@ class MachineFaults(FaultyMachinesTest):
         """Yields a fault, its victim, and whether that leads. The soak has every fault on every machine."""
         victims = []
         for fault, leading in zip(self.FAULTS, (True, False, True, False)):
-            if means.rounds(False, True):
+            if means.rounds(False, True):  # This is true only in the soak.
                 yield from ((fault, *victim) for victim in self.each_machine())
             else:
                 victims.append(self.choose(leading, victims))
                 yield fault, victims[-1], leading
 
     def work(self, load):
+        """Waits until ten more changes have been acknowledged."""
         self.assertTrue(load.more(10), load.store.history.failures[:5])
 
     def play(self, load, fault, victim, leading):
+        """Runs one fault, and returns the number of calls by boto3 and `aws`. If the victim leads, `aws`
+        sends its prepared uploads just after the fault has begun."""
         with sdk_clients.Clients(self, self.others(victim)) as clients:
             if leading:
                 clients.prepare_uploads()

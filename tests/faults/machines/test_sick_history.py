@@ -1,5 +1,9 @@
-"""Machines fall sick, or return from a snapshot, in a random order under S3 and native load. The history
-must be linearizable, and no acknowledged write, delete or revocation of an access key may be undone."""
+"""Machines fall sick, or return from a snapshot, in a random order under S3 and native load.
+
+The history must be linearizable, and no acknowledged write, delete or revocation of an access key may be
+undone. A machine is sick if its master runs but cannot do its job, for example because its disk hangs. Each
+name in CAUSES is a context manager that causes such trouble. `victim / "a"` is the machine's directory.
+"""
 import json
 import random
 import shutil
@@ -47,6 +51,7 @@ class SickHistory(SickMachinesTest):
         self.valid[user] = False
 
     def check_keys(self):
+        """Every machine must accept the valid access keys, and refuse the revoked ones."""
         for machine in self.machines:
             for user, is_valid in self.valid.items():
                 status = machine.until(f"{machine.host} responds", lambda m=machine, u=user: status_for(m, u))
@@ -55,6 +60,7 @@ class SickHistory(SickMachinesTest):
     # --- The rounds ---
 
     def work(self, load):
+        """Waits until ten more changes have been acknowledged."""
         self.assertTrue(load.more(10), load.store.history.failures[:5])
 
     def change_keys(self, witness, doomed):
@@ -98,7 +104,7 @@ class SickHistory(SickMachinesTest):
         with store.workload(self.seed) as load:
             for fault in faults:
                 self.work(load)
-                victim = self.choose(rng.random() < 0.6)
+                victim = self.choose(rng.random() < 0.6)  # The leader is the victim in 60% of the rounds.
                 print(fault, victim.host)
                 if fault == "snapshot":
                     self.return_from_snapshot(load, victim)

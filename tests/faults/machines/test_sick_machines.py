@@ -1,4 +1,11 @@
-"""One of three machines is sick. The others must continue, and say which one it is and why."""
+"""One of three machines is sick. The others must continue, and say which one it is and why.
+
+A machine is sick if its master runs but cannot do its job. Each name in CAUSES is a context manager that
+causes such trouble. choose(True) returns the leader's machine, and choose(False) a follower's.
+await_isolation() waits until the other two accept writes, and name the victim and its trouble. says() waits
+for phrases in `larder status`, where PROMISE says that any one machine may fail. A machine's master has port
+3000, its volume server 3001, and etcd 2998.
+"""
 import contextlib
 import subprocess
 import threading
@@ -42,6 +49,7 @@ class SickMachines(SickMachinesTest):
         self.await_health()
 
     def check_link_without_large_frames(self):
+        """The follower loses all large packets from the leader's master, as on a link with a wrong MTU."""
         leader = self.choose(True)
         follower, third = self.others(leader)
         with self.without_large_frames(follower, leader):
@@ -53,6 +61,8 @@ class SickMachines(SickMachinesTest):
         self.await_health()
 
     def check_all_disks_full(self):
+        """Reads and deletes must still work. Returns how often a leader has stepped down because its
+        index disk was full."""
         first = self.machines[0]
         first.until("an object is stored", lambda: first.request("PUT", "/kept", b"kept").status == 201)
         leader = self.choose(True)
@@ -101,6 +111,7 @@ class SickMachines(SickMachinesTest):
     def test_a_busy_store_is_not_sick(self):
         self.start_all()
         first, stopping, unready = self.machines[0], threading.Event(), []
+        # A failover would change the term.
         terms = [status(machine)["cluster"]["term"] for machine in self.machines]
 
         def watch(machine):

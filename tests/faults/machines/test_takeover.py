@@ -1,5 +1,12 @@
-"""One of three machines takes over, with the steps that `larder take-over` runs. It gives nothing up, so the
-other two rejoin. No file that a client has written on either side may be destroyed."""
+"""One of three machines takes over, with the steps that `larder take-over` runs.
+
+A takeover makes the survivor the sole master, which needs no quorum. It gives nothing up, so the other two
+rejoin. No file that a client has written on either side may be destroyed: a machine whose disk has changed
+apart from the store keeps its files in volume.old-TIME.
+
+Each machine has the directory "a", and its volume server has port 3001. `self.stored` has the objects that
+must exist, at first /photos/0 to /photos/4. assert_serves() adds one through a machine, and reads them all.
+"""
 import shutil
 import unittest
 
@@ -19,6 +26,7 @@ def problems(machine):
 
 
 def tombstones(machine):
+    """Returns the files in which a machine's disk records deletions."""
     return list((machine / "a/volume").glob(".larder/tombstones/*/*/*"))
 
 
@@ -35,7 +43,7 @@ class Takeover(FaultyMachinesTest):
 
     def take_over_while_stopped(self):
         survivor = self.survivor
-        (survivor / "a/min-replicas").write_text("1\n")
+        (survivor / "a/min-replicas").write_text("1\n")  # One replica now suffices for a write.
         survivor.run("a", "--setup-only", "--sole-master")
         survivor.start("a")
 
@@ -56,6 +64,7 @@ class Takeover(FaultyMachinesTest):
             self.assert_serves(self.survivor)
 
     def assert_reunited(self):
+        """All three machines must serve the survivor's objects, with three replicas and the usual minimum."""
         self.await_recovery()
         self.survivor.run_larder("repair", "--wait")
         for machine in self.machines:
@@ -92,7 +101,8 @@ class Takeover(FaultyMachinesTest):
             machine.start("a")
         self.assert_reunited()
 
-        # The request outlasts the restarts in which the masters have formed their cluster.
+        # The status asks for `larder verify --repair` until that has run. This request outlasts the restarts
+        # in which the masters have formed their cluster.
         if not any(list((machine / "a").glob("volume.old-*")) for machine in self.lost):
             self.assertIn("Run 'larder verify --repair'", problems(self.survivor))
         self.survivor.run_larder("verify", "--repair")
@@ -154,6 +164,7 @@ class Takeover(FaultyMachinesTest):
             self.take_over()
             self.soon(lambda: earlier.request("PUT", "/apart", b"apart"), 201)
 
+            # The second machine takes over too, and knows nothing of the first one's writes.
             self.survivor, self.lost, self.stored = later, [earlier, absent], common
             self.take_over_while_stopped()
             self.change_objects()
@@ -187,6 +198,7 @@ class Takeover(FaultyMachinesTest):
             self.survivor.until(f"the status names the files on {machine.host}", lambda machine=machine:
                                 f"{machine.host} has set old files aside" in problems(self.survivor))
 
+        # The object that only the other side had accepted can be recovered from the files that it set aside.
         old_volumes = (other / "a").glob("volume.old-*")
         other.run_larder("recover", "--unknown", "/apart", *old_volumes, exit_status=ANY)
         self.stored["/apart"] = b"apart"

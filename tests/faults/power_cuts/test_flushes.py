@@ -1,5 +1,9 @@
-"""A lone PUT commits the journal of its disk once, but only if that journal keeps the data ahead of the
-file's name."""
+"""A lone PUT commits its disk's journal once, if that journal keeps the data ahead of the file's name.
+
+The volume server writes a temporary file, and renames it. With such a journal, it renames before it syncs.
+On any other file system, it must sync first, or a power cut could leave a torn file under the final name.
+Injection() serves only to trace those calls here, because its delay is one microsecond.
+"""
 import glob
 import os
 import re
@@ -15,12 +19,15 @@ from store import FaultTest
 
 
 def calls_around_rename(trace):
+    """Returns the syncs and renames, in order, of the thread that renamed the temporary file."""
     thread = re.search(r'(?m)^(\d+) +renameat2?\(\d+, "\.larder/tmp/', trace.text)[1]
     return re.findall(rf"(?m)^{thread} +(fsync|rename)", trace.text)
 
 
 class FlushTest(FaultTest):
     def store_on(self, disks, volumes=1, **options):
+        """Starts a store that has the object /first, and returns it with a client. `options` are for the disk
+        of the first volume."""
         if tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) < (5, 17):
             means.skip("needs Linux 5.17")
         disks.place("volume1", **options)
@@ -72,6 +79,7 @@ class FlushTest(FaultTest):
         means.need_strace()
         disks = disks_for(self, "ext4", slow=True)
         store, _ = self.store_on(disks, volumes=2)
+        # A replica's file is named after its key, "/first", in base64. REBALANCE restores the missing file.
         replica, = glob.glob(disks.place("volume1") + "/**/L2ZpcnN0*", recursive=True)
         os.unlink(replica)
         with Injection(store.volumes[0].process, "fsync,renameat,renameat2", "delay_enter=1") as trace:

@@ -1,4 +1,9 @@
-"""The master loses power while the MD5 of a multipart upload is pending."""
+"""The master loses power while the MD5 of a multipart upload is pending.
+
+The master may acknowledge a multipart upload before it knows the MD5 of the whole object. Its background job,
+the janitor, has that MD5 computed later, and postpones this while clients are busy. stored_md5s() returns the
+MD5 attribute of each replica, and work() returns what the janitor still has to do for a key.
+"""
 import random
 import unittest
 
@@ -24,7 +29,7 @@ class MasterPowerTest(EventTest):
         # The power fails right after the response, before a later commit can sync the index.
         self.put_in_parts(key, PARTS)
         disks.power_off([cluster.master], rng)
-        busy.set()
+        busy.set()  # This ends the requests of keep_busy().
         self.assertEqual(self.stored_md5s(cluster, key), [None, None])
 
         # The master completes the MD5 after its restart.

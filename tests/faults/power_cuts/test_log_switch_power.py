@@ -1,4 +1,8 @@
-"""All machines lose power after etcd's log has been trimmed, while the changes are only in LevelDB's logs."""
+"""All machines lose power after etcd's log has been trimmed, while the changes are only in LevelDB's logs.
+
+The master writes each change to a log in etcd, and applies it to its index in LevelDB. It may trim etcd's log
+only as far as the index has been synced, or a power cut would lose the changes in between.
+"""
 import glob
 import itertools
 import os
@@ -47,16 +51,18 @@ class LogSwitchTest(SeveralTest):
         wait_for("etcd's log is empty", lambda: self.store.log_keys() == 0)
 
     def survive(self, logs):
+        """Cuts the power while LevelDB has this many logs, and checks that the index still has every key."""
         self.assertEqual(len(self.files("*.log")), logs)
         self.disks.power_off(self.store.servers(), random.Random(means.seed()))
         for name in self.files("*.ldb"):
-            if not os.path.isfile(name):
+            if not os.path.isfile(name):  # This is a named pipe of switch_logs().
                 os.unlink(name)
         self.store.start_etcds()
         self.store.end_lease(self.master)
         self.store.start_again()
         self.store.writer(60)
         self.store.wait_master_ready()
+        # The master responds with a redirect if its index has the key.
         lost = [key[:6] for key in self.keys
                 if self.store.get_at(self.master, key, follow=False).status != 302]
         self.assertEqual(lost, [])

@@ -1,4 +1,9 @@
-"""A kill or a power cut before each sync, while a start moves or replaces the secrets."""
+"""A kill or a power cut before each sync, while a start moves or replaces the secrets.
+
+`larder server` keeps its secrets on its disks, or in --secrets-dir. Here, `self.a` and `self.bucket` are the
+store's two disks, and `self.keys` is a third disk for the secrets. in_force() returns the cluster secret, the
+CA, the CA's key and the access keys ("accounts") that a disk leads to.
+"""
 import base64
 import itertools
 import os
@@ -39,6 +44,7 @@ class MovingSecrets(ServerTest):
         return in_force(self.a)
 
     def is_killed(self, options, sync):
+        """Runs the setup, and kills it at the fsync with this number. Returns False if it finishes first."""
         self.store.prefix = ["strace", "-o", os.devnull, "-e", "trace=fsync",
                              "-e", f"inject=fsync:signal=KILL:when={sync}"]
         self.store.launch(*options, "--setup-only")
@@ -65,7 +71,7 @@ class MovingSecrets(ServerTest):
                 yield in_force(self.a)
                 if not is_killed:
                     break
-            self.assertGreater(sync, 10)
+            self.assertGreater(sync, 10)  # The setup was really interrupted at many points.
         self.store.start()
         self.assertIn("Added 'app' to the store", self.store.run_larder("key", "add", "app").output)
         self.assert_readable(self.store, self.stored)
@@ -82,10 +88,13 @@ class MovingSecrets(ServerTest):
             self.assertTrue((self.bucket / "security-copy/secret").exists())
 
     def replace(self, home, *options):
+        """Starts with a new cluster secret, whose prefix also asks for a new CA. Only the access keys may
+        stay the same. `home` is the directory that must have the secrets afterwards."""
         before = self.create()
         write_secret(self.store)
         for now in self.interruptions("--secret", "secret", *options):
             self.assertEqual([name for name in now if now[name] == before[name]], ["accounts"])
+            # The old cluster secret and the old CA are revoked, and each has a fingerprint of 16 digits.
             self.assertEqual(len(self.store.record()["revoked"]), 2 * 16)
             previous = (home / "security/previous-secret").read_bytes()
             self.assertEqual(previous, base64.b64decode(before["secret"]))

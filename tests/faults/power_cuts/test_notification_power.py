@@ -1,4 +1,9 @@
-"""The index loses power while events are queued and delivered."""
+"""The index loses power while events are queued and delivered.
+
+The master queues an event in its index for each change, and delivers it to a webhook, which sometimes
+refuses. writers.more() returns while half of its writes are still to come, so each power cut meets writes in
+progress. writers.check() expects one event for each change that the bucket's versions show.
+"""
 import random
 import unittest
 

@@ -1,4 +1,16 @@
-"""On ext4, parts are written in their places in the future object, and a join needs no second copy."""
+"""On ext4, parts are written in their places in the future object, and a join needs no second copy.
+
+A join combines the parts of a multipart upload into the object. The parts are written into one shared file,
+each at the offset that it will have in the object, which is its place. The join can then take that file
+instead of copying it. A part's own file is only a stub, and a link to the stub, its claim, reserves the
+place. A part without a place is an ordinary file. The sweep runs at each start and scrub, and removes the
+claims that a crash has left behind. See larder-files(5), 'Parts in place'.
+
+Most tests send the master's requests straight to a volume server. Each attempt at a part has its own
+generation, which is part of its path. A deposit is a complete upload that waits to be adopted or discarded.
+content(N) returns SIZE, or 5 MiB, of data that differs for each N. uploads_on() returns the directories of
+the shared files, and abandoned() those with a claim that has no stub, as while a part is arriving.
+"""
 import fcntl
 import json
 import os
@@ -18,6 +30,7 @@ PARTS = [content(1), content(2), content(3, MIB + 1)]
 
 
 def part_path(number, generation=0):
+    """Returns the path of a part on a volume server. Its internal key has an upload ID and a part number."""
     return file_path(f"/admin/s3/p/bucket/name\1{0:032}/{number:05}", generation)
 
 
@@ -48,9 +61,12 @@ class InPlace(VolumeTest):
         return upload + "/data"
 
     def space(self):
+        """Returns the number of bytes that the shared file occupies."""
         return os.stat(self.shared_file()).st_blocks * 512
 
     def complete(self, parts, data, is_taken, name="joined", later=True):
+        """Joins the parts, and checks the object. `is_taken` says whether the shared file must become the
+        object. With `later`, the join leaves the object's MD5 to be computed later."""
         path = self.path(name)
         self.expect(self.join(parts, path, later), 201)
         self.assertEqual(os.path.samefile(self.shared_file(), self.volume.dir + path), is_taken)
@@ -70,7 +86,7 @@ class InPlace(VolumeTest):
         before = self.bytes_written()
         parts = self.upload()
         path = self.complete(parts, PARTS, is_taken=True)
-        self.assertLess(self.bytes_written() - before, 1.15 * sum(map(len, PARTS)))
+        self.assertLess(self.bytes_written() - before, 1.15 * sum(map(len, PARTS)))  # Nothing was copied.
         self.complete(parts, PARTS, is_taken=False, name="again")
 
         self.expect(self.ask("DELETE", part_path(2)), 204)
@@ -92,7 +108,7 @@ class InPlace(VolumeTest):
     def test_only_a_replaced_part_is_copied(self):
         parts = self.upload()
         parts[1] = self.put_part(2, content(9))
-        self.assertLess(self.space(), 7 * MIB)
+        self.assertLess(self.space(), 7 * MIB)  # Only parts 1 and 3 still have their places.
         self.complete(parts, [PARTS[0], content(9), PARTS[2]], is_taken=True, later=False)
 
     def test_a_join_deletes_an_earlier_generation(self):
@@ -144,12 +160,14 @@ class InPlace(VolumeTest):
 
         data = [content(number) for number in range(1, 5)]
         parts[1:] = [self.put_part(number, data[number - 1]) for number in (2, 3, 4)]
+        # Parts 2 and 3 are repeated, so they get no places.
         claims = claims_of(uploads_on(self.volume)[0])
         self.assertEqual(sorted(map(os.path.basename, claims)), ["00001", "00004"])
         self.complete(parts, data, is_taken=True)
 
     def test_a_refused_or_killed_part_frees_its_place(self):
         parts = [self.put_part(1, PARTS[0])]
+        # Part 2 is refused for its wrong MD5, and part 3 is cut off by the kill.
         self.expect(self.ask("PUT", part_path(2), {"Content-MD5": md5(b"")}, content(9)), 400, 422)
         self.begin_part(3)
         self.volume.kill()
@@ -214,7 +232,7 @@ class InPlace(VolumeTest):
 
     def test_a_stub_without_its_bytes_is_missing(self):
         parts = self.upload()
-        strip(self.volume.dir + part_path(2))
+        strip(self.volume.dir + part_path(2))  # This removes the stub's extended attributes.
         shutil.rmtree(uploads_on(self.volume)[0])
         self.put_part(4, content(9))  # The new shared file has zeros in the old places.
 
@@ -254,6 +272,7 @@ class InPlace(VolumeTest):
         self.volume.start()
         wait_for("the sweep has run", lambda: not abandoned(self.volume))
 
+        # With ?salvage, the volume server serves the intact blocks of a quarantined file.
         response = self.ask("GET", f"{path}?salvage={SIZE}&md5={checksum}", {"Range": "bytes=-9"})
         self.assertEqual(self.expect(response, 206).body, PARTS[1][-9:])
         self.delete_parts()

@@ -1,6 +1,11 @@
 """Power cuts on ext4, during parts, joins and the removal of parts, lose neither data nor free space.
 
 Each cut discards a random part of the disk's write cache. FAULTS_ROUNDS sets the number of cuts.
+
+A join combines the parts of a multipart upload into the object. On ext4, the parts are written to their
+places in one shared file, which becomes the object, and each part's own file is only a stub. The test sends
+the master's requests straight to a volume server. `self.allowed` has the statuses that a GET of each path may
+have, which are both 200 and 404 while a request is unanswered.
 """
 import contextlib
 import http.client
@@ -54,7 +59,7 @@ class PartsPower(VolumeTest):
             disk.hold_next_flush()
             wait_for("the disk holds the flush", lambda: disk.is_holding() or is_over(), every=0.001)
             self.volume.pause(wait=False)
-            disk.cut(rng.choice((0, 50, 90)))
+            disk.cut(rng.choice((0, 50, 90)))  # This percentage of the unflushed blocks survives.
             self.volume.kill()
 
         for request in sent:
@@ -73,6 +78,7 @@ class PartsPower(VolumeTest):
         return present
 
     def run_upload(self, number, rng):
+        """Runs all steps of one upload, and cuts the power during the step that `number` selects."""
         sizes = rng.choice(((SIZE, MIB + 1), (SIZE, SIZE, 9), (SIZE, SIZE, MIB + 1)))
         self.parts = {file_path(f"/admin/s3/p/bucket/name\1{0:032}/{part:05}"):
                       content(rng.randrange(MIB), size) for part, size in enumerate(sizes, 1)}
@@ -84,6 +90,7 @@ class PartsPower(VolumeTest):
                 self.cut_during(step, rng)
                 print(number, step, "unanswered:", list(self.allowed.values()).count((200, 404)))
                 present = self.restart_and_check()
+                # Only the requests that have not taken effect are repeated.
                 requests = [(method, path) for method, path in requests
                             if (path in present) == (method == "DELETE")]
             for request in requests:

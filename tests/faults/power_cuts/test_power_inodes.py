@@ -1,5 +1,4 @@
-"""Power loss while the disks are short of inodes, so that directories are removed and created all the
-time."""
+"""Power fails while a disk is short of inodes, so that directories are removed and created all the time."""
 import os
 import random
 import unittest
@@ -32,6 +31,7 @@ class PowerInodesTest(FaultTest):
 
         # The log confirms that the shortage made the volume server remove directories.
         self.assertIn("remove empty directories", store.volumes[0].log_text())
+        # This checks the clients' history, runs `larder verify --deep`, and reads every file on the disk.
         self.end(store, "power loss while empty directories are removed", rounds)
 
 

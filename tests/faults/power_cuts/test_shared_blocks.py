@@ -1,4 +1,9 @@
-"""Joins and copies share blocks on XFS, and a pending MD5 survives a power loss on ext4 and XFS."""
+"""Joins and copies share blocks on XFS, and a pending MD5 survives a power loss on ext4 and XFS.
+
+The tests send the master's requests straight to a volume server. A join combines the parts of a multipart
+upload into one file. It leaves the file's MD5 pending, until compute() asks for it. Until then, a digest of
+the block checksums identifies the content.
+"""
 import os
 
 import means  # noqa: F401  The import makes the harness available, so it comes first.
@@ -22,6 +27,7 @@ class SharedBlocksTest(VolumeTest):
         self.volume.start()
 
     def bytes_read(self):
+        """Returns the number of bytes that the volume server has read so far."""
         with open("/proc/%d/io" % self.volume.pid) as file:
             return int(file.readline().split()[1])
 
@@ -39,7 +45,7 @@ class SharedBlocksTest(VolumeTest):
         read = self.bytes_read()
         self.expect(self.copy(joined, md5(data), copy), 201)
         self.assertLess(self.bytes_read() - read, MIB)
-        self.assertLess(free - os.statvfs(self.disk.path).f_bfree, 1000)
+        self.assertLess(free - os.statvfs(self.disk.path).f_bfree, 1000)  # The unit is a block of 4 KiB.
 
         # The copy survives a power loss, and a range can be copied too.
         self.lose_power()
@@ -55,12 +61,14 @@ class SharedBlocksTest(VolumeTest):
 
     def check_durability(self, kind):
         self.start_on(kind)
-        path, digest = self.pending()
+        path, digest = self.pending()  # This joins DATA from its parts.
         self.lose_power()
         self.assertEqual(self.expect_content(path, DATA).headers["larder-digest"], digest)
+        # The volume server is told the MD5, and must keep it through the next power loss.
         self.expect(self.ask("POST", path, {"Larder-MD5": md5(DATA), "Larder-Digest": digest}), 200)
         self.lose_power()
         self.assertEqual(self.expect_content(path, DATA).headers["content-md5"], md5(DATA))
+        # The block checksums have survived too, so the volume server never had to compute them again.
         self.assertEqual(self.recomputations(), 0)
 
     def test_checksums_and_md5_are_durable_on_ext4(self):

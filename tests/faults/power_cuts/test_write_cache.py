@@ -1,5 +1,9 @@
 """Power cuts that keep a random part of the blocks in the disks' write caches, on ext4 and XFS.
-FAULTS_ROUNDS sets the number of cuts for each file system."""
+
+Each cut comes during a flush. Afterwards, every file must be complete, and no acknowledged change may be
+lost, even if the index is rebuilt from the disk. The janitor is the master's background job, which removes
+obsolete files. FAULTS_ROUNDS sets the number of cuts for each file system.
+"""
 import contextlib
 import itertools
 import os
@@ -19,7 +23,7 @@ from values import judge
 # The largest objects bypass the page cache. With a single replica, no other file can hide a loss.
 WORKLOAD = dict(keys=30, puts=0.75, deletes=0.2, sizes=(200, 4096, 20000, 300000, 1500000),
                 weights=(10, 10, 6, 2, 1))
-KEEP_PERCENT = (0, 50, 25, 75, 50)
+KEEP_PERCENT = (0, 50, 25, 75, 50)  # Successive cuts keep these shares of the unflushed blocks.
 REBUILD_EVERY = 3
 
 
@@ -81,6 +85,7 @@ class WriteCacheTest(FaultTest):
                   store.workload(self.seed + number, workers=rng.choice((3, 4, 10)), **WORKLOAD) as load):
                 self.assertTrue(load.more(rng.randrange(5, 60)), store.history.failures)
                 time.sleep(rng.random() * 0.03)
+                # One cut in eight waits for a flush of the index, and the others for a flush of the volume.
                 disks.cut(store.servers(), "index" if number % 8 == 2 else "volume1", next(kept))
             disks.mount_again()
             lossy_cuts += data.lost_blocks() + index.lost_blocks() > lost_before

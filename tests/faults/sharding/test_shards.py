@@ -1,5 +1,10 @@
-"""In each round, a fourth shard joins three others, and then one of them is removed. Clients write, delete,
-read and list at any master, and every program is killed meanwhile.
+"""Shards join and leave a store under load, while its programs are killed.
+
+A shard is a master, or a group of masters with a leader (`writer`), that has a share of the index. In each
+round, a fourth shard joins three others, and then one of them is removed. Their keys move in batches, while
+clients write, delete, read and list at any master. A blow is one fault. The base class calls aim() to wait
+for its moment, and victims() to choose its servers. At the moment TAKEN, the receiver has stored a batch, but
+the sender does not know that yet. The ballast consists of keys that the clients do not write.
 
 A batch is in flight for only milliseconds, so most faults are aimed: the receiving shard is frozen until the
 sender is seen waiting for it. Only such faults count as having hit a batch. FAULTS_ROUNDS sets the number of

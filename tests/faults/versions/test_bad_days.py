@@ -1,5 +1,9 @@
 """Versions and locks under wrong clocks, failed writes, lost responses and attributes, and full disks.
-The final check is that of test_versions."""
+
+The store's ledger records what the clients were told about each version. end() checks that the store holds
+what it acknowledged, and that a rebuild of its index gives the same versions. begin() starts the store, and
+returns the number of rounds, which is `full` in the soak. work() waits for a random number of changes.
+"""
 import os
 import shutil
 import unittest
@@ -40,7 +44,7 @@ class BadDaysTest(VersionedTest):
         with store.workload(self.seed) as load:
             self.work(load)
             locked = wait_for("a version is in compliance mode", locked_for_good)
-            store.back_up()
+            store.back_up()  # The final check then also restores this backup of the index.
             for _ in range(rounds):
                 for shift in self.rng.sample((150 * YEAR, 2 * YEAR, -400 * DAY, -600), 4):
                     clock.shift(shift)
@@ -49,6 +53,7 @@ class BadDaysTest(VersionedTest):
                         store.master.kill()
                         store.start_again()
                     self.work(load)
+                    # The lock must hold, even if the clock is beyond its end.
                     store.ask("DELETE", locked.key, statuses=(403,), versionId=locked.id)
             clock.shift(0)
             self.work(load)
@@ -126,6 +131,7 @@ class BadDaysTest(VersionedTest):
             volume.start()
 
         store.while_index_is_lost = copy_without_attributes
+        # The rounds have no fault. The attributes are lost in the final check, together with the index.
         self.play("a disk loses its extended attributes", rounds, lambda: None)
 
     def test_full_store(self):

@@ -1,5 +1,11 @@
-"""Versions and locks under faults. After each run, the store must hold what it acknowledged, and a rebuild
-of its index must give the same versions. FAULTS_ROUNDS sets the rounds."""
+"""Object versions and their locks survive faults of servers, disks and shards.
+
+The store's ledger records what the clients were told about each version. After each run, the store must hold
+what it acknowledged, and a rebuild of its index must give the same versions.
+
+begin(store, SHORT, FULL) starts the store, and returns the number of rounds, which is FULL in the soak, or
+FAULTS_ROUNDS if that is set. play() calls a fault in each round, under load, and restarts what has died.
+"""
 import collections
 import os
 import time
@@ -30,7 +36,7 @@ class VersionsTest(VersionedTest, MovesTest):
         store = VersionedStore(place=disks.place)
         self.play("power loss", self.begin(store, 3, 30), lambda: disks.power_off(store.servers(), self.rng))
 
-    def test_volume_away(self):
+    def test_a_rebuild_after_a_volume_was_offline(self):
         """The index is lost before the volume returns, so only the volumes know what it has missed."""
         store = VersionedStore(replicas=2)
         # The killed volume may have stored a replica without confirming it, so that another volume took its
@@ -75,6 +81,8 @@ class VersionsTest(VersionedTest, MovesTest):
         with store.workload(self.seed) as self.load:
             self.work(self.load)
             for number in range(rounds):
+                # A shard with one master joins, and then a shard leaves. Servers are killed while the keys
+                # move.
                 self.round(number, self.kill, 1)
         self.end(store, "kill -9 while shards join and leave", rounds)
 
@@ -84,6 +92,8 @@ class VersionsTest(VersionedTest, MovesTest):
         self.begin(store, 1, 1)
 
         def candidates(locked):
+            """Returns existing versions with or without a lock. An ID ends with "v" unless it is a delete
+            marker's, or "null"."""
             return [v for v in store.ledger if v.id and v.id.endswith("v") and v.locks() == {locked}
                     and not v.deleted and not v.open_deletes]
         with store.workload(self.seed):
@@ -91,6 +101,8 @@ class VersionsTest(VersionedTest, MovesTest):
         plain, (locked, bypassed, *_) = candidates(False)[0], candidates(True)
         self.assertEqual(ledger.check(store.ledger, store.nulls, store.contents()[0]), [])
 
+        # The ledger does not learn of the first deletion. It is told that a locked version was deleted, and
+        # the files of both locked versions vanish before the index is rebuilt.
         store.ask("DELETE", plain.key, statuses=(204,), versionId=plain.id)
         bypassed.delete_ended("a route that ignores locks", ledger.DONE)
         store.master.kill()
