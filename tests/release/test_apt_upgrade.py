@@ -1,4 +1,15 @@
-"""The package in a container that boots systemd: upgrades of earlier releases, and interrupted jobs."""
+"""The package in a container that boots systemd: upgrades of earlier releases, and interrupted jobs.
+
+inside() runs a script in the container, and fails if any command fails. job() adds these shell functions:
+
+    fill, intact               store some objects, and check that they can be read back
+    expect STATUS PATTERN CMD  checks a command's exit status and output
+    says PATTERN CMD           expects the status 0
+    refuses PATTERN CMD        expects the status 1, and that nothing has changed
+    await CMD                  waits until a command succeeds
+    signalled POINT CMD        sends a hangup and Ctrl-C before or after a verb of systemctl
+    unread CMD                 runs a command with its output in a pipe that has no reader
+"""
 import os
 import shlex
 
@@ -38,6 +49,8 @@ class AptUpgradeTest(ContainerTest):
         return self.shell(f"podman exec -w /root {NAME} bash -eo pipefail -c {shlex.quote(script)}")
 
     def boot(self, flags=""):
+        """Boots a container in which an earlier package, of version 0.1.0, is installed. The current package
+        is in /new."""
         (self.dir / "Containerfile").write_text(CONTAINERFILE)
         self.shell(package_script("86706ca", "old"))
         self.shell(f"""
@@ -109,6 +122,7 @@ class AptUpgradeTest(ContainerTest):
     def check_routine_jobs(self):
         """The other tests of these commands have only a stand-in for systemd."""
         self.assertIn("ReadWritePaths=-/data", self.inside("! larder disk add /data/larder 2>&1"))
+        # The second disk would get port 3002, so the job must fail and undo its change.
         self.inside("echo 'console = 3002' >>/etc/larder/server.conf")
         self.assertRegex(self.inside("! larder disk add --allow-shared /srv/a 2>&1"),
                          r"(?s)would use port 3002.*was undone")
@@ -125,6 +139,8 @@ class AptUpgradeTest(ContainerTest):
                          r"(?s)store is removed.*You may erase.*Done: /srv/a is up.*all is well")
 
     def upgrade_a_store_in_var_tmp(self):
+        """The service has a private /var/tmp, which systemd deletes when the service stops. The upgrade must
+        therefore not restart this store, but cite the manual's procedure."""
         self.boot("--cap-add SYS_ADMIN")  # Without that capability, systemd ignores PrivateTmp=.
         self.job("""
             sed -i 's|^dir = .*|dir = /var/tmp/old|' /etc/larder/server.conf
@@ -137,6 +153,7 @@ class AptUpgradeTest(ContainerTest):
         self.upgrade_a_store_in_var_tmp()
         self.inside("apt remove -y larder; " + UPGRADE)
 
+        # The service has stopped, so larder has moved the files aside. Only the manual's second step remains.
         saved = self.inside("journalctl -t larder-server | grep -o '/[a-z/]*/larder-rescued[^,]*'")
         _, move = procedures.steps("tools/manual/larder-disks.7.md", "Rescue a temporary directory")
         self.inside("\n".join([f"saved={saved}", *move]).replace("NAME", "old"))
@@ -213,7 +230,10 @@ class AptUpgradeTest(ContainerTest):
 
 
 class CopyJobUpgradeTest(BootedTest):
-    EARLIER = "dd3da6e7"
+    """An offsite copy that an earlier release has set up continues after the upgrade. `self.safe` is a
+    directory that stands for a USB disk, and copy_again() starts the copy's unit at once."""
+
+    EARLIER = "dd3da6e7"  # This is a commit of release 1.6.0.
 
     def start_earlier_store(self):
         self.shell(package_script(self.EARLIER, "safe/old"))

@@ -1,4 +1,9 @@
-"""The image `minio` in LARDER_MINIO_IMAGE, or else in build/release-tier, in place of MinIO's image."""
+"""The image `minio` in LARDER_MINIO_IMAGE, or else in build/release-tier, in place of MinIO's image.
+
+`docker` is podman here. The last lines of this file add a test for each entry of SERVICES, which are the
+shapes that MinIO's service has in applications' Compose files. KEY sets the access key "app" with the secret
+key "change-me", and SERVER is MinIO's usual command. larder runs as user 900.
+"""
 import os
 import pathlib
 import re
@@ -40,6 +45,8 @@ class ComposeTest(test_image.StoreTest):
                              r"(?s)\nUid:(\t[1-9]\d*){4}\nGid:(\t[1-9]\d*){4}\n.*\nCapPrm:\t0+\n")
 
     def run_scripts(self, service, must_fail):
+        """Runs the service's setup commands, in its container (`inside`) and in a second container (`init`).
+        With `must_fail`, they must fail because their bucket already exists."""
         init = "docker run --rm --network container:larder --entrypoint sh larder:minio -ec "
         for command in filter(None, (service.inside and self.inside(service.inside),
                                      service.init and init + shlex.quote(service.init))):
@@ -59,6 +66,8 @@ class ComposeTest(test_image.StoreTest):
         self.await_health(service.check)
 
     def try_service(self, service):
+        """Starts and restarts the service. Each time, it must become healthy, and have the expected
+        buckets."""
         script = re.sub("; wait$", "; touch /tmp/done; wait", service.script)
         command = shlex.join(["-c", script]) if script else service.command
         entry_point = "--entrypoint /bin/sh" if script else ""
@@ -76,6 +85,9 @@ class ComposeTest(test_image.StoreTest):
             self.assert_unprivileged()
             if not service.public:
                 continue
+
+            # Anyone can read the public object. The owner then removes the bucket's policy, and the second
+            # start opens the bucket again, unless the service has `stays_closed`.
             if start == 1:
                 self.shell(self.inside(f"{signed} -X PUT -d hello {url}/{service.public}"))
             is_open = self.succeeds(self.inside(f"curl -fsS {url}/{service.public}"))
@@ -110,6 +122,7 @@ class ComposeTest(test_image.StoreTest):
     def test_data_and_links_keep_their_owner(self):
         self.shell("umask 022; mkdir -p old/.minio.sys/tmp old/photos linked target\n"
                    "ln -s /target linked/data")
+        # The start is refused for MinIO's data, for a link to root's directory, and without capabilities.
         for options, directory, message in (
                 ("-v ./old:/data", "/data", "'larder import'"),
                 ("-v ./linked:/data -v ./target:/target", "/data/data", "chown.*900"),

@@ -1,4 +1,7 @@
-"""The image in LARDER_IMAGE, or else in build/release-tier/image.tar, used as the manual says."""
+"""The image in LARDER_IMAGE, or else in build/release-tier/image.tar, used as the manual says.
+
+`docker` is podman here, and shell() fails if any command of its script fails. larder runs as user 900.
+"""
 import ctypes
 import json
 import os
@@ -53,7 +56,7 @@ class StoreTest(ContainerTest):
             is_alive = self.shell("docker inspect -f '{{.State.Running}}' larder") == "true\n"
             log = self.shell("docker logs larder 2>&1")
             self.assertTrue(is_alive, log)
-            return "Try it" in log
+            return "Try it" in log  # The banner of a started store has these words.
         wait_for("the store runs", is_running, every=0.2)
 
     def stop(self):
@@ -65,6 +68,8 @@ class StoreTest(ContainerTest):
         return self.shell(f"curl -fsS {SIGNED} " + shlex.join(["-u", user, *args]))
 
     def check_the_compose_service(self, image=None):
+        """Runs the manual's Compose service with `docker run`. A second container, with another host name,
+        must find the first one's object."""
         page = pathlib.Path(ROOT, PAGE).read_text()
         text = re.search(r"(?s)## Replace MinIO in a Compose file.*?```yaml\n(.*?)```", page)[1]
         service = dict(re.findall(r"(?m)^ *(\w+): (.*?)(?: +#.*)?$", text))
@@ -101,6 +106,7 @@ class ImageTest(StoreTest):
         said = self.shell("""docker run --rm --network none larder sh -ec '
             dpkg-query -W larder; larder --version; larder-master --version; larder-volume --version
             etcd --version; test -s /etc/ssl/certs/ca-certificates.crt'""")
+        # Each of the first four lines has a name and a version.
         self.assertEqual(said.split()[1:8:2], [label, VERSION, VERSION, VERSION])
         suffix = r"\+\d+\.\d+" if os.path.exists(os.path.join(ROOT, ".git")) else ""
         self.assertRegex(label, f"^{re.escape(VERSION)}{suffix}$")
@@ -132,6 +138,7 @@ class ImageTest(StoreTest):
         self.assertIn(readme + "ready\n", said)
 
         state = self.shell("docker exec larder cat /proc/1/status /proc/1/mounts")
+        # The store runs as user and group 900, without capabilities, and with a read-only root directory.
         for line in r"Uid:(\t900){4}$", r"Gid:(\t900){4}$", r"CapBnd:\t0+$", r"\S+ / \S+ ro,":
             self.assertRegex(state, "(?m)^" + line)
 
@@ -189,6 +196,7 @@ class ImageTest(StoreTest):
     def test_minios_command_says_why_it_cannot_start(self):
         self.shell("umask 022; mkdir -p old/.minio.sys empty")
         key = "-e MINIO_ROOT_USER=app -e MINIO_ROOT_PASSWORD=change-me"
+        # The cases are: no access key, MinIO's data (also read-only), and a directory that belongs to root.
         for options, message in (("", "no default password"), (key + " -v ./old:/data", "'larder import'"),
                                  (key + " -v ./old:/data:ro", "'larder import'"),
                                  (key + " -v ./empty:/data", "chown.*900")):

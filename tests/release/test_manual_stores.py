@@ -2,6 +2,9 @@
 
 Each machine is a container with systemd and XFS disks, in a network of the test's own. It runs the blocks
 of the page as they are written, beginning with the installation of the package.
+
+`self.safe` is a directory that all containers share, and which outlives them. recover() runs a restore,
+imports the access keys, checks the restored store, and writes /unversioned/new.
 """
 import pathlib
 import re
@@ -52,6 +55,7 @@ class NamedContainer(Container):
         return NamedEndpoint(self, account)
 
     def sign_in(self):
+        """Trusts the store's CA, makes `s3` a client with the owner's access key, and returns the machine."""
         self.publish_ca(FIRST_DISK)
         self.s3 = self.s3_as(("owner", self.run("cat", "/etc/larder/root-password").strip()))
         return self
@@ -114,7 +118,7 @@ class ManualStores(DrillSteps, BootedTest, NetworkTest):
         for name in self.machines:
             key = "/unversioned/through-" + name
             self.curl(store, "-X", "PUT", "-d", key, f"https://{name}:3000{key}")
-            self.plain.append(key)
+            self.plain.append(key)  # recover() checks these objects.
 
     def assert_curl_reads(self, store):
         for name in self.machines:
@@ -149,5 +153,6 @@ class ManualStores(DrillSteps, BootedTest, NetworkTest):
         self.assert_curl_reads(new)
         new.larder("verify", "--deep")
 
+        # The new store continues the copy that the lost store began.
         site.larder("offsite", "setup", target, "--take-over", data=new.token())
         self.assertEqual(site.run("cat", target / "unversioned/new"), "new")

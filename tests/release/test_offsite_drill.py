@@ -1,4 +1,8 @@
-"""The drill of cluster/support/offsite_drill.py, in which each machine is a container with systemd."""
+"""The drill of cluster/support/offsite_drill.py, in which each machine is a container with systemd.
+
+In the drill, which the base class supplies, a store is copied with `larder offsite`, destroyed and restored.
+`self.safe` is a directory that all containers share, and copy_again() starts a copy's unit at once.
+"""
 from booted import BootedTest, Container
 from harness import free_port
 from offsite_drill import Drill
@@ -48,6 +52,7 @@ class OffsiteDrillTest(Drill, BootedTest):
     def test_the_first_copy_survives_a_hangup(self):
         store, target = self.new_host().start_store(), self.safe / "copy"
         store.larder("put", "photos/first", "-", data="first")
+        # This wrapper holds the copy until /run/go exists, so that the hangup comes in the middle of it.
         store.run("install", "/dev/stdin", "/usr/local/bin/rclone", data="""#!/bin/sh
             case " $* " in *" copy "*) touch /run/copying; until [ -e /run/go ]; do sleep 0.1; done; esac
             exec /usr/bin/rclone "$@" """)
@@ -63,5 +68,6 @@ class OffsiteDrillTest(Drill, BootedTest):
         said = store.larder("offsite", "setup", target, "--nightly")
         self.assertIn("The copy is complete", said)
         self.assertNotIn("event=", said)
+        # This name is too long for a file.
         store.larder("put", "photos/" + "y" * 300, "-", data="long")
         self.assertIn("not copied: /photos/y", store.larder("offsite", "setup", target, exit_status=1))
