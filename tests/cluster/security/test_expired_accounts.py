@@ -1,4 +1,9 @@
-"""Expired service accounts do not fill the table of access keys, and a full table is announced."""
+"""Expired service accounts do not fill the table of access keys, and a full table is announced.
+
+The table holds all stored access keys and policies, and has a limited size. It is crowded when it is 80%
+full. A service account is an access key that has a parent. accounts() lists the table, or sends a change to
+it.
+"""
 import json
 import time
 
@@ -19,6 +24,7 @@ class ExpiredAccounts(ImportsUsers, ClusterTest):
         self.master = self.new_cluster(**self.options()).master
 
     def add_job(self, name, days):
+        """Adds a service account that has the policy LARGE, and expired that many days ago."""
         self.accounts(action="add", access_key=name, parent=ROOT[0], document=LARGE, expires=days_ago(days))
 
     def names(self):
@@ -29,6 +35,7 @@ class ExpiredAccounts(ImportsUsers, ClusterTest):
         return b"of the space that the store has for them" in status.body
 
     def test_old_service_accounts_make_space(self):
+        # These two must stay: "user" is not a service account, and "recent" expired only 29 days ago.
         self.accounts(action="add", access_key="user", policies=["readonly"], expires=days_ago(400))
         self.add_job("recent", 29)
 
@@ -43,6 +50,7 @@ class ExpiredAccounts(ImportsUsers, ClusterTest):
         wait_for_log(self.master, "event=account-removed account=job0 reason=expired")
 
     def test_a_table_that_stays_crowded_is_reported(self):
+        # Seventeen jobs exceed 80% of the table, and sixteen do not.
         for number in range(17):
             self.add_job(f"job{number}", days=-1)  # It expires tomorrow.
         self.assertTrue(self.warns())

@@ -1,4 +1,8 @@
-"""Several issuers in one store: no token, grant or name of one issuer counts for another."""
+"""Several issuers in one store: no token, grant or name of one issuer counts for another.
+
+serve() starts a store that trusts the main issuer, `self.issuer`. token() and session() use that issuer. A
+grant such as "same=home" gives the policy "home" to the subject "same".
+"""
 from command_runner import ANY
 from issuer import assume, ec_key
 from s3_stores import ROOT
@@ -18,7 +22,9 @@ class ExtraIssuers(WebIdentityTest):
 
         # Both issuers have the subject "same", but each session reaches only its own folders.
         person = self.session(sub="same", groups=[])
+        # The job's group "readwrite" must grant nothing, because an extra issuer's claims select no policy.
         job = assume(self.s3.port, jobs.token(sub="same", aud="jobs", groups=["readwrite"]))
+        # This is the job's ${aws:username}, which includes the percent-encoded URL of its issuer.
         of_job = f"oidc@http%3A%2F%2F127.0.0.1%3A{jobs.port}:same"
         for folder, owner in ("oidc:same", person), ("same", person), (of_job, job):
             for session in person, job:
@@ -39,10 +45,11 @@ class ExtraIssuers(WebIdentityTest):
         url = f"http://jobs.localhost:{jobs.port}"  # Only libcurl knows that this name is on loopback.
         self.serve("--oidc-policies", "readwrite",
                    "--oidc-extra-issuer", f"{url} audience=jobs subject=a=readonly insecure-http")
-        self.assertEqual(self.abilities(self.session()), "rw")
+        self.assertEqual(self.abilities(self.session()), "rw")  # The main issuer still works.
 
         def status():
             as_root = {"LARDER_ACCESS_KEY": ROOT[0], "LARDER_SECRET_KEY": ROOT[1]}
             return self.cluster.run_larder("status", variables=as_root, exit_status=ANY).stdout
         wait_for("the status names the outage", lambda: "--oidc-extra-issuer" in status())
+        # This is the warning about insecure-http.
         self.assertIn("can sign in as anyone", " ".join(status().split()))

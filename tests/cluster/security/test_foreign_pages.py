@@ -1,4 +1,8 @@
-"""A web page of another site cannot change a store that has no access keys."""
+"""A web page of another site cannot change a store that has no access keys.
+
+A browser names the page's site in the header Origin. In DNS rebinding, a site points its own host name at the
+store, so that Origin and Host agree. enter() creates `self.bucket`, and the S3 client `self.s3`.
+"""
 from harness import Cluster, fetch, raw
 from s3 import S3Test, endpoint_of, with_endpoint
 from supervised import ServerTest
@@ -22,20 +26,26 @@ class OpenStore(S3Test):
         cls.cluster = Cluster(**with_endpoint("--cors", ALLOWED, volumes=1))
 
     def submit(self, origin, headers=None, **query):
+        """Uploads FORM, which stores the key "k", as a page from that origin would."""
         headers = {"Content-Type": "multipart/form-data; boundary=B", "Origin": origin, **(headers or {})}
         return endpoint_of(self.cluster.master).request("POST", self.bucket, FORM, headers, **query)
 
     def test_forms(self):
         self.enter(self.cluster.master)
+        # Any page can make its origin "null". A signature in the URL does not help, because a store without
+        # access keys cannot check it.
         for origin in FOREIGN, "null":
             self.assertIn(b"--cors", self.expect(self.submit(origin), 403).body)
         self.expect(self.submit(FOREIGN, AWSAccessKeyId="a", Signature="b", Expires="9999999999"), 403)
         self.expect(self.s3.get(self.bucket + "/k"), 404)
 
+        # A page may upload if --cors names it, if it comes from the browser's own machine, or if the browser
+        # says that it has the store's origin.
         for origin in ALLOWED, "http://localhost:5173":
             self.expect(self.submit(origin), 204)
         self.expect(self.submit(FOREIGN, {"Sec-Fetch-Site": "same-origin"}), 204)
 
+        # The bucket's own CORS setting can allow the page too.
         self.cluster.run_larder("bucket", self.bucket[1:], "--cors", FOREIGN)
         self.expect(self.submit(FOREIGN), 204)
 
@@ -43,6 +53,7 @@ class OpenStore(S3Test):
         for url in self.cluster.url + "/admin/repair", self.cluster.volumes[0].url + "/admin/batch":
             self.expect(fetch("POST", url, b"", {"Origin": FOREIGN}), 403)
 
+        # An allowed page may write, and a read is not refused. With ?relay, the master does not redirect.
         self.expect(fetch("PUT", self.cluster.url + "/k", b"a", {"Origin": ALLOWED}), 201)
         self.expect(fetch("GET", self.cluster.url + "/k?relay", None, {"Origin": FOREIGN}), 200)
 
@@ -51,6 +62,7 @@ class OpenStore(S3Test):
         key, s3 = self.bucket + "/k", endpoint_of(self.cluster.master)
         self.expect(self.s3.put(key, b"private"), 200)
 
+        # An Authorization header would pass the check of the origin, so only the host name is left to refuse.
         change = {**REBOUND, "Origin": "http://other.example", "Authorization": "AWS a:b"}
         for method, headers in ("GET", REBOUND), ("DELETE", change):
             self.assertIn(b"host name", self.expect(s3.request(method, key, None, headers), 403).body)
@@ -59,6 +71,8 @@ class OpenStore(S3Test):
         self.assertEqual(self.s3.get(key).body, b"private")
 
     def test_other_clients_may_use_a_public_name(self):
+        # The store suspects only a direct request from a browser without TLS. Such a request has "Connection:
+        # keep-alive" and a header such as Accept-Language, but no Sec-Fetch-Mode.
         clients = {"a program": {"Host": "other.example", "Connection": "keep-alive"},
                    "a proxy": {**REBOUND, "Connection": "close"},
                    "a tunnel with TLS": {**REBOUND, "Sec-Fetch-Mode": "cors"},

@@ -1,4 +1,8 @@
-"""Access keys can be revoked even if the store has no space for more of them."""
+"""Access keys can be revoked even if the store has no space for more of them.
+
+The stored access keys form one table of limited size. The mirror is security/credentials, the file to which
+`larder server` copies the stored access keys. An edit of that file is a request to change them.
+"""
 import shutil
 
 from access import basic
@@ -12,12 +16,14 @@ MEMBERS = 2450  # They fit into the table only until a rotation gives them longe
 class FullTable(ServerTest):
     def test_short_passwords_are_rotated_and_survive_a_rebuild(self):
         def statuses(*users):
+            """Returns 200 for each NAME:SECRET that the store accepts, and 403 for the others."""
             return [fetch("GET", store.url + "/admin/account", None, basic(user)).status for user in users]
 
         store = self.local_machine()
         store.start("a", env=["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=password"])
         store.run_larder("key", "group", "add", "staff", "--policy", "readonly")
         with open(store / "a/security/credentials", "a") as mirror:
+            # Each line is a member of "staff" that has no policies of its own.
             mirror.writelines(f"user{number:04} the-password download #+iam policies= groups=staff\n"
                               for number in range(MEMBERS))
         leaked = "user0000:the-password"
@@ -25,6 +31,7 @@ class FullTable(ServerTest):
 
         # The table is then full, but access keys can still be disabled and removed.
         store.run_larder("key", "rotate-all", store / "keys")
+        # These are the last three rotated access keys. The first is disabled, and the second is removed.
         new = [line.replace(" ", ":") for line in (store / "keys").read_text().splitlines()[-3:]]
         store.run_larder("key", "add", new[0].split(":")[0], "--update", "--status", "disabled")
         store.run_larder("key", "remove", new[1].split(":")[0])
@@ -35,6 +42,6 @@ class FullTable(ServerTest):
         store.stop()
         shutil.rmtree(store / "a/index")
         (store / "a/security/credentials").write_text("")
-        store.start("a", "--replace", "a")
+        store.start("a", "--replace", "a")  # This rebuilds the index.
         wait_for("the stored access keys are back", lambda: statuses(leaked, *new) == [403, 403, 403, 200],
                  ignoring=OSError)

@@ -1,4 +1,9 @@
-"""After `larder import --users`, a policy's name means what it meant on MinIO, or denies everything."""
+"""After `larder import --users`, a policy's name means what it meant on MinIO, or denies everything.
+
+Names matter because a token of single sign-on gets the policies that its groups name. export() builds MinIO's
+export file, and users(ann="a,b") gives "ann" the policies "a" and "b". UNENFORCEABLE has a Deny with an LDAP
+variable, which larder cannot evaluate. A second larder store stands in for the MinIO server.
+"""
 from unittest import mock
 
 import imported_users
@@ -10,6 +15,7 @@ from web_identity import WebIdentityTest
 
 EVERYTHING, READING = policy(statement("Allow", "*")), policy(statement("Allow", "GetObject"))
 NO_WRITES = policy(statement("Deny", "PutObject"))
+RELEASE_1_4 = "7081097b"
 
 
 class Names(WebIdentityTest):
@@ -23,12 +29,15 @@ class Names(WebIdentityTest):
         self.source = endpoint_of(source.master, account=("minio", "its-secret"))
 
     def token_may(self, *names):
+        """Returns "r" if a token with these groups may read, followed by "w" if it may write."""
         return self.abilities(self.session(groups=list(names)))
 
     def user_may(self, name):
         return self.abilities(endpoint_of(self.master, account=(name, SECRET)))
 
     def test_a_token_gets_no_more_than_on_minio(self):
+        # "readwrite" and "consoleAdmin" are also built-in policies. larder does not allow a name such as "no
+        # writes", but a token that has it must still get its Deny.
         policies = {"readwrite": READING, "all": EVERYTHING, "odd": UNENFORCEABLE,
                     "consoleAdmin": UNENFORCEABLE, "no writes": NO_WRITES, "odd/too": UNENFORCEABLE}
         before, path = self.accounts(), export(policies=policies, **users(ann="readwrite"))
@@ -40,6 +49,7 @@ class Names(WebIdentityTest):
         # A name whose policy cannot be enforced denies everything, even after a second import.
         for _ in range(2):
             output = self.run_import(path, status=1)
+            # "other group" names no policy, so it changes nothing.
             expected = {("readwrite",): "r", ("all",): "rw", ("all", "odd"): "", ("consoleAdmin",): "",
                         ("all", "no writes"): "r", ("all", "odd/too"): "", ("all", "other group"): "rw"}
             self.assertEqual({names: self.token_may(*names) for names in expected}, expected)
@@ -59,8 +69,10 @@ class Names(WebIdentityTest):
 
     def test_a_second_import_corrects_that_of_release_1_4_0(self):
         path = export(policies={"readwrite": READING, "a b": READING}, **users(ann="readwrite,a b"))
-        with mock.patch.object(imported_users, "BIN", build_release("7081097b")):
+        with mock.patch.object(imported_users, "BIN", build_release(RELEASE_1_4)):
             self.run_import(path)
+
+        # Release 1.4.0 stores MinIO's "readwrite" under another name, so a token gets the built-in policy.
         self.assertEqual(self.token_may("readwrite"), "rw")
         self.assertIn("Users: 0 added, 1 already present", self.run_import(path))
         self.assertEqual((self.token_may("readwrite"), self.user_may("ann")), ("r", "r"))

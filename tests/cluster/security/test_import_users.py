@@ -1,4 +1,10 @@
-"""`larder import --users` gives nobody a right that they did not have in MinIO."""
+"""`larder import --users` gives nobody a right that they did not have in MinIO.
+
+export() builds MinIO's export file, in which "svcaccts" are the service accounts. users(ann="a,b") gives
+"ann" the policies "a" and "b". UNENFORCEABLE has a Deny with an LDAP variable, which larder cannot evaluate.
+A second larder store stands in for the MinIO server, whose root user is "minio". accounts() lists the access
+keys of the target store, or sends a change to them.
+"""
 import bisect
 import json
 
@@ -11,9 +17,11 @@ from s3_stores import ROOT, Guarded, S3Masters, basic
 from shards import ShardsTest
 
 EVERYTHING, READING = policy(statement("Allow", "*")), policy(statement("Allow", "GetObject ListBucket"))
+RELEASE_1_4 = "7081097b"
 
 
 def service(parent, inline=None, **more):
+    """Returns a service account as MinIO exports it. `inline` is its own policy, which limits it."""
     return {"parent": parent, "secretKey": SECRET, "status": "on", "groups": None,
             "sessionPolicy": inline, **more}
 
@@ -59,15 +67,21 @@ class OneMaster(ImportCase, ClusterTest):
         path = export(
             policies={"app": READING, "readwrite": READING, "a/b": READING, "all": EVERYTHING,
                       "odd": UNENFORCEABLE, **many},
+            # "dan" has an unenforceable policy, "eve" a missing one, and "gus" one more than the limit of 32.
+            # The store already has "taken" and "root", and reserves the last two names.
             **users(ann="app", bob="readwrite", cat="a/b", dan="all,odd", eve="all,gone", fay="all",
                     gus=",".join(many), taken="", root="", anonymous="all", **{"policy#x": "all"}),
             stsuser_mappings={"uid=x": {"policy": "all"}},
             svcaccts={"of_taken": service("taken"), "of_root": service("root"), "orphan": service("deleted"),
+                      # The parent "minio" becomes "root", which would change the ${aws:username} of
+                      # "renamed".
                       "of_minio": service("minio", READING), "renamed": service("minio", home),
                       "ldap": service("fay", claims={"ldapUser": "fay"}),
                       "odd": service("fay", UNENFORCEABLE), "empty": service("fay", policy()),
+                      # This is how MinIO writes that a service account has no policy of its own.
                       "blank": service("fay", {"Version": "", "Statement": None}),
                       "expired": service("fay", expiration="2020-01-31T12:00:00.5+01:00"),
+                      # The year 1970 means "never", so this expiry is recorded only in the claims.
                       "claimed": service("fay", expiration="1970-01-01T00:00:00Z", claims={"exp": 99}),
                       "undated": service("fay", expiration="soon")})
 
@@ -90,6 +104,7 @@ class OneMaster(ImportCase, ClusterTest):
         self.assertRegex(output, "'ldap'.* such users are not imported")
 
         # A second import changes nothing.
+        # The three counts are those of policies, users and service accounts.
         self.assertEqual(self.run_import(path, status=1).count(": 0 added"), 3)
         self.assertEqual({**self.accounts(), "revision": stored["revision"]}, stored)
 
@@ -102,12 +117,15 @@ class OneMaster(ImportCase, ClusterTest):
         self.assertIn("Users: 1 to add, 1 already present", self.run_import(path, "--dry-run"))
         self.assertEqual(self.accounts(), before)
         self.assertIn("Policies: 0 added", self.run_import(path))
+
+        # A further run does not enable a user who has been disabled in larder.
         self.accounts(action="update", access_key="bob", status="disabled")
         self.assertRegex(self.run_import(path, status=1), "of this name is disabled.*--status enabled")
         self.assert_rights(ann="r", new="r", bob="")
 
     def test_the_size_is_checked_before_anything_is_stored(self):
         def export_of(count):
+            """Nineteen large policies almost fill the store. Each of `count` users adds a small one."""
             policies = {f"p{number}": policy(statement("Allow", "GetObject", f"files/{number}/" + "x" * size))
                         for number, size in enumerate([19500] * 19 + [1000] * count)}
             return export(policies=policies,
@@ -116,7 +134,7 @@ class OneMaster(ImportCase, ClusterTest):
         def fits(count):
             return "the limit is 380 KiB" not in self.run_import(export_of(count), "--dry-run", status=None)
 
-        self.expect(self.source.put("/photos"), 200)
+        self.expect(self.source.put("/photos"), 200)  # A refused import must not copy this bucket either.
 
         # Dry runs find the largest number of users that fits. With one more, nothing is imported.
         before = self.accounts()
@@ -146,6 +164,8 @@ class OneMaster(ImportCase, ClusterTest):
         self.assert_rights(ann="r")
 
     def test_a_deleted_user_cannot_pass_for_root(self):
+        """A parent that the file lacks counts as MinIO's root user if it is the access key for the source.
+        Here that access key has the deleted parent's name, but the source does not accept it."""
         before, self.source.account = self.accounts(), ("deleted", "its-secret-key")
         for buckets in ([], ["files"]):
             self.run_import(export(svcaccts={"orphan": service("deleted")}), *buckets, status=1)
@@ -178,7 +198,7 @@ class Groups(ImportCase, ClusterTest):
         cluster.start_master()
 
     def test_from_release_1_4_until_a_member_leaves(self):
-        earlier, path = build_release("7081097b"), self.export_with_staff("ann", "bob")
+        earlier, path = build_release(RELEASE_1_4), self.export_with_staff("ann", "bob")
         cluster = self.new_cluster(**self.options("--s3", str(free_port())))
         self.argv = cluster.master.argv
         self.run_release(cluster, earlier)
@@ -191,6 +211,7 @@ class Groups(ImportCase, ClusterTest):
 
         # After the upgrade, a second import creates the groups.
         self.run_release(cluster, BIN)
+        # "no writes" is left out, because larder does not allow a space in a group's name.
         self.assertIn("Groups: 2 added, 0 already present, 1 not", self.run_import(path))
         self.assertEqual({each["group"]: sorted(each["members"]) for each in self.accounts()["groups"]},
                          {"careful": ["bob"], "staff": ["ann", "bob"]})

@@ -1,4 +1,8 @@
-"""Several machines of one store each import a credentials file of the operator's own."""
+"""Several machines of one store each import a credentials file of the operator's own.
+
+Each machine writes the stored access keys to its mirror, security/credentials. The test reads them from the
+mirror of the third machine, which imports nothing.
+"""
 import time
 
 from failover import FailoverTest

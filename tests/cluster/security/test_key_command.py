@@ -1,4 +1,8 @@
-"""`larder key` edits a credentials file without harming what is already in it."""
+"""`larder key` edits a credentials file without harming what is already in it.
+
+A line of the file is "NAME SECRET PERMISSIONS [PREFIX...]". Details such as policies follow the mark "#+iam",
+and the line "policy#group#NAME" is a group. "hush" stands for a secret key that must not be printed.
+"""
 import codecs
 import os
 import re
@@ -50,6 +54,8 @@ class KeyCommandTest(unittest.TestCase):
         self.assertIn("no longer limited to /photos/", update.stderr)
 
     def test_a_removal_warns_of_a_line_that_may_block_the_reload(self):
+        # The line of "ann" has both a prefix and policies, which a master refuses in a new or changed line.
+        # It is line 1 after the removal.
         self.file.write_text("app s read\nann s read /photos/ #+iam policies=readonly\n")
 
         removal = self.run_key("remove", "app")
@@ -57,6 +63,7 @@ class KeyCommandTest(unittest.TestCase):
         self.assertRegex(removal.stderr, "line 1 .* refuses the whole file")
 
     def test_a_comment_like_the_root_mark_does_not_prevent_a_removal(self):
+        # The real mark of the root access key is "#root-user", without a space.
         self.file.write_text("app s read\nann s read # root-user\n")
 
         self.run_key("remove", "ann")
@@ -71,6 +78,8 @@ class KeyCommandTest(unittest.TestCase):
         self.assertIn("no longer open", first.stderr)
         self.assertEqual(stat.S_IMODE(self.file.stat().st_mode), 0o600)
 
+        # The options accept loose spellings. The prefix "d/my files/" is in the bucket "d", and the warning
+        # shows how to put it into the bucket "a" instead.
         second = self.run_key("add", "cdn", "--json", "--permissions", "Download, write",
                               "--bucket", "a,s3://b/", "--prefix", "s3://c", "--prefix", "d/my files/")
         self.assertRegex(second.stderr, r"\Alarder: warning: .* --prefix s3://a/d/my\\ files/, .*\n\Z")
@@ -87,6 +96,7 @@ class KeyCommandTest(unittest.TestCase):
                          "ACCESS KEY  PERMISSIONS     PREFIXES\n"
                          "app         read,write      (all keys)\n"
                          "anonymous   download        /public/\n")
+        # No temporary file is left.
         self.assertEqual(os.listdir(self.dir), ["credentials"])
 
     def test_change_import_and_rotate(self):
@@ -149,7 +159,8 @@ class KeyCommandTest(unittest.TestCase):
         self.file.write_text("root hush admin\n#" + "x" * (16 << 20))
         self.assert_refused(1, "larger than 16 MiB", "add", "new")
 
-    def test_the_last_admin_and_the_last_account(self):
+    def test_the_last_admin_needs_force_and_the_last_access_key_stays(self):
+        # "partial" is limited to a prefix, so it does not count as an administrator.
         self.file.write_text("root hush admin\npartial hush admin /a/\n")
         self.assert_refused(1, "--force", "remove", "root")
         self.assert_refused(1, "--force", "add", "root", "--update", "--bucket", "b")
@@ -174,6 +185,7 @@ class KeyCommandTest(unittest.TestCase):
 
     @needs_root
     def test_root_leaves_the_file_to_the_service(self):
+        # A new file gets the owner of its directory, and an existing file keeps its owner and group.
         os.chown(self.dir, NOBODY, NOBODY)
         self.run_key("add", "a")
         self.assertEqual((self.file.stat().st_uid, self.file.stat().st_gid), (NOBODY, NOBODY))
@@ -195,10 +207,12 @@ class KeyCommandTest(unittest.TestCase):
     def test_ways_to_name_the_file(self):
         (self.dir / "client.conf").write_text("master = http://127.0.0.1:1\naccounts = %s\n" % self.file)
         run_larder("key", "add", "a", "--store", self.dir)
+        # --store takes precedence over this variable.
         own = {"LARDER_CREDENTIALS": str(self.dir / "own")}
         run_larder("--store", self.dir, "key", "add", "b", variables=own)
         run_larder("key", "add", "c", "--credentials", self.file)
         run_larder("--credentials", self.file, "key", "add", "d")
+        # This master is not the one in client.conf, so the store's file must not get "e".
         run_larder("-m", "127.0.0.1:2", "key", "add", "e", variables={"LARDER_STORE": str(self.dir)},
                    exit_status=2)
         self.assertEqual([line[0] for line in self.file.read_text().splitlines()], list("abcd"))

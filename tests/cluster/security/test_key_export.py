@@ -11,6 +11,7 @@ DENY = policy(statement("s3:GetObject", "arn:aws:s3:::docs/private", Effect="Den
 
 
 def add_key(store, name, *options):
+    """Returns the new access key and its secret key, as NAME:SECRET."""
     return name + ":" + store.run_larder("key", "add", name, "--json", *options).json()["secret_key"]
 
 
@@ -44,7 +45,7 @@ class Export(ServerTest):
         self.assertNotIn("the-old-password", file.read_text())
         self.assertIn("\n# exported at 20", file.read_text())
 
-        # A new store refuses the import while it lacks the bucket's Deny.
+        # A new store does not overwrite the export, and refuses the import while it lacks the bucket's Deny.
         new = self.new_store("the-new-password")
         self.assertIn("may be the only copy", new.run_larder("key", "export", file, exit_status=1).output)
         self.assertIn("lacks the Deny in the policy of the bucket docs",
@@ -56,6 +57,7 @@ class Export(ServerTest):
         new.run_larder("key", "policy", "set", "docs", "-", data=policy(statement("s3:*", "*")).encode())
         self.assertIn("the policy 'docs' is different",
                       new.run_larder("key", "import", file, exit_status=1).output)
+        # "ann" depends on "docs" through her group, and "job" through its parent "ann".
         self.assertEqual(read_statuses(new, "/docs/open", users), [403, 403, 200, 200])
 
         # Without that conflict, both stores have the same access keys.
@@ -70,6 +72,7 @@ class Export(ServerTest):
         # A later import does not bring back what has been revoked since.
         new.run_larder("key", "remove", "ann")
         new.run_larder("key", "add", "app", "--rotate")
+        # "ann" and "job" are revoked. The policy, the group, "cron" and the rotated "app" are present.
         self.assertIn("0 added, 4 already present, 2 revoked",
                       new.run_larder("key", "import", file, "--force").output)
         self.assertEqual(read_statuses(new, "/docs/open", users), [403, 403, 200, 403])
@@ -78,6 +81,7 @@ class Export(ServerTest):
         store = self.new_store("the-password")
         secret = add_key(store, "app").partition(":")[2]
 
+        # request() signs in as root. With ?sealed, a successful response is encrypted.
         self.expect(store.request("GET", "/admin/accounts?export"), 403)
         self.assertNotIn(secret.encode(), store.request("GET", "/admin/accounts?export&sealed").body)
         as_root = {"LARDER_ACCESS_KEY": "root", "LARDER_SECRET_KEY": "the-password"}

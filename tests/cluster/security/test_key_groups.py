@@ -1,4 +1,9 @@
-"""Groups of users: on every master, through recoveries, and with earlier releases."""
+"""Groups of users: on every master, through recoveries, and with earlier releases.
+
+run_key() sends SECRET to the command's standard input, so `--import-secret -` gives every user that secret
+key. The store keeps a group as an entry with the internal name "policy#group#NAME". The mirror is
+security/credentials, the file to which `larder server` copies the stored access keys.
+"""
 import json
 import pathlib
 import shutil
@@ -61,6 +66,7 @@ class GroupTest:
         self.run_key("add job --parent ann --import-secret -")
 
     def users(self, master):
+        """Returns S3 clients for "ann", for her service account, and for a temporary access key of hers."""
         ann, job = (endpoint_of(master, account=(name, SECRET)) for name in ("ann", "job"))
         return [ann, job, Session.of(ann)]
 
@@ -73,10 +79,13 @@ class GroupTest:
         first = self.master
         for master in masters:
             self.master = master
+            # "job" may list the bucket, but may read and write only a part of it.
             self.assertRegex(self.run_key("show job").stdout, "docs +yes +partly +partly")
         self.master = first
 
-        # Each edit applies at once on every master. Only `policy set` reads its input.
+        # Each edit applies at once on every master. Only `policy set` reads its input, DENY_ALL.
+        # Each row has a command, and the statuses of the open and the hidden object after it. A disabled
+        # group denies its members everything.
         users = [user for master in masters for user in self.users(master)]
         for command, *statuses in (("group show staff", 200, 403),
                                    ("group remove staff ann", 403, 403),
@@ -182,10 +191,12 @@ class OneMaster(GroupTest, BackupTest):
             cluster.master.argv = from_release(build_release(release), current)
             cluster.start_master()
             self.run_key("add ann --update --import-secret -")
+            # The oldest release has no named policies, and cannot disable an access key.
             if release != RELEASE_1_2:
                 self.run_key("add ann --update --status enabled --expires never")
                 self.run_key("add ann --update --policy readwrite", exit_status=1)
                 self.run_key("add ann --update --permissions read --prefix /", exit_status=1)
+            # The group's entry must not become a usable access key, even with a known secret key.
             self.post_accounts(action="update", access_key="policy#group#staff", secret_key=SECRET)
             for user in (*users, endpoint_of(cluster.master, account=("policy#group#staff", SECRET))):
                 self.expect(user.get("/docs/hidden"), 400, 403)
@@ -230,6 +241,7 @@ class Files(ServerTest):
     def start(self, *options):
         store = self.local_machine()
         (store / "secret").write_text("a cluster secret that is long enough\n")
+        # This is an operator's own credentials file. "filed" is a user who has no policies yet.
         (store / "own").write_text("owner secret keys\nfiled secret download #+iam policies=\n")
         store.start("a", "--secret", "secret", *options)
         return store
@@ -242,7 +254,7 @@ class Files(ServerTest):
         store.run_larder("key", "group", "add", "staff", "ann", "--policy", "readonly", "--status",
                          "disabled")
         lines = [line for line in mirror.read_text().splitlines() if "#+groups" in line]
-        self.assertEqual(len(lines), 2)
+        self.assertEqual(len(lines), 2)  # These are the lines of the group and of its member.
 
         # The lines about groups survive when either release rewrites the mirror.
         for name, program in (("earlier", build_release(RELEASE_1_4) + "/larder"), ("later", current)):
@@ -252,6 +264,7 @@ class Files(ServerTest):
             store.run_larder("key", "add", name)
             self.assertLess(set(lines), set(mirror.read_text().splitlines()))
         self.assertIn("Members:   ann\n", store.run_larder("key", "group", "show", "staff").output)
+        # The server would have saved a mirror under such a name if the store had refused a part of it.
         self.assertEqual(list(mirror.parent.glob("*.refused-*")), [])
 
     def test_an_own_file_names_the_groups_of_its_users(self):
@@ -296,4 +309,5 @@ class SeveralShards(GroupTest, ShardsTest):
                  lambda: b"understands groups" in self.post_accounts("?group", **addition).body)
         self.assertIn("a release after 1.4.0", self.run_key("add bob --group staff", exit_status=1).stderr)
         self.assert_statuses([endpoint_of(second, account=("ann", SECRET))], 403, 403)
+        # A member can still be removed.
         self.run_key("group remove staff ann")

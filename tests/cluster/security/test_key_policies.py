@@ -1,4 +1,9 @@
-"""Access keys with named policies, and service accounts: on every path, and with an earlier release."""
+"""Access keys with named policies, and service accounts: on every path, and with an earlier release.
+
+furnish() creates the user "ann", whose policies allow her folder /home/ann/, except for hidden/ in it. A
+service account is an access key that has the permissions of its --parent. Session.of() returns a temporary
+access key. All users have the secret key SECRET.
+"""
 import hmac
 import json
 
@@ -16,6 +21,8 @@ from supervised import ServerTest
 from waiting import wait_for
 
 ARN, SECRET = "arn:aws:s3:::", "the-secret-of-all"
+BEFORE_POLICIES = "48906a19"  # This commit has no named policies.
+OVERSIZED = 20481  # A policy may have 20 KiB.
 HOME = policy(statement("s3:*", ARN + "home/${aws:username}/*"),
               statement("s3:ListBucket", ARN + "home",
                         Condition={"StringLike": {"s3:prefix": "${aws:username}/*"}}))
@@ -23,6 +30,7 @@ HIDDEN = policy(statement("s3:*", ARN + "home/*/hidden/*", "Deny"))
 
 
 def post_form(s3, user, name):
+    """Uploads `name` to the bucket "home" with a signed HTML form."""
     rules = b64(json.dumps({"expiration": "2100-01-01T00:00:00Z",
                             "conditions": [{"bucket": "home"}, {"key": name}]}).encode())
     fields = {"key": name, "AWSAccessKeyId": user, "policy": rules,
@@ -54,6 +62,7 @@ class PolicyTest:
                                  basic(":".join(ROOT))), status)
 
     def native(self, user, method, path):
+        """Sends a request to larder's own API instead of S3. A PUT with ?from= copies an object."""
         body = None if method != "PUT" else b"" if "?from=" in path else b"value"
         return fetch(method, self.master.url + path, body, basic(f"{user}:{SECRET}"))
 
@@ -68,6 +77,8 @@ class PolicyTest:
         self.ann = self.add_user("ann", "--policy", "home,hidden")
 
     def check_everywhere(self, masters):
+        """Checks that each master obeys an edit of the policy "home", which first allows ann's folder, and
+        then allows nothing. A master may redirect a native PUT to the master that is responsible."""
         self.add_user("job", "--parent", "ann")
         for document, status in ((HOME, 200), (HIDDEN, 403)):
             self.run_key("policy", "set", "home", "-", data=document)
@@ -117,6 +128,7 @@ class OneMaster(PolicyTest, S3Test):
             self.expect(ann.get(path), 403)
         for path in ("/home/?list", "/home/?watch", "/home/bob/a?record", "/home/ann?list"):
             self.expect(self.native("ann", "GET", path), 403)
+        # A user named "*" does not turn ${aws:username} into a wildcard.
         self.expect(self.add_user("*", "--policy", "home").get("/home/ann/a"), 403)
         self.expect(self.add_user("new", "--policy", "none").get("/home/ann/a"), 403)
 
@@ -139,9 +151,13 @@ class OneMaster(PolicyTest, S3Test):
         for user, path, status in (("writer", "/fourth/a", 403), ("writer", "/third/a", 201),
                                    ("full", "/fourth/a", 201), ("writer", "/fourth/b", 201)):
             self.expect(self.native(user, "PUT", path), status)
+
+        # A prefix with a NUL byte is not reported as writable.
         self.assertIn(b'"write":false', self.native("ann", "GET", "/admin/account?prefix=%00home/").body)
 
     def test_the_two_dialects(self):
+        """A policy's dialect says whether it has MinIO's meaning, or AWS's meaning, which is larder's
+        default."""
         self.start_store()
         document = policy(statement(["s3:ListBucket", "s3:GetObject", "s3:PutObject"], ARN + "home/*"),
                           {"Effect": "Allow", "Action": "admin:*"})
@@ -163,7 +179,7 @@ class OneMaster(PolicyTest, S3Test):
 
         # An invalid document is refused both by a check and by an update.
         self.post_accounts(action="check", document=document)
-        for bad in ("", "{", policy(statement("s3:GetObjekt", "*")), HOME.ljust(20481),
+        for bad in ("", "{", policy(statement("s3:GetObjekt", "*")), HOME.ljust(OVERSIZED),
                     policy(statement("s3:*", ARN + "${ldap:user}/*", "Deny"))):
             self.post_accounts(400, action="check", document=bad, dialect="minio")
             self.post_accounts(400, action="update", policy="home", document=bad)
@@ -261,10 +277,10 @@ class OneMaster(PolicyTest, S3Test):
             self.assertRegex(self.run_key("list").stdout, r"eve .*policies: home\)")
 
     def test_an_earlier_release_refuses_and_preserves_the_keys(self):
-        earlier = build_release("48906a19")
+        earlier = build_release(BEFORE_POLICIES)
         cluster = self.start_store()
-        job, plain = self.add_user("job", "--parent", "ann", "--expires",
-                                   "2999-01-01"), self.add_user("plain")
+        job, plain = (self.add_user("job", "--parent", "ann", "--expires", "2999-01-01"),
+                      self.add_user("plain"))
         refused = self.ann, job, Session.of(self.ann), self.add_user("off", "--status", "disabled")
         before = self.run_key("list", "--json").stdout, self.run_key("policy", "list", "--json").stdout
         self.assertIn("ann", self.run_key("list", programs=earlier).stdout)
@@ -292,6 +308,9 @@ class OneMaster(PolicyTest, S3Test):
 
 
 class Mirror(ServerTest):
+    """The mirror is the credentials file to which `larder server` copies the stored access keys. An edit of
+    that file is a request to change them."""
+
     def test_policies_pass_through_the_mirror(self):
         store = self.local_machine()
         (store / "secret").write_text("a cluster secret that is long enough\n")
@@ -310,12 +329,13 @@ class Mirror(ServerTest):
 
         # An earlier release does remove it, and the store then removes the service account too.
         run_larder("key", "add", "bob", "--policy", "home", "--file", mirror)
-        run_larder("key", "remove", "ann", "--file", mirror, programs=build_release("48906a19"))
+        run_larder("key", "remove", "ann", "--file", mirror, programs=build_release(BEFORE_POLICIES))
         wait_for("the service account follows its parent", lambda: "\njob " not in mirror.read_text(),
                  ignoring=OSError)
         listed = store.run_larder("key", "list", "--json").json()
         self.assertEqual({key["access_key"]: key.get("policies") for key in listed},
                          {"admin": None, "bob": ["home"]})
+        # The server would have saved a mirror under such a name if the store had refused a part of it.
         self.assertEqual(list(mirror.parent.glob("*.refused-*")), [])
 
 
@@ -333,5 +353,7 @@ class SeveralShards(PolicyTest, ShardsTest):
         store = self.new_store(Guarded, **self.options())
         self.furnish(store.join([*store.master_options, "--s3", str(free_port())]))
         self.check_everywhere([self.master])
+
+        # The first shard also has the last edit, which left "job" without access.
         self.master = store.master
         self.expect(self.native("job", "GET", "/home/ann/?list"), 403)

@@ -9,7 +9,10 @@ from timing import has_speed_limit, speed_limit
 
 
 def export(count):
-    """Most entries have permissions, because the store has no space for 5,000 users with policies."""
+    """Returns a file for `larder key import` with `count` access keys, and with policies for some of them.
+
+    A tenth are users with a policy, and a tenth are their service accounts. The others have plain
+    permissions, because the store has no space for 5,000 users with policies."""
     document = '{"Statement":{"Effect":"Allow","Action":"s3:GetObject","Resource":"arn:aws:s3:::*"}}'
     lines = [f"policy#p{number} unused download #+iam document={document}" for number in range(count // 50)]
     lines += [f"u{number} secret download #+iam policies=p{number // 5}" for number in range(count // 10)]
@@ -49,6 +52,7 @@ class ManyKeys(ServerTest):
             edits.result()
         used = cpu_seconds(store) - before
 
+        # The edits add one access key and remove one. The extra one is root.
         self.assertEqual(len(store.admin("accounts")["accounts"]), count + 1)
         store.stop()
         return used, max(waits)
@@ -58,5 +62,6 @@ class ManyKeys(ServerTest):
         few, _ = self.measure(1250)
         many, wait = self.measure(5000)
 
+        # Linear growth would give a factor of 4, and quadratic growth a factor of 16.
         speed_limit("growth of the master's CPU time", many / few, 8)
         speed_limit("longest read during the edits, in seconds", wait, 0.5)

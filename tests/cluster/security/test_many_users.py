@@ -1,4 +1,8 @@
-"""Reports and edits with 5,000 access keys and 1,000 buckets."""
+"""Reports and edits with 5,000 access keys and 1,000 buckets.
+
+All users share the policy "shared". A POST to /admin/accounts?access changes nothing. It reports what an
+access key can do, or the gain of an edit, which is the access that users would get from that edit.
+"""
 import concurrent.futures
 import json
 import time
@@ -11,11 +15,13 @@ from timing import has_speed_limit, speed_limit
 
 USERS, BUCKETS, ROOT, ARN = 5000, 1000, ("root", "root-secret"), "arn:aws:s3:::"
 SECRET = Secret().options
+# "download /admin/policy" grants nothing itself. It is how a credentials file writes a user with policies.
 LINES = "root root-secret keys\n" + "".join(
     f"u{number} secret download /admin/policy #+iam policies=shared\n" for number in range(USERS))
 
 
 def edit(resources):
+    """Returns a request that makes the shared policy allow reading these resources."""
     document = policy(statement("s3:GetObject", [ARN + resource for resource in resources]))
     return {"action": "update", "policy": "shared", "document": document}
 
@@ -49,6 +55,7 @@ class ManyUsers(ClusterTest):
             self.expect(root.put("/" + bucket, hidden.encode(), policy=""), 204)
         self.timed_post("an edit", "", edit(["bucket0/*"]))
 
+        # `count` is the number of rows in the report. One row covers a resource that matches every bucket.
         for what, resources, count in (("all buckets", ["*"], 1),
                                        ("a folder per user", ["*/${aws:username}/*"], 1),
                                        ("500 buckets", [bucket + "/*" for bucket in buckets[500:]], 500),
@@ -58,4 +65,5 @@ class ManyUsers(ClusterTest):
             self.assertEqual([gain["users"] for gain in report["buckets"]], [USERS] * count)
 
         report = self.timed_post("one access key", "?access", {"name": "u7", "buckets": buckets})
+        # Only bucket0 is readable, except for hidden/. The additional row stands for all other buckets.
         self.assertEqual([row["read"] for row in report["buckets"]], ["partly"] + ["no"] * BUCKETS)

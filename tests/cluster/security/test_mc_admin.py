@@ -1,4 +1,8 @@
-"""MinIO's admin API on one master, through a follower, and with shards. test_mc uses the real mc."""
+"""MinIO's admin API on one master, through a follower, and with shards. test_mc uses the real mc.
+
+call() sends a command of that API. As mc does, it encrypts a dictionary with the caller's secret key, and
+decrypt() opens a response. ROOT has the permission "keys", which manages access keys. ADMIN has only "admin".
+"""
 import json
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
@@ -18,6 +22,8 @@ ATTACH, INVALID = "idp/builtin/policy/attach", "XMinioAdminInvalidArgument"
 
 
 def membership(*users, **more):
+    """Returns the arguments of call() that add these users to the group "staff", which is created if
+    necessary. With isRemove=True, they leave it instead."""
     return "PUT", "update-group-members", json.dumps({"group": "staff", "members": users, **more}).encode()
 
 
@@ -27,6 +33,7 @@ class AdminTest(S3Test):
         return {"volumes": 1, "master_options": ["--credentials", file, *secret], "volume_options": secret}
 
     def admin(self, *request, **query):
+        """Sends a command as root, checks that it succeeds, and returns the response's body."""
         return self.expect(call(self.s3, *request, **query), 200, 204).body
 
     def assert_read_status(self, client, path, status):
@@ -75,6 +82,7 @@ class AdminTest(S3Test):
             self.assert_read_status(service, key, status)
         self.admin(*membership("ann"))
         self.admin("PUT", "set-group-status", group="staff", status="disabled")
+        # Adding a member does not enable the group, whatever the request says.
         self.admin(*membership("ann", groupStatus="enabled"))
         self.assert_read_status(service, key, 403)
         self.admin(*membership("ann", isRemove=True))
@@ -91,6 +99,7 @@ class OneMaster(AdminTest):
                                   "--access-log-dir", self.log, account=ROOT, **options)
 
     def test_changes_take_effect_and_are_logged(self):
+        # An object with the path of an admin command must not interfere with that command.
         self.ok(self.s3.put("/minio"))
         self.ok(self.s3.put(PATH + "list-users", b"an object"))
         self.provision(self.cluster.master)
@@ -113,6 +122,7 @@ class OneMaster(AdminTest):
             self.expect(call(client, *membership("ann")), 403)
             self.expect(call(client, "PUT", "add-service-account", b"never decrypted"), 403)
         await_line(self.log, "", access_key="ann", operation="ListUsers", status=403)
+        # Even root cannot use a presigned URL for this API.
         self.expect(call(self.s3, "GET", "list-users", expires=600), 501)
 
         # A session of root does not inherit the permission.
@@ -126,11 +136,14 @@ class OneMaster(AdminTest):
 
     def test_bad_requests_change_nothing(self):
         user = json.dumps(NEW_USER).encode()
+        # The bodies are empty, unencrypted, encrypted with the wrong key, and truncated. The last two have a
+        # policy, which is not accepted here, and a secret key that would add a line to a credentials file.
         for body in (b"", user, encrypt("another-secret", user), encrypt(ROOT[1], user)[:-1],
                      {**NEW_USER, "policy": "readonly"}, {"secretKey": "password admin\nx y"}):
             self.refused(call(self.s3, "PUT", "add-user", body, accessKey="ann"), 400, INVALID)
         self.refused(call(self.s3, "PUT", "add-user", bytes(65537), accessKey="ann"), 400,
-                     "MaxMessageLengthExceeded")
+                     "MaxMessageLengthExceeded")  # The limit is 64 KiB.
+        # These names are invalid or reserved, or belong to the credentials file.
         for name in ("", "anonymous", "Anonymous", "policy#readonly", "two words", "operator"):
             self.expect(call(self.s3, "PUT", "add-user", NEW_USER, accessKey=name), 400, 403)
         for body in (b"", b'{"quota":-1}', b'{"rate":1}', b'{"quota":1,"quotatype":"fifo"}'):
@@ -143,6 +156,7 @@ class OneMaster(AdminTest):
         self.admin("PUT", "add-user", NEW_USER, accessKey="ann")
         self.admin(*membership())
 
+        # Malformed requests get 400, and unknown users get 404. "root" cannot be a member.
         for request, status in ((membership("ann", isRemove="true"), 400), (membership("ann", 1), 400),
                                 (membership(members="ann"), 400), (membership(group=""), 400),
                                 (membership("ann", group="two words"), 400), (membership("ann", "root"), 403),
@@ -152,7 +166,8 @@ class OneMaster(AdminTest):
         both = {"user": "ann", "group": "staff", "policies": ["readonly"]}
         self.expect(call(self.s3, "POST", ATTACH, both), 400)
 
-        # A policy's name cannot be used to overwrite or remove the group.
+        # A policy's name cannot be used to overwrite or remove the group, although the store keeps the
+        # policy NAME as "policy#NAME", and the group as "policy#group#staff".
         document = json.dumps(policy(("Allow", "*", "*"))).encode()
         self.expect(call(self.s3, "PUT", "add-canned-policy", document, name="group#staff"), 400)
         self.admin("DELETE", "remove-canned-policy", name="group#staff")

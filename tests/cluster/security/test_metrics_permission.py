@@ -1,4 +1,8 @@
-"""The metrics permission allows nothing else, and earlier releases can share a store with it."""
+"""The metrics permission allows nothing else, and earlier releases can share a store with it.
+
+So that earlier releases can read it, larder stores the permission as the prefix /admin/metrics, under which
+no object can exist.
+"""
 
 from access import basic, file_with
 from command_runner import FAILURE, run_larder
@@ -6,6 +10,10 @@ from harness import ClusterTest, build_release, fetch
 from supervised import ServerTest
 from waiting import wait_for
 
+BEFORE_METRICS = "86706ca"  # This commit does not have the permission.
+
+# A line is "NAME SECRET PERMISSIONS [PREFIX]". "marked" has the stored form of the permission, whereas the
+# "metrics" of "folder" is only a prefix.
 LINES = """root pw admin
 scraper pw Metrics
 marked pw download /admin/metrics
@@ -24,6 +32,7 @@ def status(url, user, method, path):
 
 
 def allowed(url, user):
+    """Returns those of REQUESTS that are not refused with 403."""
     return [request for request in REQUESTS if status(url, user, *request) != 403]
 
 
@@ -43,6 +52,7 @@ class CredentialsFile(ClusterTest):
         for user in ("scraper:pw", "marked:pw"):
             self.assertEqual(allowed(cluster.url, user), [])
             self.assertNotIn(b"photos", cluster.request("GET", "/admin/buckets/", None, basic(user)).body)
+        # "both" gets only the three reads of its bucket.
         self.assertEqual(allowed(cluster.url, "both:pw"), [*REQUESTS[:2], REQUESTS[-1]])
 
         # `larder key` does not turn it into access to objects without an explicit prefix.
@@ -76,7 +86,7 @@ class StoredKeys(ServerTest):
 
         # An earlier release cannot store the permission.
         store = self.local_machine()
-        current, earlier = store.program, build_release("86706ca") + "/larder"
+        current, earlier = store.program, build_release(BEFORE_METRICS) + "/larder"
         store.program = earlier
         (store / "secret").write_text("a cluster secret that is long enough\n")
         store.start("a", "--secret", "secret")
@@ -96,11 +106,13 @@ class StoredKeys(ServerTest):
         self.assertIn("--prefix /",
                       store.run_larder("key", "add", "scraper", "--update", "--permissions", "read",
                                        exit_status=1).output)
+        # The permission "ciphertext" includes "read".
         backup = add("backup", "--permissions", "ciphertext,metrics", "--bucket", "photos")
         keys = listed()
         self.assertEqual(keys["backup"], (["read", "ciphertext", "metrics"], ["/photos/"]))
         self.assertEqual((keys["scraper"], keys["both"]), ((["metrics"], []), (["read", "metrics"], ["/"])))
-        self.assertIn("scraper", store.run_larder("key", "list", programs=build_release("86706ca")).stdout)
+        self.assertIn("scraper",
+                      store.run_larder("key", "list", programs=build_release(BEFORE_METRICS)).stdout)
 
         # The earlier release grants nothing for the permission, and keeps it through a rotation.
         restart(earlier)

@@ -1,4 +1,10 @@
-"""`larder server` stores the access keys, and keeps each machine's credentials file as their mirror."""
+"""`larder server` stores the access keys, and keeps each machine's credentials file as their mirror.
+
+The mirror is security/credentials. Its last line, "#revision=...", says from which state of the store it was
+written, and whatever differs from that state is an edit. `larder reload` applies an edit at once. A new store
+with a cluster secret creates the access key "admin". Within racing(), a start does not wait for the store to
+catch up.
+"""
 import re
 import shutil
 from unittest.mock import patch
@@ -11,6 +17,7 @@ from timing import racing
 from waiting import wait_for
 
 SECRET = "a cluster secret that is long enough\n"
+BEFORE_STORED_KEYS = "d51e1cb"  # This commit keeps the access keys only in the credentials file.
 
 
 class MirrorTest(ServerTest):
@@ -34,9 +41,12 @@ class MirrorTest(ServerTest):
         return [account["access_key"] for account in store.run_larder("key", "list", "--json").json()]
 
     def status(self, store, user):
+        """Returns 200 if the store accepts NAME:SECRET, 403 if it refuses it, and 503 if it cannot tell
+        yet."""
         return fetch("GET", store.url + "/admin/account", None, basic(user)).status
 
     def replace(self, path, text):
+        """Replaces the file atomically, so that the server never reads a part of it."""
         path.with_name("edited").write_text(text)
         path.with_name("edited").rename(path)
 
@@ -117,6 +127,7 @@ class OneMachine(MirrorTest):
         store.run_larder("restore", store / "backup", "--db", store / "a/index")
         with racing():  # The removed access key must not work even for a moment.
             store.start("a")
+        # Until the restored index is repaired, the master accepts only the access keys in the mirror.
         self.assertEqual([self.status(store, user) for user in (newer, offline, gone)], [200, 200, 503])
 
         # A key can be revoked although no object can be written.
@@ -136,6 +147,7 @@ class OneMachine(MirrorTest):
         conf.write_text(conf.read_text().replace(local, f"{local},{other}"))
 
         # The stopped store's file is edited only if LARDER_MASTER names no master of another store.
+        # Removing or appending a digit gives such a master, whose address is similar.
         for masters, exit_status in ((local, 0), (f"{other},{local}", 0), (local[:-1], 2),
                                      (f"{local},{other}1", 2)):
             run_larder("key", "list", variables={"LARDER_STORE": store / "a", "LARDER_MASTER": masters},
@@ -164,6 +176,7 @@ class OneMachine(MirrorTest):
             with racing():  # The access keys must work before they are encrypted again.
                 store.start("a")
             self.assertEqual([self.status(store, user) for user in users], [200, 403, 200])
+            # This file keeps the old secret until the access keys are encrypted with the new one.
             previous = store / "a/security/previous-secret"
             wait_for("the old secret is gone",
                      lambda previous=previous: previous.read_text() == (store / "secret").read_text(),
@@ -175,7 +188,7 @@ class OneMachine(MirrorTest):
 
     def test_an_upgrade_and_the_way_back(self):
         def start_earlier(*args):
-            with patch.object(store, "program", build_release("d51e1cb") + "/larder"):
+            with patch.object(store, "program", build_release(BEFORE_STORED_KEYS) + "/larder"):
                 store.start("a", *args)
 
         store = self.local_machine()
