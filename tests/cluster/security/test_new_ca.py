@@ -1,4 +1,13 @@
-"""A cluster secret can replace the CA, and no old token, machine or disk brings the old CA back."""
+"""A cluster secret can replace the CA, and no old token, machine or disk brings the old CA back.
+
+The store has its own CA for TLS. A new cluster secret that begins with "larder-new-ca:" replaces that CA.
+write_secret() writes a random secret with that prefix to each machine's file "secret", or an ordinary secret
+if prefix="". `larder server` remembers options such as --secret from one start to the next.
+
+A token is the file with which a machine joins, and contains the cluster secret and the CA's key. in_force()
+returns the secrets that a machine uses. "a" and "b" are disks. The last argument of assert_refused() is the
+exit status.
+"""
 import shutil
 import signal
 
@@ -26,7 +35,8 @@ class OneMachine(ServerTest):
         self.assertIn("does not replace the CA", store.restart("a", "b", *SECRET))
         self.assertEqual(ca_key(store), old)
 
-        # The disk that had the secrets is the one that is lost.
+        # The prefix cannot be put before the leaked secret. With a random secret, it replaces the CA even
+        # though disk "a", which had the secrets, is lost.
         store.stop()
         (store / "secret").write_text("larder-new-ca:" + leaked)
         self.assert_refused(store, ["a", "b"], "a former secret follows", 2)
@@ -54,10 +64,12 @@ class OneMachine(ServerTest):
         store.options += ["a", "--tls", "--secrets-dir", "keys", "--setup-only", *SECRET]
         write_secret(store, prefix="")
         store.run()
+        # The directory with the first CA is gone when the new secret arrives.
         (store / "keys").rename(store / "old")
         write_secret(store)
         self.assertIn("has replaced the store's CA", store.run())
 
+        # The old CA cannot return, either through the TLS options or in a copy of its directory.
         own = ["--tls-cert", "old/security/server.pem", "--tls-ca", "old/security/ca.pem"]
         self.assertIn("has the CA that the new cluster secret revokes", store.run(*own, status=1))
         write_secret(store, prefix="")
@@ -94,12 +106,14 @@ class SeveralMachines(FailoverTest):
         # When the disk returns, the old CA's key is removed from it.
         (second / "away").rename(second / "a")
         self.assertIn("has revoked its secrets", second.start("a", "b", "--token", "token"))
+        # The second line of the PEM text is the beginning of the key itself.
         self.assertFalse([path for path in private_files(second / "a", second / "b")
                           if old.splitlines()[1] in path.read_text()])
 
         # A machine that joins later has never had the old secrets, and refuses them too.
         self.join(late, first)
         self.assertIn("has revoked its secrets", late.restart("a", "--token", second / "token"))
+        # All machines have the same CA, and it is not the old one.
         self.assertEqual({ca_key(second), ca_key(late)}, {ca_key(first)} - {old})
         self.assert_serves(first)
 
@@ -110,10 +124,12 @@ class SeveralMachines(FailoverTest):
         first.stop()
         second.stop()
         old, account = ca_key(first), first.account()
+        # Only the second machine is given the new secret. The first gets it from the second's token.
         write_secret(second)
         second.run("a", *SECRET, "--setup-only")
         second.launch("a")
         self.join(first, second)
+        # account() reads the mirror, the file to which the server copies the stored access keys.
         wait_for("the mirror is back", lambda: first.account() == account, ignoring=OSError)
         self.assertEqual({ca_key(second)}, {ca_key(first)} - {old})
 

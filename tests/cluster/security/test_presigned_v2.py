@@ -1,4 +1,9 @@
-"""A presigned URL of Signature Version 2 allows only what it was signed for."""
+"""A presigned URL of Signature Version 2 allows only what it was signed for.
+
+A selector is a query parameter that chooses another operation, such as ?acl. An override is a parameter that
+sets a header of the response. Each test has a bucket with object lock, and hold() and put() act on its
+`object_key`.
+"""
 import hmac
 import time
 from urllib.parse import quote
@@ -32,6 +37,7 @@ class PresignedTest(LockTest):
         self.denied(self.send("PUT", self.object_key, "", "legal-hold", off))
         retention = "<Retention><Mode>COMPLIANCE</Mode><RetainUntilDate>%s</RetainUntilDate></Retention>"
         self.denied(self.send("PUT", self.object_key, "", "retention", (retention % LATE).encode()))
+        # The object has no retention mode or date, and still has its legal hold.
         self.assertEqual(self.lock_of(self.object_key), (None, None, "ON"))
 
         # No other selector can be appended either, but a signed selector works.
@@ -50,8 +56,13 @@ class PresignedTest(LockTest):
         self.ok(self.s3.put(self.object_key, b"newer"))
         signed = "response-content-disposition=inline&versionId=" + old
         self.assertEqual(self.ok(self.send("GET", self.object_key, signed, signed)).body, b"value")
+
+        # Version 2 signs "&" and "%26" alike. Hiding versionId in the override would thus keep the signature
+        # valid, and return the newer version.
         for hidden in ("%26versionId=", "%26versionId%3d"):
             self.expect(self.send("GET", self.object_key, signed, signed.replace("&versionId=", hidden)), 400)
+
+        # An ordinary file name may still contain "&".
         for name in ("Q&A.txt", "terms&policy", "all&versions.txt"):
             signed = "response-content-disposition=attachment;filename=" + name
             response = self.ok(self.send("GET", self.object_key, signed, signed.replace("&", "%26")))

@@ -7,6 +7,8 @@ from sessions import policy, statement
 from supervised import Endpoint, ServerTest
 from waiting import wait_for
 
+# The manual's commands append each line of the file SAVED to the store's credentials file, except for
+# comments, the root access key, and names that the store already has.
 APPEND = ["file=/mnt/disk1/larder/security/credentials",
           "lines=$(awk 'FILENAME == ARGV[1] {have[$1]; next}",
           "    !/^#/ && !/ #root-user$/ && !($1 in have)' $file SAVED)",
@@ -42,9 +44,11 @@ class RestoredKeys(ServerTest):
                 for path in PATHS for method, body in (("GET", b""), ("PUT", b"value"))]
 
     def access(self, store):
+        """Returns the actual statuses, in the form of EXPECTED."""
         return {name: self.statuses(store, name, secret) for name, (secret, _, _) in USERS.items()}
 
     def run_on_store(self, store, lines, saved):
+        """Runs the manual's commands, with the test's paths in place of the example paths."""
         script = "\n".join(lines).replace("/mnt/disk1/larder", str(store.home))
         environment = {"PATH": BIN + ":/usr/bin:/bin", "LARDER_CONFIG_DIR": "",
                        "LARDER_STORE": str(store.home)}

@@ -1,4 +1,10 @@
-"""The removal of an access key takes effect everywhere and stays in force, or the command fails."""
+"""The removal of an access key takes effect everywhere and stays in force, or the command fails.
+
+The mirror is security/credentials, the file to which `larder server` copies the stored access keys. An edit
+of that file is a request to change them. Its last line, "#revision=...", says from which state of the store
+it was written. A new store with a cluster secret creates the access key "admin", unless it is given a root
+user.
+"""
 import os
 from unittest.mock import patch
 
@@ -11,6 +17,7 @@ from timing import racing, real_timeouts
 from waiting import wait_for
 
 MANY = "".join(f"user{number} {'s' * 40} read\n" for number in range(8000))  # The store cannot hold them.
+EARLIER_COMMIT = "86706ca"
 
 
 def mirror(machine):
@@ -18,6 +25,7 @@ def mirror(machine):
 
 
 def replace(path, text):
+    """Replaces the file atomically, so that the server never reads a part of it."""
     path.with_name("edited").write_text(text)
     path.with_name("edited").rename(path)
 
@@ -32,6 +40,7 @@ def add_key(machine, name, *options):
 
 
 def statuses(machine, *users):
+    """Returns 200 for each NAME:SECRET that the machine accepts, and 403 for the others."""
     return [fetch("GET", machine.url + "/admin/account", None, basic(user)).status for user in users]
 
 
@@ -41,6 +50,7 @@ def await_statuses(machine, expected):
 
 
 def await_mirror(machine, *names):
+    """Waits until the mirror has exactly these access keys, and its revision line."""
     def has_names():
         lines = mirror(machine).read_text().splitlines()
         return {line.split()[0].partition("=")[0] for line in lines} == {"#revision", *names}
@@ -74,6 +84,7 @@ class OneOrTwoMachines(ServerTest):
         # Removals take effect, by hand and by command, although the file cannot be stored.
         small = mirror(store).read_text()
         replace(mirror(store), without(small, "by-hand") + MANY)
+        # This is one of MANY. An edit is in force on its own machine even while it cannot be stored.
         pending = f"user7:{'s' * 40}"
         await_statuses(store, {pending: 200})
         for name in ("leaked", "user7"):
@@ -150,7 +161,7 @@ class OneOrTwoMachines(ServerTest):
                 await_statuses(first, {f"{name}:by-hand": 403, kept: 200})
                 wait_for("the mirrors agree", lambda: revision(first) == revision(second), ignoring=OSError)
 
-        earlier = build_release("86706ca") + "/larder"
+        earlier = build_release(EARLIER_COMMIT) + "/larder"
         first = self.local_machine()
         with patch.object(first, "program", earlier):
             self.start_secured(first, "a")
@@ -171,6 +182,8 @@ class OneOrTwoMachines(ServerTest):
 class ThreeMachines(FailoverTest):
     @real_timeouts
     def test_a_partition_and_a_takeover(self):
+        """In a takeover, a machine that is cut off makes itself the sole master. Here the third machine is
+        that survivor, and the first two are the far side, which in fact continues to run."""
         first, second, third = machines = self.start_cluster()
         leaked, revoked = add_key(first, "leaked"), add_key(first, "revoked")
         for machine in machines:
@@ -196,7 +209,7 @@ class ThreeMachines(FailoverTest):
         third.stop()
         third.run("a", "--sole-master", "--replicas", "1", "--setup-only")
         third.start("a")
-        lost = ("10.9.0.1:3001", "10.9.0.2:3001")
+        lost = ("10.9.0.1:3001", "10.9.0.2:3001")  # These are the volumes of the far side.
         third.run_larder("verify", "--repair", "--without", ",".join(lost), exit_status=ANY)
         for volume in lost:
             third.run_larder("remove-volume", "--lost", volume)

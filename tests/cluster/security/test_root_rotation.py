@@ -1,4 +1,8 @@
-"""A revoked root password stays revoked when a machine starts with it again."""
+"""A revoked root password stays revoked when a machine starts with it again.
+
+The variables LARDER_ROOT_USER and LARDER_ROOT_PASSWORD define the root access key at each start. Credentials
+are written as NAME:SECRET.
+"""
 
 from access import basic
 from harness import fetch
@@ -13,11 +17,13 @@ def variables(user):
 
 
 def rotate(machine):
+    """Gives root a new secret key, and returns the new credentials."""
     return "root:" + machine.run_larder("key", "add", "root", "--rotate", "--json").json()["secret_key"]
 
 
 class RootRotation(ServerTest):
     def assert_valid(self, machine, valid, *revoked):
+        """Checks that the machine accepts `valid`, and refuses all of `revoked`."""
         for user in valid, *revoked:
             self.expect(fetch("GET", machine.url + "/admin/account", None, basic(user)),
                         200 if user == valid else 403)
@@ -26,8 +32,11 @@ class RootRotation(ServerTest):
         store = self.local_machine()
         store.env, store.home = variables("root:leaked"), store / "a"
         store.run("a", "--setup-only")
+        # The store has never run, so its first start would undo a rotation. The command therefore refuses.
         self.assertIn("LARDER_ROOT_PASSWORD",
                       store.run_larder("key", "add", "root", "--rotate", exit_status=1).output)
+
+        # After a rotation in the running store, a restart ignores the old password in the variable.
         store.start("a")
         second = rotate(store)
         self.assertIn(IGNORED, store.restart("a"))
@@ -42,6 +51,7 @@ class RootRotation(ServerTest):
         # It also holds for a removal.
         store.env = variables(third)
         self.assertNotIn(IGNORED, store.restart("a"))
+        # Without --force, root can be removed only if another access key can manage the store.
         store.run_larder("key", "add", "other", "--permissions", "keys", "--import-secret", "-",
                          data=b"password")
         store.run_larder("key", "remove", "root")
@@ -49,7 +59,7 @@ class RootRotation(ServerTest):
         self.assert_valid(store, "other:password", third)
         self.assertNotIn("leaked", store.logs())
 
-    def test_a_forgotten_machine(self):
+    def test_a_machine_with_the_old_variables_does_not_revive_the_password(self):
         first, forgotten = self.local_machine(), self.local_machine()
         first.env = forgotten.env = variables("root:leaked")
         first.start("a")

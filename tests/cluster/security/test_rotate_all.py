@@ -1,4 +1,10 @@
-"""`larder key rotate-all` replaces all secret keys, survives interruptions, and the old ones stay revoked."""
+"""`larder key rotate-all` replaces all secret keys, survives interruptions, and the old ones stay revoked.
+
+The command saves the new secret keys in a file. If an earlier run has written that file, it is first renamed
+to FILE.old-N. The mirror is security/credentials, to which `larder server` copies the stored access keys. A
+ticket is the signature in the URL of a master's redirect. Within racing(), a start does not wait for the
+store to catch up.
+"""
 import os
 import pathlib
 import queue
@@ -133,6 +139,7 @@ class OneMachine(ServerTest):
         (store / "hooks").write_text(f"audit http://{store.host}:{store.port}/ a-token\n")
         store.start("a", "--credentials", "own", "--webhooks", "hooks")
 
+        # The report names the secrets that the operator must replace by hand.
         report = store.run_larder("key", "rotate-all", store / "keys", "--json").json()
         self.assertEqual(report, {
             "file": str(store / "keys"), "rotated": 1,
@@ -140,6 +147,7 @@ class OneMachine(ServerTest):
                           {"secret": "webhook_tokens", "name": "audit"}, {"secret": "offsite_credentials"}],
             "access_keys": store.run_larder("key", "list", "--json").json()})
 
+        # The operator's unchanged file does not bring its old secret key back.
         with racing():
             store.restart("a")
         self.assertEqual(statuses(store, ["owner:old-secret", *saved(store / "keys")]), [403, 200])
@@ -151,6 +159,7 @@ class OneMachine(ServerTest):
         store.stop()
         shutil.rmtree(store / "a/security")
 
+        # Nothing can decrypt the stored access keys now, so they are discarded. The objects stay.
         with racing():
             store.start("a")
             store.run_larder("key", "discard", "--force")
@@ -177,6 +186,7 @@ class SeparateMasters:
                                         "--json"))
 
     def watch(self, server, user):
+        """Opens a stream of the store's change events, as that user."""
         request = urllib.request.Request(server.url + "/?watch", headers=basic(user))
         stream = urllib.request.urlopen(request, timeout=60 * SLOW)
         self.addCleanup(stream.close)
@@ -193,6 +203,7 @@ class TwoMasters(SeparateMasters, MastersTest):
 
     def test_tickets_sessions_watches_and_delayed_requests_end(self):
         def redirect(user, method, path, body):
+            """Returns the arguments of fetch() that follow the follower's redirect, with its ticket."""
             response = self.expect(fetch(method, follower.url + path, body, basic(user), follow=False), 307)
             return method, response.headers["location"], body
 
@@ -255,7 +266,8 @@ class TwoShards(SeparateMasters, ShardsTest):
         first = saved(file)
         self.assertEqual(statuses(store.master, [caller, *first]), [403, 200])
 
-        # A run that is killed after its rename leaves only the renamed file.
+        # A run that is killed after its rename leaves only the renamed file. The next run finds the
+        # caller's current secret key there, and succeeds although its first request is lost.
         relay.lose_request(ROTATE)
         file.rename(file.with_name("keys.old-1"))
         rotate("--json")
@@ -266,6 +278,7 @@ class TwoShards(SeparateMasters, ShardsTest):
         report = rotate("--json").json()
         self.assertEqual(report["unchanged"],
                          [{"secret": "secret_key", "name": ROOT[0]}, {"secret": "offsite_credentials"}])
+        # The caller's three former secret keys are revoked, and so is the first one of "late".
         self.assertEqual(statuses(store.master, old + saved(file)), [403] * 4 + [200] * 2)
         self.assertEqual([saved(file.with_name(f"keys.old-{n}"))[0] for n in (1, 2)], old[1:3])
 
@@ -275,6 +288,7 @@ class TwoShards(SeparateMasters, ShardsTest):
             old = saved(file)
             watches = [self.watch(shard, old[0]) for shard in store.shards]
             said = self.key_command(through.url, caller, "rotate-all", file).stdout
+            # Root is not rotated, because the master's own credentials file defines it.
             self.assertIn("Rotated 2 access keys, but NOT the 1 in", said)
             self.expect(fetch("PUT", f"{through.url}/{through.name}", b"a", basic(saved(file)[0]),
                               follow=True), 201)
@@ -285,6 +299,7 @@ class TwoShards(SeparateMasters, ShardsTest):
 
         # A full disk leaves the secret keys in force only in a renamed file.
         in_force = saved(file)
+        # A file size limit of 0 makes every write to a file fail.
         full_disk = ["sh", "-c", 'trap "" XFSZ; ulimit -f 0; exec "$@"', "sh"]
         self.assertIn(f"{file}.old-*", rotate(prefix=full_disk, exit_status=1).stderr)
         self.assertIn(in_force, map(saved, file.parent.glob("keys.old-*")))
@@ -307,6 +322,7 @@ class Release16(ServerTest):
         store.start("a", env=ROOT_KEY)
 
         # A new cluster secret makes the store demand a rotation.
+        # Its prefix, "larder-new-ca:", says that the old secrets have leaked.
         write_secret(store)
         restart_with(LARDER)
         old = [OLD_ROOT, add_key(store, "app")]
@@ -343,6 +359,8 @@ class Release14(SeparateMasters, MastersTest, ShardsTest):
         return saved(pathlib.Path(file))[0]
 
     def check_redirect(self, server, key, old, new):
+        """Checks that the server accepts only `new`, and that the ticket in its redirect works at the other
+        master."""
         def is_stored():
             response = fetch("PUT", server.url + key, b"a", basic(new), follow=False)
             return response.status == 307 and fetch("PUT", response.headers["location"], b"a").status == 201
@@ -362,6 +380,7 @@ class Release14(SeparateMasters, MastersTest, ShardsTest):
 
         # As the leader, it makes a rotation fail and leaves the secret keys as they were.
         current.stop()
+        # A follower would redirect the DELETE, whereas the leader reports the missing key.
         wait_for("the earlier release leads",
                  lambda: fetch("DELETE", released.url + "/k", None, basic(new), follow=False).status == 404)
         self.add_key(released, "other")

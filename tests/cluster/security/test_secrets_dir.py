@@ -1,4 +1,13 @@
-"""--secrets-dir keeps a machine's secrets off its data disks, and notices when they are lost."""
+"""--secrets-dir keeps a machine's secrets off its data disks, and notices when they are lost.
+
+"a" and "b" are the data disks. Without the option, the secrets are in a/security, with a copy in
+b/security-copy. `larder server` remembers the option, and an empty value unsets it. The mirror is the
+credentials file among the secrets, to which the server copies the stored access keys. account() reads it.
+
+in_force() returns the secrets that a machine uses, and private_files() lists the secret files in directories.
+write_secret() writes a new cluster secret to the file "secret". That secret also replaces the CA, unless
+prefix="". The last argument of assert_refused() is the exit status.
+"""
 import shutil
 
 from harness import build_release
@@ -6,11 +15,14 @@ from store_secrets import ROOT, VARIABLES, in_force, private_files, write_secret
 from supervised import LARDER, ServerTest, objects, snapshot, wipe
 from waiting import wait_for
 
+# The server saves this token in the file minio-webhooks, which is one of the secrets.
 WEBHOOK = ["MINIO_NOTIFY_WEBHOOK_ENDPOINT=http://127.0.0.1:1/", "MINIO_NOTIFY_WEBHOOK_AUTH_TOKEN=hush"]
+RELEASE_1_4 = "7081097b"
 
 
 class SecretsDir(ServerTest):
     def new_store(self, *options, program=LARDER):
+        """Returns a stopped store with two objects, and notes its secrets for assert_unchanged()."""
         store = self.local_machine()
         store.program = program
         store.start("a", "b", "--tls", *options, env=VARIABLES + WEBHOOK)
@@ -26,6 +38,7 @@ class SecretsDir(ServerTest):
 
     def test_the_secrets_move_and_return(self):
         store = self.new_store()
+        # Only disk "b" has this saved mirror, so it must be moved and not deleted. "old" is not larder's.
         (store / "b/security-copy/credentials.refused-1").write_text("unique")
         (store / "a/security/old").mkdir()
 
@@ -61,6 +74,7 @@ class SecretsDir(ServerTest):
         store = self.local_machine()
         store.start("a", "--secrets-dir", "keys")
         store.run_larder("key", "add", "owner", "--permissions", "keys")
+        # The first access key makes the server start again, with a cluster secret.
         store.await_banner(2)
         self.assertTrue((store / "keys/security/secret").exists())
         self.assertEqual(private_files(store / "a"), [])
@@ -92,12 +106,15 @@ class SecretsDir(ServerTest):
 
     def test_links_and_moves_by_hand(self):
         store = self.new_store()
+        # The operator has moved the secrets, and left a link in their place.
         (store / "keys").mkdir()
         (store / "a/security").rename(store / "keys/security")
         (store / "a/security").symlink_to("../keys/security")
         store.start("a", "b", "--secrets-dir", "keys")
         self.assert_unchanged(store)
         store.stop()
+
+        # The directory can also be renamed while the store is stopped.
         (store / "a/security").unlink()
         (store / "keys").rename(store / "moved")
         store.start("a", "b", "--secrets-dir", "moved")
@@ -105,6 +122,8 @@ class SecretsDir(ServerTest):
 
     def test_the_directory_is_lost(self):
         store = self.new_store("--secrets-dir", "keys")
+        # Without the directory, neither unsetting the option nor an ordinary new secret lets the store start.
+        # The token in the backup does.
         (store / "keys").rename(store / "backup")
         write_secret(store, prefix="")
         for options in [], ["--secrets-dir", ""], ["--secret", "secret"]:
@@ -129,6 +148,7 @@ class SecretsDir(ServerTest):
         self.assert_readable(store, self.stored)
 
     def test_a_copy_of_the_old_secret_saves_the_access_keys(self):
+        """The stored access keys are encrypted with the cluster secret."""
         store = self.new_store("--secrets-dir", "keys")
         shutil.copy(store / "keys/security/secret", store / "old-secret")
         shutil.rmtree(store / "keys")
@@ -150,7 +170,7 @@ class SecretsDir(ServerTest):
         self.assertEqual(private_files(store / "a", store / "b"), [])
 
     def test_an_upgrade_changes_nothing(self):
-        earlier = build_release("7081097b") + "/larder"
+        earlier = build_release(RELEASE_1_4) + "/larder"
         store = self.new_store(program=earlier)
         files, contents = private_files(store / "a", store / "b"), snapshot(store / "a/security")
         store.program = LARDER

@@ -1,4 +1,14 @@
-"""The stored sign-in secret, and the credentials files that have or lack its line."""
+"""The stored sign-in secret, and the credentials files that have or lack its line.
+
+The sessions of single sign-on are derived from the sign-in secret, so `larder key end-sessions` ends them by
+replacing it. The store keeps it among the access keys, as "policy#sign-in#secret". A mirror is a credentials
+file that is a copy of the stored access keys, and ends with a stamp, "#revision=NUMBER DIGEST...".
+
+serve() starts a store that trusts a mock issuer, and session() signs in with the group "readwrite". With
+GRANTS, the groups "readonly" and "readwrite" get the built-in policies of those names. abilities() returns
+"r" if a session may read the test's object, followed by "w" if it may write. ended() checks that it may do
+neither.
+"""
 import base64
 import os
 from urllib.parse import urlencode
@@ -17,6 +27,7 @@ EDIT = "typed secret-of-typed read\n#revision=1000 1"  # A stamp with a digest m
 
 
 def mirror(revision, name):
+    """Returns a mirror of that revision, with root and the access key `name`."""
     return f"{ROOT[0]} {ROOT[1]} keys\n{name} secret-of-{name} read\n#revision={revision}\n"
 
 
@@ -24,17 +35,20 @@ class SignInSecret(WebIdentityTest):
     def merge(self, content, role="mirror"):
         """Sends a file to the master, as `larder server` does, and returns the stored lines."""
         client, nonce = ConsoleClient(self.master, self.secret, self.issuer), os.urandom(12)
+        # Both bodies are a nonce of 12 bytes, the AES-GCM ciphertext and its tag, in base64.
         body = b64(nonce + b"".join(client._gcm(b"accounts request", nonce, content.encode())))
         response = self.ok(client.request("POST", f"/admin/accounts?merge={role}&sealed", body.encode()))
         box = base64.b64decode(response.body)
         return client._gcm(b"accounts response", box[:12], box[12:-TAG])[0].decode()
 
     def secret_line(self, content):
+        """Merges `content`, and returns the line of the sign-in secret. The content "#" changes nothing."""
         return wait_for("the store has a sign-in secret",
                         lambda: [line for line in self.merge(content).splitlines() if "sign-in#" in line])[0]
 
     def serve_restored(self):
-        """Starts a store whose access keys come from a mirror, and returns that mirror."""
+        """Starts a store whose access keys come from a mirror, and returns that mirror. A mirror with a
+        higher revision then replaces these access keys."""
         older = mirror(1000, "removed")
         self.security = ["--credentials", file_with(older), "--credentials-role", "mirror",
                          *self.secret.options]
@@ -45,6 +59,7 @@ class SignInSecret(WebIdentityTest):
         store = self.serve(*GRANTS, start=False)
         body = urlencode({"Action": "AssumeRoleWithWebIdentity", "WebIdentityToken": self.token()}).encode()
         store.volumes[0].start()
+        # The request arrives as soon as the master is ready, and is not repeated.
         with racing():
             store.master.start()
             store.wait_master_ready()
@@ -61,6 +76,7 @@ class SignInSecret(WebIdentityTest):
         outdated = self.secret_line(older)
         session = self.session()
         self.key("end-sessions")
+        # The newer mirror has the secret from before `end-sessions`, which must not revive the session.
         stored = self.merge(outdated + "\n" + mirror(2000, "added"))
         self.assertIn("secret-of-added", stored)
         self.assertNotIn("secret-of-removed", stored)
@@ -69,6 +85,7 @@ class SignInSecret(WebIdentityTest):
 
     def test_a_table_that_was_outdated_ends_its_sessions(self):
         older = self.serve_restored()
+        # This waits until the secret exists.
         self.secret_line(older)
         session = self.session()
         self.merge(mirror(2000, "added"))
@@ -78,17 +95,21 @@ class SignInSecret(WebIdentityTest):
         older = self.serve_restored()
         self.secret_line(older)
         self.key("end-sessions")
+        # The secret has changed since revision 1000, but an edit of that revision is still accepted.
         self.assertIn("secret-of-typed", self.merge(older.replace("#revision=1000", EDIT)))
 
     def test_no_file_uncovers_a_built_in_policy_that_sessions_have(self):
         self.serve(*GRANTS)
         session = self.session()
+        # Read-only policies replace two built-in ones. GRANTS lets sessions have only the first of them.
         for name in "readwrite", "writeonly":
             self.key("policy", "set", name, "-", data=policy(statement("s3:GetObject", "*")))
         other = "other secret-of-other read\n"
         policies = [line for line in self.merge("#").splitlines(True) if line.startswith("policy#")]
         for role in "import", "mirror":
             with self.subTest(role):
+                # The first file has both policies, and the second lacks them. Removing "readwrite" would let
+                # the session write, so only "writeonly" is removed.
                 stamp = self.merge(other + "".join(policies), "import").splitlines()[-1]
                 stored = self.merge(other + (stamp + "\n" if role == "mirror" else ""), role)
                 self.assertNotIn("policy#writeonly ", stored)
@@ -98,6 +119,7 @@ class SignInSecret(WebIdentityTest):
     def test_a_copy_of_its_line_in_the_file_keeps_no_session_alive(self):
         self.serve(*GRANTS)
         session = self.session()
+        # This replaces the file of --credentials.
         self.security[1] = file_with(f"{ROOT[0]} {ROOT[1]} keys\n{self.secret_line('#')}\n")
         self.restart(*self.issuer.options(*GRANTS))
         wait_for("the session works", lambda: session.get(self.object).status == 200)

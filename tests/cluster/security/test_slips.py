@@ -1,4 +1,8 @@
-"""A mistyped mark grants nothing, and no message repeats a secret that is typed as a file's name."""
+"""A mistyped mark grants nothing, and no message repeats a secret that is typed as a file's name.
+
+In a credentials file, the mark "#+iam" introduces the policies and groups of a line. Without the mark, they
+would be a comment, and the line's placeholder "download" would allow downloading every object.
+"""
 import tempfile
 import unittest
 
@@ -9,6 +13,7 @@ from harness import BIN, fetch, free_port
 from supervised import ServerTest
 from waiting import wait_for
 
+# The first line has an ordinary comment. The second is the group "staff", which is never an access key.
 LINES = """owner secret keys # the IAM admin
 policy#group#staff unused download {mark} policies=readonly
 ann secret download {mark} policies= groups=staff
@@ -64,6 +69,7 @@ class SecretsAsFileNames(unittest.TestCase):
             (server + sign_on, "oidc-client-secret-file"),
         ]
 
+        # These resemble a secret in hex, in base64 and in PEM. Each contains "c0ffee".
         for secret in "0123c0ffee", "/Ab+/c0ffee=", "-----BEGIN PRIVATE KEY-----\nc0ffee\n":
             for command, options in commands:
                 for option in options.split():

@@ -1,4 +1,8 @@
-"""The console's procedure in larder-sso(7), run as written. tests/clients runs those for workloads."""
+"""The console's procedure in larder-sso(7), run as written. tests/clients runs those for workloads.
+
+blocks() returns the fenced blocks of a section of that page. follow() runs its commands against the test's
+store and mock issuer, and compares their output with the page's.
+"""
 import contextlib
 import html
 import http.client
@@ -21,8 +25,10 @@ class Person(User):
         issuer.person["groups"] = [group]
         self.url, self.cookie = CONSOLE, {}
         begun = self.visit("POST", CONSOLE + "/sign-in/start", {"Origin": CONSOLE})
+        # The page refreshes to the issuer's URL, and the issuer redirects back to the console.
         self.callback = issuer.authorize(html.unescape(re.search(r"url=([^']*)'", begun)[1]))
         self.arrival = self.visit("GET", self.callback, self.cookie)
+        # The console's forms need this token. A person who was refused has none.
         found = re.search(rb"name=token value=(\w+)", self.get("/keys").body)
         self.token = found[1].decode() if found else ""
 
@@ -49,11 +55,13 @@ class Page(SsoPageTest):
         # Only the groups that the page names can sign in, and only one of them administers the store.
         self.assertIn("Single sign-on failed", Person(self.issuer, "readwrite").arrival)
         editor, admin = (Person(self.issuer, group) for group in ("photo-editors", "storage-admins"))
+        # The manual gives the redirect URI that the console really uses.
         self.assertIn("`%s`" % editor.callback.partition("?")[0], self.localize(TEXT))
         self.assertIn("photos", text_of(self.expect(editor.get("/keys"), 200)))
         self.assertLess(editor.upload("/photos/a", b"hello").status, 300)
         download = self.store.run_larder("get", "photos/a")
         self.assertEqual((download.stdout_bytes, download.stderr), (b"hello", ""))
+        # Only an administrator gets the page "Overview".
         self.assertNotIn("Overview", text_of(editor.get("/")))
         self.assertIn("Overview", text_of(admin.get("/")))
 

@@ -1,4 +1,9 @@
-"""Access keys that separately started masters store, through /admin/accounts and `larder key --master`."""
+"""Access keys that separately started masters store, through /admin/accounts and `larder key --master`.
+
+The master's credentials file defines OWNER, whose permission "keys" manages access keys, and MONITOR, which
+has only "admin". All other access keys are stored in the object /admin/s3/c/admin, encrypted with the cluster
+secret. Credentials are written as NAME:SECRET.
+"""
 import base64
 import http.client
 import json
@@ -41,6 +46,7 @@ class KeysTest:
         return name + ":" + self.run_key(master, "add", name, "--json", *options).json()["secret_key"]
 
     def status(self, master, user):
+        """Returns 200 if the user is accepted, 403 if refused, and 503 if the master cannot tell."""
         return fetch("GET", master.url + "/admin/account", None, basic(user)).status
 
     def await_status(self, master, user, status):
@@ -50,8 +56,9 @@ class KeysTest:
         return fetch("POST", master.url + "/admin/accounts", json.dumps(request).encode(), basic(OWNER))
 
     def assert_hidden(self, store, *users):
-        """Checks the volumes, indexes, backups, logs and etcd's data."""
+        """Checks that the users' secret keys are in no volume, index, backup, log or file of etcd."""
         secrets = [user.split(":")[1].encode() for user in users]
+        # The base64 of a text depends on its offset modulo 3, so there are three forms to search for.
         forms = secrets + [base64.b64encode(secret[offset:offset + 15]) for secret in secrets
                            for offset in range(3)]
         for path in pathlib.Path(store.dir).rglob("*"):
@@ -113,6 +120,8 @@ class OneMaster(KeysTest, BackupTest):
         self.assertEqual(self.status(master, rotated), 403)
 
         # Invalid requests are refused.
+        # These have an unknown member, a string for a list, a tab in the secret key, a number for a date, a
+        # space in the name, an unknown permission, and an unknown action.
         for mistake in ({"prefix": "/a/"}, {"prefixes": "/a/"}, {"secret_key": "a\tadmin"}, {"expires": 1},
                         {"access_key": "a b"}, {"permissions": ["all"]}, {"action": "grant"}):
             self.expect(self.post_accounts(master, **{"action": "add", "access_key": "new", **mistake}), 400)
@@ -124,17 +133,21 @@ class OneMaster(KeysTest, BackupTest):
         for account in (json.loads(self.expect(response, 200).body) for response in added):
             self.assertEqual(self.status(master, "{access_key}:{secret_key}".format(**account)), 200)
 
-        # The admin permission opens no way to the accounts.
+        # The admin permission opens no way to the accounts, either by an escaped path (%61 is "a"), or
+        # by the routes that write bucket settings and records.
         self.assertIn("keys permission", self.run_key(master, "list", user=MONITOR, exit_status=1).stderr)
         for method, path in (("POST", "/admin/accounts?discard"), ("PUT", "/%61dmin/accounts"),
                              ("PUT", "/admin/settings/admin?clear"), ("PUT", "/admin/settings-copies"),
                              ("PUT", "/admin/take"), ("DELETE", "/admin/stored/admin/s3/c/admin")):
             self.expect(fetch(method, master.url + path, b"{}", basic(MONITOR)), 403)
+
+        # Even OWNER cannot merge a file without encrypting it, or discard access keys that are readable.
         self.expect(fetch("POST", master.url + "/admin/accounts?merge=mirror", b"#", basic(OWNER)), 400)
         self.assertIn("are readable", self.run_key(master, "discard", "--force", exit_status=1).stderr)
 
     def test_only_the_cluster_secret_writes_records(self):
         cluster = self.start_store()
+        # These internal routes change the index. "%72" is an escaped "r".
         for path in "reconcile?begin", "reconcile", "%72econcile", "take", "findings?revival&key=/locked":
             response = fetch("POST", cluster.url + "/admin/" + path, b"{}", basic(OWNER))
             self.assertIn(b"needs the cluster secret", self.expect(response, 403).body)
@@ -159,6 +172,7 @@ class OneMaster(KeysTest, BackupTest):
         self.await_status(cluster.master, newer, 200)
         self.assertEqual(self.status(cluster.master, gone), 403)
 
+        # A rebuilt index also has the newer access key, and lacks the removed one.
         cluster.master.stop()
         shutil.rmtree(cluster.path("index"))
         cluster.run_larder("rebuild", "--db", cluster.path("index"), "--replicas", "1", "--subvolumes", "2",
@@ -170,6 +184,8 @@ class OneMaster(KeysTest, BackupTest):
     def test_a_master_without_any_account_is_not_open(self):
         cluster = self.start_store()
         os.truncate(self.file, 0)
+        # A mirror is only a copy of the stored access keys, so an empty or missing one must not open the
+        # store.
         for path in (self.file, cluster.path("missing")):
             self.restart(cluster, *cluster.master_options, "--credentials", path, "--credentials-role",
                          "mirror")
@@ -178,6 +194,8 @@ class OneMaster(KeysTest, BackupTest):
             self.assertIn(b"not received", self.expect(curl(cluster.url + "/key"), 503).body)
 
     def test_a_store_with_only_keys_follows_its_clock(self):
+        """A master distrusts a clock that has jumped, unless its store is empty. The object with the access
+        keys does not count."""
         cluster = self.start_store()
         app = self.add_key(cluster.master, "app")
         cluster.master.stop()
@@ -200,6 +218,7 @@ class OneMaster(KeysTest, BackupTest):
         self.assertEqual(self.status(cluster.master, app), 200)
 
         def change_secret():
+            """Restarts both servers with a new cluster secret, and returns its options."""
             cluster.volumes[0].stop()
             secret = Secret().options
             cluster.volumes[0].argv[cluster.volumes[0].argv.index("--secret") + 1] = secret[1]
@@ -213,6 +232,7 @@ class OneMaster(KeysTest, BackupTest):
         self.assertEqual(self.status(cluster.master, OWNER), 200)
         self.restart(cluster, *file, *second, "--previous-secret", self.secret[1])
         self.assertEqual(self.status(cluster.master, app), 200)
+        # This event says that the access keys are now encrypted with the new secret.
         wait_for_log(cluster.master, "accounts-resealed")
         self.restart(cluster, *file, *second)
         self.assertEqual(self.status(cluster.master, app), 200)
@@ -244,6 +264,7 @@ class SeveralMasters(KeysTest, MastersTest):
         waiting.close()
         self.await_status(follower, app, 403)
 
+        # An access key outlives the leader that stored it.
         kept = self.add_key(leader, "kept")
         leader.stop()
         self.await_status(follower, kept, 200)
@@ -284,9 +305,13 @@ class SeveralMasters(KeysTest, MastersTest):
         self.assertEqual(self.while_lagging(follower, publish, [("GET", follower.url + "/missing")]), [404])
 
     def test_a_follower_gives_no_ticket_to_a_removed_key(self):
+        """A ticket is the signature in the URL of a redirect, with which the leader would accept the
+        request."""
         _, leader, follower = self.two_masters()
         former = self.add_key(leader, "former", "--permissions", "keys")
         self.assertEqual(self.status(follower, former), 200)
+        # An escaped path (%61 is "a") does not lead to an admin page, even with ?stale, which lets a follower
+        # respond without catching up.
         self.expect(curl("-u", former, follower.url + "/%61dmin/keys?stale&avoid=x"), 404)
 
         def remove():

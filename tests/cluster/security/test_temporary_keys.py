@@ -1,4 +1,12 @@
-"""Temporary access keys: what STS refuses, what a session may do, and how it follows its parent."""
+"""Temporary access keys: what STS refuses, what a session may do, and how it follows its parent.
+
+ask() sends AssumeRole to the Security Token Service (STS). Session.of(parent) returns an S3 client with the
+resulting temporary access key, and but() returns a copy with one part changed. `self.s3` is root's client,
+and `expires=` makes a request presigned.
+
+A session is not stored. Its token is the base64 of "1 EXPIRES PARENT", a newline and its policy. Its secret
+key is derived from the token and the parent's secret key, which forge() does without a master.
+"""
 import base64
 import hmac
 import json
@@ -22,9 +30,12 @@ from waiting import wait_for, wait_for_log
 ARN = "arn:aws:s3:::"
 CREDENTIALS = ("%s %s keys,metrics\n%s %s read,write /home/ann/\n%s %s read\nanonymous - read /public/\n"
                % (*ROOT, *ANN, *READER))
+SECONDS_MIN, SECONDS_MAX = 900, 604800  # These are the limits of DurationSeconds.
+POLICY_BYTES_MAX, BODY_BYTES_MAX = 2048, 16384
 
 
 def post_form(session, bucket, name):
+    """Uploads `name` with an HTML form that the session has signed."""
     rules = b64(json.dumps({"expiration": "2100-01-01T00:00:00Z", "conditions": [
         {"bucket": bucket[1:]}, {"key": name}, {"x-amz-security-token": session.token}]}).encode())
     fields = {"key": name, "AWSAccessKeyId": session.key, "x-amz-security-token": session.token,
@@ -54,11 +65,11 @@ class OneMaster(SessionTest):
     def test_what_sts_refuses(self):
         cluster = self.start_store()
         s3, everything = for_sts(self.s3), statement("s3:*", "*")
-        longest = policy(everything).ljust(2048)
+        longest = policy(everything).ljust(POLICY_BYTES_MAX)
 
         # These requests are valid.
-        for good in ({"DurationSeconds": 900}, {"DurationSeconds": 604800}, {"Action": "GetSessionToken"},
-                     {"Policy": longest},
+        for good in ({"DurationSeconds": SECONDS_MIN}, {"DurationSeconds": SECONDS_MAX},
+                     {"Action": "GetSessionToken"}, {"Policy": longest},
                      {"Version": "2011-06-15", "RoleArn": "r", "RoleSessionName": "n", "ExternalId": "e",
                       "SourceIdentity": "s", "Tags.member.1.Key": "k", "TransitiveTagKeys.member.1": "k"}):
             session = Session.of(s3, **good)
@@ -69,12 +80,16 @@ class OneMaster(SessionTest):
         # Invalid parameters, policies and actions are refused.
         for seconds in (899, 604801, "", "-1", "1h", 2 ** 64 + 3600):
             self.sts_refused(ask(s3, DurationSeconds=seconds), 400, "InvalidArgument", "DurationSeconds")
+        # These parameters are unsupported or misspelled.
         for name in ("PolicyArns.member.1.arn", "SerialNumber", "TokenCode", "policy", "Policy.1"):
             self.sts_refused(ask(s3, **{name: "x"}), 400, "InvalidArgument", f"'{name}'")
+        # These are repeated, badly encoded, or have a name that needs escaping in the XML of the error.
         for more, name in ((b"Policy=a&Policy=b", "Policy"), (b"RoleArn=a&RoleArn=a", "RoleArn"),
                            (b"Policy=%zz", "Policy"), (b"Policy=a%00", "Policy"), (b"<a>\1\xff=1", "<a>")):
             self.sts_refused(s3.post("/", b"Action=AssumeRole&" + more, FORM), 400, "InvalidArgument",
                              f"'{name}'")
+        # After the empty, malformed and oversized policies come a Principal, misspelled actions and resources
+        # without an ARN, a statement without a resource, and an unknown condition key.
         for bad in ("", "{", policy(), longest + " ", policy({**everything, "Principal": "*"}),
                     policy(statement("s3:GetObjekt", "*", "Deny")),
                     policy(statement("s3:*", "bucket/*", "Deny")),
@@ -83,7 +98,7 @@ class OneMaster(SessionTest):
                     policy({"Effect": "Allow", "Action": "kms:Decrypt"}),
                     policy({**everything, "Condition": {"Bool": {"aws:Unknown": "true"}}})):
             self.sts_refused(ask(s3, Policy=bad), 400, "MalformedPolicyDocument")
-        self.sts_refused(ask(s3, RoleArn="x" * 16384), 400, "MaxMessageLengthExceeded")
+        self.sts_refused(ask(s3, RoleArn="x" * BODY_BYTES_MAX), 400, "MaxMessageLengthExceeded")
         self.sts_refused(ask(s3, Action="GetFederationToken"), 501, "NotImplemented")
 
         # The request must have a permanent access key's signature in its header, which must cover the body.
@@ -104,10 +119,12 @@ class OneMaster(SessionTest):
         self.ok(root.put("/named"))
 
         def allow(client):
+            """Sets a bucket policy that lets the client's ARN write, and returns the response."""
             arn = text(ask(client, Action="GetCallerIdentity"), "GetCallerIdentityResult/Arn")
             rule = statement("s3:PutObject", "arn:aws:s3:::named/*", Principal={"AWS": arn})
             return root.put("/named", policy(rule).encode(), policy="")
 
+        # A bucket's policy cannot name a session, but it can name a permanent access key.
         self.assertIn("temporary access key", text(self.expect(allow(Session.of(reader)), 400), "Message"))
         self.expect(reader.put("/named/a", b"v"), 403)
 
@@ -128,7 +145,7 @@ class OneMaster(SessionTest):
         self.sts_refused(ask(endpoint_of(master), Action=action), 403, "AccessDenied")
         self.sts_refused(ask(session.but(secret="wrong"), Action=action), 403, "SignatureDoesNotMatch")
 
-    def test_the_service_and_a_byte_order_mark(self):
+    def test_sts_needs_its_own_signature_and_accepts_a_byte_order_mark(self):
         self.start_store()
         with self.subTest("a signature for S3"):
             self.sts_refused(self.s3.post("/", b"Action=AssumeRole", FORM), 403, "AccessDenied", "'sts'")
@@ -174,6 +191,7 @@ class OneMaster(SessionTest):
             "s3:GetObject", "*", Condition={"StringEquals": {"s3:ExistingObjectTag/open": "yes"}})))
         self.ok(tagged.get(path))
 
+        # The index must lack the object's tags, so that the master has to ask the volume server for them.
         cluster.master.stop()
         shutil.rmtree(cluster.path("index"))
         os.truncate(*files_of(cluster, path), 0)  # The rebuild then records no metadata for it.
@@ -199,6 +217,7 @@ class OneMaster(SessionTest):
         document = policy(statement("s3:*", [bucket, bucket + "/*"], Principal={"AWS": "ann"})).encode()
         self.expect(self.s3.put(self.bucket, document, policy=""), 204)
         ann = S3(self.s3.port, ANN)
+        # Ann's session gets what the bucket's policy gives her, unless its own policy is narrower.
         self.expect(Session.of(ann).put(self.bucket, document, policy=""), 204)
         narrow = Session.of(ann, Policy=policy(statement("s3:PutObject", "*")))
         self.expect(narrow.put(self.bucket, document, policy=""), 403)
@@ -216,6 +235,7 @@ class OneMaster(SessionTest):
 
         # A wrong token gets the same advice, and the message does not reveal whether the parent exists.
         messages = set()
+        # The last two tokens name the parent "ann", who exists, and "bob", who does not.
         for token in (session.token[:7], other.token, b64(b"1 4000000000 ann\n"), b64(b"1 4000000000 bob\n")):
             bad = session.but(token=token)
             for answer in (bad.get(self.bucket), bad.get(self.bucket, expires=60),
@@ -237,6 +257,7 @@ class OneMaster(SessionTest):
         for key in ("/t/a", "/t/secret", "/u/a"):
             self.ok(self.s3.put(bucket + key, b"value"))
         self.ok(self.s3.put(bucket + "/tagged", b"value", {"x-amz-tagging": "open=yes"}))
+        # The unknown action and the parts for KMS must not make the policy invalid.
         table = policy(
             statement(["s3:GetObject*", "s3:PutObject", "s3:DeleteObject*", "s3:Unknown"],
                       [ARN + name + "/t/*", "arn:aws:kms:::key"]),
@@ -318,14 +339,18 @@ class OneMaster(SessionTest):
         self.has("/home/ann/chunks", b"value")
         self.expect(put_in_signed_chunks(ann, "/home/ann/chunks", b"other", ANN[1]), 403)
 
-    def test_changed_tokens(self):
+    def test_a_changed_token_is_refused(self):
         self.start_store()
         port, session = self.s3.port, Session.of(self.s3, Policy=policy(statement("s3:ListBucket", "*")))
+        # This is the token's content without its policy.
         unrestricted = base64.b64decode(session.token).decode().partition("{")[0]
         for bad in (session.but(token=b64(unrestricted.encode())), session.but(token="A" * 4000),
                     forge(port, ROOT[1], unrestricted + "not a policy")):
             self.expect(bad.get(self.bucket), 403)
+            # A bad token does not fall back to anonymous access.
             self.expect(bad.get("/public"), 403)
+
+        # With the parent's secret key, a well-formed token works, unless it expired in 1970.
         self.ok(forge(port, ROOT[1], unrestricted).get(self.bucket))
         self.refused(forge(port, ROOT[1], "1 1000 root\n").get(self.bucket), 400, "ExpiredToken")
 
@@ -352,7 +377,7 @@ class OneMaster(SessionTest):
 
         # Only the session of 900 seconds expires.
         clock.shift(910)
-        short.skew = long.skew = 910
+        short.skew = long.skew = 910  # The clients sign with the shifted time too.
         wait_for("the session expires", lambda: short.get(self.bucket).status != 200)
         self.refused(short.get(self.bucket), 400, "ExpiredToken")
         self.refused(short.get(self.bucket, expires=60), 400, "ExpiredToken")
@@ -403,6 +428,7 @@ class ParentTest(SessionTest):
         session = Session.of(app)
         self.run_key(first, "add", "app", "--update", "--expires", "10m")
         capped = text(self.ok(ask(app)), "*/Credentials/Expiration")
+        # A new session would last an hour, but is cut to the parent's 600 seconds.
         self.assertLess(capped, time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(time.time() + 700)))
         self.run_key(first, "add", "app", "--update", "--expires", "2s")
         wait_for("the parent expires", lambda: statuses(session, "GET") == {400}, every=0.5)
@@ -442,6 +468,7 @@ class SeveralShards(ParentTest, ShardsTest):
         store = self.new_store(Guarded, **with_endpoint(*options, volumes=1, volume_options=secret))
         store.join([*options, "--s3", str(free_port())])
         self.enter(store.master, account=ROOT)
+        # This picks one key from each shard.
         keys = {store.owner(key): key for key in (f"{self.bucket}/{number}" for number in range(30))}
         self.assertEqual(len(keys), 2)
         self.follow_parent(store.shards, list(keys.values()))

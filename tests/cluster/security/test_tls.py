@@ -15,9 +15,8 @@ from masters import Masters, MastersTest
 from waiting import wait_for, wait_for_log
 
 CA = Authority()
-TLS = CA.options()
-STORE = {"volumes": 2, "subvolumes": 1, "volume_options": TLS,
-         "master_options": TLS}
+TLS = CA.options()  # This is ["--tls-cert", FILE, "--tls-key", FILE, "--tls-ca", FILE].
+STORE = {"volumes": 2, "subvolumes": 1, "volume_options": TLS, "master_options": TLS}
 
 
 def run_with_ca(cluster, *args, **options):
@@ -30,15 +29,19 @@ class StoreTest(ClusterTest):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        cls.stalled = Raw(cls.cluster.port).send(b"\x16\x03\x01")  # Its timeout runs during the other tests.
+        # This client sends only the first three bytes of a handshake. Its timeout runs during the other
+        # tests, and test_whoever_stalls_the_handshake_is_closed checks the result.
+        cls.stalled = Raw(cls.cluster.port).send(b"\x16\x03\x01")
         cls.addClassCleanup(cls.stalled.close)
 
     def test_values_and_ranges(self):
         cluster = self.cluster
+        # A TLS record holds at most 16,384 bytes.
         for size in (1, 4096, 16383, 16384, 16385, 70000, 3 << 20):
             key, value = self.key(), os.urandom(size)
             self.expect(cluster.put(key, value), 201)
             answer = cluster.get(key)
+            # These are the headers of the master's redirect to a volume server.
             self.assertTrue(answer.hops[0][1]["location"].startswith("https://"))
             self.assertTrue(answer.body == value, size)
             self.assertTrue(cluster.get(key, Range="bytes=%d-" % (size // 3)).body == value[size // 3:])
@@ -117,7 +120,7 @@ class StoreTest(ClusterTest):
 
 
 class SetupTest(ClusterTest):
-    def test_files_that_will_not_do(self):
+    def test_unusable_tls_files_prevent_the_start(self):
         (cert, key), (old, old_key) = CA.issue(), CA.issue(days=0)
         openssl("pkey", "-in", key, "-aes128", "-passout", "pass:secret", "-out", key + ".locked")
         openssl("x509", "-in", cert, "-outform", "DER", "-out", cert + ".der")
@@ -151,6 +154,7 @@ class SetupTest(ClusterTest):
 
     def test_status_tells_what_is_wrong_with_a_volume(self):
         cluster = self.new_cluster(volumes=0, replicas=1, start=False)
+        # "plain" has no TLS, "stranger" has another CA, and "misnamed" has a certificate for another host.
         plain = cluster.new_volume(options=["--master", cluster.master.address])
         stranger = cluster.new_volume(options=Authority().options())
         misnamed = cluster.new_volume(options=CA.options(names="DNS:other.test"), start=False)
@@ -169,6 +173,7 @@ class SetupTest(ClusterTest):
             cluster.master = cluster.new_master(options, list(causes)).start()
             for cause in causes.values():
                 wait_for(f"the status says '{cause}'", lambda cause=cause: cause in status())
+            # The volume server without TLS also logs why it cannot register with the master.
             wait_for_log(plain, "speaks TLS only")
             cluster.master.stop()
             shutil.rmtree(cluster.path("index"))
@@ -194,7 +199,8 @@ class SetupTest(ClusterTest):
         cluster.start_master()
         self.assertEqual(run_with_ca(cluster, "get", "/old").stdout_bytes, b"value")
 
-    def test_sighup(self):
+    def test_sighup_loads_only_a_matching_certificate_and_key(self):
+        # The store starts with another CA, so run_with_ca() works only after the renewal.
         options, renewed = Authority().options(), CA.options()
         cluster = self.new_cluster(volumes=1, master_options=options, volume_options=options)
 
@@ -243,6 +249,7 @@ class SeveralMastersTest(MastersTest):
     def test_through_a_follower(self):
         cluster = self.new_masters(masters=2, **STORE)
         follower = cluster.followers()[0]
+        # The follower redirects the PUT to the leader.
         self.assertEqual(cluster.put_soon(follower, "/a", "value").hops[0][0], 307)
         run_with_ca(cluster, "put", "/b", "-", "-m", follower.url, data=b"other")
         self.assertEqual(cluster.get_at(follower, "/b").body, b"other")

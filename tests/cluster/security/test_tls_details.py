@@ -20,6 +20,8 @@ TLS = CA.options()
 
 class TlsDetailsTest(ClusterTest):
     def test_bytes_that_stay_inside_openssl_are_read(self):
+        """The preloaded library makes SSL_read() return at most 1,000 bytes. The rest of a record then stays
+        inside OpenSSL, although the socket has nothing more to read."""
         cluster = self.new_cluster(volumes=1, volume_options=TLS, start=False)
         library, volume, value = cluster.path("short.so"), cluster.volumes[0], os.urandom(40000)
         run_command("cc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", library, SUPPORT + "/short_tls_reads.c")
@@ -76,13 +78,17 @@ class TlsDetailsTest(ClusterTest):
             connection, _ = listener.accept()
             with connection:
                 hello = connection.recv(65536)
-            suites = hello[46 + hello[43]:]  # They follow the session ID and their length.
+            # Byte 43 is the length of the session ID. The suites follow that ID and two bytes for their
+            # own length. Each suite of TLS 1.3 begins with the byte 0x13.
+            suites = hello[46 + hello[43]:]
             return re.findall(b"\x13(.)", re.match(b"(\x13.)*", suites).group(0))
 
         cluster = self.new_cluster(volumes=1, start=False)
         aes128, aes256, chacha = b"\1", b"\2", b"\3"
         names = {aes128: "AES_128_GCM_SHA256", aes256: "AES_256_GCM_SHA384",
                  chacha: "CHACHA20_POLY1305_SHA256"}
+        # larder moves the faster AES-128 to the front, but only if the system's configuration allows it and
+        # begins with AES-256.
         for allowed, offered in (([aes256, chacha, aes128], [aes128, aes256, chacha]),
                                  ([aes256, chacha], [aes256, chacha]),
                                  ([chacha, aes256, aes128], [chacha, aes256, aes128])):
@@ -94,6 +100,7 @@ class TlsDetailsTest(ClusterTest):
             with listener, ThreadPoolExecutor() as pool, \
                     mock.patch.dict(os.environ, OPENSSL_CONF=cluster.path("openssl.cnf")):
                 url = f"https://127.0.0.1:{listener.getsockname()[1]}"
+                # The listener only reads the ClientHello, so the command fails.
                 command = pool.submit(cluster.run_larder, "ls", "-m", url, exit_status=FAILURE)
                 suites = offered_suites(listener)
                 listener.close()

@@ -25,6 +25,7 @@ class UnfinishedTest(ClusterTest):
         self.cluster.master.argv += ["--credentials", str(self.path)]
 
     def begin_writing(self, path, text=HALF):
+        """Overwrites the file with `text`, and returns it while it is still open for writing."""
         file = self.enterContext(path.open("w"))
         print(text, end="", file=file, flush=True)
         return file
@@ -33,6 +34,7 @@ class UnfinishedTest(ClusterTest):
         return fetch("GET", self.cluster.url + key, None, basic(user + ":pw")).status not in (401, 403)
 
     def finish_and_check(self, file):
+        """Completes the line of "app", and checks that "app" cannot read outside /app/ before or after."""
         self.assertTrue(self.may_read("root", "/private"))
         self.assertFalse(self.may_read("app", "/private"))
         file.write(REST)
@@ -41,6 +43,8 @@ class UnfinishedTest(ClusterTest):
         self.assertFalse(self.may_read("app", "/private"))
 
     def assert_postponed(self, server, count=1):
+        """Checks that the server refuses a reload, and that this is the `count`th file that it has
+        postponed."""
         refusal = run_larder("reload", server.pid, exit_status=1)
         self.assertIn("open for writing", refusal.stderr)
 
@@ -60,6 +64,8 @@ class UnfinishedTest(ClusterTest):
 
     @unittest.skipIf(os.getuid(), "needs root")
     def test_a_master_that_does_not_own_the_file(self):
+        """The master detects a writer by asking for a lease on the file. Without ownership or CAP_LEASE, it
+        gets none, and must rely on inotify."""
         os.chown(self.path, NOBODY, NOBODY)
         self.cluster.master.argv[:0] = ["setpriv", "--bounding-set=-lease", "--inh-caps=-lease"]
         self.cluster.master.start()
@@ -91,6 +97,7 @@ class UnfinishedTest(ClusterTest):
             return {ssl.get_server_certificate(("127.0.0.1", server.port)) for server in servers}
 
         before = served()
+        # The file has the new certificate, which matches the new TLS key, but still lacks the CA's.
         file = self.begin_writing(Path(old), Path(new).read_text())
         shutil.copy(new_key, key)
         for server in servers:
@@ -102,6 +109,8 @@ class UnfinishedTest(ClusterTest):
 
 
 class CopyTest(ServerTest):
+    """Each start copies the credentials file from the first disk to security-copy on the other disks."""
+
     def test_half_a_line_is_not_copied_to_other_disks(self):
         store = self.local_machine()
         (store / "secret").write_text("a cluster secret that is long enough\n")

@@ -1,4 +1,14 @@
-"""AssumeRoleWithWebIdentity: which tokens the master accepts, and what it says about the others."""
+"""AssumeRoleWithWebIdentity: which tokens the master accepts, and what it says about the others.
+
+serve() starts a store that trusts the mock `issuer`, and key() runs `larder key` as root. token() returns a
+token for the subject "id-of-ann" with groups=["readwrite"], unless its arguments replace these claims.
+session() exchanges such a token for a temporary access key. With GRANTS, the groups "readonly" and
+"readwrite" get the built-in policies of those names.
+
+invalid() expects the error InvalidIdentityToken, with the given words, and unmatched() expects a refusal
+because the token gets no policy. abilities() returns "r" if a session may read the test's object, followed by
+"w" if it may write. ended() checks that it may do neither.
+"""
 import time
 
 from issuer import ALGORITHMS, CURVES, b64url, ec_key, encode, mint, rsa_key
@@ -19,6 +29,7 @@ class Quick(WebIdentityTest):
         self.serve("--oidc-policies", "readonly", "--oidc-claim", "roles", "--oidc-audience", "jobs",
                    "--oidc-subject", "job=writeonly")
         self.assertEqual(self.abilities(self.session(sub="job", aud="jobs")), "w")
+        # The claim "roles" names the policies, but the store allows only "readonly".
         session, writing = self.session(roles=["readonly", "readwrite"]), policy(statement("s3:Put*", "*"))
         self.assertEqual(self.ok(session.get(self.object)).body, b"value")
         self.assertEqual(self.abilities(session), "r")
@@ -26,6 +37,7 @@ class Quick(WebIdentityTest):
         self.invalid(self.token(roles=["readonly"], aud="another"))
         self.invalid(self.token(ec_key("unpublished"), roles=["readonly"]))
         self.sts_refused(self.exchange(self.token(exp=1)), 400, "ExpiredTokenException", "expired")
+        # A session's own policy can only narrow its grants.
         self.assertEqual(self.abilities(self.session(roles=["readonly"], policy=writing)), "")
         self.key("end-sessions")
         self.ended(session)
@@ -40,6 +52,7 @@ class Tokens(WebIdentityTest):
             with self.subTest(alg):
                 self.ok(self.exchange(self.token(key, header={"alg": alg})))
                 self.ok(self.exchange(self.token(key, header={"alg": alg, "kid": None, "typ": None})))
+        # The algorithm must match the curve of the key.
         self.invalid(self.token(ec_key("ES256", "ES256"), header={"alg": "ES384"}))
 
     def test_forgeries(self):
@@ -64,6 +77,7 @@ class Tokens(WebIdentityTest):
         self.serve(*GRANTS)
         own = ec_key("unpublished")
         other = self.new_issuer(keys=[own])
+        # Each header includes the signing key, or points to it. "ec" is the ID of a key of the real issuer.
         for header in ({"jwk": own.jwk}, {"jku": other.url + "/jwks"}, {"x5u": other.url + "/jwks"},
                        {"kid": other.url + "/jwks"}, {"jwk": own.jwk, "kid": "ec"}):
             with self.subTest(header):
@@ -74,6 +88,8 @@ class Tokens(WebIdentityTest):
     def test_unsuitable_keys_in_the_key_set(self):
         secret, weak = b"a symmetric key that everyone can read" * 2, rsa_key("weak", 1024)
         encrypting, limited = ec_key("unpublished"), rsa_key()
+        # Beside one good key, the set has a short RSA key, a symmetric key, two malformed entries, a key for
+        # encryption, a key only for RS256, and the short key with leading zeros that make it look long.
         self.issuer.keys = [ec_key(), weak, {"kty": "oct", "kid": "oct", "k": b64url(secret)}, "text", {},
                             {**encrypting.jwk, "use": "enc"}, {**limited.jwk, "alg": "RS256"},
                             {**weak.jwk, "kid": "padded", "n": "AAAA" * 43 + weak.jwk["n"]}]
@@ -86,7 +102,8 @@ class Tokens(WebIdentityTest):
             self.invalid(token)
 
     def token_of_size(self, size):
-        """Base64 skips one length in four, so this varies the header too."""
+        """Returns a valid token of exactly that size. Base64 skips one length in four, so this pads the
+        header as well as the claims."""
         for in_header in range(3):
             header = {"pad": "x" * in_header}
             missing = (size - len(self.token(header=header, pad=""))) * 3 // 4
@@ -101,7 +118,9 @@ class Tokens(WebIdentityTest):
         token, everything = self.token(), policy(statement("s3:*", "*"))
 
         # The token must be present, and must not exceed its maximum size.
+        # The longest token also fits together with the longest policy.
         self.ok(self.exchange(self.token_of_size(TOKEN_MAX), Policy=everything.ljust(2048)))
+        # The message names the limit of 20,000 bytes.
         self.sts_refused(self.exchange(self.token_of_size(TOKEN_MAX + 1)), 400, "InvalidArgument", "20")
         self.expect(self.exchange("x" * 200000), 400)
         for missing in (None, ""):
@@ -137,5 +156,7 @@ class Tokens(WebIdentityTest):
             token = self.token(**claims)
             message = text(self.expect(self.exchange(token), 400, 403), "Error/Message")
             for word in words:
+                # The message first names the failed check, and then lists the claims.
                 self.assertIn(word, message.removeprefix(failed_check(message)))
+            # Neither the message nor the log has the token's signature.
             self.assertNotIn(token.rpartition(".")[2], self.master.log_text() + message)

@@ -1,4 +1,14 @@
-"""What a session from an OpenID Connect token may do, and what ends it."""
+"""What a session from an OpenID Connect token may do, and what ends it.
+
+serve() starts a store that trusts the mock `issuer`, and key() runs `larder key` as root. token() returns a
+token for the subject "id-of-ann" with groups=["readwrite"], unless its arguments replace these claims.
+session() exchanges such a token for a temporary access key. --oidc-policies lists the policies that a token's
+groups may name, and GRANTS lists "readonly" and "readwrite". --oidc-subject SUBJECT=POLICY gives a policy to
+one subject.
+
+abilities() returns "r" if a session may read the test's object, followed by "w" if it may write. ended()
+checks that it may do neither. unmatched() checks that a token is refused because it gets no policy.
+"""
 import base64
 import pathlib
 
@@ -41,6 +51,8 @@ class Grants(WebIdentityTest):
     def test_too_many_policies(self):
         """The master must not drop some of them instead, because one may have a Deny."""
         self.serve("--oidc-policies", "*", "--oidc-subject", "job=readwrite")
+        # A session can have 32 policies. The subject's own policy counts too, and the names must fit into the
+        # session token together with the session's own policy.
         names = [f"{number:02}".ljust(64, "x") for number in range(33)]
         for name in names:
             self.key("policy", "set", name, "-", data=READING)
@@ -65,6 +77,8 @@ class Grants(WebIdentityTest):
 
     def test_a_removal_does_not_bring_back_a_built_in_policy(self):
         self.serve(*GRANTS)
+        # Read-only policies replace two built-in ones. "writeonly" can be removed, because no token can get
+        # it. Removing "readwrite" would let existing sessions write.
         for name in "readwrite", "writeonly":
             self.key("policy", "set", name, "-", data=READING)
         self.key("policy", "remove", "writeonly")
@@ -113,6 +127,7 @@ class Grants(WebIdentityTest):
                  content.replace(READING.encode(), EVERYTHING.encode()),
                  content.replace(READING.encode(), b"")]
         self.assertNotIn(content, edits)
+        # These flip one bit in each byte before the policy.
         edits += [content[:offset] + bytes([content[offset] ^ 1]) + content[offset + 1:]
                   for offset in range(content.index(b"{"))]
         for edited in edits:
@@ -162,6 +177,8 @@ class Grants(WebIdentityTest):
         self.serve("--oidc-policies", "home")
         self.key("policy", "set", "home", "-",
                  data=policy(statement("s3:*", ARN + self.bucket[1:] + "/${aws:username}/*")))
+        # Each row has a subject and its ${aws:username}, which is the folder in which it may write. The
+        # subject "*" must not act as a wildcard, and preferred_username must not count.
         for subject, own in (("ann", "oidc:ann"), ("ann/x", "oidc:ann%2Fx"), ("root", "oidc:root"),
                              ("*", None)):
             session = self.session(sub=subject, groups=["home"], preferred_username="bob")
@@ -176,6 +193,7 @@ class Grants(WebIdentityTest):
                        statement("s3:GetObject", ARN + self.bucket[1:] + "/*", "Deny",
                                  Principal={"AWS": "oidc:ann"}))
         self.expect(self.s3.put(self.bucket, rules.encode(), policy=""), 204)
+        # The subject "root" does not get the Allow for the access key "root", but "oidc:ann" names a subject.
         self.assertEqual(self.abilities(self.session(sub="root", groups=["readonly"])), "r")
         self.assertEqual(self.abilities(self.session(sub="ann", preferred_username="ann")), "w")
 
@@ -224,7 +242,7 @@ class Grants(WebIdentityTest):
         short = assume(self.s3.port, token, DurationSeconds=900)
         self.assertEqual(self.abilities(short), "rw")
         clock.shift(910)
-        short.skew = session.skew = 910
+        short.skew = session.skew = 910  # The clients sign with the shifted time too.
         wait_for("the session expires", lambda: short.get(self.object).status != 200)
         self.refused(short.get(self.object), 400, "ExpiredToken")
         self.ok(session.get(self.object))

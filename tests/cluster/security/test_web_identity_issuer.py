@@ -1,4 +1,12 @@
-"""How the master reads the issuer's documents, follows its keys, and bears its outages."""
+"""How the master reads the issuer's documents, follows its keys, and bears its outages.
+
+serve() starts a store that trusts the mock `issuer`, and key() runs `larder key` as root. token() returns a
+token for the subject "id-of-ann" with groups=["readwrite"], unless its arguments replace these claims.
+session() exchanges such a token for a temporary access key. With GRANTS, the groups "readonly" and
+"readwrite" get the built-in policies of those names. exchange() returns the raw response to a token, and
+restart() starts the master again with only the given options for single sign-on. abilities() returns "rw" if
+a client may read and write.
+"""
 import os
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -18,6 +26,7 @@ FETCH_INTERVAL = 5  # The master fetches the keys at most once in this many seco
 
 class IssuerTest(WebIdentityTest):
     def assert_unavailable(self, *words):
+        """Checks that a good token is refused because the master cannot use the issuer, with these words."""
         self.sts_refused(self.exchange(self.token()), 400, "IDPCommunicationError", *words)
 
     def is_reported(self):
@@ -31,6 +40,7 @@ class IssuerTest(WebIdentityTest):
 
 class Discovery(IssuerTest):
     def test_an_untrusted_certificate(self):
+        # The master first trusts an unrelated CA, and then only the system's CAs.
         self.serve(*GRANTS, "--oidc-ca", Authority().cert)
         self.assert_unavailable("certificate")
         self.restart("--oidc-issuer", self.issuer.url, "--oidc-audience", "larder", *GRANTS)
@@ -52,7 +62,7 @@ class Discovery(IssuerTest):
         self.ok(self.exchange(self.token()))
 
         other = self.new_issuer()
-        padded = b'{"keys": [], "pad": "%s"}' % (b"x" * (8 << 20))
+        padded = b'{"keys": [], "pad": "%s"}' % (b"x" * (8 << 20))  # This key set is too large.
 
         # Each case has changes to the discovery document, replaced responses, and a word of the refusal.
         for discovery, responses, word in (
@@ -74,6 +84,8 @@ class Discovery(IssuerTest):
         self.assertEqual(other.requests, {})
 
     def test_issuers_with_a_path(self):
+        # --oidc-issuer may also be the URL of the discovery document, and the issuer's path may end in a
+        # slash.
         self.issuer = self.new_issuer(path="/realms/main")
         self.serve(*GRANTS, "--oidc-issuer", self.issuer.url + DISCOVERY)
         self.ok(self.exchange(self.token()))
@@ -125,6 +137,7 @@ class Outages(IssuerTest):
 
     def test_a_hanging_issuer(self):
         self.serve(*GRANTS)
+        # The master already has the key of `cached`, but must fetch the key of `unknown`.
         session, cached, unknown = self.session(), self.token(), self.token(ec_key("next"))
 
         self.issuer.hang()
@@ -164,4 +177,4 @@ class Outages(IssuerTest):
         began = time.monotonic()
         self.master.stop()
         speed_limit("seconds until the master has stopped", time.monotonic() - began, 2)
-        self.assertEqual(self.cluster.check(), [])
+        self.assertEqual(self.cluster.check(), [])  # No server has crashed or exited with an error.

@@ -1,4 +1,10 @@
-"""Sessions from OpenID Connect tokens on followers, with shards, and beside release 1.3.0."""
+"""Sessions from OpenID Connect tokens on followers, with shards, and beside release 1.3.0.
+
+session() exchanges a token of the mock issuer for a temporary access key, and but(port=...) sends its
+requests to another master. A token gets the policies that its groups name, by default "readwrite". key() runs
+`larder key` as root at `self.master`. abilities() returns "r" if a session may read the test's object,
+followed by "w" if it may write. ended() checks that it may do neither.
+"""
 import json
 import pathlib
 
@@ -30,6 +36,7 @@ class SeveralTest(WebIdentityTest):
             return [session.but(port=endpoint_of(master).port) for session in sessions for master in masters]
 
         def statuses(sessions):
+            """Returns the set of statuses of the PUTs, and that of the GETs, over all masters and keys."""
             return [{status(session, method, key) for session in everywhere(sessions) for key in keys}
                     for method in ("PUT", "GET")]
 
@@ -63,7 +70,7 @@ class SeveralTest(WebIdentityTest):
 
     def setUp(self):
         super().setUp()
-        self.issuer.person["groups"] = ["team"]
+        self.issuer.person["groups"] = ["team"]  # This person signs in through ConsoleClient.
 
 
 class SeveralMasters(SeveralTest, MastersTest):
@@ -78,6 +85,7 @@ class SeveralMasters(SeveralTest, MastersTest):
         leader.stop()
         wait_for("the new leader accepts writes",
                  lambda: endpoint_of(follower, account=ROOT).put(self.object, b"value").status == 200)
+        # The session survives the failover. check_everywhere() has left its policy read-only.
         self.assertEqual(self.abilities(session.but(port=endpoint_of(follower).port)), "r")
 
 
@@ -88,6 +96,7 @@ class SeveralShards(SeveralTest, ShardsTest):
         store = self.new_store(Guarded, **with_endpoint(*shared, **options))
         store.join([*shared, "--s3", str(free_port())])
         self.furnish(store.master)
+        # This picks one key from each shard.
         keys = {store.owner(key): key for key in (f"{self.bucket}/{number}" for number in range(30))}
         self.assertEqual(len(keys), 2)
         self.check_everywhere(store.shards, list(keys.values()))
@@ -134,9 +143,10 @@ class EarlierRelease(WebIdentityTest):
                 self.key("list", "--json"), self.key("policy", "list", "--json"))
 
     def has_libjose(self):
+        """Returns whether the master has loaded the library that verifies tokens."""
         return "libjose" in pathlib.Path(f"/proc/{self.master.pid}/maps").read_text()
 
-    def test_a_store_without_an_issuer(self):
+    def test_a_store_without_an_issuer_behaves_as_in_the_earlier_release(self):
         earlier = build_release(EARLIER)
         self.cluster = self.new_cluster(**with_endpoint(*self.security, volumes=1,
                                                         volume_options=self.secret.options))

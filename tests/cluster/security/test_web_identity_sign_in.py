@@ -1,4 +1,9 @@
-"""The master's part of signing in to the console: it redeems a code, and returns a temporary access key."""
+"""The master's part of signing in to the console: it redeems a code, and returns a temporary access key.
+
+`self.console` plays the console. Its authorize() visits the mock issuer as "ann", who is in the group
+"readwrite", and returns a request with the code. redeem() sends that request to the master, encrypted with
+the cluster secret. sign_in() does both, and returns a client for the master's native port.
+"""
 import json
 from urllib.parse import parse_qsl, urlsplit
 
@@ -20,11 +25,14 @@ class SignIn(WebIdentityTest):
         self.console = ConsoleClient(self.master, self.secret, self.issuer)
 
     def sign_in_refused(self, check, **changes):
+        """Redeems a new code with these changes to the request. The refusal must name `check` as its
+        cause."""
         response = self.expect(self.console.redeem({**self.console.authorize(), **changes}), 403)
         self.assertIn(check, failed_check(response.body.decode()))
         return response.body.decode()
 
     def s3_abilities(self):
+        """Signs in, and returns "r" if the session may read through S3, followed by "w" if it may write."""
         return self.abilities(self.console.sign_in().but(port=self.s3.port))
 
     def test_a_code_works_once(self):
@@ -34,18 +42,24 @@ class SignIn(WebIdentityTest):
         self.assertEqual(sorted(query["scope"].split()), ["email", "groups", "openid", "profile"])
         key = self.console.decrypt(self.console.redeem(request))
         self.assertEqual((key["name"], key["seconds"]), ("ann", 12 * 3600))
+
+        # The issuer refuses a used code, and a new code with the wrong verifier or redirect URI.
         self.assertIn(b"invalid_grant", self.expect(self.console.redeem(request), 403).body)
         self.sign_in_refused("invalid_grant", code_verifier="another" * 7)
         self.sign_in_refused("invalid_grant", redirect_uri="https://another.example/")
+        # The ID token has the groups, so the master has not asked for them.
         self.assertEqual(self.issuer.requests["/userinfo"], 0)
 
     def test_the_claim_from_userinfo(self):
         self.start()
+        # If the ID token lacks the groups, the master asks /userinfo, whose subject must be the same.
         self.issuer.id_claims, self.issuer.userinfo = {"groups": None}, {"groups": ["readonly"]}
         self.assertEqual(self.s3_abilities(), "r")
         for subject in ("id-of-bob", None):
             self.issuer.userinfo = {"sub": subject}
             self.sign_in_refused("sub")
+
+        # A failure of /userinfo prevents the sign-in, unless the store grants policies only by subject.
         self.issuer.responses = {"/userinfo": (500, {}, b"")}
         self.expect(self.console.redeem(self.console.authorize()), 503)
         self.restart(*self.issuer.options("--oidc-subject", "id-of-ann=readonly"))
@@ -53,6 +67,7 @@ class SignIn(WebIdentityTest):
 
     def test_the_admin_value(self):
         self.start("--oidc-admin", "operators")
+        # A person outside the group can read an object, which may be a redirect, but is no administrator.
         person = self.console.sign_in()
         self.expect(person.get(self.object), 200, 302)
         self.expect(person.get("/admin/status"), 403)
@@ -82,7 +97,7 @@ class SignIn(WebIdentityTest):
         self.assertIn("--oidc-client-secret-file", refusal.stderr)
         self.assertNotIn("s3cr3t", refusal.output)
 
-    def test_failures_of_the_issuer(self):
+    def test_failures_of_the_issuer_do_not_reveal_the_client_secret(self):
         self.start()
         self.issuer.client_secret = "another"
         responses = [self.expect(self.console.redeem(self.console.authorize()), 403)]
@@ -100,6 +115,8 @@ class SignIn(WebIdentityTest):
     def test_only_the_console_may_redeem_a_code(self):
         self.start()
         request, url = self.console.authorize(), self.master.url + "/admin/oidc-code"
+        # The request must be both signed and encrypted with the cluster secret. These are only encrypted,
+        # sent by root, and only signed.
         self.expect(fetch("POST", url, self.console.encrypt(request)), 401, 403)
         self.expect(fetch("POST", url, json.dumps(request).encode(), basic(":".join(ROOT))), 400, 403)
         self.expect(self.console.request("POST", "/admin/oidc-code", json.dumps(request).encode()), 400, 403)
