@@ -1,4 +1,10 @@
-"""A machine of `larder server` uses the address that the store knows, or says what has changed."""
+"""A machine of `larder server` uses the address that the store knows, or says what has changed.
+
+Each machine has its own network namespace, and the addresses are 10.9.0.1, 10.9.0.2 and so on. Its first disk
+is "a", whose volume server has port 3001. found() starts a store, and move() changes a machine's address.
+seats() returns the hosts that run etcd. The banner is what `larder server` prints after each start, so
+await_banner(2) waits for an automatic restart.
+"""
 import os
 import signal
 import unittest
@@ -29,6 +35,7 @@ class AddressTest(FailoverTest):
         ip([f"addr del {machine.host}/{prefix_length} dev eth0"], machine.prefix)
 
     def await_host(self, machine, host):
+        """Waits until the machine has recorded this address as its own."""
         wait_for(f"the machine uses {host}", lambda: machine.record()["host"] == host, ignoring=OSError)
 
     def await_volumes(self, machine, *addresses):
@@ -99,6 +106,7 @@ class Cluster(AddressTest):
         self.await_cluster(*machines)
 
         for machine in second, third:
+            # 10.9.0.2 becomes 10.9.0.20, and 10.9.0.3 becomes 10.9.0.30.
             self.move(machine, machine.host + "0")
             self.await_host(machine, machine.host)
             self.await_cluster(*machines)
@@ -144,6 +152,7 @@ class SoleMaster(AddressTest):
         self.join(second, first)
         first.run_larder("put", "greeting", data=b"hello")
 
+        # The command line still names this file, which the automatic restart must not need.
         (second / "token").unlink()
         self.remove_address(second)
         second.await_output("has lost the address fd00::2")
@@ -171,6 +180,7 @@ class SoleMaster(AddressTest):
         first, second = machines = self.new_hosts(2)
         for machine in machines:
             self.add_other_network(machine)
+        # The first machine advertises the address of its default route, which the second machine has too.
         self.found(first)
         self.copy_token(first, second)
         second.launch("--token", "token", "a")

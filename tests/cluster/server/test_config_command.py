@@ -1,4 +1,8 @@
-"""`larder config`, the warning about deleted lines, and the other programs' options in server.conf."""
+"""`larder config`, the warning about deleted lines, and the other programs' options in server.conf.
+
+`larder server` remembers many settings on its disks, so deleting a line does not reset them.
+`larder config unset` resets such a setting, and restarts the store. "a", "b" and so on are disks.
+"""
 import os
 import pathlib
 import re
@@ -18,6 +22,7 @@ CONFIG = ("--config", "server.conf")
 
 
 def restart_with_config(machine, lines, *args, **how):
+    """Starts the machine with these lines as its server.conf, and returns the output of the start."""
     if machine.running():
         machine.stop()
     (machine / "server.conf").write_text(lines)
@@ -39,6 +44,7 @@ def unset(machine, name):
 
 
 def arguments_of(machine, part):
+    """Returns the command line of the machine's "master", or of the volume server of a disk."""
     return pathlib.Path(f"/proc/{machine.parts().get(part)}/cmdline").read_text().split("\0")
 
 
@@ -52,15 +58,17 @@ def complaint_about_huge_value(command, option):
 class ConfigTest(ServerTest):
     def test_origins_and_secrets(self):
         store = self.local_machine()
+        # The harness writes these options to master-defaults.conf and volume-defaults.conf.
         store.more = {"master": ["--cache=9M", "--threads=1", "--fallback=http://u:hush@127.0.0.1:1/?hush"],
                       "volume": ["--reserve=2M"]}
+        # The file has a byte order mark, Windows line endings, and loose spellings of the names.
         lines = ("\ufeffdir = a\r\ndir = b\r\n# Comment\r\nCORS = https://a.example\r\n"
                  "cors = https://b.example\r\ncache = 8M # small\r\nscrub_days = 0\r\nmaster-reserve = 1M\r\n"
                  "no-md5sum\r\nupload-pause = 9m\r\nzone = one\r\nrepair-share = 30%\r\n")
-        restart_with_config(store, lines, "--zone",
-                            "two", env=["MINIO_ROOT_USER=hush-name",
-                                        "MINIO_ROOT_PASSWORD=hush-password", "MINIO_DOMAIN=s3.example",
-                                        "MINIO_NOTIFY_WEBHOOK_ENDPOINT=http://127.0.0.1:1/hush"])
+        restart_with_config(store, lines, "--zone", "two",
+                            env=["MINIO_ROOT_USER=hush-name", "MINIO_ROOT_PASSWORD=hush-password",
+                                 "MINIO_DOMAIN=s3.example",
+                                 "MINIO_NOTIFY_WEBHOOK_ENDPOINT=http://127.0.0.1:1/hush"])
 
         # The report has each setting's value and origin, but no secret. All secrets here contain "hush".
         found = settings(store)
@@ -86,6 +94,7 @@ class ConfigTest(ServerTest):
         # Only an edit that would change a setting gets a warning.
         self.assertNotIn("warning", store.run_larder("config").output)
         text = (store / "server.conf").read_text()
+        # --forget is an action and not a setting.
         (store / "server.conf").write_text(text + "\n  # A comment\nForget=c\n")
         self.assertNotIn("warning", store.run_larder("config").output)
         (store / "server.conf").write_text(text + "scrub-days = 7\n")
@@ -123,6 +132,7 @@ class ConfigTest(ServerTest):
                 option = entry.split()[0]
                 if option in server_options or re.fullmatch(managed, option):
                     continue
+                # Both programs have these two options, so the master's gets a prefix in the file.
                 has_prefix = part == "master" and option in ("reserve", "pool-threads")
                 name = f"master-{option}" if has_prefix else option
                 if defaults[name] != "none":
@@ -136,13 +146,15 @@ class ConfigTest(ServerTest):
         lines = "zone = rack\nreplicas = 4\nerasure = 2+1\nname = s3.example\nno-failover\nrelay\n"
         restart_with_config(store, lines, "a", "b", "c", "d")
         stored = self.fill(store, objects(2))
+        # A setting cannot be unset while a line still sets it.
         self.assertIn("server.conf:1", store.run_larder("config", "unset", "zone", exit_status=1).output)
 
         # Each start, and the status, name the settings that are still in force without their lines.
+        # "relay" is missing here, because it is not remembered.
         names = ["replicas", "erasure", "zone", "failover", "name"]
         for _ in range(2):
-            for output in restart_with_config(store, "", "a", "b", "c",
-                                              "d"), store.run_larder("status", exit_status=ANY).output:
+            for output in (restart_with_config(store, "", "a", "b", "c", "d"),
+                           store.run_larder("status", exit_status=ANY).output):
                 self.assertEqual(re.findall(r"'larder config unset (\S+)'", output), names)
 
         # Unsetting needs a confirmation, and a dry run shows the consequences.
@@ -174,6 +186,8 @@ class ConfigTest(ServerTest):
                      every=0.1, ignoring=OSError)
             command.kill()
         store.stop(signal.SIGKILL)
+
+        # The next start carries out the request.
         store.start("a")
         self.assertEqual(settings(store)["zone"][1], "default")
         self.assertNotIn("will change", unset(store, "zone").output)
@@ -190,12 +204,13 @@ class SafetyTest(ServerTest):
                 "-keyout", store / "key.pem", "-out", store / "cert.pem",
                 "-addext", f"subjectAltName=IP:{store.host}")
 
+        # The store begins with the root user "former", and then switches to the operator's own files.
         restart_with_config(store, "root-user = former\nroot-password-file = password\n", "a")
         stored = self.fill(store, objects(1))
         lines = "credentials = keys\nsecret = secret\ntls-cert = cert.pem\ntls-key = key.pem\n"
         output = restart_with_config(store, lines, "a")
         self.assertIn("does not revoke its access key", output)
-        # The unused security/credentials still has it.
+        # The store's own security/credentials, which is now unused, still has the access key "former".
         store.run_larder("key", "remove", "former", "--force")
 
         # The certificate cannot be unset while a line still names its key.
@@ -217,6 +232,7 @@ class SafetyTest(ServerTest):
             self.assertIn("add --yes", store.run_larder("config", "unset", name, exit_status=1).output)
             self.assertIn("Done", unset(store, name).output)
             self.assertEqual(statuses(), [401, 200, 403], name)
+        # Only the harness's --listen is still remembered.
         self.assertEqual(set(store.record()["settings"]), {"listen"})
         self.assert_readable(store, stored)
 
@@ -296,6 +312,7 @@ class SharedTest(FailoverTest):
         # Any machine can unset a shared setting.
         self.assertEqual(settings(second)["trusted-proxy"], ("192.0.2.4", "store"))
         self.assertIn("X-Forwarded-For", unset(second, "trusted-proxy").output)
+        # The roster is the list of machines and shared options, of which each machine has a copy.
         self.assertNotIn("trusted-proxy", roster(second)["options"])
         await_option("--trusted-proxy=192.0.2.4", is_set=False)
         self.assertNotIn("trusted-proxy", first.run_larder("status", exit_status=ANY).output)

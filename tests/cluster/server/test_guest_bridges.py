@@ -1,4 +1,8 @@
-"""A store of one machine advertises a bridge such as docker0 only while it has no other network."""
+"""A store of one machine advertises a bridge such as docker0 only while it has no other network.
+
+The machine has its own network namespace, in which eth0 has the address 10.9.0.1. "a" is its disk. The master
+has port 3000, and the volume server has port 3001.
+"""
 from namespaces import NetworkTest, ip
 from supervised import objects
 from waiting import wait_for
@@ -8,6 +12,7 @@ COMMAND = ["a", "--listen", "0.0.0.0"]
 
 class GuestBridges(NetworkTest):
     def start_before_the_network(self, store):
+        """Starts the store while only the bridge has an address, and checks that it advertises the bridge."""
         ip(["link add docker0 type bridge", "addr add 172.17.0.1/16 dev docker0", "link set docker0 up",
             "addr del 10.9.0.1/24 dev eth0"], store.prefix)
         self.assertIn("https://172.17.0.1:3000", store.start(*COMMAND))
@@ -36,5 +41,5 @@ class GuestBridges(NetworkTest):
         self.start_before_the_network(store)
 
         ip(["addr add 10.9.0.1/24 dev eth0"], store.prefix)
-        store.await_banner(2)
+        store.await_banner(2)  # The server restarts automatically, and prints its banner again.
         self.assert_reachable(store)

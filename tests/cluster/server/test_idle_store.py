@@ -1,4 +1,8 @@
-"""An idle store wakes up less often, and is prompt again as soon as it has work."""
+"""An idle store wakes up less often, and is prompt again as soon as it has work.
+
+A master is idle after 20 seconds without work. Its janitor, the background job that repairs and cleans up,
+then makes a round only every 15 seconds.
+"""
 import json
 import os
 import pathlib
@@ -101,6 +105,7 @@ class IdleStore(NetworkTest):
         administrator.run_larder("status", exit_status=ANY)
         self.assertFalse(is_idle(administrator))
 
+        # Unlike the other probes, this one counts as work.
         probed.request("GET", "/admin/ready?serving")
         self.assertFalse(is_idle(probed))
 
@@ -108,6 +113,7 @@ class IdleStore(NetworkTest):
         # The limit shows that it was the edit that ended the idleness.
         wait_for("an edit of the access keys ends the idleness", lambda: not is_idle(editor), within=10)
 
+        # This is the volume server of disk "b".
         hung = failing.parts()["b"]
         os.kill(hung, signal.SIGSTOP)
         self.addCleanup(os.kill, hung, signal.SIGCONT)
@@ -119,13 +125,14 @@ class IdleCluster(FailoverTest):
     @has_speed_limit
     def test_followers_check_less_until_they_have_work(self):
         machines = self.start_cluster()
-        address = status(machines[0])["cluster"]["writer"]
+        address = status(machines[0])["cluster"]["writer"]  # This is the leader's address.
         leader, follower, other = sorted(machines, key=lambda machine: not machine.url.endswith(address))
         wait_for("the follower checks only the leader's volume often",
                  lambda: overdue_hosts(follower) == sorted([follower.host, other.host]), every=0.3)
         wait_for("the leader checks all volumes often", lambda: not overdue_hosts(leader))
 
-        # An idle follower has just probed etcd's members, and would not do so again for 15 seconds.
+        # An idle follower probes etcd's members when the clock reaches a multiple of 15 seconds, so this
+        # sleeps until just after a probe. The requests for its status are work, so it must probe again early.
         time.sleep(16 - time.time() % 15)
         member = other.parts()["etcd"]
         os.kill(member, signal.SIGSTOP)

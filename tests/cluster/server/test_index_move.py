@@ -1,4 +1,8 @@
-"""`larder server --forget` moves the only index off a disk that still works."""
+"""`larder server --forget` moves the only index off a disk that still works.
+
+An index has an ID, which a move keeps and a rebuild changes. It is a LevelDB directory, so overwriting its
+file CURRENT corrupts it. With --setup-only, the server prepares the disks and exits.
+"""
 import json
 import shutil
 
@@ -32,6 +36,7 @@ class IndexMove(ServerTest):
         self.assert_readable(self.store, self.stored)
 
     def test_a_failed_copy_leaves_the_store_as_it_was(self):
+        # This file is in the way of the directory in which the copy is built.
         (self.store / "b/index.checkpoint-new").touch()
         self.assertIn("cannot move the index", self.store.run(*FORGET, status=1))
 
@@ -40,6 +45,7 @@ class IndexMove(ServerTest):
         self.assert_readable(self.store, self.stored)
 
     def test_an_earlier_index_cannot_return(self):
+        # Disk "b" has a leftover index. It must be set aside, even though the current one is corrupt.
         shutil.copytree(self.store / "a/index", self.store / "b/index")
         (self.store / "a/index/CURRENT").write_text("corrupt")
 
@@ -50,9 +56,11 @@ class IndexMove(ServerTest):
     def test_an_earlier_index_does_not_pass_for_a_failed_rebuild(self):
         shutil.copytree(self.store / "a/index", self.store / "b/index")
         shutil.rmtree(self.store / "a")
+        # This file is in the way of the rebuild's scratch database.
         (self.store / "b/index.rebuild-scan").touch()
         self.assertIn("could not be rebuilt", self.store.run(*FORGET, "--allow-loss", status=1))
 
+        # The next start rebuilds the index, instead of using the leftover one on disk "b".
         (self.store / "b/index.rebuild-scan").unlink()
         self.store.start("b")
         self.assertNotEqual(self.index_id(), self.first_index)

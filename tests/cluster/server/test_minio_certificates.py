@@ -1,5 +1,9 @@
-"""MinIO's command with certificates. The scripts of the image `minio` run the real programs, in namespaces
-that stand for a container whose service is named `storage`."""
+"""MinIO's command finds its certificates in the image `minio`, or says why it cannot use them.
+
+The image's scripts run the real programs, in namespaces that stand for a container whose service is named
+`storage`. The scripts start as root, and `unprivileged` runs a command as the store's user, 900. If only root
+can read the TLS key, the scripts copy it to /dev/shm. -S is short for --certs-dir, and -C for --config-dir.
+"""
 import os
 import pathlib
 import shutil
@@ -61,6 +65,8 @@ class CertificateTest(unittest.TestCase):
         return finished
 
     def certify(self, directory, names, options=""):
+        """Creates public.crt and private.key in the directory. It is self-signed unless `options` name a
+        CA."""
         self.in_container(
             f"mkdir -p {directory}; {NEW_KEY} -subj /O=test -addext subjectAltName={names} {options} "
             f"-out {directory}/public.crt -keyout {directory}/private.key")
@@ -98,6 +104,7 @@ class CertificateTest(unittest.TestCase):
             curl -fsS {trust} {url}:9001/minio/health/live""")
 
     def test_one_store_follows_its_certificates(self):
+        # Without certificates, the store serves plain HTTP.
         self.in_container("mkdir -m 700 /root/.minio")
         self.serve("", "http://localhost")
 
@@ -111,6 +118,7 @@ class CertificateTest(unittest.TestCase):
         self.serve("--config-dir config", "https://storage", "--cacert ca.crt")
         # Both starts have copied a key. With -s, grep ignores temporary files that vanish meanwhile.
         copies = self.in_container("grep -rls 'PRIVATE KEY' data log /dev/shm | xargs stat -c '%a %u %m'")
+        # Only one copy exists. It is private, belongs to user 900, and is in memory.
         self.assertEqual(copies.stdout, "600 900 /dev/shm\n")
 
         # --certs-dir overrides -C, and a key that user 900 can read is used in place.
@@ -123,6 +131,7 @@ class CertificateTest(unittest.TestCase):
         self.assertRegex((self.dir / "log").read_text(), "warning: .*absent/public.crt, so .* plain HTTP")
 
     def test_only_the_image_minio_looks_for_certificates_unasked(self):
+        # larder does nothing here. The entry point prints the command line that it would run.
         (self.dir / "lib/programs/larder").write_text("#!/bin/sh\n")
         self.certify("certs", "DNS:localhost")
         self.in_container("mkdir -p /root/.minio; cp -a certs /root/.minio; chmod 700 /root")

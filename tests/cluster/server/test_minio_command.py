@@ -100,6 +100,8 @@ class TranslationTest(unittest.TestCase):
         self.assertCountEqual(self.variables, env)
 
     def test_addresses(self):
+        # In the last row, the master's port moves in steps of 100 until the ports of the master and of up to
+        # 64 disks avoid both requested ports.
         for options, env, expected in (
                 ("", ["MINIO_ADDRESS=:80"], "--s3=80 --console=3080"),
                 ("--console-address :9001", ["MINIO_BROWSER=Off"], "--console=off"),
@@ -124,6 +126,7 @@ class TranslationTest(unittest.TestCase):
 
     def test_mutated_ranges_and_the_limits(self):
         rng = random.Random(1)
+        # The limits are 64 directories and 1,023 bytes. The first four patterns are at and just over them.
         patterns = ["/{1...8}{1...8}", "/{0...64}", "/" + "{1...1}" * 146, "/d" + "{1...1}" * 146,
                     "/" + "{0...999999}" * 80]
 
@@ -143,6 +146,7 @@ class TranslationTest(unittest.TestCase):
         self.assertFalse((self.dir / "ran").exists())
 
     def test_directories_without_a_volume(self):
+        """A directory on the root file system gets a warning. /dev/shm stands for a mounted volume."""
         (self.dir / "link").symlink_to("/dev/shm")
         self.translate("server /absent{1...2}/disk /dev/shm /dev/shm/absent/disk link/absent /")
         self.assertEqual(re.findall(r"warning: (\S+) is not on a volume", self.messages),
@@ -173,6 +177,7 @@ class StoreTest(ServerTest):
         """Returns a machine that starts through the entry point, and still gets the harness's options."""
         store = self.local_machine(tls=False)  # Like MinIO, the image serves plain HTTP.
         own = [LARDER, "server", "--port", store.port, *store.defaults("master"), *store.defaults("volume")]
+        # The script replaces the entry point's "server" with `own`, and keeps its other arguments.
         store.env = [install_larder(store.root, f'shift; exec {shlex.join(map(str, own))} "$@"'), *ROOT_USER]
         store.program, store.defaults = ENTRY_POINT, lambda part: []
         store.options = [f"--address={store.host}:{store.port + 10}", f"--console-address=:{store.port + 11}"]
@@ -206,6 +211,7 @@ class StoreTest(ServerTest):
     def test_minios_data_is_left_untouched(self):
         store = self.machine_with_entry_point()
         (store / "disk2/.minio.sys").mkdir(parents=True)
+        # Even a temporary file in the directory would change this time.
         os.utime(store / "disk2", (1, 1))
         self.assert_refused(store, ["disk{1...2}"], "'larder import'")
         self.assertEqual((store / "disk2").stat().st_mtime, 1)
@@ -228,6 +234,8 @@ class StoreTest(ServerTest):
         joined = self.local_machine()
         joined.env = ROOT_USER + MAPPED
         self.assertEqual(ignored(joined.run("a", "--token", store / "a/security/token", "--setup-only")), [])
+        # The roster is the store's list of machines and shared options. This flag says that the variables
+        # apply.
         self.assertTrue(store.record()["roster"]["minio_options"])
 
         # Options override them.
@@ -240,12 +248,13 @@ class StoreTest(ServerTest):
         wait_for("the roster has the options", lambda: store.record()["roster"]["options"]["cors"] == OTHER,
                  ignoring=OSError)
         store.stop()
+        # The edit simulates that state. Each of the three variables in MAPPED then gets a warning.
         record, store.more["master"] = store.record(), []
         record["roster"]["remembers_options"] = True
         (store / "a/members.json").write_text(json.dumps(record))
         self.assertEqual(store.run("a", "--setup-only").count("already share a different value"), 3)
 
-    def test_no_value_keeps_the_master_from_starting(self):
+    def test_the_master_starts_despite_garbage_in_the_variables(self):
         store, rng = self.local_machine(), random.Random(1)
         pieces = [",", ",http://", ",app://", "a.example", "[::1]", ":80", *"*/.:@#%\\é"]
         values = [name + "=" + "".join(rng.choices(pieces, k=800)) + "," + "x" * 400
