@@ -273,6 +273,10 @@ class Followers(DepositTest):
         for query in "", "?redirect":
             self.expect(fetch("PUT", f"{self.follower.url}/home/native{len(query)}{query}", b"22"), 201)
 
+        # A master counts a request only after it has sent the response.
+        wait_for("all requests are counted",
+                 lambda: rows(complete_top(cluster), "buckets")["home"][0] >= 7, every=0.2)
+
         # The bucket's 7 requests are its creation, ann's four, and the two native PUTs of 2 bytes each.
         for master in cluster.masters:
             report = complete_top(cluster, "-m", master.url)
