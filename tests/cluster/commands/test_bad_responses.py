@@ -49,13 +49,13 @@ class BadResponses(unittest.TestCase):
         for response in SIGN_IN_PAGE, (200, {}):
             master = self.master({"/admin/volumes": response, "/admin/scrub": (202, "")})
             refusal = run_larder("scrub", "--master-only", "--no-wait", "-m", master.address, exit_status=2)
-            self.assertIn("could not parse the master's list of volumes", refusal.output)
+            self.assertIn("could not parse the master's list of volumes", refusal.stderr)
             self.assertNotIn("/admin/scrub", master.seen)
 
     def test_a_page_is_not_the_status_of_a_single_master(self):
         master = self.master({"/admin/status": SIGN_IN_PAGE})
         result = run_larder("verify", "--masters", "-m", master.address, exit_status=2)
-        self.assertIn("could not list the masters", result.output)
+        self.assertIn("could not list the masters", result.stderr)
         self.assertNotIn("only one master", result.output)
 
     def test_the_search_for_differing_keys_reports_its_errors(self):
@@ -69,19 +69,19 @@ class BadResponses(unittest.TestCase):
                 "role": "writer", "members": [{"address": each.address} for each in masters]}})
 
         result = run_larder("verify", "--masters", "-m", first.address, exit_status=1)
-        self.assertIn(f"differs /a {first.address} {second.address}", result.output)
+        self.assertIn(f"differs /a {first.address} {second.address}", result.stdout)
         self.assertNotIn("could not", result.output)
 
         # If a listing fails, the digests still show that the masters differ.
         second.routes["/admin/keys"] = (500, "the index cannot be read")
         result = run_larder("verify", "--masters", "-m", first.address, exit_status=1)
-        self.assertIn(f"could not list the keys of a master: http://{second.address}", result.output)
-        self.assertIn("NOT the same", result.output)
+        self.assertIn(f"could not list the keys of a master: http://{second.address}", result.stderr)
+        self.assertIn("NOT the same", result.stdout)
 
         # If the request for a record fails, the key is not reported as different.
         second.routes.update({"/admin/keys": (200, {"records": []}), "/a": (None, "")})
         result = run_larder("verify", "--masters", "-m", first.address, exit_status=1)
-        self.assertIn("could not compare the keys of the masters", result.output)
+        self.assertIn("could not compare the keys of the masters", result.stderr)
         self.assertNotIn("differs /a", result.output)
 
     def test_only_404_marks_a_master_without_member_lists(self):
@@ -111,4 +111,4 @@ class BadResponses(unittest.TestCase):
                        for number, state in enumerate(states)]
             master.routes["/admin/volumes"] = (200, {"volumes": volumes})
             result = run_larder("repair", "--wait", "--patience", "1ms", "-m", master.address, exit_status=1)
-            self.assertIn(expected, result.output)
+            self.assertIn(expected, result.stderr)

@@ -71,7 +71,7 @@ class LocalConfig(ClusterTest):
 
     def test_the_file_of_a_server_is_refused_with_advice(self):
         errors = self.run_locally("status", "--master", self.cluster.url, "--config", "server.conf",
-                                  exit_status=2).output
+                                  exit_status=2).stderr
         self.assertRegex(errors, r"dir: unknown option .* give --store DIR instead of --config")
 
     def test_master_conf(self):
@@ -81,13 +81,13 @@ class LocalConfig(ClusterTest):
         # The listening port is closed, because a slow response would make the command continue there.
         closed = free_port()
         self.append_to("master.conf", "port = %d\nadvertise = localhost:%d\n" % (closed, self.cluster.port))
-        self.assertIn("https://localhost:", self.run_locally("rm", "absent", exit_status=1).output)
+        self.assertIn("https://localhost:", self.run_locally("rm", "absent", exit_status=1).stderr)
 
     def test_the_advertised_address_is_tried_first(self):
         closed = free_port()
         self.configure_master("port = %d\nadvertise = localhost:%d\n" % (closed, closed))
         finished = self.run_locally("status", exit_status=1)
-        self.assertRegex(finished.output, "(?s)https://localhost:.*https://127.0.0.1:")
+        self.assertRegex(finished.stderr, "(?s)https://localhost:.*https://127.0.0.1:")
 
     def test_an_untouched_master_conf_does_not_hide_volume_conf(self):
         text = f"dir = /v\nmaster = 127.0.0.1:{self.cluster.port}\ntls-cert = /unread\n{self.security_lines}"
@@ -110,13 +110,13 @@ class LocalConfig(ClusterTest):
         # Only a request with the right CA and secret can learn that the volume is in use.
         refusal = self.run_locally("rebuild", "--store", "disk", "--db", "index", "--volumes",
                                    self.cluster.names()[0], exit_status=1)
-        self.assertIn("in use by the master", refusal.output)
+        self.assertIn("in use by the master", refusal.stderr)
 
-        self.assertIn("has no client.conf", self.run_locally("ls", "--store", ".", exit_status=2).output)
+        self.assertIn("has no client.conf", self.run_locally("ls", "--store", ".", exit_status=2).stderr)
         self.assert_has_full_access("--store", "disk", "-m", self.cluster.url)
         refusal = self.run_locally("ls", "--store", "disk", "-m", f"localhost:{self.cluster.port}",
                                    exit_status=2)
-        self.assertIn("only one", refusal.output)
+        self.assertIn("only one", refusal.stderr)
 
     def test_a_listed_master_gets_the_local_ca_and_secret(self):
         self.configure_master()
@@ -130,7 +130,7 @@ class LocalConfig(ClusterTest):
         self.configure_master()
         masters = f"{self.cluster.url},https://127.0.0.1:{free_port()}"
         refusal = self.run_locally("ls", "--tls-ca", CA.cert, "-m", masters, exit_status=1)
-        self.assertRegex(refusal.output, "401.*apply only to")
+        self.assertRegex(refusal.stderr, "401.*apply only to")
 
     def test_an_ordinary_user_is_told_all_that_is_missing(self):
         (self.home / "locked").touch(mode=0)
@@ -139,7 +139,7 @@ class LocalConfig(ClusterTest):
         account = {"LARDER_ACCESS_KEY": "reader", "LARDER_SECRET_KEY": "pw"}
 
         refusal = self.run_locally("ls", exit_status=1)
-        self.assertRegex(refusal.output, "sudo.*LARDER_TLS_CA.*LARDER_ACCESS_KEY")
+        self.assertRegex(refusal.stderr, "sudo.*LARDER_TLS_CA.*LARDER_ACCESS_KEY")
         self.assertNotIn("access key", self.run_locally("ls", variables=account, exit_status=1).output)
         self.run_locally("ls", variables={"LARDER_TLS_CA": CA.cert, **account})
 
@@ -152,56 +152,56 @@ class LocalConfig(ClusterTest):
 
         result = self.run_locally(*ls, "-lh")
         # 9dd4e461 begins the MD5 of "x". Dashes replace the generation and the number of replicas.
-        self.assertRegex(result.output, r"^live +- 9dd4e461\w+ +- +1B \S+ \S+ /own/kept\n$")
+        self.assertRegex(result.stdout, r"^live +- 9dd4e461\w+ +- +1B \S+ \S+ /own/kept\n$")
         finished = self.run_locally(*ls, "--unlinked")
         self.assertEqual((finished.stdout, finished.stderr), ("/own/hidden%25\n", ""))
         unlinked = self.run_locally(*ls, "-ul").stdout
         self.assertEqual(unlinked.split(), ["unlinked", "-", "-", "-", "/own/hidden%25"])
         refusal = self.run_locally("ls", "--credentials", LIMITED, exit_status=1)
-        self.assertIn("Name one of its buckets", refusal.output)
+        self.assertIn("Name one of its buckets", refusal.stderr)
 
     def test_confirm_clock_does_not_fail_over(self):
         self.make_store()
         stopped = f"127.0.0.1:{free_port()}"
         (self.home / "disk/client.conf").write_text(
             f"master = https://{stopped},{self.cluster.url}\n{self.security_lines}")
-        self.assertIn(stopped, self.run_locally("confirm-clock", "--store", "disk", exit_status=1).output)
+        self.assertIn(stopped, self.run_locally("confirm-clock", "--store", "disk", exit_status=1).stderr)
 
         # With an `advertise` that is not among the masters, this machine has only volumes.
         self.append_to("disk/client.conf", f"advertise = 127.0.0.1:{free_port()}\n")
-        self.assertIn("with -m", self.run_locally("confirm-clock", "--store", "disk", exit_status=2).output)
+        self.assertIn("with -m", self.run_locally("confirm-clock", "--store", "disk", exit_status=2).stderr)
         finished = self.run_locally("confirm-clock", "--store", "disk", "-m", self.cluster.url)
-        self.assertIn("now trusts", finished.output)
+        self.assertIn("now trusts", finished.stdout)
 
     def test_nothing_local_is_used_for_an_unlisted_server(self):
         self.configure_master()
         url = f"https://localhost:{self.cluster.port}"
-        self.assertIn("certificate", self.run_locally("ls", "-m", url, exit_status=1).output)
+        self.assertIn("certificate", self.run_locally("ls", "-m", url, exit_status=1).stderr)
         refusal = self.run_locally("ls", "--tls-ca", CA.cert, exit_status=1, variables={"LARDER_MASTER": url})
-        self.assertIn("401", refusal.output)
+        self.assertIn("401", refusal.stderr)
         self.run_locally("bench", url, "--tls-ca", CA.cert, "--op", "missing", "-n", "1", exit_status=1)
         self.run_locally("bench", "--op", "missing", "-n", "1")
         refusal = self.run_locally("rebuild", "--tls-ca", CA.cert, "--db", "index", "--volumes",
                                    self.cluster.names()[0], exit_status=1)
-        self.assertIn("--secret", refusal.output)
+        self.assertIn("--secret", refusal.stderr)
 
     def test_an_access_key_is_not_overridden(self):
         self.configure_master()
         self.run_locally("ls", "--credentials", ACCOUNTS)
         refusal = self.run_locally("put", "k", exit_status=1,
                                    variables={"LARDER_ACCESS_KEY": "reader", "LARDER_SECRET_KEY": "pw"})
-        self.assertIn("403", refusal.output)
+        self.assertIn("403", refusal.stderr)
 
     def test_a_missing_secret_is_named(self):
         self.configure_master("secret = %s/gone\n" % self.home)
-        self.assertRegex(self.run_locally("ls", exit_status=1).output, "401.*/gone could not be read")
+        self.assertRegex(self.run_locally("ls", exit_status=1).stderr, "401.*/gone could not be read")
 
     def test_an_unreadable_secret_is_named(self):
         (self.home / "secret").touch(mode=0)
         self.configure_master("secret = %s/secret\n" % self.home)
         self.obey_file_modes()
         finished = self.run_locally("status", exit_status=1)
-        self.assertRegex(finished.output, "401.*/secret could not be read.*sudo.*access key")
+        self.assertRegex(finished.stderr, "401.*/secret could not be read.*sudo.*access key")
 
     def test_the_console_does_not_get_the_secret(self):
         self.configure_master()
@@ -238,6 +238,6 @@ class LocalConfig(ClusterTest):
             for line in "status", "ls", "put s3://b/k", "put b/k", "rm -r b", "verify", "console -p 0":
                 with self.subTest(line, options=options):
                     refusal = self.run_locally(*line.split(), *options, exit_status=2)
-                    self.assertRegex(refusal.output, "S3 port.*native port, %d" % native)
+                    self.assertRegex(refusal.stderr, "S3 port.*native port, %d" % native)
         refusal = self.run_locally("bench", *secure, "-n", "1", "-c", "1", exit_status=1)
-        self.assertIn("S3 port", refusal.output)
+        self.assertIn("S3 port", refusal.stdout)

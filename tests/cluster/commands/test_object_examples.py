@@ -63,7 +63,7 @@ class Examples(ServerTest):
         self.store.catch_up()
 
         self.run_examples("key")
-        listed = self.store.run_larder("key", "list").output
+        listed = self.store.run_larder("key", "list").stdout
         # The examples have added these two access keys.
         self.assertRegex(listed, r"\ngallery +read,write +never +/docs/\n")
         self.assertRegex(listed, r"\nauditor +read +\d{4}-")

@@ -74,7 +74,7 @@ class FolderHelpers:
         self.run_with_options("mv", "-r", "app/1", "app/2")
         self.run_with_options("cp", "-r", "app/2/", "app/3/")
         self.assertEqual(self.download_files("app/3"), FILES)
-        self.assertIn(f" {2 * len(FILES)} keys /app/\n", self.run_with_options("du", "app").output)
+        self.assertIn(f" {2 * len(FILES)} keys /app/\n", self.run_with_options("du", "app").stdout)
         self.run_with_options("rm", "-r", "app/2", "app/3/")
 
         # Nobody has created the bucket, so it ends with its last object.
@@ -123,11 +123,11 @@ class FoldersTest(FolderHelpers, ClusterTest):
         self.run_with_options("put", top / "a.JPG", top / "empty", prefix)
         self.run_with_options("put", top / "d/e/f.html", prefix)
         refusal = self.run_with_options("put", top / "empty", top / "d/empty", prefix, exit_status=2)
-        self.assertIn("same key", refusal.output)
+        self.assertIn("same key", refusal.stderr)
         refusal = self.run_with_options("put", top / "empty", top / "-r", "x", exit_status=2)
-        self.assertIn("PREFIX/", refusal.output)
-        self.assertIn("put -r", self.run_with_options("put", top / "d", prefix, exit_status=1).output)
-        self.assertIn("reserved", self.run_with_options("put", top / "-r", "admin/", exit_status=1).output)
+        self.assertIn("PREFIX/", refusal.stderr)
+        self.assertIn("put -r", self.run_with_options("put", top / "d", prefix, exit_status=1).stderr)
+        self.assertIn("reserved", self.run_with_options("put", top / "-r", "admin/", exit_status=1).stderr)
         self.assertEqual(self.download_files(prefix), {"a.JPG": b"picture", "empty": b"", "f.html": b"<p>"})
 
         # With --raw, the folder's own name is a key. The second put fails because that key exists.
@@ -167,7 +167,7 @@ class FoldersTest(FolderHelpers, ClusterTest):
         self.run_with_options("put", top / "link", prefix)  # A link that is named explicitly is followed.
         self.assertEqual(self.download_files(prefix), {"file": b"1", "link": b"1"})
         refusal = self.run_with_options("sync", top / "missing", prefix, exit_status=1)
-        self.assertIn("No such file", refusal.output)
+        self.assertIn("No such file", refusal.stderr)
 
     def test_unreadable_files_and_long_paths_do_not_stop_the_others(self):
         # Three things fail: the file "closed", the directory "shut", and a path that is too long for a key.
@@ -180,7 +180,7 @@ class FoldersTest(FolderHelpers, ClusterTest):
             self.skipTest("all files can be read")
 
         messages = self.run_with_options("put", "-r", top, self.key("/"), preexec_fn=obey_modes,
-                                         exit_status=1).output
+                                         exit_status=1).stderr
         self.assertEqual(messages.count("Permission denied"), 2)
         self.assertIn("1 stored (1B), 3 failed", messages)
 
@@ -196,15 +196,15 @@ class FoldersTest(FolderHelpers, ClusterTest):
         self.expect(self.cluster.put(prefix + "folder/", b"", Larder_Empty="1"), 201)
 
         refusal = self.run_with_options("get", "-r", prefix, top / "in", exit_status=1)
-        self.assertIn(f"{len(bad)} failed", refusal.output)
+        self.assertIn(f"{len(bad)} failed", refusal.stderr)
         self.assertEqual(content(top), {"out/kept": b"kept", "in/link": b"kept", "in/good": b"value"})
         self.assertTrue((top / "in/folder").is_dir())
         refusal = self.run_with_options("get", "-r", prefix, top / "in", exit_status=1)
-        self.assertIn("1 already present", refusal.output)
+        self.assertIn("1 already present", refusal.stderr)
 
         self.run_with_options("rm", "-r", prefix)
         refusal = self.run_with_options("get", "-r", prefix, top / "in", exit_status=1)
-        self.assertIn("no key begins", refusal.output)
+        self.assertIn("no key begins", refusal.stderr)
 
     def test_a_replaced_file_keeps_its_permissions(self):
         modes = {"private": 0o600, "script": 0o775}
@@ -232,7 +232,7 @@ class FoldersTest(FolderHelpers, ClusterTest):
         prefix = self.upload_files({"a": b"same", "b": b"same"})
         url = self.proxy(lambda *request: 500 if request == ("GET", prefix + "b?relay") else None)
         refusal = self.run_with_options("mv", "-m", url, prefix + "a", prefix + "b", exit_status=1)
-        self.assertIn("existing destination", refusal.output)
+        self.assertIn("existing destination", refusal.stderr)
         self.expect(self.cluster.get(prefix + "a"), 200)
 
     def test_slips(self):
@@ -241,12 +241,12 @@ class FoldersTest(FolderHelpers, ClusterTest):
         top = self.folder({"a": b"1"})
         for args in (["mv", prefix + "a", "."], ["cp", "-r", prefix, "../here"], ["sync", top, "http://b/"],
                      ["put", top / "a", "./x/"]):
-            self.assertIn("--raw", self.run_with_options(*args, exit_status=2).output)
+            self.assertIn("--raw", self.run_with_options(*args, exit_status=2).stderr)
         self.run_with_options("cp", "--raw", prefix + "a", prefix + "./a")
         self.run_with_options("get", "-r", prefix, "-", cwd=top, exit_status=2)
         for command in ("get", "rm"):
-            self.assertIn("needs -r", self.run_with_options(command, prefix, exit_status=1).output)
-        self.assertIn("needs -r", self.run_with_options("rm", prefix.rstrip("/"), exit_status=1).output)
+            self.assertIn("needs -r", self.run_with_options(command, prefix, exit_status=1).stderr)
+        self.assertIn("needs -r", self.run_with_options("rm", prefix.rstrip("/"), exit_status=1).stderr)
         self.assertNotIn("needs -r", self.run_with_options("rm", prefix + "missing", exit_status=1).output)
 
     def test_rm_and_du(self):
@@ -257,7 +257,7 @@ class FoldersTest(FolderHelpers, ClusterTest):
         self.run_with_options("rm", "-n", prefix + "z", exit_status=2)
         for everything in ("", "/", "%2f"):
             refusal = self.run_with_options("rm", "-r", prefix, everything, exit_status=2)
-            self.assertIn("--all", refusal.output)
+            self.assertIn("--all", refusal.stderr)
 
         # Each row has the bytes, the number of keys and the folder. The last row is the total.
         self.assertEqual(self.run_with_options("du", "-b", prefix).output.split(),
@@ -349,7 +349,7 @@ class OverwriteTest(FolderHelpers, ClusterTest):
             self.run_with_options("mv", *[prefix + arg for arg in args], exit_status=status)
         for into in ("b/", "b/c"):
             refusal = self.run_with_options("mv", "-r", prefix + "b", prefix + into, exit_status=2)
-            self.assertIn("itself", refusal.output)
+            self.assertIn("itself", refusal.stderr)
         self.assertEqual(self.download_files(prefix), files)
 
         # b/x moves to x. b/b/x stays, because its destination b/x lies within the source.
@@ -364,7 +364,7 @@ class OverwriteTest(FolderHelpers, ClusterTest):
         prefix = self.upload_files({"a": b"old"})
         refusal = self.run_with_options("mv", "-m", self.proxy(meddle), prefix + "a", prefix + "b",
                                         exit_status=1)
-        self.assertIn("replaced", refusal.output)
+        self.assertIn("replaced", refusal.stderr)
         self.assertEqual(self.download_files(prefix), {"a": b"new", "b": b"old"})
 
     def test_mv_keeps_a_source_that_had_other_content_during_the_copy(self):
@@ -375,7 +375,7 @@ class OverwriteTest(FolderHelpers, ClusterTest):
         prefix = self.upload_files({"a": b"old"})
         refusal = self.run_with_options("mv", "-m", self.proxy(meddle), prefix + "a", prefix + "b",
                                         exit_status=1)
-        self.assertIn("replaced", refusal.output)
+        self.assertIn("replaced", refusal.stderr)
         self.expect(self.cluster.get(prefix + "a"), 200)
 
     def test_more_than_a_page(self):
@@ -400,7 +400,7 @@ class OtherStoresTest(FolderHelpers, MastersTest):
         self.round_trip()
 
         top = self.folder({str(number): b"x" for number in range(200)})
-        messages = self.run_with_options("put", "-r", top, "x", exit_status=1).output
+        messages = self.run_with_options("put", "-r", top, "x", exit_status=1).stderr
         self.assertIn("gave up", messages)
         # Up to 32 uploads are in progress when the command gives up, and these fail too.
         self.assertIn(messages.count("may not write"), range(ERRORS_IN_A_ROW_MAX, 50))

@@ -99,7 +99,7 @@ class SharedStoreTest(FolderTest):
         self.assertIn("5 restored", self.on_terminal("undo", "-r", "s3:/" + self.bucket + "/d"))
         after = self.versions()
         finished = self.cluster.run_larder("undo", "-r", self.bucket + "/d/")
-        self.assertIn("Nothing had to be restored", finished.output)
+        self.assertIn("Nothing had to be restored", finished.stderr)
         self.assertEqual(self.versions(), after)
 
         # Live objects and the neighbouring folder are unaffected.
@@ -110,7 +110,7 @@ class SharedStoreTest(FolderTest):
         self.expect(self.s3.get(self.bucket + "/d2/a"), 404)
 
         refusal = self.cluster.run_larder("undo", "-r", self.bucket + "/typo", exit_status=1)
-        self.assertIn("no key begins", refusal.output)
+        self.assertIn("no key begins", refusal.stderr)
 
     def test_a_point_in_time(self):
         self.set_versioning()
@@ -128,16 +128,16 @@ class SharedStoreTest(FolderTest):
 
         # A single key returns to its state at that time, unless it did not exist yet.
         finished = self.cluster.run_larder("undo", self.bucket + "/both", "--at", then)
-        self.assertIn("was copied", finished.output)
+        self.assertIn("was copied", finished.stdout)
         finished = self.cluster.run_larder("undo", self.bucket + "/both", "--at", then)
-        self.assertIn("already as it was", finished.output)
+        self.assertIn("already as it was", finished.stdout)
         refusal = self.cluster.run_larder("undo", self.bucket + "/new", "--at", then, exit_status=1)
-        self.assertIn("no version from that time", refusal.output)
+        self.assertIn("no version from that time", refusal.stderr)
 
         # A folder does too. The newer object is kept, no version is destroyed, and repeating it adds no copy.
         for _ in range(3):
             finished = self.cluster.run_larder("undo", "-r", self.bucket, "--at", then)
-            self.assertIn("Kept 1 object without", finished.output)
+            self.assertIn("Kept 1 object without", finished.stderr)
             for name in names:
                 self.has(f"{self.bucket}/{name}", b"then", {"content-type": "text/then"})
             self.has(self.bucket + "/new", b"late")
@@ -157,7 +157,7 @@ class SharedStoreTest(FolderTest):
         # This is the null version, which restoring "a" would destroy while versioning is suspended.
         self.write("a", b"only copy")
         refusal = self.cluster.run_larder("undo", "-r", self.bucket, "--at", then, exit_status=1)
-        self.assertRegex(refusal.output, "/a: versioning is suspended.*\n1 restored .*1 failed")
+        self.assertRegex(refusal.stderr, "/a: versioning is suspended.*\n1 restored .*1 failed")
         self.has(self.bucket + "/a", b"only copy")
         self.has(self.bucket + "/b", b"then")
 
@@ -167,7 +167,7 @@ class SharedStoreTest(FolderTest):
         self.cluster.run_larder("rm", self.bucket + "/a")
         for args in (["-r", self.bucket], ["-r", self.bucket, "--at", "1h"], [self.bucket + "/a"]):
             refusal = self.cluster.run_larder("undo", *args, exit_status=1)
-            self.assertIn(f"'larder bucket {self.bucket[1:]} --versioning on'", refusal.output)
+            self.assertIn(f"'larder bucket {self.bucket[1:]} --versioning on'", refusal.stderr)
 
     def test_unlinked_keys_with_any_name(self):
         keys = [b"/no bucket/" + name
@@ -176,10 +176,10 @@ class SharedStoreTest(FolderTest):
             self.expect(self.cluster.put(key, key), 201)
 
         self.cluster.run_larder("unlink", "-r", "no bucket")
-        self.assertIn("would be brought back", self.cluster.run_larder("undo", "-n", quote(keys[0])).output)
-        self.assertIn("the unlinked object is back", self.cluster.run_larder("undo", quote(keys[0])).output)
+        self.assertIn("would be brought back", self.cluster.run_larder("undo", "-n", quote(keys[0])).stdout)
+        self.assertIn("the unlinked object is back", self.cluster.run_larder("undo", quote(keys[0])).stdout)
         refusal = self.cluster.run_larder("undo", quote(keys[0]), exit_status=1)
-        self.assertIn("no earlier version", refusal.output)
+        self.assertIn("no earlier version", refusal.stderr)
         self.cluster.run_larder("undo", "-r", "no bucket")
         self.assertEqual([self.cluster.get(key).body for key in keys], keys)
 
@@ -202,9 +202,9 @@ class SharedStoreTest(FolderTest):
                             (["rm", "-ry", "--versions", ""], "--all"),
                             (["rm", "a", "--versions", "--old-versions"], "only one"),
                             (["unlink", "a", "--versions"], "--versions")):
-            self.assertIn(cause, self.cluster.run_larder(*args, exit_status=2).output)
+            self.assertIn(cause, self.cluster.run_larder(*args, exit_status=2).stderr)
         for command in ("rm", "undo"):
-            self.assertRegex(self.cluster.run_larder(command, "--version").output, r"^larder\b.* \d")
+            self.assertRegex(self.cluster.run_larder(command, "--version").stdout, r"^larder\b.* \d")
 
     def test_destroying_needs_a_confirmation(self):
         self.write("a", b"null")
@@ -217,8 +217,8 @@ class SharedStoreTest(FolderTest):
         before = self.versions()
         args = ["rm", "--versions", self.bucket + "/a"]
         refusal = self.cluster.run_larder(*args, exit_status=2)
-        self.assertRegex(refusal.output, r"3 versions \(12B\) and 1 delete marker .*\n.*--yes")
-        self.assertIn(f"null {self.bucket}/a\n", self.cluster.run_larder(*args, "--dry-run").output)
+        self.assertRegex(refusal.stderr, r"3 versions \(12B\) and 1 delete marker .*\n.*--yes")
+        self.assertIn(f"null {self.bucket}/a\n", self.cluster.run_larder(*args, "--dry-run").stdout)
         self.assertIn("nothing was destroyed", self.on_terminal(*args, answer=b"\n", status=1))
         self.assertEqual(self.versions(), before)
 
@@ -231,7 +231,7 @@ class SharedStoreTest(FolderTest):
         self.assertEqual(sorted(row["size"] for row in self.versions()), [4, 4, 11])
 
         refusal = self.cluster.run_larder("rm", "-y", "--versions", self.bucket, exit_status=1)
-        self.assertIn("needs -r", refusal.output)
+        self.assertIn("needs -r", refusal.stderr)
 
     def test_destroying_a_folder(self):
         self.set_versioning()
@@ -245,7 +245,7 @@ class SharedStoreTest(FolderTest):
                          [(True, False)] * len(NAMES))
         self.has(self.bucket + "/d/a", b"current")
         finished = self.cluster.run_larder("rm", "-r", "--old-versions", self.bucket + "/d")
-        self.assertIn("no old versions", finished.output)
+        self.assertIn("no old versions", finished.stderr)
 
         self.cluster.run_larder("rm", "-r", "--versions", "--yes", self.bucket + "/d")
         self.assertEqual([row["key"] for row in self.versions()], [self.bucket + "/d2"] * 2)
@@ -278,7 +278,7 @@ class SharedStoreTest(FolderTest):
         self.cluster.run_larder("rm", "-r", self.bucket)
         # Twelve refusals must not make the command give up. Each held version keeps its delete marker.
         errors = self.cluster.run_larder("rm", "-ry", "--jobs", "1", "--versions", self.bucket,
-                                         exit_status=1).output
+                                         exit_status=1).stderr
         self.assertRegex(errors, f"version {version} of {self.bucket}/l: .*legal hold")
         self.assertIn("12 destroyed (48B), 12 failed", errors)
         self.assertEqual([row["marker"] for row in self.versions()], [True, False] * 12)
@@ -358,7 +358,7 @@ class AccessTest(FolderTest):
             self.write(str(number), b"data")
         refusal = self.cluster.run_larder("rm", "-ry", "--versions", "--jobs", "1", self.bucket,
                                           "--credentials", file_with("reader secret\n"), exit_status=1)
-        self.assertRegex(refusal.output, "10 failed.*\n.*gave up")
+        self.assertRegex(refusal.stderr, "10 failed.*\n.*gave up")
 
 
 class ShardTest(FolderTest, ShardsTest):

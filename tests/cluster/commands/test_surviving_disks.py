@@ -77,7 +77,7 @@ class SurvivingDisks(ServerTest):
 
         # The last fault is still in place. Without server.conf, the command knows of no other disk.
         refusal = run_larder("--store", self.first, "status", exit_status=FAILURE)
-        self.assertRegex(refusal.output,
+        self.assertRegex(refusal.stderr,
                          re.escape("ca.pem could not be read (Input/output error)") + ".*another disk")
 
         # A store of many machines lists more masters than --master accepts.

@@ -45,10 +45,10 @@ class Uploads(ServerTest):
         self.assertEqual(rows(self.store.run_larder("uploads", "--raw").output),
                          [("2", "5B", odd), ("0", "0B", "/docs/other"), ("1", "1B", "/photos/cat")])
         # "doc" names a bucket that does not exist, and is no prefix of "docs".
-        self.assertIn("bucket doc:", self.store.run_larder("uploads", "doc", exit_status=1).output)
+        self.assertIn("bucket doc:", self.store.run_larder("uploads", "doc", exit_status=1).stderr)
 
         # Active uploads are aborted only on purpose.
-        self.assertIn("needs --older", self.store.run_larder("uploads", "--abort", exit_status=2).output)
+        self.assertIn("needs --older", self.store.run_larder("uploads", "--abort", exit_status=2).stderr)
         finished = self.store.run_larder("uploads", "--abort", "--older", "1d")
         self.assertEqual((finished.stdout, finished.stderr), ("Aborted 0 uploads.\n", ""))
 

@@ -59,7 +59,7 @@ class LossTest(BackupTest):
         wait_for("the status has no loss", lambda: not store.admin("/admin/status")["problems"])
 
     def acknowledge(self, store, *args):
-        self.assertRegex(store.run_larder("lost", "--acknowledge", *args).output, "^acknowledged /")
+        self.assertRegex(store.run_larder("lost", "--acknowledge", *args).stdout, "^acknowledged /")
 
     def assert_healthy(self, store, text=ONE_LOSS):
         def is_healthy():
@@ -86,7 +86,7 @@ class Replicas(LossTest, LockTest):
         # The lost version cannot be deleted. It fails the status and holds up a drain, and both name the
         # remedy.
         self.denied(self.s3.delete(self.object_key, versionId=version))
-        self.assertIn("'larder lost --acknowledge KEY'", store.run_larder("status", exit_status=1).output)
+        self.assertIn("'larder lost --acknowledge KEY'", store.run_larder("status", exit_status=1).stdout)
         drain_output = store.run_larder("drain", "--wait", "--patience", "1s", holder.address,
                                         exit_status=1).output
         self.assertIn("'larder lost --acknowledge KEY'", drain_output)
@@ -97,7 +97,7 @@ class Replicas(LossTest, LockTest):
         for name in "s3:/" + self.object_key, self.bucket + "/", "s3:/" + self.bucket:
             finished = store.run_larder("lost", name)
             self.assertEqual(finished.output, f"unreadable   {self.object_key}, version {version}\n")
-        self.assertIn("not known to be lost", store.run_larder("lost", self.object_key + "2").output)
+        self.assertIn("not known to be lost", store.run_larder("lost", self.object_key + "2").stderr)
 
         # After the acknowledgement, the volume can be drained and removed.
         self.acknowledge(store, self.object_key)
@@ -116,7 +116,7 @@ class Replicas(LossTest, LockTest):
         for command in ("repair", "--wait"), ("scrub", "--wait"), ("rebalance",):
             store.run_larder(*command)
         finished = store.run_larder("verify", "--settle", "1ms")
-        self.assertIn("1 lost object acknowledged; all is well", finished.output)
+        self.assertIn("1 lost object acknowledged; all is well", finished.stdout)
         self.denied(self.s3.delete(self.object_key, versionId=version))
         self.expect(self.s3.get(self.object_key, versionId=version), 503)
 
@@ -129,7 +129,7 @@ class Replicas(LossTest, LockTest):
         store = self.small_store()
         self.lose_object(store)
         procedures.run(store, "tools/manual/larder-recovery.7.md", "Acknowledge a loss", {"KEY": "lost"})
-        self.assertIn(ONE_LOSS, store.run_larder("status").output)
+        self.assertIn(ONE_LOSS, store.run_larder("status").stdout)
         self.assertIn(ONE_LOSS, on_terminal(store, "status")[1])
 
         # The recovery ends the acknowledgement.
@@ -153,15 +153,15 @@ class Replicas(LossTest, LockTest):
 
         # Only an object that is known to be lost can be acknowledged.
         finished = store.run_larder("lost", "--acknowledge", "/intact", exit_status=1)
-        self.assertIn("not known to be lost", finished.output)
-        self.assertIn("keys or --all", store.run_larder("lost", "--acknowledge", exit_status=2).output)
+        self.assertIn("not known to be lost", finished.stderr)
+        self.assertIn("keys or --all", store.run_larder("lost", "--acknowledge", exit_status=2).stderr)
         # This internal key holds a bucket's settings.
         self.assertIn("Set those again", self.refusal_to_acknowledge(store, "/admin/s3/c/bucket"))
         self.expect(fetch("POST", store.url + "/admin/acknowledge-loss?key=/absent"), 404)
 
         # The index does not know that this replica is back.
         run_command("rsync", "-aX", self.old + "/", store.volume_of(store.record("/lost")["volumes"][0]).dir)
-        self.assertIn("can be read", store.run_larder("lost", "--acknowledge", "/lost", exit_status=1).output)
+        self.assertIn("can be read", store.run_larder("lost", "--acknowledge", "/lost", exit_status=1).stderr)
         self.assertEqual(self.expect(store.get("/lost"), 200).body, b"value")
 
     def test_a_volume_must_be_given_up_first(self):
@@ -173,7 +173,7 @@ class Replicas(LossTest, LockTest):
 
         # The loss can be acknowledged only after the offline volume has been given up.
         finished = store.run_larder("lost", "--acknowledge", "--all", exit_status=1)
-        self.assertIn(dead.address + " is offline", finished.output)
+        self.assertIn(dead.address + " is offline", finished.stderr)
         store.run_larder("remove-volume", "--lost", "--yes", dead.address)
         self.acknowledge(store, "--all")
         self.assert_healthy(store)
@@ -226,8 +226,8 @@ class Replicas(LossTest, LockTest):
         store.start_master()
         wait_for("the master has counted its objects",
                  lambda: store.admin("/admin/status")["census"]["whole"])
-        self.assertIn("no available replica", store.run_larder("status", exit_status=1).output)
-        self.assertIn("too old", store.run_larder("lost", "--acknowledge", "/lost", exit_status=1).output)
+        self.assertIn("no available replica", store.run_larder("status", exit_status=1).stdout)
+        self.assertIn("too old", store.run_larder("lost", "--acknowledge", "/lost", exit_status=1).stderr)
 
         # If the object is recovered under that release, the acknowledgement is gone after the upgrade.
         self.recover_from_old_disk(store, store.volumes[0])
@@ -257,8 +257,8 @@ class Remnants(LossTest, coding.CodedTest):
 
         # Neither a scrub nor the removal of its volume deletes the last fragment.
         store.run_larder("scrub", "--wait")
-        self.assertIn("Keep its disks", store.run_larder("drain", "--wait", holder.address).output)
-        self.assertIn("Keep its disks", store.run_larder("remove-volume", holder.address).output)
+        self.assertIn("Keep its disks", store.run_larder("drain", "--wait", holder.address).stdout)
+        self.assertIn("Keep its disks", store.run_larder("remove-volume", holder.address).stdout)
         self.assertEqual(coding.files_of(store, "/lost"), [kept])
         self.assert_healthy(store)
 
@@ -305,7 +305,7 @@ class Remnants(LossTest, coding.CodedTest):
 
         # Only one block of 32 KiB is lost, so the disks are still worth keeping.
         finished = store.run_larder("get", "--salvage", "/lost", store.path("rest"), exit_status=1)
-        self.assertIn("32768 of 2097152 bytes", finished.output)
+        self.assertIn("32768 of 2097152 bytes", finished.stderr)
         store.catch_up()
         removal_output = store.run_larder("remove-volume", "--lost", "--yes", store.volumes[0].address).output
         self.assertIn("Keep its disks", removal_output)

@@ -30,7 +30,7 @@ class Secrets(ServerTest):
         shutil.copytree(store / "a/volume", store / "home", dirs_exist_ok=True)
         store.start(*args)
         finished = store.run_larder("recover", store / "home", exit_status=1)
-        self.assertRegex(finished.output, r"not objects, such as\s.*/secrets/")
+        self.assertRegex(finished.stdout, r"not objects, such as\s.*/secrets/")
 
         # With the old volume in a directory of its own, only that directory may be erased.
         for entry in [*(store / "home").glob("??"), store / "home/.larder"]:
@@ -105,4 +105,4 @@ class AccessKeys(ServerTest):
         for name in "second", "third":
             store.run_larder("key", "add", name, "--permissions", "read")
         finished = store.run_larder("recover", store / "old", exit_status=1)
-        self.assertIn("some of these access keys", finished.output)
+        self.assertIn("some of these access keys", finished.stdout)

@@ -47,9 +47,9 @@ class SkippedVolumes(HealingTest, BackupTest):
         store.start_master(ready=False)
         for volume in store.volumes[:2]:
             self.wait_state(store, volume, "up")
-        self.assertIn("lost for good", store.run_larder(*VERIFY, "--repair", exit_status=2).output)
+        self.assertIn("lost for good", store.run_larder(*VERIFY, "--repair", exit_status=2).stderr)
         finished = store.run_larder(*VERIFY, "--repair", "--without", away.address)
-        self.assertIn("/b: in doubt; it may have been deleted", finished.output)
+        self.assertIn("/b: in doubt; it may have been deleted", finished.stderr)
 
         # /a is overwritten again, and the volume returns with the second version.
         self.write_a(store, "v3")
@@ -99,7 +99,7 @@ class SkippedVolumes(HealingTest, BackupTest):
         [current] = set(files_of(store, "/a")) - {old}
         os.remove(current)
         store.run_larder("scrub", "--wait", exit_status=1)
-        self.assertIn("; no intact replica", store.run_larder(*VERIFY, "--repair", exit_status=1).output)
+        self.assertIn("; no intact replica", store.run_larder(*VERIFY, "--repair", exit_status=1).stdout)
         self.assertTrue(os.path.exists(old))
         status = " ".join(store.run_larder("status", exit_status=1).stdout.split())
         self.assertIn("list them with 'larder lost'", status)

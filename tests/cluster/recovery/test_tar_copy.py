@@ -96,7 +96,7 @@ class TarCopy(ServerTest):
     def test_the_index_is_newer_than_the_objects(self):
         store, before, _ = self.restore_mismatched_copy(REST, INDEX, "--xattrs")
         store.run_larder("scrub", "--wait", exit_status=ANY)
-        self.assertIn("in doubt", self.follow_advice(store).output)
+        self.assertIn("in doubt", self.follow_advice(store).stdout)
 
         # The files are still there, so a rebuild from the archive brings back the earlier objects.
         self.assertEqual(store.holds("a", before), set(before))  # holds() returns the keys that have a file.
@@ -107,5 +107,5 @@ class TarCopy(ServerTest):
 
     def test_the_copy_lacks_extended_attributes(self):
         store, before, changed = self.restore_mismatched_copy(*INDEX_FIRST)
-        self.assertIn("metadata lost", self.follow_advice(store).output)
+        self.assertIn("metadata lost", self.follow_advice(store).stdout)
         self.assert_restored(store, before | changed)

@@ -47,7 +47,7 @@ class OldDisksTest(ServerTest):
         # Once those files have been uploaded, the old disk has nothing more to offer.
         self.fill(store, {key: pathlib.Path(disk, path).read_bytes() for key, disk, path in found})
         self.assert_readable(store, stored)
-        self.assertIn("all is well", self.verify_old_disk(store, "old").output)
+        self.assertIn("all is well", self.verify_old_disk(store, "old").stdout)
         self.assertEqual(snapshot(store / "old"), before)
 
         # Wrong directories and options are refused.
@@ -57,10 +57,10 @@ class OldDisksTest(ServerTest):
         for directory in "a", "unmounted", "old/volume/.larder", part:
             refusal = self.verify_old_disk(store, directory, exit_status=2).output
             self.assertIn("no volume with objects", " ".join(refusal.split()))
-        self.assertIn("No such file", store.run_larder("verify", "--old-disk", "", exit_status=2).output)
-        self.assertIn("needs a directory", store.run_larder("verify", "--old-disk", exit_status=2).output)
+        self.assertIn("No such file", store.run_larder("verify", "--old-disk", "", exit_status=2).stderr)
+        self.assertIn("needs a directory", store.run_larder("verify", "--old-disk", exit_status=2).stderr)
         for option in "--repair", "--without=127.0.0.1:1":
-            self.assertIn("cannot be used", self.verify_old_disk(store, "old", option, exit_status=2).output)
+            self.assertIn("cannot be used", self.verify_old_disk(store, "old", option, exit_status=2).stderr)
 
     def test_old_disks_in_disorder(self):
         store = self.local_machine()
@@ -87,4 +87,4 @@ class OldDisksTest(ServerTest):
         shutil.copytree(store / "a/volume", store / "copy", ignore=shutil.ignore_patterns(".larder"))
         self.verify_old_disk(store, "copy")
         (store / f"a/volume{file_path('/kept')}").write_text("rotten")
-        self.assertIn("/kept", self.verify_old_disk(store, "copy", exit_status=1).output)
+        self.assertIn("/kept", self.verify_old_disk(store, "copy", exit_status=1).stdout)

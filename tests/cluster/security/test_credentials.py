@@ -217,7 +217,7 @@ class ToolTest(ClusterTest):
         cluster = self.cluster
         run_as(cluster, "app", "put", "/app/a b+%25", "-", data=b"value")
         self.assertEqual(get_as(cluster, "app", "/app/a b+%25"), b"value")
-        self.assertIn("/app/a", run_as(cluster, "app", "ls", "/app/").output)
+        self.assertIn("/app/a", run_as(cluster, "app", "ls", "/app/").stdout)
         run_as(cluster, "root", "status")
         run_as(cluster, "root", "backup", cluster.path("backup"))
 
@@ -225,7 +225,7 @@ class ToolTest(ClusterTest):
         for command in (["stat", "/app/a b+%25"], ["verify"], ["scrub"]):
             self.assertIn("--secret", run_as(cluster, "root", *command, exit_status=ANY).output)
             cluster.run_larder(*SECRET.options, *command)
-        self.assertRegex(run_as(cluster, "root", "stat", "--json", "/app/a b+%25", exit_status=1).output,
+        self.assertRegex(run_as(cluster, "root", "stat", "--json", "/app/a b+%25", exit_status=1).stdout,
                          '"state":"unreachable","reason":"[^"]*--secret')
 
         run_as(cluster, "app", "rm", "/app/a b+%25")
@@ -237,14 +237,14 @@ class ToolTest(ClusterTest):
                         ["put", "/a", file_with(bytes(8 << 20))], ["bench", "--count", "1", cluster.url]):
             with self.subTest(command[0]):
                 self.assertIn("LARDER_ACCESS_KEY", cluster.run_larder(*command, exit_status=1).output)
-        self.assertIn("may not list the whole store", run_as(cluster, "app", "ls", exit_status=1).output)
-        self.assertIn("may not read", run_as(cluster, "app", "ls", "other/", exit_status=1).output)
+        self.assertIn("may not list the whole store", run_as(cluster, "app", "ls", exit_status=1).stderr)
+        self.assertIn("may not read", run_as(cluster, "app", "ls", "other/", exit_status=1).stderr)
         self.assertIn("secret key is wrong",
-                      run_as(cluster, "root", "ls", password="x", exit_status=1).output)
+                      run_as(cluster, "root", "ls", password="x", exit_status=1).stderr)
         self.assertIn("LARDER_SECRET_KEY is not set",
-                      run_as(cluster, "root", "ls", password="", exit_status=2).output)
+                      run_as(cluster, "root", "ls", password="", exit_status=2).stderr)
         self.assertIn("different cluster secret",
-                      cluster.run_larder("ls", *Secret().options, exit_status=1).output)
+                      cluster.run_larder("ls", *Secret().options, exit_status=1).stderr)
 
     def test_files_of_credentials_and_secrets(self):
         cluster = self.cluster
@@ -258,7 +258,7 @@ class ToolTest(ClusterTest):
 
         # A wrong, empty or missing file is refused.
         self.assertIn("ACCESS-KEY SECRET",
-                      cluster.run_larder("ls", "--credentials", SECRET.path, exit_status=2).output)
+                      cluster.run_larder("ls", "--credentials", SECRET.path, exit_status=2).stderr)
         for path, why in ((file_with(""), "fewer than 16"), (cluster.path("none"), "No such file")):
             for program in ("/larder-master", "/larder-volume"):
                 refusal = run_command(BIN + program, "-p", "0", "-d", cluster.path("d"), "--secret", path,
@@ -335,7 +335,7 @@ class SetUpTest(ClusterTest):
         refusal = cluster.run_larder("rebuild", "--db", cluster.path("index"), "--volumes",
                                      ",".join(cluster.names()),
                                      "--replicas", "2", exit_status=FAILURE)
-        self.assertIn("--secret", refusal.output)
+        self.assertIn("--secret", refusal.stderr)
         for command in ("rebuild", "rebalance"):
             run_command(*cluster.master.argv, command)
 

@@ -261,34 +261,34 @@ class Slips(GainsTest):
                 for command in setup:
                     self.run_key(command)
 
-                self.assertIn(f"New access for {users}:\n  in ALL buckets: read", self.run_key(edit).output)
+                self.assertIn(f"New access for {users}:\n  in ALL buckets: read", self.run_key(edit).stderr)
                 self.assertNotIn("New access", self.run_key(edit).output)
 
     def test_a_gain_of_anonymous_is_for_everyone(self):
         heading = "New access for everyone, even without an access key:\n"
 
         self.assertIn(heading + "  in photos: read\n",
-                      self.store.run_larder("key", "add", "anonymous", "--bucket", "photos").output)
+                      self.store.run_larder("key", "add", "anonymous", "--bucket", "photos").stderr)
         self.assertIn(heading + "  in payroll: read\n",
-                      self.run_key("add anonymous --update --bucket payroll").output)
+                      self.run_key("add anonymous --update --bucket payroll").stderr)
 
     def test_powers_over_the_store_are_named(self):
         self.run_key("add @ --permissions keys --bucket photos")
         self.assertNotIn("manage access keys", self.run_key("show @").output)
 
         self.assertIn("in the STORE: manage access keys, administer the store\n",
-                      self.run_key("add @ --update --prefix /").output)
-        self.assertRegex(self.run_key("show @").output, "Can also: +manage access keys")
+                      self.run_key("add @ --update --prefix /").stderr)
+        self.assertRegex(self.run_key("show @").stdout, "Can also: +manage access keys")
 
         self.assertNotIn("New access", self.run_key("add @ --update --permissions admin").output)
         self.assertIn("for 1 user:\n  in the STORE: manage access keys\n",
-                      self.run_key("add @ --update --permissions keys").output)
+                      self.run_key("add @ --update --permissions keys").stderr)
 
     def test_a_new_access_key_that_a_bucket_names_gets_a_warning(self):
         rule = statement("s3:GetObject", "arn:aws:s3:::payroll/*", Principal={"AWS": "ann"})
         self.expect(self.root.put("/payroll", policy(rule).encode(), policy=""), 204)
 
-        self.assertRegex(self.run_key("add ann --bucket photos").output,
+        self.assertRegex(self.run_key("add ann --bucket photos").stderr,
                          "warning: .* bucket 'payroll' already grants")
         self.assertNotIn("warning", self.run_key("add bob --bucket photos").output)
 
@@ -296,7 +296,7 @@ class Slips(GainsTest):
         for command in *MEMBER, "group add @ --status disabled":
             self.run_key(command)
 
-        self.assertIn("because the group 'ann' is disabled", self.run_key("show @").output)
+        self.assertIn("because the group 'ann' is disabled", self.run_key("show @").stdout)
 
     def test_a_prefix_beside_a_bucket_gets_a_warning(self):
         output = self.run_key("add @ --bucket photos --prefix payroll/").output
@@ -314,7 +314,7 @@ class Slips(GainsTest):
 
         for option in "--bucket photos", "--permissions read,write":
             self.assertIn("access key of a restore",
-                          self.run_key("add @ --update " + option, exit_status=1).output)
+                          self.run_key("add @ --update " + option, exit_status=1).stderr)
         self.run_key("add @ --update --expires 1d")
 
         self.assertEqual({use for _, use, _ in self.observe()}, {"write", *READING.split()})
@@ -324,8 +324,8 @@ class Slips(GainsTest):
         self.run_key("add @ --prefix s3://photos/2030/ --expires 2999-06-15")
         self.run_key("add job --parent @")
 
-        self.assertRegex(self.run_key("list").output, "job .* 2999-06-15")
-        self.assertIn('"parent_expires":"2999-06-15', self.run_key("list --json").output)
+        self.assertRegex(self.run_key("list").stdout, "job .* 2999-06-15")
+        self.assertIn('"parent_expires":"2999-06-15', self.run_key("list --json").stdout)
         self.assertRegex(text_of(admin.get("/access-keys")), "by parent2999-06")
         for report in self.run_key("show job").output, text_of(admin.get("/access-keys?show=job")):
             self.assertIn("works until 2999-06-15", report)
@@ -335,8 +335,8 @@ class Slips(GainsTest):
             self.assertNotIn("payroll", report)
 
         self.run_key("add @ --update --status disabled")
-        self.assertRegex(self.run_key("list").output, "job .* disabled")
-        self.assertIn("does not work, because its parent is disabled", self.run_key("show job").output)
+        self.assertRegex(self.run_key("list").stdout, "job .* disabled")
+        self.assertIn("does not work, because its parent is disabled", self.run_key("show job").stdout)
 
     def test_an_old_form_keeps_what_another_admin_has_changed(self):
         admin = self.sign_in()
@@ -346,7 +346,7 @@ class Slips(GainsTest):
 
         self.expect(form.send(admin, permissions="read"), 303)
 
-        self.assertRegex(self.run_key("list").output, "ann +read +disabled +/photos/\n")
+        self.assertRegex(self.run_key("list").stdout, "ann +read +disabled +/photos/\n")
 
     def test_a_report_needs_the_keys_permission_and_a_valid_question(self):
         self.run_key("add @ --permissions admin")
@@ -356,7 +356,7 @@ class Slips(GainsTest):
         # These have broken JSON, an invalid edit, and an invalid name of a bucket.
         for body in b"[", b'{"name":"ann","edit":"{}"}', b'{"name":"ann","buckets":["a/b"]}':
             self.expect(self.store.request("POST", route, body), 400)
-        self.assertIn("no access key 'bob'", self.run_key("show bob", exit_status=1).output)
+        self.assertIn("no access key 'bob'", self.run_key("show bob", exit_status=1).stderr)
 
     def test_a_limit_on_the_root_access_key_gets_a_warning(self):
         admin = self.sign_in()
@@ -364,19 +364,19 @@ class Slips(GainsTest):
         page = Form(admin.get("/access-keys?edit=root")).send(admin, expires="90d")
 
         self.assertIn("root access key", text_of(page))
-        self.assertRegex(self.run_key("add root --update --expires 80d").output, "warning: .*root access key")
+        self.assertRegex(self.run_key("add root --update --expires 80d").stderr, "warning: .*root access key")
 
     def test_buckets_that_do_not_exist_yet_are_shown(self):
         self.run_key("add @ --prefix s3://later/,logs")
 
-        self.assertRegex(self.run_key("show @").output,
+        self.assertRegex(self.run_key("show @").stdout,
                          r"\nlater +yes .*\nlogs\* +yes .*\n\(other buckets\) +no ")
 
     def test_a_public_bucket_is_shown(self):
         self.store.run_larder("bucket", "photos", "--public", "on")
 
         # The first columns are list, read, write and delete.
-        self.assertRegex(self.run_key("show anonymous").output, "photos +no +yes +no +no")
+        self.assertRegex(self.run_key("show anonymous").stdout, "photos +no +yes +no +no")
 
 
 class EarlierMaster(ServerTest):
@@ -391,4 +391,4 @@ class EarlierMaster(ServerTest):
         output = store.run_larder("key", "add", "ann", "--update", "--policy", "readonly").output
 
         self.assertRegex(output, "(?s)in the store.*could not tell")
-        self.assertIn("upgrade all masters", store.run_larder("key", "show", "ann", exit_status=1).output)
+        self.assertIn("upgrade all masters", store.run_larder("key", "show", "ann", exit_status=1).stderr)

@@ -36,7 +36,7 @@ class FullTable(ServerTest):
         store.run_larder("key", "add", new[0].split(":")[0], "--update", "--status", "disabled")
         store.run_larder("key", "remove", new[1].split(":")[0])
         self.assertEqual(statuses(leaked, *new), [403, 403, 403, 200])
-        self.assertIn("no space", store.run_larder("key", "add", "another", exit_status=1).output)
+        self.assertIn("no space", store.run_larder("key", "add", "another", exit_status=1).stderr)
 
         # The revocations survive the loss of the index and the mirror.
         store.stop()

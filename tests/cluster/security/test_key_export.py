@@ -47,23 +47,23 @@ class Export(ServerTest):
 
         # A new store does not overwrite the export, and refuses the import while it lacks the bucket's Deny.
         new = self.new_store("the-new-password")
-        self.assertIn("may be the only copy", new.run_larder("key", "export", file, exit_status=1).output)
+        self.assertIn("may be the only copy", new.run_larder("key", "export", file, exit_status=1).stderr)
         self.assertIn("lacks the Deny in the policy of the bucket docs",
-                      new.run_larder("key", "import", file, exit_status=1).output)
+                      new.run_larder("key", "import", file, exit_status=1).stderr)
         self.assertEqual(read_statuses(new, "/docs/private", users), [403] * 4)
 
         # If a policy of the same name differs, only the access keys that do not depend on it are imported.
         self.set_deny(new)
         new.run_larder("key", "policy", "set", "docs", "-", data=policy(statement("s3:*", "*")).encode())
         self.assertIn("the policy 'docs' is different",
-                      new.run_larder("key", "import", file, exit_status=1).output)
+                      new.run_larder("key", "import", file, exit_status=1).stdout)
         # "ann" depends on "docs" through her group, and "job" through its parent "ann".
         self.assertEqual(read_statuses(new, "/docs/open", users), [403, 403, 200, 200])
 
         # Without that conflict, both stores have the same access keys.
         new.run_larder("key", "policy", "remove", "docs")
         self.assertIn("knows no revocations",
-                      new.run_larder("key", "import", "-", data=file.read_bytes()).output)
+                      new.run_larder("key", "import", "-", data=file.read_bytes()).stderr)
         self.assertEqual(read_statuses(new, "/docs/open", users), [200] * 4)
         self.assertEqual(read_statuses(new, "/docs/private", users), [403] * 4)
         self.assertCountEqual(new.run_larder("key", "list").output.splitlines(),
@@ -74,7 +74,7 @@ class Export(ServerTest):
         new.run_larder("key", "add", "app", "--rotate")
         # "ann" and "job" are revoked. The policy, the group, "cron" and the rotated "app" are present.
         self.assertIn("0 added, 4 already present, 2 revoked",
-                      new.run_larder("key", "import", file, "--force").output)
+                      new.run_larder("key", "import", file, "--force").stdout)
         self.assertEqual(read_statuses(new, "/docs/open", users), [403, 403, 200, 403])
 
     def test_no_access_key_can_export(self):

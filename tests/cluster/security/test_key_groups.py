@@ -263,7 +263,7 @@ class Files(ServerTest):
             store.start("a", "--secret", "secret")
             store.run_larder("key", "add", name)
             self.assertLess(set(lines), set(mirror.read_text().splitlines()))
-        self.assertIn("Members:   ann\n", store.run_larder("key", "group", "show", "staff").output)
+        self.assertIn("Members:   ann\n", store.run_larder("key", "group", "show", "staff").stdout)
         # The server would have saved a mirror under such a name if the store had refused a part of it.
         self.assertEqual(list(mirror.parent.glob("*.refused-*")), [])
 

@@ -59,14 +59,14 @@ class CredentialsFile(ClusterTest):
         def add(*args, **options):
             return run_larder("key", "add", "--file", path, *args, **options)
         for name in ("new", "anonymous"):
-            self.assertRegex(add(name, "--permissions", "metrics").output,
+            self.assertRegex(add(name, "--permissions", "metrics").stdout,
                              r"metrics\n +Prefixes: +\(no keys\)")
             self.assertIn("--prefix /",
-                          add(name, "--update", "--permissions", "read", exit_status=FAILURE).output)
+                          add(name, "--update", "--permissions", "read", exit_status=FAILURE).stderr)
         refusal = add("other", "--permissions", "metrics", "--bucket", "photos", exit_status=FAILURE)
-        self.assertIn("takes no buckets", refusal.output)
+        self.assertIn("takes no buckets", refusal.stderr)
         update = add("new", "--update", "--permissions", "metrics,read", "--prefix=/a/")
-        self.assertIn("read,metrics", update.output)
+        self.assertIn("read,metrics", update.stdout)
 
 
 class StoredKeys(ServerTest):
@@ -94,7 +94,7 @@ class StoredKeys(ServerTest):
         reader = add("reader", "--permissions", "read")
         self.assertIn("upgrade all masters",
                       store.run_larder("key", "add", "scraper", "--permissions", "metrics",
-                                       exit_status=1).output)
+                                       exit_status=1).stderr)
 
         # The current release can, and lists it in a form that the earlier command reads.
         restart(current)
@@ -102,10 +102,10 @@ class StoredKeys(ServerTest):
         both = add("both", "--permissions", "read,metrics")
         self.assertIn("takes no buckets",
                       store.run_larder("key", "add", "scraper", "--update", "--bucket", "photos",
-                                       exit_status=1).output)
+                                       exit_status=1).stderr)
         self.assertIn("--prefix /",
                       store.run_larder("key", "add", "scraper", "--update", "--permissions", "read",
-                                       exit_status=1).output)
+                                       exit_status=1).stderr)
         # The permission "ciphertext" includes "read".
         backup = add("backup", "--permissions", "ciphertext,metrics", "--bucket", "photos")
         keys = listed()

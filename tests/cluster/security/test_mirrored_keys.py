@@ -72,7 +72,7 @@ class TwoMachines(MirrorTest):
         self.assertEqual(self.status(first, gone), 200)
         self.await_line(first, ours, "gone ")
         old = ours.read_text()
-        self.assertIn("from the store", first.run_larder("key", "remove", "gone").output)
+        self.assertIn("from the store", first.run_larder("key", "remove", "gone").stdout)
         self.assertEqual(self.status(first, gone), 403)
         self.await_line(second, theirs, "gone ", False)
 
@@ -131,7 +131,7 @@ class OneMachine(MirrorTest):
         self.assertEqual([self.status(store, user) for user in (newer, offline, gone)], [200, 200, 503])
 
         # A key can be revoked although no object can be written.
-        self.assertIn("edits the credentials file", store.run_larder("key", "remove", "newer").output)
+        self.assertIn("edits the credentials file", store.run_larder("key", "remove", "newer").stderr)
         wait_for("the key is refused", lambda: self.status(store, newer) != 200, ignoring=OSError)
         store.run_larder("verify", "--repair")
         wait_for("the stored keys apply", lambda: self.status(store, gone) == 403, ignoring=OSError)
@@ -162,7 +162,7 @@ class OneMachine(MirrorTest):
 
         # The operator's own file is imported, but never written.
         stored = self.add_key(store, "stored")
-        self.assertIn("still has the old line", store.run_larder("key", "remove", "app").output)
+        self.assertIn("still has the old line", store.run_larder("key", "remove", "app").stderr)
         self.assertEqual(own.read_text(), text)
         self.replace(own, text + "late late-secret read\n")
         store.run_larder("reload", str(store.server.pid))

@@ -45,7 +45,7 @@ class OneMachine(ServerTest):
         self.assertIn("has replaced the store's CA", store.start("--replace", "a", "b"))
         new = in_force(store.home)
         self.assertNotEqual(new["ca_key"], old)
-        self.assertIn("Added 'app' to the store", store.run_larder("key", "add", "app").output)
+        self.assertIn("Added 'app' to the store", store.run_larder("key", "add", "app").stdout)
         self.assertNotIn("has replaced", store.restart("a", "b"))
         store.stop()
 

@@ -77,4 +77,4 @@ class RestoredKeys(ServerTest):
         self.assertEqual(self.statuses(new, "owner", "the-new-password"), [200] * 4)
         self.assertEqual(self.statuses(new, "owner", "the-old-password"), [403] * 4)
         for row in "former +read,write +disabled", "guest +read,write +expired", "ann .*policies: editor":
-            self.assertRegex(new.run_larder("key", "list").output, row)
+            self.assertRegex(new.run_larder("key", "list").stdout, row)

@@ -88,7 +88,7 @@ class OneOrTwoMachines(ServerTest):
         pending = f"user7:{'s' * 40}"
         await_statuses(store, {pending: 200})
         for name in ("leaked", "user7"):
-            self.assertIn("from the store", store.run_larder("key", "remove", name).output)
+            self.assertIn("from the store", store.run_larder("key", "remove", name).stdout)
         self.assertEqual(statuses(store, leaked, by_hand, pending), [403, 403, 403])
         wait_for("the status warns", lambda: "more access keys than the store can hold" in status().stdout)
 
@@ -107,7 +107,7 @@ class OneOrTwoMachines(ServerTest):
         replace(mirror(store), edited + MANY)
         await_statuses(store, {f"user7:{'s' * 40}": 200})
         store.run_larder("key", "group", "add", "staff", "ann", "ann")
-        self.assertRegex(store.run_larder("key", "list").output, "ann .* disabled .*groups: staff")
+        self.assertRegex(store.run_larder("key", "list").stdout, "ann .* disabled .*groups: staff")
 
     def test_old_files_and_an_old_root_password(self):
         def start(password):
@@ -176,7 +176,7 @@ class OneOrTwoMachines(ServerTest):
         first.program = earlier
         first.restart("a")
         await_statuses(first, {kept: 200, "hand1:by-hand": 403})
-        self.assertIn("from the store", first.run_larder("key", "remove", "kept").output)
+        self.assertIn("from the store", first.run_larder("key", "remove", "kept").stdout)
 
 
 class ThreeMachines(FailoverTest):
@@ -194,7 +194,7 @@ class ThreeMachines(FailoverTest):
         self.assert_serves(first)
         first.run_larder("key", "add", "leaked", "--update", "--expires", "90d")
         self.assertIn("other machines still accept 'leaked'",
-                      third.run_larder("key", "remove", "leaked", exit_status=1).output)
+                      third.run_larder("key", "remove", "leaked", exit_status=1).stderr)
         if os.environ.get("SOAK"):  # The warning takes ten seconds.
             wait_for("the status warns",
                      lambda: "have not been stored" in third.run_larder("status", exit_status=ANY).stdout)
@@ -213,7 +213,7 @@ class ThreeMachines(FailoverTest):
         third.run_larder("verify", "--repair", "--without", ",".join(lost), exit_status=ANY)
         for volume in lost:
             third.run_larder("remove-volume", "--lost", volume)
-        self.assertIn("from the store", third.run_larder("key", "remove", "revoked").output)
+        self.assertIn("from the store", third.run_larder("key", "remove", "revoked").stdout)
         new = add_key(third, "new")
         self.assert_serves(first)
         far = add_key(first, "far")

@@ -34,7 +34,7 @@ class RootRotation(ServerTest):
         store.run("a", "--setup-only")
         # The store has never run, so its first start would undo a rotation. The command therefore refuses.
         self.assertIn("LARDER_ROOT_PASSWORD",
-                      store.run_larder("key", "add", "root", "--rotate", exit_status=1).output)
+                      store.run_larder("key", "add", "root", "--rotate", exit_status=1).stderr)
 
         # After a rotation in the running store, a restart ignores the old password in the variable.
         store.start("a")

@@ -60,11 +60,11 @@ class SecretsDir(ServerTest):
         self.assertEqual((store / "other/security/credentials.refused-1").read_text(), "unique")
         self.assertFalse(any(path.stat().st_mode & 0o077 for path in private_files(store / "other")))
         self.assertNotIn("have moved", store.restart("a", "b"))
-        self.assertRegex(store.run_larder("config").output, r"secrets-dir +\S+/other")
+        self.assertRegex(store.run_larder("config").stdout, r"secrets-dir +\S+/other")
         self.assert_unchanged(store)
 
         # Without the setting, they return to the data disks.
-        self.assertIn("move back", store.run_larder("config", "unset", "secrets-dir", "--yes").output)
+        self.assertIn("move back", store.run_larder("config", "unset", "secrets-dir", "--yes").stdout)
         store.await_banner(2)
         self.assertEqual(private_files(store / "other"), [])
         self.assertTrue((store / "b/security-copy/secret").exists())

@@ -76,11 +76,11 @@ class SecretsAsFileNames(unittest.TestCase):
                     with self.subTest(command=command[:2], option=option, secret=secret):
                         refusal = self.refusal(*command, f"--{option}={secret}")
                         self.assertNotIn("c0ffee", refusal.output)
-                        self.assertIn("file", refusal.output)
+                        self.assertIn("file", refusal.stderr)
             for variable in "LARDER_SECRET_FILE", "LARDER_CREDENTIALS":
                 self.assertNotIn("c0ffee", self.refusal(*client, variables={variable: secret}).output)
 
     def test_a_wrong_path_is_still_named(self):
         for path in "./Secret", "/etc/Missing/secret", "/missing/secret":
             refusal = self.refusal("larder", "ls", "-m", f"127.0.0.1:{free_port()}", "--secret", path)
-            self.assertIn(path, refusal.output)
+            self.assertIn(path, refusal.stderr)

@@ -111,7 +111,7 @@ class StoreTest(ClusterTest):
         plain = "http://" + cluster.master.address
         self.assertIn(b"use https://", self.expect(fetch("PUT", plain + "/a", b"v"), 400).body)
         for command in (["status"], ["bench", "--count", "1"]):
-            self.assertIn("unknown CA", cluster.run_larder(*command, exit_status=FAILURE).output)
+            self.assertIn("unknown CA", cluster.run_larder(*command, exit_status=FAILURE).stderr)
             self.assertIn("speaks TLS only",
                           cluster.run_larder(*command, "-m", plain, exit_status=FAILURE).output)
 
@@ -138,7 +138,7 @@ class SetupTest(ClusterTest):
             for name in ("larder-master", "larder-volume"):
                 refusal = run_command(f"{BIN}/{name}", "-p", "0", "-d", CA.dir + "/unused", *options,
                                       exit_status=2)
-                self.assertIn(cause, refusal.output)
+                self.assertIn(cause, refusal.stderr)
 
     def expired_server(self):
         """Returns the address of a server with an expired certificate, which larder-volume would refuse."""
@@ -222,7 +222,7 @@ class SetupTest(ClusterTest):
         replace("--tls-cert")
         reload("does not match")
         self.expect(cluster.put("/a", "value"), 201)
-        self.assertIn("unknown CA", run_with_ca(cluster, "ls", exit_status=FAILURE).output)
+        self.assertIn("unknown CA", run_with_ca(cluster, "ls", exit_status=FAILURE).stderr)
 
         # The complete set of new files is loaded.
         replace("--tls-key")

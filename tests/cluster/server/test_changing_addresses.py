@@ -158,7 +158,7 @@ class SoleMaster(AddressTest):
         second.await_output("has lost the address fd00::2")
         self.add_address(second, "fd00::20")
         self.assertEqual(second.await_banner(2).count("has joined the store, with 2 disks"), 2)
-        self.assertIn("[fd00::20]:3001", first.run_larder("status", exit_status=ANY).output)
+        self.assertIn("[fd00::20]:3001", first.run_larder("status", exit_status=ANY).stdout)
         self.assertEqual(second.run_larder("get", "greeting").output, "hello")
 
     def test_one_machine_returns_to_its_address(self):

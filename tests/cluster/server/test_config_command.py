@@ -82,7 +82,7 @@ class ConfigTest(ServerTest):
         self.assertIn("volume-defaults.conf:", found["reserve"][1])
         self.assertNotIn("hush", store.run_larder("config").output + (store / "b/settings.json").read_text())
         self.assertEqual(store.run_larder("config", "--json", "Scrub_Days").json()["value"], "0")
-        self.assertIn("no setting 'colour'", store.run_larder("config", "colour", exit_status=2).output)
+        self.assertIn("no setting 'colour'", store.run_larder("config", "colour", exit_status=2).stderr)
 
         # The programs have got the options from the file.
         self.assertLess({"--cache=8M", "--reserve=1M", "--upload-pause=9m"},
@@ -98,7 +98,7 @@ class ConfigTest(ServerTest):
         (store / "server.conf").write_text(text + "\n  # A comment\nForget=c\n")
         self.assertNotIn("warning", store.run_larder("config").output)
         (store / "server.conf").write_text(text + "scrub-days = 7\n")
-        self.assertIn("has changed since the start", store.run_larder("config").output)
+        self.assertIn("has changed since the start", store.run_larder("config").stderr)
 
         # An invalid line is reported before a restart would fail.
         for line in "scrub-dyas = 7", "scrub-days = often":
@@ -109,8 +109,8 @@ class ConfigTest(ServerTest):
 
         # A stopped store still has a report, and refuses to start with an invalid line or a secret.
         store.stop()
-        self.assertIn("settings of its last run", store.run_larder("config").output)
-        self.assertIn("is not running", store.run_larder("config", "unset", "zone", exit_status=1).output)
+        self.assertIn("settings of its last run", store.run_larder("config").stderr)
+        self.assertIn("is not running", store.run_larder("config", "unset", "zone", exit_status=1).stderr)
         self.assert_refused(store, CONFIG, "server.conf:2: scrub-days: 'often'", status=2)
         (store / "server.conf").write_text("fallback = http://u:hush@127.0.0.1:1\n")
         self.assert_refused(store, [*CONFIG, "a", "b"], "may contain a secret", status=2)
@@ -147,7 +147,7 @@ class ConfigTest(ServerTest):
         restart_with_config(store, lines, "a", "b", "c", "d")
         stored = self.fill(store, objects(2))
         # A setting cannot be unset while a line still sets it.
-        self.assertIn("server.conf:1", store.run_larder("config", "unset", "zone", exit_status=1).output)
+        self.assertIn("server.conf:1", store.run_larder("config", "unset", "zone", exit_status=1).stderr)
 
         # Each start, and the status, name the settings that are still in force without their lines.
         # "relay" is missing here, because it is not remembered.
@@ -158,14 +158,14 @@ class ConfigTest(ServerTest):
                 self.assertEqual(re.findall(r"'larder config unset (\S+)'", output), names)
 
         # Unsetting needs a confirmation, and a dry run shows the consequences.
-        self.assertIn("already has its default", unset(store, "relay").output)
-        self.assertIn("fail together", store.run_larder("config", "unset", "zone", "--dry-run").output)
-        self.assertIn("add --yes", store.run_larder("config", "unset", "zone", exit_status=1).output)
+        self.assertIn("already has its default", unset(store, "relay").stdout)
+        self.assertIn("fail together", store.run_larder("config", "unset", "zone", "--dry-run").stdout)
+        self.assertIn("add --yes", store.run_larder("config", "unset", "zone", exit_status=1).stderr)
         self.assertEqual(settings(store)["zone"], ("rack", "disk"))
 
         # Unsetting ends the warnings. The replica count stays at 4, and the objects are intact.
         for name in names:
-            self.assertRegex(unset(store, name).output, rf"\n{name} .* default\n")
+            self.assertRegex(unset(store, name).stdout, rf"\n{name} .* default\n")
         self.assertNotIn("config unset", store.run_larder("status", exit_status=ANY).output)
         self.assertNotIn("config unset", restart_with_config(store, "", "a", "b", "c", "d"))
         self.assertEqual(store.admin("status")["replicas"], 4)
@@ -216,7 +216,7 @@ class SafetyTest(ServerTest):
         # The certificate cannot be unset while a line still names its key.
         restart_with_config(store, "tls-key = key.pem\n", "a")
         self.assertIn("has not dropped",
-                      store.run_larder("config", "unset", "tls-cert", "-y", exit_status=1).output)
+                      store.run_larder("config", "unset", "tls-cert", "-y", exit_status=1).stderr)
         store.await_banner(2)
         self.assertEqual(settings(store)["tls-cert"], ("cert.pem", "disk"))
 
@@ -229,8 +229,8 @@ class SafetyTest(ServerTest):
         restart_with_config(store, "", "a")
         self.assertEqual(statuses(), [401, 200, 403])
         for name in ("credentials", "secret", "tls-cert", "tls"):
-            self.assertIn("add --yes", store.run_larder("config", "unset", name, exit_status=1).output)
-            self.assertIn("Done", unset(store, name).output)
+            self.assertIn("add --yes", store.run_larder("config", "unset", name, exit_status=1).stderr)
+            self.assertIn("Done", unset(store, name).stdout)
             self.assertEqual(statuses(), [401, 200, 403], name)
         # Only the harness's --listen is still remembered.
         self.assertEqual(set(store.record()["settings"]), {"listen"})
@@ -248,15 +248,15 @@ class SafetyTest(ServerTest):
 
         # Unsetting keeps the present secret, even if its file has moved.
         present = (store / "secret").rename(store / "moved")
-        self.assertIn("Done", unset(store, "secret").output)
-        self.assertIn("secret", store.run_larder("ls", "--secret", store / "leaked", exit_status=1).output)
+        self.assertIn("Done", unset(store, "secret").stdout)
+        self.assertIn("secret", store.run_larder("ls", "--secret", store / "leaked", exit_status=1).stderr)
         store.run_larder("ls", "--secret", present)
         self.assertEqual((store / "b/security-copy/secret").read_text(), present.read_text())
 
         # So does an empty value in the file.
         restart_with_config(store, "secret = password\n", "a", "b")
         restart_with_config(store, "secret =\n", "a", "b")
-        self.assertIn("secret", store.run_larder("ls", "--secret", present, exit_status=1).output)
+        self.assertIn("secret", store.run_larder("ls", "--secret", present, exit_status=1).stderr)
         store.run_larder("ls", "--secret", store / "password")
 
     def test_root_follows_no_link_of_another_user(self):
@@ -271,13 +271,13 @@ class SafetyTest(ServerTest):
         store.home = f"{store / 'outer'}/"
         self.assertEqual(settings(store)["dir"], ("a", "command line"))
         os.lchown(store / "inner", 12345, 12345)
-        self.assertIn("symbolic link", store.run_larder("config", "unset", "zone", exit_status=1).output)
+        self.assertIn("symbolic link", store.run_larder("config", "unset", "zone", exit_status=1).stderr)
 
         # The settings file itself may not be a link.
         store.home = store / "a"
         (store / "a/settings.json").rename(store / "moved")
         (store / "a/settings.json").symlink_to(store / "moved")
-        self.assertIn("symbolic link", store.run_larder("config", exit_status=1).output)
+        self.assertIn("symbolic link", store.run_larder("config", exit_status=1).stderr)
 
 
 class SharedTest(FailoverTest):
@@ -298,7 +298,7 @@ class SharedTest(FailoverTest):
         output = restart_with_config(first, "s3-domain = one.example\n", "a")
         self.assertIn("'larder config unset trusted-proxy'", output)
         self.assertIn("other machines need it",
-                      first.run_larder("config", "unset", "listen", "-y", exit_status=1).output)
+                      first.run_larder("config", "unset", "listen", "-y", exit_status=1).stderr)
         self.await_cluster(*machines)
 
         # Another machine's later value overrides the first machine's line.
@@ -307,11 +307,11 @@ class SharedTest(FailoverTest):
         self.assertEqual(settings(first)["s3-domain"],
                          ("two.example", "store, which overrides server.conf:1"))
         self.assertIn("may also replace the store's 's3-domain",
-                      first.run_larder("config", "unset", "trusted-proxy", "-n").output)
+                      first.run_larder("config", "unset", "trusted-proxy", "-n").stdout)
 
         # Any machine can unset a shared setting.
         self.assertEqual(settings(second)["trusted-proxy"], ("192.0.2.4", "store"))
-        self.assertIn("X-Forwarded-For", unset(second, "trusted-proxy").output)
+        self.assertIn("X-Forwarded-For", unset(second, "trusted-proxy").stdout)
         # The roster is the list of machines and shared options, of which each machine has a copy.
         self.assertNotIn("trusted-proxy", roster(second)["options"])
         await_option("--trusted-proxy=192.0.2.4", is_set=False)

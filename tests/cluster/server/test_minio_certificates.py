@@ -135,14 +135,14 @@ class CertificateTest(unittest.TestCase):
         (self.dir / "lib/programs/larder").write_text("#!/bin/sh\n")
         self.certify("certs", "DNS:localhost")
         self.in_container("mkdir -p /root/.minio; cp -a certs /root/.minio; chmod 700 /root")
-        self.assertIn("server --tls ", self.in_container("minio server data").output)
+        self.assertIn("server --tls ", self.in_container("minio server data").stderr)
         self.assertIn("plain HTTP",
-                      self.in_container("rm /root/.minio/certs/public.crt; minio server data").output)
+                      self.in_container("rm /root/.minio/certs/public.crt; minio server data").stderr)
 
         # Without preparation.sh, this is the ordinary image. It needs an option.
         self.in_container("rm lib/preparation.sh; chown -R 900 certs; mount --bind certs /root/.minio/certs")
         for mode in 700, 755:
-            self.assertRegex(self.in_container(f"chmod {mode} /root; unprivileged minio server data").output,
+            self.assertRegex(self.in_container(f"chmod {mode} /root; unprivileged minio server data").stderr,
                              "(?s)certs are ignored.*server --no-tls --relay ")
         for option in "--certs-dir", "--config-dir":
             output = self.in_container(f"unprivileged minio server data {option} /root/.minio/certs").output
@@ -165,7 +165,7 @@ class CertificateTest(unittest.TestCase):
 
         # Root does not copy a key that user 900 could have replaced.
         for name in "linked", "replaceable", "volume/certs":
-            self.assertRegex(self.in_container(f"minio server data -S {name}", exit_status=2).output,
+            self.assertRegex(self.in_container(f"minio server data -S {name}", exit_status=2).stderr,
                              "cannot read .*/private.key")
         self.assertEqual(self.in_container("ls /dev/shm").stdout, "")
 
@@ -174,12 +174,12 @@ class CertificateTest(unittest.TestCase):
                               ("garbled", "not a certificate"), ("foreign", "extra_hosts"),
                               ("unmounted", "not a regular file"), ("expired", "has expired"),
                               ("encrypted", "is encrypted")):
-            self.assertIn(message, self.in_container(f"minio server data -S {name}", exit_status=2).output)
+            self.assertIn(message, self.in_container(f"minio server data -S {name}", exit_status=2).stderr)
         for name, message in ("good", "cannot read"), ("closed", "cannot look"):
             self.assertIn(message, self.in_container(f"unprivileged minio server data -S {name}",
-                                                     exit_status=2).output)
+                                                     exit_status=2).stderr)
         self.assertIn("does not match",
-                      self.in_container("minio server data -S mismatched", exit_status=2).output)
+                      self.in_container("minio server data -S mismatched", exit_status=2).stderr)
 
         # The foreign certificate works once one of its names leads to the container.
         self.in_container("echo 127.0.0.1 s3.test.example >>hosts")

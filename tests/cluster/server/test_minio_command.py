@@ -228,7 +228,7 @@ class StoreTest(ServerTest):
         self.assertEqual(self.allowed_origins(store), [APP])
         self.fill(store, {"/photos/a": b"hosted"})
         self.assertEqual(store.s3().request("GET", "/a", None, {"Host": "photos.s3.example"}).body, b"hosted")
-        self.assertIn("https://s3.example/photos/a?", store.run_larder("share", "/photos/a").output)
+        self.assertIn("https://s3.example/photos/a?", store.run_larder("share", "/photos/a").stdout)
 
         # They also apply on a machine that joins.
         joined = self.local_machine()
@@ -242,7 +242,7 @@ class StoreTest(ServerTest):
         store.env, store.more["master"] = ROOT_USER + MAPPED, [f"--cors={OTHER}", '--s3-domain=""']
         self.assertEqual(ignored(store.restart("a", "--s3-url", OTHER)), names(MAPPED))
         self.assertEqual(self.allowed_origins(store), [OTHER])
-        self.assertIn(OTHER + "/photos/a?", store.run_larder("share", "/photos/a").output)
+        self.assertIn(OTHER + "/photos/a?", store.run_larder("share", "/photos/a").stdout)
 
         # Once several machines have run a master, the options stay in force without being repeated.
         wait_for("the roster has the options", lambda: store.record()["roster"]["options"]["cors"] == OTHER,

@@ -238,11 +238,11 @@ class RootTest(unittest.TestCase):
             return self.in_image(script.name, [*ROOT_USER, "MINIO_DATA_DIR=data", "MINIO_SCHEME=" + scheme],
                                  **options)
 
-        self.assertIn("must be http or https", start("tls", exit_status=2).output)
-        self.assertIn("public.crt is missing", start("https", exit_status=2).output)
+        self.assertIn("must be http or https", start("tls", exit_status=2).stderr)
+        self.assertIn("public.crt is missing", start("https", exit_status=2).stderr)
         certs.mkdir()
-        self.assertIn("public.crt is missing", start("HTTPS", exit_status=2).output)
-        self.assertIn(" --no-tls ", start("http").output)
+        self.assertIn("public.crt is missing", start("HTTPS", exit_status=2).stderr)
+        self.assertIn(" --no-tls ", start("http").stdout)
 
         self.in_image("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /O=test "
                       "-addext subjectAltName=IP:127.0.0.1 -out certs/public.crt -keyout certs/private.key")
@@ -312,7 +312,7 @@ class RootTest(unittest.TestCase):
             output = start(content).output
             self.assertIn(f"\n{line}\n", output, content)
             self.assertNotIn("MINIO_DOMAIN", output)
-        self.assertIn("\nLARDER_ENCRYPTED_DISKS=on\n", start(b"LARDER_ENCRYPTED_DISKS=on").output)
+        self.assertIn("\nLARDER_ENCRYPTED_DISKS=on\n", start(b"LARDER_ENCRYPTED_DISKS=on").stdout)
 
         # A line that is not understood stops the start, and its value is not printed.
         for unclear in "MINIO_ROOT_PASSWORD: hidden", "set MINIO_ROOT_PASSWORD=hidden":
@@ -346,4 +346,4 @@ class RootTest(unittest.TestCase):
                                            [ROOT_USER[0], f"MINIO_ROOT_PASSWORD_FILE={way}secret"]).output)
             self.assertIn("cannot read",
                           self.in_image("minio server", [f"MINIO_CONFIG_ENV_FILE={way}variables"],
-                                        exit_status=2).output)
+                                        exit_status=2).stderr)

@@ -78,7 +78,7 @@ class NewIndex(ServerTest):
         self.assertIn("The index in standard input has", output)
 
         self.assertNotIn("Rebuilding", self.store.start("a", "b"))
-        self.assertIn("keys written after the backup", self.store.run_larder("verify", "--repair").output)
+        self.assertIn("keys written after the backup", self.store.run_larder("verify", "--repair").stdout)
         self.assert_recovered()
         self.assertEqual(len(self.old_indexes()), 1)
 
@@ -100,8 +100,8 @@ class NewIndex(ServerTest):
 
     def test_a_running_store_is_refused(self):
         self.store.start("a", "b")
-        self.assertIn("Stop it", self.store.run_larder("rebuild", "--yes", exit_status=1).output)
-        self.assertIn("Stop it", self.store.run_larder("restore", "--yes", self.backup, exit_status=1).output)
+        self.assertIn("Stop it", self.store.run_larder("rebuild", "--yes", exit_status=1).stderr)
+        self.assertIn("Stop it", self.store.run_larder("restore", "--yes", self.backup, exit_status=1).stderr)
         self.assertEqual(self.old_indexes(), [])
 
     def test_a_lost_disk_must_be_given_up(self):

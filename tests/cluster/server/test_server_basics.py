@@ -34,7 +34,7 @@ class BasicsTest(ServerTest):
         console = f"http://{store.host}:{store.port + CONSOLE_OFFSET}"
         self.assertIn(console, banner)
         self.assertIn(b"greeting", self.expect(fetch("GET", console + "/keys"), 200).body)
-        self.assertIn("give 'larder server' directories on further disks", store.run_larder("status").output)
+        self.assertIn("give 'larder server' directories on further disks", store.run_larder("status").stdout)
         self.assertEqual([volume["zone"] for volume in store.volumes()], [socket.gethostname().lower()])
 
         # The objects survive a stop and a crash.
@@ -122,7 +122,7 @@ class BasicsTest(ServerTest):
         store.run_larder("reload", store.server.pid)
         self.assert_readable(store, {"/key": b"x"})
         (store / "accounts").write_text("owner second-secret nonsense\n")
-        self.assertIn("[master]", store.run_larder("reload", store.server.pid, exit_status=1).output)
+        self.assertIn("[master]", store.run_larder("reload", store.server.pid, exit_status=1).stderr)
         store.stop()
         self.assertEqual(manager.recv(100), b"STOPPING=1")
 

@@ -47,7 +47,7 @@ class DisksTest(ServerTest):
         self.await_replicas(store, "acd", stored)
         self.assertIn("2 disks and 3 replicas", store.restart("a", "c", "--forget", "d"))
         self.assertIn("one more directory for 'larder server'",
-                      store.run_larder("status", exit_status=ANY).output)
+                      store.run_larder("status", exit_status=ANY).stdout)
         self.assert_readable(store, stored)
         self.assertIn("2 disks and 2 replicas", store.restart("a", "c", "--replicas", "2"))
         self.fill(store, objects(2, "/later/"))
@@ -114,7 +114,7 @@ class DisksTest(ServerTest):
         wipe(store / "b")
         wait_for("the disk is down", lambda: "but 1 disk is down" in store.admin("status")["verdict"],
                  every=0.1, ignoring=OSError)
-        self.assertRegex(store.run_larder("status", exit_status=1).output,
+        self.assertRegex(store.run_larder("status", exit_status=1).stdout,
                          r"(?s)server is running.*larder disk replace DIR.*--replace DIR.*"
                          r":\d+ is /\S+/b/volume on \S+.*"
                          r":\d+ +disk-down +larder .*\n  \(its disk\) +down")
@@ -122,12 +122,12 @@ class DisksTest(ServerTest):
         # When the disk with the index vanishes too, the status and every write name that cause.
         wipe(store / "a")
         store.home = store / "c"  # run_larder() passes this directory as --store.
-        self.assertRegex(store.run_larder("status", exit_status=1).output,
+        self.assertRegex(store.run_larder("status", exit_status=1).stdout,
                          "^writes are refused: the index dir.* is missing")
         wait_for("a write names the cause", lambda: b"/index) is" in store.request("PUT", "/k", b"x").body,
                  every=0.1, ignoring=OSError)
         # The write fails at the index (500) until the master notices that too few disks are left (503).
-        self.assertRegex(store.run_larder("put", "/k", "-", data=b"x", exit_status=1).output,
+        self.assertRegex(store.run_larder("put", "/k", "-", data=b"x", exit_status=1).stderr,
                          r"with 50[03] .* is missing.*larder-recovery\(7\)")
 
     def test_a_key_creates_its_own_bucket(self):

@@ -37,7 +37,7 @@ class OneMachine(ServerTest):
 
         # With the declaration, the store is created without a warning.
         self.assertNotIn("MINIO_KMS", store.start("a", env=[DECLARED]))
-        self.assertRegex(store.run_larder("config").output, "encrypted-disks.* on .*LARDER_ENCRYPTED_DISKS")
+        self.assertRegex(store.run_larder("config").stdout, "encrypted-disks.* on .*LARDER_ENCRYPTED_DISKS")
         status = store.run_larder("status").output
         self.assertIn("\nencryption           every volume has declared --encrypted-disks\n", status)
         self.assertNotIn("MINIO_KMS", status)

@@ -53,7 +53,7 @@ class JoiningTest(NetworkTest):
         (second / "token").write_bytes(token_text.replace("\n", "\r\n").encode("utf-16"))
         self.assertIn("has joined the store", second.start("--token", "token", "a"))
         # Commands work on the joined machine. Without --store, a command advises that option.
-        self.assertIn("Added 'app'", second.run_larder("key", "add", "app").output)
+        self.assertIn("Added 'app'", second.run_larder("key", "add", "app").stdout)
         without_store = run_larder("status", prefix=first.prefix, exit_status=FAILURE)
         self.assertIn("use --store DIR", without_store.stderr)
 

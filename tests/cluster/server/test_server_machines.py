@@ -32,7 +32,7 @@ class MachinesTest(NetworkTest):
         self.assertIn("joined the store, with 4 disks and 3 replicas", third.start("--token", "token", "a"))
         self.await_replicas(third, "a", stored)
         self.await_survival(first, "any two machines")
-        self.assertIn("survives: any two machines", third.run_larder("status", exit_status=ANY).output)
+        self.assertIn("survives: any two machines", third.run_larder("status", exit_status=ANY).stdout)
         self.assertEqual(sorted(volume["zone"] for volume in first.volumes()),
                          ["store1", "store2", "store2", "store3"])
 

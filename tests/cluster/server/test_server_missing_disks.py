@@ -20,7 +20,7 @@ class MissingDisks(ServerTest):
                  every=0.1, ignoring=OSError)
         store.run_larder("repair", "--wait")
         self.await_replicas(store, "abc", stored)
-        self.assertRegex(store.run_larder("status").output, "^ready")
+        self.assertRegex(store.run_larder("status").stdout, "^ready")
 
     def test_a_machine_with_three_disks(self):
         store = self.local_machine()

@@ -24,7 +24,7 @@ class OnNfs(ServerTest):
 
         # The locks keep a second server and a restore away from the running store.
         self.assertIn("over NFS. Stop it first", second.run(machine / "a", status=1))
-        self.assertIn("is in use", machine.run_larder("restore", backup, "--db", index, exit_status=1).output)
+        self.assertIn("is in use", machine.run_larder("restore", backup, "--db", index, exit_status=1).stderr)
 
         # A lost index is restored.
         machine.stop()

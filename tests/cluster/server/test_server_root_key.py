@@ -62,7 +62,7 @@ class RootKeyTest(AccountChecks, ServerTest):
 
         # The file "pending" exists until the root key and the buckets are confirmed. The status reports it.
         (store / "a/pending").touch()
-        self.assertIn("has yet to confirm", store.run_larder("status", exit_status=1).output)
+        self.assertIn("has yet to confirm", store.run_larder("status", exit_status=1).stdout)
         (store / "a/pending").unlink()
 
         # The root key is the only one. No program has its secret key in its environment or its arguments.

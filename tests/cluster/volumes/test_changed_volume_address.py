@@ -86,7 +86,7 @@ class SecondAddressTest(ClusterTest):
         # The command moves a volume to its new address, with or without --replace.
         store.run_larder("add-volume", second_address(store.volumes[0]))
         self.assertIn("is now at " + second_address(store.volumes[1]),
-                      store.run_larder("add-volume", "--replace", second_address(store.volumes[1])).output)
+                      store.run_larder("add-volume", "--replace", second_address(store.volumes[1])).stdout)
         self.assert_readdressed(store, values, names)
 
         # The change survives a restart.
@@ -110,7 +110,7 @@ class SecondAddressTest(ClusterTest):
 
         for options in [], [], ["--replace"]:
             self.assertIn("a copy of a volume's directory cannot be added",
-                          store.run_larder("add-volume", *options, second.address, exit_status=1).output)
+                          store.run_larder("add-volume", *options, second.address, exit_status=1).stderr)
         self.assertEqual(self.addresses(store), {name: name for name in names})
 
 

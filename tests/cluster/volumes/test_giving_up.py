@@ -44,7 +44,7 @@ class GivingUp(ShardsTest):
         # The route refuses to lose the last available replicas. The command copies them first.
         self.expect(fetch("POST", store.url + "/admin/remove-volume?lost", running.address.encode()), 409)
         last_replicas = holders.count({running, dead})
-        self.assertIn(f"last replica of {last_replicas} object", self.give_up(store, running.address).output)
+        self.assertIn(f"last replica of {last_replicas} object", self.give_up(store, running.address).stderr)
         self.assertNotIn("will be lost", self.give_up(store, dead.address).output)
         self.assert_intact(store)
 
@@ -60,7 +60,7 @@ class GivingUp(ShardsTest):
 
         if is_refused:
             refusal = self.give_up(store, running.address, exit_status=1)
-            self.assertIn("larder verify --deep --repair", refusal.output)
+            self.assertIn("larder verify --deep --repair", refusal.stderr)
             store.run_larder("verify", "--deep", "--repair")
         self.give_up(store, running.address)
         running.kill()
@@ -126,7 +126,7 @@ class GivingUp(ShardsTest):
         holders = self.fill(store)
         [running] = holders[0]
         removal = self.give_up(store, running.address)
-        self.assertIn(f"last replica of {holders.count({running})} object", removal.output)
+        self.assertIn(f"last replica of {holders.count({running})} object", removal.stderr)
         self.assertNotIn("is lost", removal.output)
         self.assert_intact(store)
 
@@ -134,7 +134,7 @@ class GivingUp(ShardsTest):
         store = self.new_cluster(volumes=2, replicas=2)
         self.fill(store)
         refusal = self.give_up(store, "127.0.0.1", exit_status=1)  # This names both volumes.
-        self.assertRegex(refusal.output, "(?s)last replica of 20 objects.*was not removed")
+        self.assertRegex(refusal.stderr, "(?s)last replica of 20 objects.*was not removed")
         self.assert_intact(store)
         self.expect(store.put("/after", "the drain was canceled"), 201)
 
@@ -150,7 +150,7 @@ class GivingUp(ShardsTest):
         self.assertEqual(status, 1)
         self.assertRegex(screen, warning + r".*\[y/N\].*nothing was changed")
         refusal = self.give_up(store, first.address, exit_status=1)
-        self.assertRegex(refusal.output, warning + ".*nothing was changed.*--yes")
+        self.assertRegex(refusal.stderr, warning + ".*nothing was changed.*--yes")
 
         # The volume still belongs to the store.
         first.start()
@@ -163,7 +163,7 @@ class GivingUp(ShardsTest):
         self.kill(store, dead)
 
         refusal = self.give_up(store, dead.address, exit_status=1)
-        self.assertRegex(refusal.output, "(?s)will be lost.*add --yes")
+        self.assertRegex(refusal.stderr, "(?s)will be lost.*add --yes")
 
         removal = self.give_up(store, "--yes", dead.address)
         self.assertIn("is removed", removal.stdout)
