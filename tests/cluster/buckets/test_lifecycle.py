@@ -16,7 +16,7 @@ from harness import free_port
 from lifecycles import MARKERS, PAST, SHORT_DAY, TAG, TAGGED, LifecycleTest, abort, days, noncurrent, rule
 from masters import MastersTest
 from s3 import endpoint_of, files_of, texts, with_endpoint
-from shards import ShardsTest
+from shards import ShardsTest, owner
 from tool_cases import BackupTest
 from waiting import wait_for, wait_for_log
 
@@ -131,7 +131,8 @@ class Sharded(LifecycleTest, ShardsTest):
         self.enter(store.master)
         store.join([])
         self.set_rules(rule(days(99999) + abort(99999)), rule(days(2) + abort(1), "short/"))
-        # The keys are spread over both shards by their hashes.
+        self.assertEqual({owner(f"{self.bucket}/short/{number}", [1, 2]) for number in range(8)}, {1, 2})
+
         for number in range(8):
             self.assertIn("x-amz-expiration",
                           self.ok(self.s3.put("%s/long/%d" % (self.bucket, number), b"v")).headers)

@@ -13,7 +13,7 @@ from console_user import User, text_of
 from harness import ClusterTest, fetch, seed
 from listing_master import ListingMaster
 from s3 import endpoint_of, with_endpoint
-from shards import ShardsTest
+from shards import ShardsTest, owner
 
 
 def found(store, *args):
@@ -281,6 +281,7 @@ class ShardTest(ShardsTest):
     def test_a_search_covers_all_shards(self):
         store = self.new_store(shards=2, volumes=1, subvolumes=1)
         keys = [f"/b/{number:02}/x" for number in range(12)]
+        self.assertEqual({owner(key, [1, 2]) for key in keys}, {1, 2})
         for size, key in enumerate(keys, 1):
             self.expect(store.put(key, "x" * size), 201)
         for master in store.shards:

@@ -215,6 +215,7 @@ class LocalConfig(ClusterTest):
                 console.terminate()
         # The page shows that the master has refused the console.
         self.assertIn(b"401", page.body)
+        self.assertNotIn(b"hidden-name", page.body)
 
     def test_an_installed_command_finds_its_directory(self):
         self.configure_master()

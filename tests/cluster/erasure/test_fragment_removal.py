@@ -13,6 +13,7 @@ from command_runner import ANY
 from harness import start_together
 from healing import wait_state
 from layout import md5
+from s3 import joined_etag
 from tool_cases import ToolTest
 from waiting import wait_for
 
@@ -77,8 +78,9 @@ class FragmentRemoval(CodedTest, ToolTest):
         store = self.coded_store("2+1", "--orphan-after", "1ms")
         key = self.bucket + "/late"
         value = content(1, 9 << 20)
-        self.expect(store.put(key, value, Content_Type="image/png"), 201)
-        self.save_index(store)  # The MD5 is computed a second later.
+        parts = [value[:5 << 20], value[5 << 20:]]
+        self.put_in_parts(key, parts, {"Content-Type": "image/png"})
+        self.save_index(store)  # The MD5 of a multipart object is computed a second later.
         convert(store, key, "2+1")
         wait_labels(store, key, FRAGMENTS)
 
@@ -87,8 +89,9 @@ class FragmentRemoval(CodedTest, ToolTest):
         wait_labels(store, key, FRAGMENTS)
         self.reads(store, key, value)
 
+        self.assertEqual(store.record(key)["md5"], md5(value))
         headers = self.ok(self.s3.get(key)).headers
-        self.assertEqual((headers["etag"], headers["content-type"]), ('"%s"' % md5(value), "image/png"))
+        self.assertEqual((headers["etag"], headers["content-type"]), (joined_etag(parts), "image/png"))
         self.verify(store)
 
     def test_fragments_that_were_copied_by_hand_into_one_volume(self):

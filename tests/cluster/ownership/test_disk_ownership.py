@@ -325,7 +325,7 @@ class OwnersTest(ClusterTest):
     def test_a_disk_in_the_wrong_volume_is_left_alone(self):
         """A disk that is mounted in the wrong volume is left alone, and reported."""
         cluster = self.new_cluster(volumes=2, replicas=1, master_options=QUICK_CLEANUP)
-        values = self.fill(cluster)
+        self.fill(cluster)
 
         # One disk moves from the first volume to the second.
         first, second = cluster.volumes
@@ -338,6 +338,7 @@ class OwnersTest(ClusterTest):
         if os.path.exists(records):
             os.remove(records)
         shutil.move(os.path.join(first.dir, disk), os.path.join(second.dir, disk))
+        self.assertTrue(any(path.startswith(disk + "/") for path in cluster.files(second)))
         count = len(cluster.files(second))
         for volume in cluster.volumes:
             volume.start()
@@ -349,7 +350,6 @@ class OwnersTest(ClusterTest):
                              for volume in cluster.admin("/admin/volumes")["volumes"]))
         self.scrub(cluster.master)
         self.assertEqual(len(cluster.files(second)), count)
-        self.assertTrue(values)
 
 
 if __name__ == "__main__":

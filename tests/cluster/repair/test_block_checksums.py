@@ -122,7 +122,7 @@ class RangeTest(ChecksumTest):
         cluster = self.one_replica()
         flip_in_file(self.path, 5 * MIB)
         body = self.download(cluster)
-        self.assertLessEqual(len(body), 5 * MIB)
+        self.assertTrue(0 < len(body) <= 5 * MIB, len(body))
         self.assertTrue(body == DATA[:len(body)])
 
     def test_a_corrupt_replica_breaks_off_only_one_download(self):

@@ -60,6 +60,7 @@ class TruncatedTest(S3Test):
         # Only the truncated replica may be blamed.
         found = store.run_larder("verify", "--settle", "0s", "--json", exit_status=1).json()
         findings = next(value for value in found.values() if isinstance(value, list))
+        self.assertTrue(findings)
         self.assertLessEqual({finding["volume"] for finding in findings}, {places[0], ""})
         self.assertLessEqual(set(store.record(KEY.decode()).get("corrupt", [])), {places[0]})
 

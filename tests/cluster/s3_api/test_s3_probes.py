@@ -51,14 +51,14 @@ class ProbeTest(S3Test):
         log = wait_for_log(cluster.master, "path=/admin/status")
         self.assertEqual(log.count("event=refused"), 3)
 
-    def test_a_full_store_can_still_be_read(self):
+    def test_a_full_store_passes_only_the_probe_for_reads(self):
         cluster = self.store(volumes=1)
         [volume] = cluster.volumes
         volume.stop()
         volume.argv += ["--reserve", "1000T"]  # No disk has this much free space, so the volume is full.
         volume.start()
         # The probe for reads succeeds again, but those for writes fail.
-        wait_for("the store is full", lambda: self.s3.get(MINIO_READ).status == 200)
+        wait_for("the store is readable", lambda: self.s3.get(MINIO_READ).status == 200)
         self.check_probes(self.s3, WRITABLE, 503)
 
     def test_objects_of_an_open_store_come_first(self):

@@ -372,7 +372,9 @@ class SetUpTest(ClusterTest):
 
         cluster = self.new_cluster(**{**STORE, "master_options": STORE["master_options"] + [
             "--fallback", "127.0.0.1:%d" % server.server_port]})
-        self.assertNotRegex(run_as(cluster, "root", "get", "/a", *SECRET.options).output, "Signature|ticket")
+        echoed = run_as(cluster, "root", "get", "/a", *SECRET.options)
+        self.assertIn("Host: ", echoed.stdout)
+        self.assertNotRegex(echoed.output, "Signature|ticket")
 
 
 class SeveralMastersTest(MastersTest):

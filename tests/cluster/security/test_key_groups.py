@@ -20,7 +20,7 @@ from supervised import ServerTest
 from tool_cases import BackupTest
 from waiting import wait_for
 
-RELEASE_1_2, RELEASE_1_3, RELEASE_1_4 = "48906a19", "bcd1197c", "7081097b"
+RELEASE_1_1, RELEASE_1_3, RELEASE_1_4 = "48906a19", "bcd1197c", "7081097b"
 SECRET, PATHS = "the-secret-of-all", ("/docs/open", "/docs/hidden")
 HIDDEN = policy(statement("s3:*", "arn:aws:s3:::docs/hidden", "Deny"))
 DENY_ALL = policy(statement("s3:*", "*", "Deny"))
@@ -186,13 +186,13 @@ class OneMaster(GroupTest, BackupTest):
         before = self.run_key("list --json").stdout, self.run_key("group list --json").stdout
 
         # An earlier release denies the members everything, whatever is edited there, and serves other users.
-        for release in (RELEASE_1_4, RELEASE_1_3, RELEASE_1_2):
+        for release in (RELEASE_1_4, RELEASE_1_3, RELEASE_1_1):
             cluster.master.stop()
             cluster.master.argv = from_release(build_release(release), current)
             cluster.start_master()
             self.run_key("add ann --update --import-secret -")
             # The oldest release has no named policies, and cannot disable an access key.
-            if release != RELEASE_1_2:
+            if release != RELEASE_1_1:
                 self.run_key("add ann --update --status enabled --expires never")
                 self.run_key("add ann --update --policy readwrite", exit_status=1)
                 self.run_key("add ann --update --permissions read --prefix /", exit_status=1)

@@ -120,8 +120,7 @@ class Tokens(WebIdentityTest):
         # The token must be present, and must not exceed its maximum size.
         # The longest token also fits together with the longest policy.
         self.ok(self.exchange(self.token_of_size(TOKEN_MAX), Policy=everything.ljust(2048)))
-        # The message names the limit of 20,000 bytes.
-        self.sts_refused(self.exchange(self.token_of_size(TOKEN_MAX + 1)), 400, "InvalidArgument", "20")
+        self.sts_refused(self.exchange(self.token_of_size(TOKEN_MAX + 1)), 400, "InvalidArgument", "20,000")
         self.expect(self.exchange("x" * 200000), 400)
         for missing in (None, ""):
             self.sts_refused(self.exchange(missing), 400, "InvalidArgument", "WebIdentityToken")

@@ -62,7 +62,8 @@ class Discovery(IssuerTest):
         self.ok(self.exchange(self.token()))
 
         other = self.new_issuer()
-        padded = b'{"keys": [], "pad": "%s"}' % (b"x" * (8 << 20))  # This key set is too large.
+        # This key set has the right keys, but is too large.
+        padded = {"keys": [key.jwk for key in self.issuer.keys], "pad": "x" * (8 << 20)}
 
         # Each case has changes to the discovery document, replaced responses, and a word of the refusal.
         for discovery, responses, word in (

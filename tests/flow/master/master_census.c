@@ -378,6 +378,7 @@ START_TEST(counted_again_if_the_counts_cannot_be_updated)
     fake_volumes[1].state = VOLUME_FOREIGN;
     run_for(5000);
     assert_all_have(1);
+    is = report();
     ck_assert_uint_eq(census_below(&is.count, 3), is.count.keys);
 }
 END_TEST
