@@ -266,7 +266,7 @@ static bool health_failed(const struct client *client, enum status st, struct fa
     } else {
         failure->fault = http_fetch_fault(client->fetcher);
         (void)snprintf(failure->why, WHY_SIZE, "%s%s", why,
-                       st == ST_PEER ? "; is another program listening on that port?" : "");
+                       st == ST_PEER ? "; another program may be listening on that port" : "");
     }
     return failure->fault != HTTP_FAULT_NONE;
 }
