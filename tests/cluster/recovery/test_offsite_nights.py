@@ -171,7 +171,8 @@ class Nights(CopyTest):
 
     @unittest.skipUnless(shutil.which("strace"), "needs strace")
     def test_setup_promises_no_nights_without_hard_links(self):
-        like_exfat = "strace", "-o", os.devnull, "-e", "inject=link,linkat:error=EPERM"
+        like_exfat = ("strace", "-o", os.devnull, "-e", "inject=link,linkat:error=EPERM",
+                      "-E", "LSAN_OPTIONS=detect_leaks=0")  # LeakSanitizer cannot run under strace.
         command = *like_exfat, f"{BIN}/larder", "offsite", "setup", self.target, "--nightly"
         self.assertIn("cannot keep nights", self.host.run(*command, "--keep", "30d", exit_status=1))
         self.assertIn("keeps no old versions", self.host.run(*command))
