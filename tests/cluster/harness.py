@@ -492,8 +492,9 @@ class Cluster:
                 self.admin("/admin/status"))) from None
 
     def run_larder(self, *args, master=True, variables=None, **options):
-        """Runs `larder` with this store's address, unless `master` is false; see command_runner.py."""
-        variables = {"LARDER_MASTER": self.url if master else None, **(variables or {})}
+        """Runs `larder` with this store's address; see command_runner.py. `master` may also be another URL,
+        such as a relay's, or false for no address."""
+        variables = {"LARDER_MASTER": self.url if master is True else master or None, **(variables or {})}
         finished = run_larder(*args, variables=variables, **{"programs": BIN} | options)
         if finished.exit_status == 0 and settling.follows(args):
             self.catch_up()

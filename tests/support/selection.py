@@ -78,7 +78,8 @@ def parse(folder, arguments):
     options.list = FAILED / os.environ.get("TEST_STEP", suite)
     if options.failed:
         options.part = 1, 1  # The list has only the failures of the part that ran.
-        options.names = [name for name in _read(options.list) if is_among(name, tests)]
+        options.names = [name for name in _read(options.list)
+                         if is_among(name, tests) and name.split(".")[0] in files]
         if not options.names:
             parser.exit(0, "%s lists no such failed test, so there is nothing to run.\n" % options.list)
     if options.for_seconds is not None:

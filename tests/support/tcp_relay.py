@@ -9,10 +9,12 @@
 Use http_relay.py instead if the fault needs complete requests and responses.
 """
 import contextlib
+import http.client
 import select
 import socket
 import socketserver
 import ssl
+import sys
 import threading
 
 
@@ -27,6 +29,7 @@ class LoopbackServer(socketserver.ThreadingTCPServer):
 
     def __init__(self, handler, certificate=None):
         super().__init__(("127.0.0.1", 0), handler)
+        self.hook_error = None
         self.address = f"127.0.0.1:{self.server_address[1]}"
         self.url = ("https://" if certificate else "http://") + self.address
 
@@ -36,9 +39,17 @@ class LoopbackServer(socketserver.ThreadingTCPServer):
             self.socket = tls.wrap_socket(self.socket, server_side=True)
         threading.Thread(target=self.serve_forever, kwargs={"poll_interval": 0.02}, daemon=True).start()
 
+    def handle_error(self, request, client_address):
+        """Keeps a bug in a hook for close(). The test would otherwise take it for a lost connection."""
+        error = sys.exc_info()[1]
+        if not isinstance(error, (OSError, http.client.HTTPException)):
+            self.hook_error = self.hook_error or error
+
     def close(self):
         self.shutdown()
         self.server_close()
+        if self.hook_error:
+            raise AssertionError("a hook of the relay has failed") from self.hook_error
 
     def __exit__(self, *_):
         self.close()

@@ -45,7 +45,7 @@ def wait_for(what, condition, *, within=LIMIT, every=0.02, ignoring=(), explain=
 def wait_for_log(server, expected, *, count=1, within=LIMIT):
     """Waits until server.log_text() has `expected` at least `count` times, and returns the log.
 
-    `expected` is literal text, or a compiled regular expression.
+    `expected` is literal text, or a compiled regular expression. The log includes the server's earlier runs.
     """
     pattern = expected if isinstance(expected, re.Pattern) else re.compile(re.escape(expected))
 

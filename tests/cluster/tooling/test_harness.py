@@ -1,10 +1,12 @@
 """The shared harness notices a wrong exit status, a sanitizer's report, and a condition that never holds."""
 import re
+import socket
 import types
 import unittest
 from unittest import mock
 
 from command_runner import ANY, FAILURE, run_command
+from tcp_relay import TcpRelay
 from waiting import wait_for, wait_for_log
 
 SANITIZER_STATUS = 66  # A sanitizer ends the process with this exit status.
@@ -60,3 +62,14 @@ class Waits(unittest.TestCase):
         for expected, count in ("try", 3), ("try .", 1):
             with self.assertRaisesRegex(AssertionError, "The log ends with:\ntry 1"):
                 wait_for_log(server, expected, count=count, within=0)
+
+
+class Relays(unittest.TestCase):
+    def test_a_bug_in_a_hook_fails_the_test(self):
+        class Buggy(TcpRelay):
+            def connect(self, connection):
+                raise TypeError
+
+        with self.assertRaisesRegex(AssertionError, "a hook of the relay has failed"), Buggy() as relay:
+            with socket.create_connection(relay.server_address) as client:
+                self.assertEqual(client.recv(1), b"")  # To the client, it looks like a lost connection.
