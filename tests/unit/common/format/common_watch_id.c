@@ -11,39 +11,107 @@
 #include "common/format/watch_id.h"
 #include "tests/unit/suite.h"
 
-START_TEST(what_was_written_is_read)
+enum { ROUNDS = 1000, SEED = 35 };
+
+/* Returns a random ID. Its number of positions cycles from 0 to SHARDS_MAX as `round` grows. */
+static struct watch_id random_id(size_t round, unsigned *seed)
 {
-    unsigned seed = 35;
-    struct buf text = BUF_INIT;
-
-    for (size_t round = 0; round < 1000; round++) {
-        struct watch_id id = {.count = round % (SHARDS_MAX + 1)}, back;
-        for (size_t i = 0; i < id.count; i++) {
-            id.last += 1 + (unsigned)rand_r(&seed) % 100000;
-            id.positions[i] = (struct watch_position){id.last, UINT64_MAX >> rand_r(&seed) % 64};
-        }
-        id.last += !id.count || rand_r(&seed) % 2;
-
-        buf_clear(&text);
-        watch_id_write(&id, &text);
-        bool same =
-            watch_id_parse(&back, text.data) && back.last == id.last && back.count == id.count;
-        for (size_t i = 0; same && i < id.count; i++)
-            same = back.positions[i].shard == id.positions[i].shard &&
-                   back.positions[i].seen == id.positions[i].seen;
-        ck_assert(same && text.len < WATCH_ID_TEXT);
-
-        /* One more position is accepted only if it fits, and the last shard has a position. */
-        buf_addf(&text, "-%u.0", id.last + 1);
-        ck_assert(watch_id_parse(&back, text.data) ==
-                  (id.count < SHARDS_MAX && watch_id_find(&id, id.last)));
-
-        /* A space anywhere is refused. */
-        text.data[(size_t)rand_r(&seed) % text.len] = ' ';
-        ck_assert(!watch_id_parse(&back, text.data));
+    struct watch_id id = {.count = round % (SHARDS_MAX + 1)};
+    unsigned shard = 0;
+    for (size_t i = 0; i < id.count; i++) {
+        shard += 1 + (unsigned)rand_r(seed) % 100000;
+        int shift = rand_r(seed) % 64; /* This varies the number of digits. */
+        id.positions[i] = (struct watch_position){.shard = shard, .seen = UINT64_MAX >> shift};
     }
 
-    buf_free(&text);
+    bool last_has_left = id.count == 0 || rand_r(seed) % 2 == 1;
+    id.last = last_has_left ? shard + 1 : shard;
+    return id;
+}
+
+static void assert_parses_as(const char *text, const struct watch_id *expected)
+{
+    struct watch_id parsed;
+    ck_assert(watch_id_parse(&parsed, text));
+    ck_assert_uint_eq(parsed.last, expected->last);
+    ck_assert_uint_eq(parsed.count, expected->count);
+    for (size_t i = 0; i < expected->count; i++) {
+        const struct watch_position *got = &parsed.positions[i], *wanted = &expected->positions[i];
+        if (got->shard != wanted->shard || got->seen != wanted->seen)
+            ck_abort_msg("position %zu differs", i);
+    }
+}
+
+START_TEST(valid_ids_are_read)
+{
+    const struct watch_id two_shards = {
+        .last = 3, .count = 2, .positions = {{.shard = 1, .seen = 120}, {.shard = 3, .seen = 55}}};
+    assert_parses_as("1.120-3.55", &two_shards);
+
+    const struct watch_id last_has_left = {
+        .last = 4, .count = 1, .positions = {{.shard = 1, .seen = 120}}};
+    assert_parses_as("1.120-4.left", &last_has_left);
+}
+END_TEST
+
+START_TEST(what_was_written_is_read)
+{
+    unsigned seed = SEED;
+    for (size_t round = 0; round < ROUNDS; round++) {
+        const struct watch_id id = random_id(round, &seed);
+        SCOPED_BUF text = BUF_INIT;
+        watch_id_write(&id, &text);
+
+        assert_parses_as(text.data, &id);
+    }
+}
+END_TEST
+
+START_TEST(the_text_fits_into_its_buffer)
+{
+    unsigned seed = SEED;
+    for (size_t round = 0; round < ROUNDS; round++) {
+        const struct watch_id id = random_id(round, &seed);
+        SCOPED_BUF text = BUF_INIT;
+        watch_id_write(&id, &text);
+
+        ck_assert_uint_lt(text.len, WATCH_ID_TEXT);
+    }
+}
+END_TEST
+
+START_TEST(another_position_is_accepted_unless_the_id_is_full_or_ends_in_left)
+{
+    unsigned seed = SEED;
+    for (size_t round = 0; round < ROUNDS; round++) {
+        const struct watch_id id = random_id(round, &seed);
+        bool is_full = id.count == SHARDS_MAX;
+        bool ends_in_left = watch_id_find(&id, id.last) == NULL;
+        SCOPED_BUF text = BUF_INIT;
+        watch_id_write(&id, &text);
+        buf_addf(&text, "-%u.0", id.last + 1);
+
+        struct watch_id parsed;
+        if (is_full || ends_in_left)
+            ck_assert(!watch_id_parse(&parsed, text.data));
+        else
+            ck_assert(watch_id_parse(&parsed, text.data));
+    }
+}
+END_TEST
+
+START_TEST(a_space_anywhere_is_refused)
+{
+    unsigned seed = SEED;
+    for (size_t round = 0; round < ROUNDS; round++) {
+        const struct watch_id id = random_id(round, &seed);
+        SCOPED_BUF text = BUF_INIT;
+        watch_id_write(&id, &text);
+        text.data[(size_t)rand_r(&seed) % text.len] = ' ';
+
+        struct watch_id parsed;
+        ck_assert(!watch_id_parse(&parsed, text.data));
+    }
 }
 END_TEST
 
@@ -68,7 +136,14 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {what_was_written_is_read, malformed_ids_are_refused, NULL};
+    const TTest *const tests[] = {
+        valid_ids_are_read,
+        what_was_written_is_read,
+        the_text_fits_into_its_buffer,
+        another_position_is_accepted_unless_the_id_is_full_or_ends_in_left,
+        a_space_anywhere_is_refused,
+        malformed_ids_are_refused,
+        NULL};
     Suite *suite = suite_create("watch_id");
     suite_case(suite, "watch_id", tests);
     return suite_run(suite);
