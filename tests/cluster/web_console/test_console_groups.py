@@ -1,8 +1,12 @@
 """The console's forms for groups: who may send them, bad input, and two admins at the same time.
 
 A group gives its policies to the access keys that are its members. Only root has the permission "keys", which
-managing groups needs. A form that succeeds gets 303, and one that the master refuses gets 409.
+managing groups needs. A group's form gets 303 if it succeeds, 409 if the change is refused, and 400 if a
+field is malformed.
 """
+import collections
+import re
+
 from access import Secret, file_with
 from console import Console
 from console_user import User, text_of
@@ -10,6 +14,13 @@ from harness import ClusterTest
 from s3 import with_endpoint
 
 SECRET = Secret().options
+
+Group = collections.namedtuple("Group", "members policies is_disabled", defaults=[False])
+# This matches a row in the table of groups. A cell shows "none" instead of an empty list.
+GROUP_ROW = re.compile(r"<tr><td><b>(?P<name>[^<]*)</b>"
+                       r"(?P<disabled> <span[^>]*>disabled</span>)?"
+                       r"<td[^>]*Members>(?P<members>[^<]*)"
+                       r"<td[^>]*Policies>(?P<policies>[^<]*)<td")
 
 
 class GroupFormTest(ClusterTest):
@@ -30,11 +41,12 @@ class GroupFormTest(ClusterTest):
         fields = {field.replace("_", "-"): value for field, value in fields.items()}
         return self.expect(self.root.post("/group", name=name, **fields), expected)
 
-    def row(self, name):
-        """Returns a group's row after its name, as "|MEMBERS|POLICIES", or "" if there is no such group."""
-        page = self.root.get("/access-keys")
-        page.body = page.body.partition(b"id=groups")[2].replace(b"<td", b"|<td")
-        return text_of(page).partition("|" + name)[2].partition("|Edit")[0]
+    def listed_groups(self):
+        """Returns the table of groups on the page of access keys, as a dictionary from names to Groups."""
+        page = self.expect(self.root.get("/access-keys"), 200).body.decode()
+        table = page.partition("id=groups")[2]
+        return {row["name"]: Group(row["members"], row["policies"], is_disabled=bool(row["disabled"]))
+                for row in GROUP_ROW.finditer(table)}
 
     def test_a_change_needs_the_keys_permission_and_the_own_page(self):
         self.save("guarded", members="bob")
@@ -51,14 +63,21 @@ class GroupFormTest(ClusterTest):
         self.expect(self.root.post("/group", {"Origin": self.cluster.url}, name="mine"), 403)
         self.expect(self.root.get("/group?name=guarded&remove&was-members=bob"), 200)
         self.expect(self.root.get("/group?name=mine"), 404)
-        self.assertEqual(self.row("guarded"), "|bob|none")
+        self.assertEqual(self.listed_groups()["guarded"], Group(members="bob", policies="none"))
 
     def test_administrators_are_not_advised_to_give_up_their_permissions(self):
+        """An access key that has permissions instead of policies cannot join a group. The group's form links
+        to the page of each such access key, and advises replacing the permissions there. It must leave out an
+        administrator, who has the permission "keys"."""
         for name, permissions in ("boss", "keys"), ("reader", "read"):
+            # This form gets 200, because the response shows the new secret key.
             self.expect(self.root.post("/add-access-key", name=name, permissions=permissions), 200)
-        page = self.root.get("/group").body
-        self.assertIn(b"?edit=reader", page)
-        self.assertNotIn(b"?edit=boss", page)
+
+        new_group_form = self.root.get("/group").body
+        self.assertIn(b"?edit=reader", new_group_form)
+        self.assertNotIn(b"?edit=boss", new_group_form)
+
+        # The linked page has the choice that the advice names.
         self.assertIn("Only what its groups allow", text_of(self.root.get("/access-keys?edit=reader")))
 
     def test_a_refused_form_changes_nothing(self):
@@ -76,18 +95,29 @@ class GroupFormTest(ClusterTest):
                                             ("new", {"status": "off"}, 400, "enabled or disabled"),
                                             ("new", {"members": "a\0"}, 400, "NUL")):
             self.assertIn(words, text_of(self.save(name, status, **fields)))
-        self.assertEqual([self.row("taken"), self.row("new")], ["|none|none", ""])
+
+        groups = self.listed_groups()
+        self.assertEqual(groups["taken"], Group(members="none", policies="none"))
+        self.assertNotIn("new", groups)
 
     def test_an_old_form_keeps_what_another_admin_has_changed(self):
-        shown = {"was_status": "enabled", "was_members": "ann", "was_policies": "readwrite"}
+        """Saving a form applies only the differences between its fields and what it showed at first."""
         self.save("shared", members="ann", policies="readwrite")
+        # Two administrators open the group's form, and both see this.
+        shown = {"was_status": "enabled", "was_members": "ann", "was_policies": "readwrite"}
+
+        # The first disables the group, replaces ann with bob, and replaces the policy.
         self.save("shared", **shown, status="disabled", members="bob", policies="readonly")
+        self.assertEqual(self.listed_groups()["shared"],
+                         Group(members="bob", policies="readonly", is_disabled=True))
 
-        # The second administrator's form still shows the first state, and adds only cy.
+        # The second only adds cy. The untouched fields do not bring back ann, the policy or the status.
         self.save("shared", **shown, status="enabled", members="ann,cy", policies="readwrite")
+        merged = Group(members="bob, cy", policies="readonly", is_disabled=True)
+        self.assertEqual(self.listed_groups()["shared"], merged)
 
-        # A removal needs the current members.
+        # A removal is refused unless its form showed all the current members.
         self.save("shared", 409, remove="", was_members="bob")
-        self.assertEqual(self.row("shared"), " disabled|bob, cy|readonly")
+        self.assertEqual(self.listed_groups()["shared"], merged)
         self.save("shared", remove="", was_members="bob,cy")
-        self.assertEqual(self.row("shared"), "")
+        self.assertNotIn("shared", self.listed_groups())
