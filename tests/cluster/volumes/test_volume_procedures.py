@@ -1,7 +1,10 @@
 """Runs the procedures for volumes in larder-services(7), and then checks the disks.
 
-The commands are read from the page, where a procedure is a row of the table "Volumes", or a section. A
-subvolume is a directory of a volume, such as sv00, on which a disk can be mounted. A volume is "foreign" if
+The commands are read from the page, where a procedure is a row of the table "Volumes", or a section. The page
+has placeholders in capitals: VOLUME, DIR and DISK stand for the first volume, its directory and sv01, whereas
+a test supplies NEW, a new address, and TARGET, a new directory.
+
+A subvolume is a directory of a volume, such as sv00, on which a disk can be mounted. A volume is "foreign" if
 it is not the disk that the store expects. The master does not use it.
 """
 import os
@@ -18,35 +21,55 @@ from waiting import wait_for
 
 PAGE = "tools/manual/larder-services.7.md"
 STOP, START = "systemctl stop larder-volume", "systemctl start larder-volume"
-ADD, REMOVE, GIVE_UP, GIVE_UP_DISK, REFILL = ROWS = [
-    ("Volumes", job) for job in ("Add a volume", "Remove a volume", "Give up a lost volume",
-                                 "Give up a failed disk", "Refill an empty volume")]
-SWAP, MOVE_DISK = "Swap the disk of a subvolume", "Move a subvolume to another disk"
-MOVE = "Move or rename a volume"
+
+# These procedures are rows of the table in the section "Volumes".
+ADD_ROW = ("Volumes", "Add a volume")
+REMOVE_ROW = ("Volumes", "Remove a volume")
+GIVE_UP_ROW = ("Volumes", "Give up a lost volume")
+GIVE_UP_DISK_ROW = ("Volumes", "Give up a failed disk")
+REFILL_ROW = ("Volumes", "Refill an empty volume")
+
+# These procedures are sections of their own.
+SWAP_SECTION = "Swap the disk of a subvolume"
+MOVE_DISK_SECTION = "Move a subvolume to another disk"
+MOVE_SECTION = "Move or rename a volume"
+
+# A step that has no command is identified by its number.
+FORMAT_AND_MOUNT_STEP = 2  # in SWAP_SECTION
+START_AT_NEW_ADDRESS_STEP = 2  # in MOVE_SECTION
+
+
+def skip():
+    """Replaces a command or a step that a test leaves out."""
 
 
 class ProceduresTest(ClusterTest):
     def filled_store(self, volumes=3, **options):
+        """Starts a store with 40 objects, and returns it and its first volume."""
         self.cluster = self.new_cluster(volumes=volumes, replicas=2, subvolumes=2,
                                         master_options=["--grace", "0s"], **options)
         self.objects = replicas.fill(self.cluster, 40)
-        self.volume = self.cluster.volumes[0]
-        self.placeholders = {"VOLUME": self.volume.address, "DIR": self.volume.dir, "DISK": "sv01"}
-        return self.cluster, self.volume
+        volume = self.cluster.volumes[0]
+        self.placeholders = {"VOLUME": volume.address, "DIR": volume.dir, "DISK": "sv01"}
+        return self.cluster, volume
 
-    def follow(self, heading, instead=None, without=None, **fill):
-        """Runs a procedure, checks the replicas, and returns the output of `larder status`. `fill` has values
-        for the page's placeholders. `instead` maps a command, or the number of a step without a command, to
-        the function that replaces it. The volume `without` leaves the store."""
+    def follow(self, procedure, *, fill=None, instead=None, leaving=None):
+        """Runs a procedure, checks the replicas, and returns the output of `larder status`.
+
+        fill     the values of further placeholders
+        instead  maps a command, or the number of a step without a command, to the function that replaces it
+        leaving  a volume server that is no longer part of the store afterwards
+        """
+        placeholders = self.placeholders | (fill or {})
         with racing():  # A procedure must include all the waiting that it needs.
-            output = procedures.run(self.cluster, PAGE, heading, dict(self.placeholders, **fill), instead)
-            if heading == REMOVE:
-                without.stop()
+            output = procedures.run(self.cluster, PAGE, procedure, placeholders, instead)
+            if procedure == REMOVE_ROW:
+                leaving.stop()  # That row ends with "Then disable its service."
             status = self.cluster.run_larder("status", exit_status=ANY)
         self.assertEqual(status.exit_status, 0, output + status.stdout)
         self.assertRegex(status.stdout, "(?m)^ready$")
         replicas.confirm(self.cluster, self.objects,
-                         [volume for volume in self.cluster.volumes if volume is not without])
+                         [volume for volume in self.cluster.volumes if volume is not leaving])
         return status.stdout
 
     def current_status(self):
@@ -54,25 +77,26 @@ class ProceduresTest(ClusterTest):
         return self.cluster.run_larder("status", exit_status=ANY).stdout
 
     def test_no_procedure_is_left_out(self):
-        self.assertEqual([("Volumes", job) for job in procedures.rows(PAGE, "Volumes")], ROWS)
+        self.assertEqual([("Volumes", job) for job in procedures.rows(PAGE, "Volumes")],
+                         [ADD_ROW, REMOVE_ROW, GIVE_UP_ROW, GIVE_UP_DISK_ROW, REFILL_ROW])
         headings = procedures.headings(PAGE, blocks=True)
-        self.assertEqual(headings[headings.index(SWAP):headings.index("Several masters")],
-                         [SWAP, MOVE_DISK, MOVE])
+        self.assertEqual(headings[headings.index(SWAP_SECTION):headings.index("Several masters")],
+                         [SWAP_SECTION, MOVE_DISK_SECTION, MOVE_SECTION])
 
     def test_add_a_volume(self):
-        cluster, _ = self.filled_store(2)
+        cluster, _ = self.filled_store(volumes=2)
         new = cluster.new_volume()
-        self.follow(ADD, NEW=new.address)
+        self.follow(ADD_ROW, fill={"NEW": new.address})
         self.assertTrue(cluster.files(new))
 
     def test_retire_a_machine(self):
         _, volume = self.filled_store()
-        self.assertNotIn(volume.address, self.follow(REMOVE, without=volume))
+        self.assertNotIn(volume.address, self.follow(REMOVE_ROW, leaving=volume))
 
     def test_give_up_a_lost_volume(self):
         _, volume = self.filled_store()
         volume.kill()
-        self.assertNotIn(volume.address, self.follow(GIVE_UP, without=volume))
+        self.assertNotIn(volume.address, self.follow(GIVE_UP_ROW, leaving=volume))
 
     def test_replace_a_failed_disk(self):
         cluster, volume = self.filled_store()
@@ -80,10 +104,13 @@ class ProceduresTest(ClusterTest):
         self.assertTrue(replicas.short(cluster, self.objects))
         os.mkdir(volume.dir + "/sv01")
 
-        # Only clients/manual/test_services.py formats and mounts a device, which is step 2.
-        unmount, _, (chown, *_) = procedures.steps(PAGE, SWAP)
-        skipped = dict.fromkeys([*unmount, 2, chown], lambda: None)
-        self.follow(SWAP, {**skipped, STOP: volume.stop, START: volume.start})
+        # This test has no device. Only clients/manual/test_services.py formats and mounts one.
+        self.follow(SWAP_SECTION, instead={STOP: volume.stop,
+                                           "umount --lazy DIR/DISK": skip,
+                                           r"sed -i '\|\sDIR/DISK\s|d' /etc/fstab": skip,
+                                           FORMAT_AND_MOUNT_STEP: skip,
+                                           "chown larder: DIR/DISK": skip,
+                                           START: volume.start})
 
     def test_give_up_a_failed_disk(self):
         cluster, volume = self.filled_store()
@@ -92,7 +119,7 @@ class ProceduresTest(ClusterTest):
         wait_for("the disk is down", lambda: re.search("/sv01 +down", self.current_status()), every=0.1)
 
         # Giving up the disk leaves the volume's other disk unchanged.
-        self.assertRegex(self.follow(GIVE_UP_DISK), r"/sv01 +given-up")
+        self.assertRegex(self.follow(GIVE_UP_DISK_ROW), r"/sv01 +given-up")
         self.assertEqual(cluster.files(volume), kept)
         cluster.wait_idle()  # Nothing waits for the disk any more.
 
@@ -116,43 +143,47 @@ class ProceduresTest(ClusterTest):
 
     def test_move_a_subvolume_to_another_disk(self):
         cluster, volume = self.filled_store()
-        self.follow(MOVE_DISK, {STOP: volume.stop, START: volume.start}, TARGET=cluster.path("disk"))
+        self.follow(MOVE_DISK_SECTION, fill={"TARGET": cluster.path("disk")},
+                    instead={STOP: volume.stop, START: volume.start})
         self.assertNotIn("disk-replaced", cluster.master.log_text())
 
     def test_move_a_volume_to_another_machine(self):
         cluster, volume = self.filled_store()
         new = cluster.new_volume(start=False)
-        # Step 2 starts the server at its new address.
-        output = self.follow(MOVE, {STOP: volume.stop, 2: new.start}, volume,
-                             TARGET=new.dir, NEW=new.address)
+        output = self.follow(MOVE_SECTION, fill={"TARGET": new.dir, "NEW": new.address},
+                             instead={STOP: volume.stop, START_AT_NEW_ADDRESS_STEP: new.start},
+                             leaving=volume)
         self.assertIn("at " + new.address, output)
 
     def test_change_the_address_of_a_volume(self):
         _, volume = self.filled_store()
         new = "127.0.0.2:%d" % free_port()
 
-        def start():
+        def start_at_new_address():
             volume.argv += ["--listen", "127.0.0.2", "--port", new.split(":")[1], "--base", new]
             volume.url = "http://" + new
             volume.start()
 
-        output = self.follow(MOVE, {STOP: volume.stop, "cp -a DIR TARGET": lambda: None, 2: start}, NEW=new)
+        output = self.follow(MOVE_SECTION, fill={"NEW": new},
+                             instead={STOP: volume.stop,
+                                      "cp -a DIR TARGET": skip,
+                                      START_AT_NEW_ADDRESS_STEP: start_at_new_address})
         self.assertIn("at " + new, output)
 
     def test_move_an_nginx_volume(self):
         if not shutil.which("nginx") and not os.path.exists("/usr/sbin/nginx"):
             self.skipTest("needs nginx")
-        cluster, volume = self.filled_store(2, nginx=True)
-        self.follow(ADD, NEW=cluster.new_volume(nginx=True).address)
-        self.follow(REMOVE, without=volume)
+        cluster, volume = self.filled_store(volumes=2, nginx=True)
+        self.follow(ADD_ROW, fill={"NEW": cluster.new_volume(nginx=True).address})
+        self.follow(REMOVE_ROW, leaving=volume)
 
     def test_replace_a_dead_machine(self):
-        _, volume = self.filled_store(2)
+        _, volume = self.filled_store(volumes=2)
         volume.kill()
         shutil.rmtree(volume.dir)
         volume.start()
         wait_for("the volume is foreign", lambda: "foreign" in self.current_status(), every=0.1)
-        self.follow(REFILL)
+        self.follow(REFILL_ROW)
 
 
 if __name__ == "__main__":
