@@ -1,45 +1,58 @@
-"""What `larder import` stores, including its stamps, is intact after an upgrade from 1.3.0 or a return.
+"""What `larder import` stores, including its stamps, is intact after an upgrade from 1.3.0 or a downgrade.
 
 A stamp is what an import notes on an object to recognize later changes: two digests of 16 hexadecimal digits
 each. When a user sets a lock, the second digest becomes hyphens. A sidecar is a hidden object that has the
 changed tags or locks of a version.
 
 give() sends a PUT to the source of the import, and `self.s3` is a client of the target. The keyword arguments
-of run_import(), such as copied=6, are the counts that its summary must show. assert_arrived() compares
+of run_import(), such as copied=0, are the counts that its summary must show. assert_arrived() compares
 objects in both stores.
 """
 import shutil
 
 from command_runner import run_larder
 from harness import BIN, build_release, from_release, start_together
-from importing import HEADERS, LOCK, WITH_LOCK, ImportTest, hold, tagging
+from importing import HEADERS, ImportTest, hold, tagging
+from importing import LOCK as RETENTION_AND_HOLD
+from importing import WITH_LOCK as ENABLE_OBJECT_LOCK
 from s3 import endpoint_of, with_endpoint
 
-EARLIER = "bcd1197c"  # This is release 1.3.0.
-CATCH_UP = "--delete", "--leave-locked-versions"
-KEYS = PLAIN, PARTS, RETAGGED, RELEASED, CONFIRMED = [
-    "/vault/" + name for name in ("plain", "parts", "retagged", "released", "confirmed")]
-DELETED = "/vault/deleted"
+RELEASE_1_3, RELEASE_1_4 = "bcd1197c", "7081097b"  # A commit of each release.
+
+# With these options, a repeated import also copies deletions, and succeeds although it leaves the older
+# versions of locked objects at the source.
+SYNC_OPTIONS = "--delete", "--leave-locked-versions"
+
+# The keys are named after what change_objects_and_import() does to them.
+PLAIN = "/vault/plain"  # It stays unchanged.
+PARTS = "/vault/parts"  # This multipart object stays unchanged.
+RETAGGED = "/vault/retagged"  # It gets other tags at the source.
+RELEASED = "/vault/released"  # Its legal hold is turned off at the source.
+CONFIRMED = "/vault/confirmed"  # A user of the target sets its imported legal hold again.
+DELETED = "/vault/deleted"  # It is deleted at the source.
+SURVIVORS = [PLAIN, PARTS, RETAGGED, RELEASED, CONFIRMED]
+ALL_KEYS = [*SURVIVORS, DELETED]
 
 
 class Stamps(ImportTest):
     def setUp(self):
-        self.earlier = build_release(EARLIER)
+        self.earlier = build_release(RELEASE_1_3)
         self.source = endpoint_of(self.new_cluster(**with_endpoint(volumes=1)).master)
-        self.give("/vault", b"", WITH_LOCK)
+        self.give("/vault", b"", ENABLE_OBJECT_LOCK)
         for key in PLAIN, RETAGGED, DELETED:
             self.give(key, key.encode(), HEADERS)
         for key in RELEASED, CONFIRMED:
-            self.give(key, key.encode(), LOCK)
+            self.give(key, key.encode(), RETENTION_AND_HOLD)
         self.give_parts(PARTS, [b"part"], HEADERS)
 
-        # The earlier release imports those six objects.
+        # Release 1.3.0 imports those objects into a target that runs the same release.
         self.cluster = self.new_cluster(**with_endpoint(volumes=1, subvolumes=1, start=False))
         self.master_url = self.cluster.url
         self.restart_as(self.earlier)
-        self.run_import(programs=self.earlier, copied=6)
+        self.run_import(programs=self.earlier, copied=len(ALL_KEYS))
 
     def restart_as(self, programs, rebuilds=False):
+        """Restarts the target with the programs of a release. BIN has those of this release."""
         cluster = self.cluster
         cluster.client.close()
         for server in cluster.master, *cluster.volumes:
@@ -58,62 +71,82 @@ class Stamps(ImportTest):
         """Returns what `larder import` has noted on the object, to recognize later changes."""
         return self.s3.head(key, {"x-amz-larder-import": "true"}).headers.get("larder-import")
 
-    def store_new_stamps(self, programs=BIN):
-        """Has a release stamp two sidecars and a delete marker, and blank half of a stamp."""
+    def change_objects_and_import(self, programs):
+        """Upgrades the target to `programs`, changes four objects, and repeats the import. Returns the stamp
+        that RETAGGED had before."""
         self.restart_as(programs)
-        first = self.stamp(RETAGGED)
+        old_stamp = self.stamp(RETAGGED)
         self.give(RETAGGED, tagging(b"new"), tagging="")
         self.give(RELEASED, hold("OFF"), legal_hold="")
         self.expect(self.source.delete(DELETED), 204)
-
-        # A user of the target repeats the imported hold.
         self.ok(self.s3.put(CONFIRMED, hold("ON"), legal_hold=""))
-        self.run_import(*CATCH_UP, programs=programs, copied=0, updated=2, deleted=1)
-        self.assertNotIn(self.stamp(RETAGGED), (None, first))
+
+        self.run_import(*SYNC_OPTIONS, programs=programs,
+                        copied=0, updated=len([RETAGGED, RELEASED]), deleted=len([DELETED]))
+        return old_stamp
+
+    def assert_new_stamps(self, old_stamp):
+        """Checks the stamps of a sidecar, of a delete marker, and of an object that a user has locked."""
+        self.assertNotIn(self.stamp(RETAGGED), (None, old_stamp))
         self.assertRegex(self.stamp(DELETED), "^[0-9a-f]{32}$")
         self.assertRegex(self.stamp(CONFIRMED), "^[0-9a-f]{16}-{16}$")
-        self.history = self.versions("/vault")
 
-    def assert_intact(self):
-        self.assert_arrived(*KEYS)
+    def assert_intact(self, history):
+        """Checks that the target matches the source, and that it has exactly the versions in `history`."""
+        self.assert_arrived(*SURVIVORS)
         self.assertEqual(self.expect(self.s3.get(DELETED), 404).headers["x-amz-delete-marker"], "true")
-        self.assertEqual(self.versions("/vault"), self.history)
+        self.assertEqual(self.versions("/vault"), history)
 
     def test_an_earlier_import_needs_no_change(self):
         history = self.versions("/vault")
         self.restart_as(BIN)
-        self.assert_arrived(*KEYS, DELETED)
-        self.run_import(*CATCH_UP, "--replace-settings", copied=0, updated=0, deleted=0, unchanged=6)
-        self.assert_arrived(*KEYS, DELETED)
+        self.assert_arrived(*ALL_KEYS)
+        self.run_import(*SYNC_OPTIONS, "--replace-settings",
+                        copied=0, updated=0, deleted=0, unchanged=len(ALL_KEYS))
+        self.assert_arrived(*ALL_KEYS)
         self.assertEqual(self.versions("/vault"), history)
 
     def test_the_earlier_release_serves_and_keeps_the_new_stamps(self):
-        self.store_new_stamps()
+        old_stamp = self.change_objects_and_import(BIN)
+        self.assert_new_stamps(old_stamp)
+        history = self.versions("/vault")
+
         self.restart_as(self.earlier)
-        self.assert_intact()
-        self.run_import("--delete", programs=self.earlier, copied=0, unchanged=5)
-        self.run_import(*CATCH_UP, copied=0, unchanged=5)
-        self.assert_intact()
+        self.assert_intact(history)
+
+        # The import of release 1.3.0, which lacks --leave-locked-versions, finds nothing to copy.
+        self.run_import("--delete", programs=self.earlier, copied=0, unchanged=len(SURVIVORS))
+        # Neither does the import of this release, while the target still runs release 1.3.0.
+        self.run_import(*SYNC_OPTIONS, programs=BIN, copied=0, unchanged=len(SURVIVORS))
+        self.assert_intact(history)
 
         # After the upgrade, an import still tells its own changes from a legal hold that was set here.
         self.restart_as(BIN)
         self.give(DELETED, b"back")
         self.give(RETAGGED, tagging(b"newer"), tagging="")
         self.give(CONFIRMED, hold("OFF"), legal_hold="")
-        self.assertIn("kept " + CONFIRMED, self.run_import(*CATCH_UP, status=1, copied=1, updated=1, kept=1))
+        output = self.run_import(*SYNC_OPTIONS, status=1,
+                                 copied=len([DELETED]), updated=len([RETAGGED]), kept=len([CONFIRMED]))
+        self.assertIn("kept " + CONFIRMED, output)
         self.assert_arrived(DELETED, RETAGGED)
         self.assertEqual(self.s3.head(CONFIRMED).headers["x-amz-object-lock-legal-hold"], "ON")
 
     def test_the_stamps_of_release_1_4(self):
-        self.store_new_stamps(build_release("7081097b"))
+        old_stamp = self.change_objects_and_import(build_release(RELEASE_1_4))
+        self.assert_new_stamps(old_stamp)
+        history = self.versions("/vault")
+
         self.restart_as(BIN)
-        self.run_import(*CATCH_UP, copied=0, updated=0, deleted=0, unchanged=5)
-        self.assert_intact()
+        self.run_import(*SYNC_OPTIONS, copied=0, updated=0, deleted=0, unchanged=len(SURVIVORS))
+        self.assert_intact(history)
 
     def test_both_releases_rebuild_objects_with_the_new_stamps(self):
-        self.store_new_stamps()
+        old_stamp = self.change_objects_and_import(BIN)
+        self.assert_new_stamps(old_stamp)
+        history = self.versions("/vault")
+
         for programs in self.earlier, BIN:
             self.restart_as(programs, rebuilds=True)
-            self.assert_intact()
-        self.run_import(*CATCH_UP, copied=0, updated=0, deleted=0, unchanged=5)
-        self.assert_intact()
+            self.assert_intact(history)
+        self.run_import(*SYNC_OPTIONS, copied=0, updated=0, deleted=0, unchanged=len(SURVIVORS))
+        self.assert_intact(history)
