@@ -1,9 +1,15 @@
-"""An edit by `larder key`, the console, mc or the file gains only what is listed here. `larder key show` and
-the reported gains agree with real requests.
+"""An edit of an access key gains only what is listed here, whether it is made with `larder key`, the console,
+MinIO's client mc or the credentials file. `larder key show` and the reported gains agree with real requests.
 
 A "use" is a kind of request, such as "list" or "read"; see try_requests(). A gain is a use in a bucket that
 the access key may make in some folder after the edit, but could not make there before.
+
+run_key() takes the arguments of `larder key` as a shell would, with two abbreviations:
+
+    $NAME    the name of the access key under test, which its group and its policy share
+    <POLICY  sends POLICIES["POLICY"] to the standard input
 """
+import contextlib
 import html.parser
 import re
 import types
@@ -18,8 +24,12 @@ from supervised import Endpoint, ServerTest
 
 SECRET, BUCKETS, FOLDERS = "the-secret-of-all", ("photos", "payroll"), ("2030/", "other/")
 VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
-READING, WRITING = "list read read_versions", "write delete destroy_versions"
-READONLY = "read read_versions"  # The built-in policy cannot list.
+RELEASE_1_6 = "dd3da6e7"  # This is a commit of release 1.6.0.
+
+# These uses are allowed by the permissions "read" and "write", and by the built-in policy "readonly".
+READ_PERMISSION_USES = ["list", "read", "read_versions"]
+WRITE_PERMISSION_USES = ["write", "delete", "destroy_versions"]
+READONLY_POLICY_USES = ["read", "read_versions"]
 
 
 def allow(actions, resource):
@@ -35,13 +45,13 @@ POLICIES = {"view": allow("GetObject", "photos/*"),
             "view-and-publish": allow("GetObject PutObjectAcl", "photos/*"),
             "hide": policy(statement("s3:*", "arn:aws:s3:::payroll/*", "Deny"))}
 
-# These commands set up a row. '@' is the name of that row's access key, group and policy.
-LIMITED = ["add @ --bucket photos"]
-READER = ["add @ --permissions read --prefix s3://photos/2030/"]
-MEMBER = ["group add @ --policy view", "add @ --group @"]
-DENIED = ["group add @ --policy hide", "add @ --policy view-all --group @"]
-VIEWER = ["policy set @ - <view-2030", "add @ --policy @"]
-KEEPER = ["policy set @ - <keep", "add @ --policy @"]
+# Each list has the arguments for run_key() that create one kind of access key.
+LIMITED_TO_PHOTOS = ["add $NAME --bucket photos"]
+READS_ONE_FOLDER = ["add $NAME --permissions read --prefix s3://photos/2030/"]
+VIEWS_THROUGH_GROUP = ["group add $NAME --policy view", "add $NAME --group $NAME"]
+GROUP_HIDES_PAYROLL = ["group add $NAME --policy hide", "add $NAME --policy view-all --group $NAME"]
+POLICY_VIEWS_2030 = ["policy set $NAME - <view-2030", "add $NAME --policy $NAME"]
+POLICY_KEEPS_PHOTOS = ["policy set $NAME - <keep", "add $NAME --policy $NAME"]
 
 
 class Form(html.parser.HTMLParser):
@@ -70,7 +80,7 @@ class Form(html.parser.HTMLParser):
 class GainsTest(ServerTest):
     def setUp(self):
         super().setUp()
-        self.name = "ann"
+        self.name, self.cases = "ann", 0
         self.store = self.local_machine(tls=True)
         self.store.start("disk", *Secret().options, "--root-user", "root",
                          env=["LARDER_ROOT_PASSWORD=" + SECRET])
@@ -82,9 +92,8 @@ class GainsTest(ServerTest):
             self.run_key(f"policy set {name} - <{name}")
 
     def run_key(self, command, **options):
-        """Runs `larder key`. In `command`, '@' stands for `self.name`, and a final '<NAME' sends that entry
-        of POLICIES as the input. A new access key gets the secret key SECRET."""
-        command, _, document = command.replace("@", self.name).partition(" <")
+        """Runs `larder key`, with `self.name` for $NAME. A new access key gets the secret key SECRET."""
+        command, _, document = command.replace("$NAME", self.name).partition(" <")
         if command.startswith("add") and "--update" not in command:
             command += " --import-secret -"
         return self.store.run_larder("key", *command.split(), data=POLICIES.get(document, SECRET), **options)
@@ -116,7 +125,7 @@ class GainsTest(ServerTest):
 
     def observe(self):
         """Works like try_requests(), and checks that `key show` agrees."""
-        shown = {row.pop("bucket"): row for row in self.run_key("show @ --json").json()["buckets"]}
+        shown = {row.pop("bucket"): row for row in self.run_key("show $NAME --json").json()["buckets"]}
         allowed = self.try_requests()
 
         for bucket in BUCKETS:
@@ -125,121 +134,204 @@ class GainsTest(ServerTest):
                 self.assertEqual(extent, ("no", "partly", "yes")[folders], (bucket, use))
         return allowed
 
-    def check_table(self, apply, *rows):
-        """Each row has the setup, the uses that may be gained in each bucket, and arguments for `apply`."""
-        for number, (setup, permitted, *edit) in enumerate(rows):
-            with self.subTest(setup=setup, edit=edit):
-                self.name = f"row{number}"
-                for command in setup:
-                    self.run_key(command)
-                self.before = self.observe()
+    def set_up_new_key(self, setup):
+        """Gives $NAME a value that no earlier case has used, and runs the commands in `setup`."""
+        self.name = f"row{self.cases}"
+        self.cases += 1
+        for command in setup:
+            self.run_key(command)
 
-                apply(*edit)
+    @contextlib.contextmanager
+    def case(self, title, setup, *, gains):
+        """Sets up a new access key, and checks that the edit in the `with` block gains exactly `gains`, which
+        has the uses for each bucket. Yields the result of try_requests() before the edit."""
+        self.set_up_new_key(setup)
+        before = self.observe()
 
-                gained = {(bucket, use) for bucket, use, _ in self.observe() - self.before}
-                self.assertEqual(gained, {(bucket, use) for bucket, uses in permitted.items()
-                                          for use in uses.split()})
+        with self.subTest(title):
+            yield before
+
+            gained = {(bucket, use) for bucket, use, _ in self.observe() - before}
+            self.assertEqual(gained, {(bucket, use) for bucket, uses in gains.items() for use in uses})
 
 
 class Edits(GainsTest):
-    def test_the_command_names_each_gain(self):
-        def edit_and_check_report(command, *lines):
-            self.assertEqual(re.findall(r"(?m)^  in (.*)", self.run_key(command).output), list(lines))
+    def edit(self, command, *, reports):
+        """Runs `larder key`, and checks the lines "in ...", which report the gains."""
+        self.assertEqual(re.findall(r"(?m)^  in (.*)", self.run_key(command).output), reports)
 
-        # The columns are the setup, the gains, the command, and the lines that it must report.
-        self.check_table(
-            edit_and_check_report,
-            (LIMITED, {"payroll": READONLY}, "add @ --update --policy readonly",
-             "ALL buckets: read, read versions"),
-            (LIMITED, {}, "add @ --update --permissions read --expires 90d"),
-            (LIMITED, {"photos": "configure"}, "add @ --update --permissions admin", "photos: configure"),
-            (READER, {"photos": READING}, "add @ --update --prefix s3://photos/other/",
-             "photos: list (partly), read (partly), read versions (partly)"),
-            (["add @ --policy view --status disabled"], {"photos": "read"}, "add @ --update --status enabled",
-             "photos: read"),
-            (MEMBER, {"photos": "read_versions", "payroll": READONLY}, "group add @ --policy readonly",
-             "ALL buckets: read, read versions"),
-            (DENIED, {"payroll": "read"}, "group remove @ @", "payroll: read"),
-            (VIEWER, {"photos": "read"}, "policy set @ - <view", "photos: read"),
-            (["policy set @ - <view", "add @ --policy @"], {}, "policy set @ - <view-and-publish",
-             "photos: other actions"),
-            (KEEPER, {}, "policy set @ - <keep-less"),
-            # With MinIO's meaning of a policy, s3:DeleteObject also allows destroying a version.
-            (KEEPER, {"photos": "destroy_versions"}, "policy set @ - --meaning minio <keep-less",
-             "photos: destroy versions"))
+    def test_the_command_names_each_gain(self):
+        with self.case("a policy replaces the list of buckets", LIMITED_TO_PHOTOS,
+                       gains={"payroll": READONLY_POLICY_USES}):
+            self.edit("add $NAME --update --policy readonly", reports=["ALL buckets: read, read versions"])
+
+        with self.case("fewer permissions, and an expiry", LIMITED_TO_PHOTOS, gains={}):
+            self.edit("add $NAME --update --permissions read --expires 90d", reports=[])
+
+        with self.case("the admin permission", LIMITED_TO_PHOTOS, gains={"photos": ["configure"]}):
+            self.edit("add $NAME --update --permissions admin", reports=["photos: configure"])
+
+        with self.case("another folder", READS_ONE_FOLDER, gains={"photos": READ_PERMISSION_USES}):
+            self.edit("add $NAME --update --prefix s3://photos/other/",
+                      reports=["photos: list (partly), read (partly), read versions (partly)"])
+
+        with self.case("the access key is enabled", ["add $NAME --policy view --status disabled"],
+                       gains={"photos": ["read"]}):
+            self.edit("add $NAME --update --status enabled", reports=["photos: read"])
+
+        with self.case("the group gets a wider policy", VIEWS_THROUGH_GROUP,
+                       gains={"photos": ["read_versions"], "payroll": READONLY_POLICY_USES}):
+            self.edit("group add $NAME --policy readonly", reports=["ALL buckets: read, read versions"])
+
+        with self.case("leaving a group with a Deny", GROUP_HIDES_PAYROLL, gains={"payroll": ["read"]}):
+            self.edit("group remove $NAME $NAME", reports=["payroll: read"])
+
+        with self.case("the policy covers more folders", POLICY_VIEWS_2030, gains={"photos": ["read"]}):
+            self.edit("policy set $NAME - <view", reports=["photos: read"])
+
+        with self.case("an action that is not among the uses",
+                       ["policy set $NAME - <view", "add $NAME --policy $NAME"], gains={}):
+            self.edit("policy set $NAME - <view-and-publish", reports=["photos: other actions"])
+
+        with self.case("the policy loses an action", POLICY_KEEPS_PHOTOS, gains={}):
+            self.edit("policy set $NAME - <keep-less", reports=[])
+
+        with self.case("with MinIO's meaning, s3:DeleteObject also destroys versions", POLICY_KEEPS_PHOTOS,
+                       gains={"photos": ["destroy_versions"]}):
+            self.edit("policy set $NAME - --meaning minio <keep-less", reports=["photos: destroy versions"])
 
     def test_the_console_asks_before_it_drops_a_limit(self):
-        admin, key = self.sign_in(), "/access-keys?edit="
+        admin = self.sign_in()
+        key_page, group_page, policy_page = "/access-keys?edit=", "/group?name=", "/policy?name="
 
-        def save(page, changes, question=None):
-            response = Form(admin.get(page + self.name)).send(admin, **changes)
-            if question:
-                self.assertIn(question, text_of(self.expect(response, 200)))
-                self.assertEqual(self.try_requests(), self.before)
-                response = Form(response).send(admin)
-            self.expect(response, 303)
+        def submit(page, changes):
+            """Sends the form for $NAME, with these changes to its fields."""
+            return Form(admin.get(page + self.name)).send(admin, **changes)
 
-        opened = {"photos": "read_versions", "payroll": READONLY}
-        # The columns are the setup, the gains, the page, the changed fields, and the question, if any.
-        self.check_table(
-            save,
-            (LIMITED, {"payroll": READONLY}, key, {"policies": "readonly"}, "ALL buckets: read"),
-            (LIMITED, {"payroll": f"{READING} {WRITING}"}, key, {"buckets": ""}, "ALL buckets: list"),
-            (LIMITED, {}, key, {"policies": "readonly", "status": "disabled"}, "ALL buckets: read"),
-            (LIMITED, {}, key, {"policies": "view"}, "list of buckets"),
-            (READER, {}, key, {"expires": "90d"}),
-            (READER, {"photos": WRITING}, key, {"permissions": "read,write"}),
-            (VIEWER, {"payroll": READING}, key,
-             {"policies": [], "permissions": "read", "buckets": "payroll"}),
-            (DENIED, {}, key, {}),
-            ([*DENIED, "add @ --update --status disabled"], {"photos": "read"}, key, {"status": "enabled"}),
-            (DENIED, {"payroll": "read"}, key, {"groups": []}, "in payroll: read"),
-            (MEMBER, opened, "/group?name=", {"policies": ["view", "readonly"]}, "for 1 user:"),
-            (["group add @ --policy view", *READER], {}, "/group?name=", {"policies": "readonly"},
-             "future users"),
-            (VIEWER, {"photos": "read", "payroll": "read"}, "/policy?name=",
-             {"document": POLICIES["view-all"].replace("\\u200b", "\u200b")}, "ALL buckets: read"))
-        # The last row's document has passed through the question's form unchanged, despite its odd Sid.
-        self.assertEqual(self.run_key("policy show @").output, self.run_key("policy show view-all").output)
+        def save_without_question(page, changes):
+            self.expect(submit(page, changes), 303)
 
-    def test_mc(self):
-        def send(command, body, parameter, more=()):
-            query = {parameter: self.name, **dict(more)}
+        def save_after_question(page, changes, *, question, unchanged):
+            """The allowed requests must equal `unchanged` until the question has been confirmed."""
+            response = self.expect(submit(page, changes), 200)
+            self.assertIn(question, text_of(response))
+            self.assertEqual(self.try_requests(), unchanged)
+            self.expect(Form(response).send(admin), 303)
+
+        with self.case("a policy replaces the list of buckets", LIMITED_TO_PHOTOS,
+                       gains={"payroll": READONLY_POLICY_USES}) as before:
+            save_after_question(key_page, {"policies": "readonly"},
+                                question="ALL buckets: read", unchanged=before)
+
+        with self.case("the list of buckets is cleared", LIMITED_TO_PHOTOS,
+                       gains={"payroll": READ_PERMISSION_USES + WRITE_PERMISSION_USES}) as before:
+            save_after_question(key_page, {"buckets": ""}, question="ALL buckets: list", unchanged=before)
+
+        with self.case("a wider policy, but disabled", LIMITED_TO_PHOTOS, gains={}) as before:
+            save_after_question(key_page, {"policies": "readonly", "status": "disabled"},
+                                question="ALL buckets: read", unchanged=before)
+
+        with self.case("a narrow policy replaces the list of buckets", LIMITED_TO_PHOTOS, gains={}) as before:
+            save_after_question(key_page, {"policies": "view"}, question="list of buckets", unchanged=before)
+
+        with self.case("an expiry", READS_ONE_FOLDER, gains={}):
+            save_without_question(key_page, {"expires": "90d"})
+
+        with self.case("another permission", READS_ONE_FOLDER, gains={"photos": WRITE_PERMISSION_USES}):
+            save_without_question(key_page, {"permissions": "read,write"})
+
+        with self.case("a permission for one bucket replaces the policy", POLICY_VIEWS_2030,
+                       gains={"payroll": READ_PERMISSION_USES}):
+            save_without_question(key_page, {"policies": [], "permissions": "read", "buckets": "payroll"})
+
+        with self.case("an unchanged form", GROUP_HIDES_PAYROLL, gains={}):
+            save_without_question(key_page, {})
+
+        with self.case("the access key is enabled",
+                       [*GROUP_HIDES_PAYROLL, "add $NAME --update --status disabled"],
+                       gains={"photos": ["read"]}):
+            save_without_question(key_page, {"status": "enabled"})
+
+        with self.case("leaving a group with a Deny", GROUP_HIDES_PAYROLL,
+                       gains={"payroll": ["read"]}) as before:
+            save_after_question(key_page, {"groups": []}, question="in payroll: read", unchanged=before)
+
+        with self.case("the group gets a wider policy", VIEWS_THROUGH_GROUP,
+                       gains={"photos": ["read_versions"], "payroll": READONLY_POLICY_USES}) as before:
+            save_after_question(group_page, {"policies": ["view", "readonly"]},
+                                question="for 1 user:", unchanged=before)
+
+        with self.case("a group without members gets a wider policy",
+                       ["group add $NAME --policy view", *READS_ONE_FOLDER], gains={}) as before:
+            save_after_question(group_page, {"policies": "readonly"},
+                                question="future users", unchanged=before)
+
+        with self.case("the policy covers all buckets", POLICY_VIEWS_2030,
+                       gains={"photos": ["read"], "payroll": ["read"]}) as before:
+            # The form gets the Sid's zero-width space itself, instead of its JSON escape.
+            document = POLICIES["view-all"].replace("\\u200b", "\u200b")
+            save_after_question(policy_page, {"document": document},
+                                question="ALL buckets: read", unchanged=before)
+
+        # That document has passed through the question's form unchanged, despite its odd Sid.
+        self.assertEqual(self.run_key("policy show $NAME").output,
+                         self.run_key("policy show view-all").output)
+
+    def test_an_edit_with_mc_gains_only_what_it_asks_for(self):
+        def send(command, body=b"", **query):
+            """Sends a request of `mc admin`."""
             self.expect(mc_admin.call(self.root, "PUT", command, body, **query), 200)
 
-        # The columns are the setup, the gains, the command, its body, and the parameters of its query.
-        self.check_table(
-            send,
-            (KEEPER, {}, "add-canned-policy", POLICIES["keep-less"].encode(), "name"),
-            (VIEWER, {"photos": "read"}, "add-canned-policy", POLICIES["view"].encode(), "name"),
-            (VIEWER, {}, "set-user-status", b"", "accessKey", {"status": "enabled"}),
-            (DENIED, {}, "add-user", {"secretKey": SECRET, "status": "enabled"}, "accessKey"),
-            (DENIED, {"photos": "read_versions"}, "set-user-or-group-policy", b"", "userOrGroup",
-             {"policyName": "readonly"}))
+        with self.case("the policy loses an action", POLICY_KEEPS_PHOTOS, gains={}):
+            send("add-canned-policy", POLICIES["keep-less"].encode(), name=self.name)
 
-    def test_the_file(self):
+        with self.case("the policy covers more folders", POLICY_VIEWS_2030, gains={"photos": ["read"]}):
+            send("add-canned-policy", POLICIES["view"].encode(), name=self.name)
+
+        with self.case("an enabled user is enabled again", POLICY_VIEWS_2030, gains={}):
+            send("set-user-status", accessKey=self.name, status="enabled")
+
+        with self.case("a user that is added again keeps its group", GROUP_HIDES_PAYROLL, gains={}):
+            send("add-user", {"secretKey": SECRET, "status": "enabled"}, accessKey=self.name)
+
+        with self.case("a user with another policy keeps its group", GROUP_HIDES_PAYROLL,
+                       gains={"photos": ["read_versions"]}):
+            send("set-user-or-group-policy", userOrGroup=self.name, policyName="readonly")
+
+    def test_an_edit_of_the_credentials_file_gains_only_what_it_asks_for(self):
         path = self.store.home / "security/credentials"
 
-        def replace(old, new):
-            text, count = re.subn(f"(?m)^({self.name} .*){old}", r"\1" + new, path.read_text())
+        def edit_line(pattern, replacement):
+            """Replaces a pattern in the line of the access key $NAME."""
+            text, count = re.subn(f"(?m)^({self.name} .*){pattern}", r"\1" + replacement, path.read_text())
             self.assertEqual(count, 1)
             path.with_name("edited").write_text(text)
             path.with_name("edited").rename(path)
 
-        # The columns are the setup, the gains, a pattern in the access key's line, and its replacement.
-        self.check_table(
-            replace,
-            (READER, {"photos": READING}, "2030/", ""),
-            (READER, {"photos": WRITING}, " read", " read,write"),
-            (VIEWER, {}, r" policies=\w+", ""),
-            # A line with a mistyped mark grants nothing, instead of losing its limits.
-            (VIEWER, {}, r"#\+iam", "# +iam"),
-            (DENIED, {}, r"#\+groups", "#groups"))
+        with self.case("a shorter prefix", READS_ONE_FOLDER, gains={"photos": READ_PERMISSION_USES}):
+            edit_line("2030/", "")
+
+        with self.case("another permission", READS_ONE_FOLDER, gains={"photos": WRITE_PERMISSION_USES}):
+            edit_line(" read", " read,write")
+
+        with self.case("the policies are removed", POLICY_VIEWS_2030, gains={}):
+            edit_line(r" policies=\w+", "")
+
+        # A line with a mistyped mark grants nothing, instead of losing its limits.
+        with self.case("the mark #+iam is mistyped", POLICY_VIEWS_2030, gains={}):
+            edit_line(r"#\+iam", "# +iam")
+
+        with self.case("the mark #+groups is mistyped", GROUP_HIDES_PAYROLL, gains={}):
+            edit_line(r"#\+groups", "#groups")
 
 
-class Slips(GainsTest):
+class ReportsAndWarnings(GainsTest):
+    """What `larder key` and the console report, and how they guard against an administrator's mistakes."""
+
     def test_a_gain_is_named_once_with_the_number_of_users(self):
-        for command in *MEMBER, "add bob --group @", "add job --parent @", "add cy --policy view,view-all":
+        # The three users who gain are ann, bob, and ann's service account. cy already has "view-all".
+        for command in (*VIEWS_THROUGH_GROUP, "add bob --group $NAME", "add job --parent $NAME",
+                        "add cy --policy view,view-all"):
             self.run_key(command)
 
         edit = self.run_key("policy set view - <view-all").output
@@ -248,21 +340,29 @@ class Slips(GainsTest):
         self.assertEqual(edit.count("buckets"), 1)
 
     def test_a_gain_is_named_before_anyone_can_use_it(self):
-        disable, widen = "add @ --update --status disabled", "group add @ --policy readonly"
-        rows = [([*LIMITED, disable], "add @ --update --policy readonly", "1 user"),
-                (LIMITED, disable + " --policy readonly", "1 user"),
-                ([*MEMBER, disable], widen, "1 user"),
-                ([*MEMBER, "group add @ --status disabled"], widen, "1 user"),
-                ([*MEMBER, "add @ --update --policy readwrite"], widen, "future users")]
+        disable_key = "add $NAME --update --status disabled"
+        widen_group = "group add $NAME --policy readonly"
 
-        for number, (setup, edit, users) in enumerate(rows):
-            with self.subTest(setup=setup):
-                self.name = f"row{number}"
-                for command in setup:
-                    self.run_key(command)
+        def check(title, *, setup, edit, reported_for):
+            with self.subTest(title):
+                self.set_up_new_key(setup)
 
-                self.assertIn(f"New access for {users}:\n  in ALL buckets: read", self.run_key(edit).stderr)
+                self.assertIn(f"New access for {reported_for}:\n  in ALL buckets: read",
+                              self.run_key(edit).stderr)
+                # Repeating the edit gains nothing.
                 self.assertNotIn("New access", self.run_key(edit).output)
+
+        check("the access key is disabled", setup=[*LIMITED_TO_PHOTOS, disable_key],
+              edit="add $NAME --update --policy readonly", reported_for="1 user")
+        check("the same edit disables the access key", setup=LIMITED_TO_PHOTOS,
+              edit=disable_key + " --policy readonly", reported_for="1 user")
+        check("the member is disabled", setup=[*VIEWS_THROUGH_GROUP, disable_key],
+              edit=widen_group, reported_for="1 user")
+        check("the group is disabled", setup=[*VIEWS_THROUGH_GROUP, "group add $NAME --status disabled"],
+              edit=widen_group, reported_for="1 user")
+        check("the only member already has the access",
+              setup=[*VIEWS_THROUGH_GROUP, "add $NAME --update --policy readwrite"],
+              edit=widen_group, reported_for="future users")
 
     def test_a_gain_of_anonymous_is_for_everyone(self):
         heading = "New access for everyone, even without an access key:\n"
@@ -273,16 +373,16 @@ class Slips(GainsTest):
                       self.run_key("add anonymous --update --bucket payroll").stderr)
 
     def test_powers_over_the_store_are_named(self):
-        self.run_key("add @ --permissions keys --bucket photos")
-        self.assertNotIn("manage access keys", self.run_key("show @").output)
+        self.run_key("add $NAME --permissions keys --bucket photos")
+        self.assertNotIn("manage access keys", self.run_key("show $NAME").output)
 
         self.assertIn("in the STORE: manage access keys, administer the store\n",
-                      self.run_key("add @ --update --prefix /").stderr)
-        self.assertRegex(self.run_key("show @").stdout, "Can also: +manage access keys")
+                      self.run_key("add $NAME --update --prefix /").stderr)
+        self.assertRegex(self.run_key("show $NAME").stdout, "Can also: +manage access keys")
 
-        self.assertNotIn("New access", self.run_key("add @ --update --permissions admin").output)
+        self.assertNotIn("New access", self.run_key("add $NAME --update --permissions admin").output)
         self.assertIn("for 1 user:\n  in the STORE: manage access keys\n",
-                      self.run_key("add @ --update --permissions keys").stderr)
+                      self.run_key("add $NAME --update --permissions keys").stderr)
 
     def test_a_new_access_key_that_a_bucket_names_gets_a_warning(self):
         rule = statement("s3:GetObject", "arn:aws:s3:::payroll/*", Principal={"AWS": "ann"})
@@ -293,36 +393,36 @@ class Slips(GainsTest):
         self.assertNotIn("warning", self.run_key("add bob --bucket photos").output)
 
     def test_a_report_names_the_disabled_group(self):
-        for command in *MEMBER, "group add @ --status disabled":
+        for command in *VIEWS_THROUGH_GROUP, "group add $NAME --status disabled":
             self.run_key(command)
 
-        self.assertIn("because the group 'ann' is disabled", self.run_key("show @").stdout)
+        self.assertIn("because the group 'ann' is disabled", self.run_key("show $NAME").stdout)
 
     def test_a_prefix_beside_a_bucket_gets_a_warning(self):
-        output = self.run_key("add @ --bucket photos --prefix payroll/").output
+        output = self.run_key("add $NAME --bucket photos --prefix payroll/").output
         self.assertIn("--update --prefix s3://photos/payroll/,", output)
 
-        output = self.run_key("add @ --update --bucket photos --prefix s3://photos/2030/").output
+        output = self.run_key("add $NAME --update --bucket photos --prefix s3://photos/2030/").output
         self.assertIn("--update --prefix s3://photos/2030/,", output)
 
         self.assertNotIn("warning",
-                         self.run_key("add @ --update --bucket photos --prefix s3://payroll/2030/").output)
+                         self.run_key("add $NAME --update --bucket photos --prefix s3://payroll/2030/").output)
 
     def test_an_update_does_not_let_the_access_key_of_a_restore_delete(self):
         # The prefix /admin/offsite-restore marks the access key of `larder offsite token --restore`.
-        self.run_key("add @ --permissions write,ciphertext --prefix /,/admin/offsite-restore")
+        self.run_key("add $NAME --permissions write,ciphertext --prefix /,/admin/offsite-restore")
 
         for option in "--bucket photos", "--permissions read,write":
             self.assertIn("access key of a restore",
-                          self.run_key("add @ --update " + option, exit_status=1).stderr)
-        self.run_key("add @ --update --expires 1d")
+                          self.run_key("add $NAME --update " + option, exit_status=1).stderr)
+        self.run_key("add $NAME --update --expires 1d")
 
-        self.assertEqual({use for _, use, _ in self.observe()}, {"write", *READING.split()})
+        self.assertEqual({use for _, use, _ in self.observe()}, {"write", *READ_PERMISSION_USES})
 
     def test_a_service_account_is_shown_with_the_state_of_its_parent(self):
         admin = self.sign_in()
-        self.run_key("add @ --prefix s3://photos/2030/ --expires 2999-06-15")
-        self.run_key("add job --parent @")
+        self.run_key("add $NAME --prefix s3://photos/2030/ --expires 2999-06-15")
+        self.run_key("add job --parent $NAME")
 
         self.assertRegex(self.run_key("list").stdout, "job .* 2999-06-15")
         self.assertIn('"parent_expires":"2999-06-15', self.run_key("list --json").stdout)
@@ -334,22 +434,22 @@ class Slips(GainsTest):
             self.assertRegex(report, "photos( *partly){6} *no\n")
             self.assertNotIn("payroll", report)
 
-        self.run_key("add @ --update --status disabled")
+        self.run_key("add $NAME --update --status disabled")
         self.assertRegex(self.run_key("list").stdout, "job .* disabled")
         self.assertIn("does not work, because its parent is disabled", self.run_key("show job").stdout)
 
     def test_an_old_form_keeps_what_another_admin_has_changed(self):
         admin = self.sign_in()
-        self.run_key("add @")
+        self.run_key("add $NAME")
         form = Form(admin.get("/access-keys?edit=ann"))
-        self.run_key("add @ --update --bucket photos --status disabled")
+        self.run_key("add $NAME --update --bucket photos --status disabled")
 
         self.expect(form.send(admin, permissions="read"), 303)
 
         self.assertRegex(self.run_key("list").stdout, "ann +read +disabled +/photos/\n")
 
     def test_a_report_needs_the_keys_permission_and_a_valid_question(self):
-        self.run_key("add @ --permissions admin")
+        self.run_key("add $NAME --permissions admin")
         route = "/admin/accounts?access"
 
         self.expect(fetch("POST", self.store.url + route, b'{"name":"ann"}', basic("ann:" + SECRET)), 403)
@@ -367,9 +467,9 @@ class Slips(GainsTest):
         self.assertRegex(self.run_key("add root --update --expires 80d").stderr, "warning: .*root access key")
 
     def test_buckets_that_do_not_exist_yet_are_shown(self):
-        self.run_key("add @ --prefix s3://later/,logs")
+        self.run_key("add $NAME --prefix s3://later/,logs")
 
-        self.assertRegex(self.run_key("show @").stdout,
+        self.assertRegex(self.run_key("show $NAME").stdout,
                          r"\nlater +yes .*\nlogs\* +yes .*\n\(other buckets\) +no ")
 
     def test_a_public_bucket_is_shown(self):
@@ -380,11 +480,11 @@ class Slips(GainsTest):
 
 
 class EarlierMaster(ServerTest):
-    """The master is from an earlier release, which cannot report what an access key may do."""
+    """The master is from release 1.6.0, which cannot report what an access key may do."""
 
     def test_an_edit_works_without_a_report(self):
         store = self.local_machine(tls=True)
-        store.program = build_release("dd3da6e7") + "/larder"
+        store.program = build_release(RELEASE_1_6) + "/larder"
         store.start("disk", *Secret().options)
         store.run_larder("key", "add", "ann", "--bucket", "photos")
 
