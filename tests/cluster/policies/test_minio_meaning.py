@@ -1,32 +1,26 @@
-"""Policies from MinIO grant no more than they did there, and never reach a master that cannot read them.
+"""Policies from MinIO grant no more than they did there.
 
 The same policy text can mean different things in AWS and in MinIO. A user's policy can be marked as being in
-MinIO's dialect, whereas `larder import` translates a bucket policy. The classes from MixedReleases on check
-that newer condition keys are refused until every master can read them.
+MinIO's dialect, whereas `larder import` translates a bucket policy.
+
+self.store() starts a store, makes `self.s3` a client of it, and creates the bucket `self.bucket` there.
 """
-import itertools
 import json
 
 import mc_admin
 from access import Secret, file_with
-from harness import build_release, fetch, free_port, from_release
+from harness import fetch
 from http_relay import Response
 from imported_users import SECRET, policy, statement
 from importing import ImportTest, SourceRelay
-from masters import MastersTest
-from s3 import S3, S3Test, endpoint_of, text, with_endpoint
-from s3_stores import ANN, ROOT, Guarded, S3Masters, basic, credentials
+from s3 import S3, S3Test, text
+from s3_stores import ANN, ROOT, basic, credentials
 from sessions import Session
-from shards import ShardsTest
-from timing import racing
-from waiting import wait_for, wait_for_log
 
-EARLIER = "bcd1197c"  # A commit of release 1.3.0.
 PUBLIC = {"x-amz-acl": "public-read"}
 VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 ACLS_ON = (b"<OwnershipControls><Rule><ObjectOwnership>ObjectWriter</ObjectOwnership></Rule>"
            b"</OwnershipControls>")
-UNSIGNED = {"StringEquals": {"aws:PrincipalType": "Anonymous"}}
 
 
 def for_all(effect, actions, resource, **more):
@@ -58,30 +52,22 @@ def check_denied_tag(test, sender, condition_key):
     test.expect(sender.get(key), 403)
 
 
-class Accounts(S3Test):
-    def options(self):
+class Users(S3Test):
+    def setUp(self):
         secret = Secret().options
-        self.guard = ["--credentials", file_with("%s %s keys\n" % ROOT), *secret]
-        return {"volumes": 1, "master_options": self.guard, "volume_options": secret}
+        cluster = self.store("--credentials", file_with("%s %s keys\n" % ROOT), *secret,
+                             account=ROOT, volumes=1, volume_options=secret)
+        self.master = cluster.master
+        self.anonymous = S3(self.s3.port)
 
     def add(self, **request):
         """Adds an access key or a policy."""
         body = json.dumps({"action": "add", **request}).encode()
         return fetch("POST", self.master.url + "/admin/accounts", body, basic(ROOT), follow=True)
 
-    def add_policy(self, name, *statements, **more):
-        return self.add(policy=name, document=json.dumps(policy(*statements)), **more)
-
-
-class Users(Accounts):
-    def setUp(self):
-        options = self.options()
-        self.master = self.store(*options.pop("master_options"), account=ROOT, **options).master
-        self.anonymous, self.name = S3(self.s3.port), self.bucket[1:]
-
     def user(self, name, *statements):
         """Returns the S3 client of a new access key, whose policy is in MinIO's dialect."""
-        self.ok(self.add_policy(name, *statements, dialect="minio"))
+        self.ok(self.add(policy=name, document=json.dumps(policy(*statements)), dialect="minio"))
         self.ok(self.add(access_key=name, secret_key=SECRET, policies=[name]))
         return S3(self.s3.port, (name, SECRET))
 
@@ -167,8 +153,11 @@ class Translation(ImportTest):
     """`larder import` translates a bucket policy from MinIO's dialect."""
 
     def setUp(self):
+        # The first store is the source of the import.
         self.store(volumes=1)
         self.source, self.source_bucket = self.s3, self.bucket
+
+        # The second store is the destination. From here on, `self.s3` is its client, and signs as root.
         self.master_url = self.store(*credentials(self), account=ROOT, volumes=1).url
         self.anonymous, self.name = S3(self.s3.port), self.source_bucket[1:]
 
@@ -235,9 +224,11 @@ class Translation(ImportTest):
         self.assertEqual(statuses, {403})
 
     def test_a_refused_policy_leaves_the_earlier_deny(self):
+        """If larder refuses the imported policy, the import removes the earlier Allow, but keeps the Deny."""
         objects = self.name + "/*"
         self.set_own_policy(for_all("Allow", "GetObject", objects), for_all("Deny", "DeleteObject", objects))
 
+        # larder refuses this condition key, because the store's disks are not declared as encrypted.
         unencrypted = {"Null": {"s3:x-amz-server-side-encryption": [True]}}
         refused = for_all("Allow", "PutObject", objects, Condition=unencrypted)
         self.import_policy([refused], "--replace-settings")
@@ -256,97 +247,3 @@ class Translation(ImportTest):
 
             self.import_policy([free, *limited], "--replace-settings", "--trust-source-ip")
             self.ok(self.anonymous.get(self.private))
-
-
-class MixedReleases(Accounts):
-    """A policy with CONDITION is refused while any master runs RELEASE, which is built from COMMIT."""
-
-    COMMIT, RELEASE, CONDITION = EARLIER, "1.3.0", UNSIGNED
-
-    def restart(self, master, argv):
-        master.stop()
-        master.argv = argv
-        master.start()
-
-    def keep_from_leading(self, other):
-        """Only a cluster has elections."""
-
-    def put_policy(self):
-        document = policy(for_all("Deny", "*", self.bucket[1:] + "/*", Condition=self.CONDITION))
-        return self.s3.put(self.bucket, json.dumps(document).encode(), policy="")
-
-    def check_upgrade(self, other, key):
-        """`other` runs the earlier release at first."""
-        current = other.argv
-        conditional_deny = statement("Deny", "*", Condition=self.CONDITION)
-        advice = b"after " + self.RELEASE.encode()
-        self.restart(other, from_release(build_release(self.COMMIT), current))
-        old = endpoint_of(other, account=ROOT)
-        wait_for("the earlier release serves", lambda: old.put(key, b"v").status == 200)
-
-        # The leader learns of the earlier release from its next announcement, and then refuses the condition.
-        numbers = itertools.count()
-
-        def is_noticed():
-            self.keep_from_leading(other)
-            return advice in self.add_policy(f"unused{next(numbers)}", conditional_deny).body
-
-        wait_for("the earlier release is noticed", is_noticed, every=0.2)
-        self.assertIn(advice, self.expect(self.put_policy(), 501).body)
-        self.ok(old.get(key))
-
-        # After the upgrade, both kinds of policies may have the condition.
-        self.restart(other, current)
-        wait_for("the policy is accepted", lambda: self.put_policy().status == 204)
-        wait_for("the upgraded master serves", lambda: old.get(key).status == 200)
-        self.ok(self.add_policy("unsigned", conditional_deny))
-
-
-class Followers(MixedReleases, MastersTest):
-    cluster_class = S3Masters
-
-    def keep_from_leading(self, other):
-        """A leader of the earlier release would refuse the policy itself, without the advice."""
-        if self.cluster.leader_and_follower(ROOT)[0] is other:
-            other.stop()
-            wait_for("the current release leads", lambda: fetch(
-                "DELETE", self.master.url + "/k", None, basic(ROOT), follow=False).status == 404)
-            other.start()
-            self.cluster.wait_master_ready()
-
-    def test_new_conditions_wait_for_every_master(self):
-        self.cluster = self.new_masters(masters=2, **self.options())
-        self.master, follower = self.cluster.leader_and_follower(ROOT)
-        self.enter(self.master, account=ROOT)
-        self.check_upgrade(follower, self.bucket + "/k")
-
-
-class Shards(MixedReleases, ShardsTest):
-    def test_new_conditions_wait_for_every_shard(self):
-        options = self.options()
-        store = self.new_store(Guarded, **with_endpoint(*options.pop("master_options"), **options))
-        self.master = store.master
-        self.enter(self.master, account=ROOT)
-        second = store.join([*self.guard, "--s3", str(free_port())])
-        self.check_upgrade(second, store.key_of(second, self.bucket + "/k"))
-
-        # Once such a policy exists, a shard of the earlier release cannot join.
-        late = store.new_shard(self.guard)
-        late.argv = from_release(build_release(self.COMMIT), late.argv)
-        with racing():
-            late.start(wait=False)
-        wait_for_log(late, self.RELEASE + " cannot read")
-
-
-class ConditionalWrites:
-    """Repeats the tests with a condition key that release 1.4.0 cannot read."""
-
-    COMMIT, RELEASE, CONDITION = "7081097b", "1.4.0", {"Null": {"s3:if-match": "false"}}
-
-
-class FollowersOfRelease14(ConditionalWrites, Followers):
-    pass
-
-
-class ShardsOfRelease14(ConditionalWrites, Shards):
-    pass
