@@ -1,0 +1,46 @@
+"""A new store of `larder server` has the option --client-keys, unless the operator turns it off.
+
+With that option, a client can send its own encryption key (SSE-C), in the headers that keyed() returns.
+Without it, such an upload gets 501 Not Implemented.
+"""
+from client_keys import keyed
+from failover import FailoverTest
+from supervised import ServerTest
+from waiting import wait_for
+
+
+def put_encrypted(machine):
+    """Returns the status of an upload with SSE-C."""
+    return machine.s3().put("/photos/k", b"confidential", keyed()).status
+
+
+class OneMachine(ServerTest):
+    def test_a_new_store_has_the_option(self):
+        store = self.local_machine()
+
+        # "a" is the store's directory.
+        store.run("a", "--setup-only")
+        store.start("a", "--buckets", "photos")
+        self.assertEqual(put_encrypted(store), 200)
+        store.restart("a", "--no-client-keys")
+        self.assertEqual(put_encrypted(store), 501)
+
+        def shared_options():
+            return store.record().get("roster", {}).get("options", {})
+
+        # The store remembers that choice until it is unset.
+        wait_for("the choice is saved", lambda: shared_options().get("client-keys") != "true",
+                 ignoring=OSError)
+        store.restart("a")
+        self.assertRegex(store.run_larder("config").stdout, "client-keys +off")
+        store.run_larder("config", "unset", "client-keys", "--yes")
+        wait_for("encryption is on", lambda: put_encrypted(store) == 200, every=0.1, ignoring=OSError)
+
+
+class Machines(FailoverTest):
+    def test_every_machine_of_a_new_store_has_the_option(self):
+        machines = self.start_cluster()
+        self.expect(machines[0].s3().put("/photos"), 200, 409)  # The bucket may exist already.
+        for machine in machines:
+            wait_for("the object is stored", lambda machine=machine: put_encrypted(machine) == 200,
+                     every=0.1, ignoring=OSError)

@@ -1,0 +1,39 @@
+"""While the master is down, a volume server does not serve an encrypted file that has lost its attributes.
+
+keyed() returns the headers with which a client sends its own encryption key (SSE-C). strip() removes the
+extended attributes of files, and url_of() returns a file's URL on its volume server.
+"""
+from client_keys import keyed
+from coded_recovery import Recovery
+from corruption import strip, url_of
+from harness import fetch
+from s3 import files_of
+
+TEXT = b"confidential"
+PLAIN_TEXT = TEXT * 10
+
+
+class WithoutMaster(Recovery):
+    """In this base class, store() creates a versioned bucket."""
+
+    def test_a_file_without_attributes_is_not_served_without_a_master(self):
+        cluster = self.store("--client-keys", volumes=1)
+        self.ok(self.s3.put(self.bucket + "/k", TEXT, keyed()))
+        [path] = files_of(cluster, self.bucket + "/k")
+        cluster.master.stop()
+        strip(path)
+
+        # The volume server must redirect the read (302 or 307) or refuse it (503).
+        self.expect(fetch("GET", url_of(cluster, path), follow=False), 302, 307, 503)
+
+    def test_a_volume_that_knows_no_master_recognizes_ciphertext(self):
+        cluster = self.store("--client-keys", volumes=1, subvolumes=2)
+        self.ok(self.s3.put(self.bucket + "/k", TEXT, keyed()))
+        self.ok(self.s3.put(self.bucket + "/plain", PLAIN_TEXT))
+        encrypted, plain = (files_of(cluster, self.bucket + name)[0] for name in ("/k", "/plain"))
+        cluster.master.stop()
+        cluster.volumes[0].stop()
+        strip(encrypted, plain)
+        cluster.volumes[0].start()
+        self.expect(fetch("GET", url_of(cluster, encrypted), follow=False), 503)
+        self.assertEqual(fetch("GET", url_of(cluster, plain)).body, PLAIN_TEXT)
