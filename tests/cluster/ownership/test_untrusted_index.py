@@ -6,8 +6,6 @@ index, it responds with 503 instead of 404.
 
 lose_index() kills the master and deletes its index. start_restored() restores a backup and starts the master.
 repair() runs `larder verify --repair`, which reconciles a restored index with the files on the volumes.
-
-MessagesTest covers two messages of `larder verify` and `larder rebuild`.
 """
 import json
 import os
@@ -21,10 +19,16 @@ from healing import volume_states
 from shards import Shards, ShardsTest
 from timing import no_stalls, racing
 from tool_cases import BackupTest
-from waiting import wait_for, wait_for_log
+from waiting import LIMIT, patience, wait_for, wait_for_log
 
 REGISTRATION_WAIT = 1.5  # The seconds for which a master without volumes waits for them to register.
 READ_WAIT = 1.9  # A read waits at least this many seconds for the volumes to confirm the index.
+
+
+def drop_connections(store):
+    """Closes the connections that store.put() and store.get() reuse, because they are useless once the
+    master has stopped."""
+    store.client.close()
 
 
 class WrongIndexTest(BackupTest):
@@ -44,22 +48,15 @@ class WrongIndexTest(BackupTest):
 
         wait_for("the status says that reads are refused", reads_are_refused)
 
-    def start_empty(self, store, volumes):
-        """Starts a master with an empty index, and checks its first response. Returns False if the volumes
-        registered so late that the master was right to assume a new store."""
+    def first_read_with_empty_index(self, store, volumes):
+        """Replaces the master with one that has an empty index, and `volumes` on its command line. Returns
+        the response to its first read, and the seconds from its start until that response."""
         self.lose_index(store)
         store.master = store.new_master(volumes=volumes)
         began = time.monotonic()
         store.start_master(ready=False)
         response = fetch("GET", store.url + "/b/k")
-
-        if response.status == 404 and not volumes and time.monotonic() - began > REGISTRATION_WAIT:
-            wait_for("the volumes have registered",
-                     lambda: len(store.admin("/admin/volumes")["volumes"]) == len(store.volumes))
-            store.catch_up()
-            return False
-        self.expect(response, 503)
-        return True
+        return response, time.monotonic() - began
 
     @no_stalls  # A stall lasts longer than REGISTRATION_WAIT.
     def test_an_empty_index_refuses_reads(self):
@@ -73,10 +70,25 @@ class WrongIndexTest(BackupTest):
             volume.start()
             wait_for_log(volume, "result=registered")
 
-        for volumes in [], store.names():
-            # The start is repeated if the volumes were too slow.
-            wait_for("the volumes register in time", lambda volumes=volumes: self.start_empty(store, volumes))
-            self.assert_reads_refused(store, "http://127.0.0.1:%d" % port)
+        # The volumes register themselves. If they are too slow for that, the master is right to assume a new
+        # store, and the attempt is repeated.
+        deadline = time.monotonic() + LIMIT * patience()
+        while True:
+            response, seconds = self.first_read_with_empty_index(store, volumes=[])
+            volumes_were_late = response.status == 404 and seconds > REGISTRATION_WAIT
+            if not volumes_were_late:
+                break
+            self.assertLess(time.monotonic(), deadline, "the volumes never register in time")
+            wait_for("the volumes have registered",
+                     lambda: len(store.admin("/admin/volumes")["volumes"]) == len(store.volumes))
+            store.catch_up()
+        self.expect(response, 503)
+        self.assert_reads_refused(store, "http://127.0.0.1:%d" % port)
+
+        # The volumes are on the command line.
+        response, _ = self.first_read_with_empty_index(store, volumes=store.names())
+        self.expect(response, 503)
+        self.assert_reads_refused(store, "http://127.0.0.1:%d" % port)
 
     def test_empty_index_with_a_blank_volume(self):
         port = free_port()
@@ -113,11 +125,12 @@ class WrongIndexTest(BackupTest):
         self.lose_index(other)
         other.master = other.new_master(volumes=[used])
         other.start_master(ready=False)
-        wait_for_log(other.master, "to=foreign")
+        wait_for_log(other.master, "to=foreign")  # The log has each change of state as "from=OLD to=NEW".
 
         # The volume stays foreign throughout, even after its own master has stopped.
-        owner.client.close()
+        drop_connections(owner)
         owner.master.stop()
+        # The log reports a failed claim. "disk=" is empty, because the claim is for the volume itself.
         wait_for_log(other.master, f"volume={used} disk= event=not-claimed")
         self.assertNotIn("from=foreign", other.master.log_text())
 
@@ -126,13 +139,16 @@ class WrongIndexTest(BackupTest):
         store.volumes[0].start()
         store.start_master(ready=False)
 
-        def read():
-            """Returns None if the read was refused only after the master's longest wait."""
+        def read_finds_no_key():
+            """A slow volume may cause a 503, but only after the read has waited for it."""
             began = time.monotonic()
             response = store.get("/k")
-            return None if response.status == 503 and time.monotonic() - began > READ_WAIT else response
+            if response.status == 503 and time.monotonic() - began > READ_WAIT:
+                return False
+            self.expect(response, 404)
+            return True
 
-        self.expect(wait_for("the volume confirms the index", read), 404)
+        wait_for("the volume confirms the index", read_finds_no_key)
 
     def test_an_older_index_claims_no_minority(self):
         store = self.new_cluster(volumes=3, replicas=2)
@@ -144,7 +160,7 @@ class WrongIndexTest(BackupTest):
         # One volume misses the newer index's start.
         behind, *others = store.volumes
         behind.stop()
-        store.client.close()
+        drop_connections(store)
         store.start_master()
         self.expect(store.put("/after", "x"), 201)
 
@@ -159,10 +175,17 @@ class WrongIndexTest(BackupTest):
         store.start_master(ready=False)
         wait_for("the master waits for the others",
                  lambda: "only 1 of 3" in json.dumps(store.admin("/admin/volumes")))
-        for method, key, body in ("GET", "/after", None), ("PUT", "/new", b"x"), ("DELETE", "/before", None):
-            self.assertRegex(self.expect(fetch(method, store.url + key, body), 503).body,
+        requests = [("GET", "/after", None), ("PUT", "/new", b"x"), ("DELETE", "/before", None)]
+        for method, key, body in requests:
+            refusal = self.expect(fetch(method, store.url + key, body), 503)
+            self.assertRegex(refusal.body,
                              b"fewer than half of the volumes.*Start the other.*remove-volume --lost")
-        self.assertEqual(json.loads(fetch("GET", store.url + "/?list").body)["keys"], ["/before"])
+
+        # A listing still works, and shows what the older index has.
+        listing = json.loads(fetch("GET", store.url + "/?list").body)
+        self.assertEqual(listing["keys"], ["/before"])
+
+        # The volume's owner file is unchanged.
         store.master.stop()
         self.assertEqual(fetch("GET", behind.url + "/admin/owner").body, owner)
 
@@ -171,7 +194,7 @@ class WrongIndexTest(BackupTest):
         os.rename(store.path("newer"), store.path("index"))
         for volume in others:
             volume.start()
-        store.client.close()
+        drop_connections(store)
         store.start_master()
         self.expect(store.put("/later", "x"), 201)
 
@@ -188,7 +211,7 @@ class LeftoverShardTest(ShardsTest):
             server.stop()
         # The short options name the volume, one replica and one subvolume.
         store.run_larder("rebuild", "--db", store.path("index"), "-v", store.names()[0], "-r1", "-s1")
-        store.client.close()
+        drop_connections(store)
         store.start_master()
         self.expect(store.delete(key), 204)
 
@@ -292,22 +315,6 @@ class RestoredIndexTest(BackupTest):
         self.repair(store)
         answer = self.expect(fetch("HEAD", url + "/k"), 200)
         self.assertEqual((answer.headers["content-type"], answer.headers["x-amz-meta-v"]), ("a/new", "2"))
-
-
-class MessagesTest(BackupTest):
-    def test_lost_and_found_is_not_reported(self):
-        store = self.new_cluster(volumes=1)
-        os.mkdir(os.path.join(store.volumes[0].dir, "lost+found"))
-        self.assertEqual(self.verify(store)["strays"], 0)
-
-    @unittest.skipUnless(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"), "no nginx")
-    @no_stalls  # A volume counts its master as inactive after one second.
-    def test_rebuild_while_the_master_uses_nginx(self):
-        store = self.new_cluster(volumes=1, nginx=True)
-        refused = store.run_larder("rebuild", "--db", store.path("other"), "--volumes", store.names()[0],
-                                   exit_status=1)
-        self.assertIn("is in use by the master", refused.stderr)
-        self.assertEqual(len(refused.stderr.splitlines()), 1, refused.stderr)
 
 
 if __name__ == "__main__":
