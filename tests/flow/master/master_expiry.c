@@ -31,7 +31,7 @@
 #define NOW_MS UINT64_C(1798761600000) /* midnight */
 #define DAY_MS UINT64_C(86400000)
 
-enum { ITEMS_MAX = 6, PROPERTIES_STAMP = 77, SINCE_1970 = NOW_MS / DAY_MS };
+enum { ITEMS_MAX = 6, PROPERTIES_REVISION = 77, SINCE_1970 = NOW_MS / DAY_MS };
 
 /* An entry of the bucket "b". The versions of a key are listed newest first. */
 struct item {
@@ -249,9 +249,9 @@ void stored_free(struct stored *object UNUSED)
 }
 
 enum status history_properties_revision(struct index *index UNUSED, const struct key *key UNUSED,
-                                        uint64_t generation, uint64_t *stamp)
+                                        uint64_t generation, uint64_t *revision)
 {
-    *stamp = PROPERTIES_STAMP + generation;
+    *revision = PROPERTIES_REVISION + generation;
     return ST_OK;
 }
 
@@ -275,7 +275,7 @@ static const char *check_role(const struct edit_operation *op, size_t i)
     ck_assert_uint_eq(seen->generation, generation_of(i));
     ck_assert(seen->generation || seen->time_ms == time_of(i));
     ck_assert_uint_eq(seen->properties_revision,
-                      row->by_tag ? PROPERTIES_STAMP + seen->generation : 0);
+                      row->by_tag ? PROPERTIES_REVISION + seen->generation : 0);
     ck_assert_uint_eq(seen->newer_count, seen->noncurrent ? row->rule.noncurrent_kept : 0);
     for (size_t n = 0; n < seen->newer_count; n++)
         ck_assert(seen->newer[n].kind == VERSION_OBJECT &&

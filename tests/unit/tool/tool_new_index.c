@@ -9,7 +9,7 @@
 #include "tools/larder/commands/machine/new_index_plan.h"
 
 /* clang-format off */
-#define OWNER(epoch_id, by) {.store = "store", .epoch.id = epoch_id, .master = by}
+#define OWNER(epoch_id, by) {.store = "store", .epoch.id = "" epoch_id, .master = "" by}
 /* clang-format on */
 
 START_TEST(only_another_master_suggests_a_separate_store)
