@@ -31,7 +31,8 @@ SHORT_LIMIT, FULL_LIMIT = 1800, 3 * 3600  # seconds for one test: a longer one h
 
 def run_here(name, result_path):
     """In the child: runs one file (or a part of it), and writes its counts."""
-    sys.path.append(str(selection.files_in(HERE)[name.split(".")[0]].parent))
+    # test_planted loads the tests of other folders.
+    sys.path += sorted({str(path.parent) for path in selection.files_in(HERE).values()})
     with timing.racing():  # A fault may come at any moment, so this suite calls the barrier only to judge.
         failed = outcomes.run(name, selection.load(name), result_path, warnings="ignore")
     for text in failed:  # also of those that did not come as far as their judgement
