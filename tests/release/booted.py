@@ -74,7 +74,7 @@ class BootedTest(ContainerTest):
 
         (self.dir / "Containerfile").write_text(CONTAINERFILE)
         self.shell(f"""
-            make -C "$ROOT" -j"$(nproc)" deb DEBDIR="$PWD/new"
+            build_package "$PWD/new"
             base=$(base_image {DEBIAN['VERSION_CODENAME']} {DEBIAN['VERSION_ID']}-slim)
             podman build "${{podman_flags[@]}}" --network host --layers --force-rm --build-arg "BASE=$base" \\
                 -t {IMAGE} .""")

@@ -16,6 +16,12 @@ docker()
     *) podman "$@" ;;
     esac
 }
+
+# build_package DIRECTORY: the test files run in parallel, and share the build directory.
+build_package()
+{
+    flock "$ROOT/Makefile" make -C "$ROOT" -j"$(nproc)" deb DEBDIR="$1"
+}
 """
 
 
