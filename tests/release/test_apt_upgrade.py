@@ -253,7 +253,8 @@ class CopyJobUpgradeTest(BootedTest):
 
         self.assertIn("1 upgraded", store.shell("echo | apt install -y ~/larder_*.deb"))
         served = store.shell("curl -sI --cacert /var/lib/larder/store/security/ca.pem https://localhost:9000")
-        self.assertIn("/" + self.shell('"$ROOT/tools/package/version.sh"'), served)
+        version = self.shell('"$ROOT/tools/package/version.sh"').strip()
+        self.assertIn(f"Server: larder-master/{version}\r\n", served)
 
         store.larder("put", "photos/late", "-", data="late")
         self.copy_again(store, unit)
