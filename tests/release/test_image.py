@@ -88,7 +88,7 @@ class StoreTest(ContainerTest):
                 self.s3(user, "-X", "PUT", url)
             self.s3(user, "-X", "PUT", "-d", host, f"{url}/{host}")
             self.assertRegex(self.s3(user, "-i", "-H", "Origin: https://app.example", url + "/first"),
-                             r"(?s)Access-Control-Allow-Origin: https://app.example\n.*\nfirst$")
+                             r"(?s)Access-Control-Allow-Origin: https://app.example\r\n.*\nfirst$")
             self.assertFalse(self.succeeds(f"curl -f {url}/first"))
             self.assertIn("<html", self.shell("curl -fsSL -H 'Host: nas:9001' http://127.0.0.1:9001/"))
             self.assertRegex(self.shell("docker exec larder larder status"), "^ready\n")
