@@ -25,7 +25,7 @@ import settling
 import stalls
 import timing
 from built_programs import BIN, ROOT, SANITIZED, SLOW
-from command_runner import ANY, run_larder
+from command_runner import ANY, as_completed_process, run_larder
 # Tests find all that they need here.
 from http11 import Answer, Client, Raw, curl, fetch, patience, poll, quote, raw  # noqa: F401
 from layout import file_path, key_of_path, md5, mkv_path, placement, to_bytes  # noqa: F401
@@ -503,7 +503,7 @@ class Cluster:
     def larder(self, *args, timeout=120, **options):
         """Accepts any exit status. Only the tests that predate run_larder() call this."""
         done = self.run_larder(*args, exit_status=ANY, timeout=timeout * SLOW * patience(), **options)
-        return subprocess.CompletedProcess(done.argv, done.exit_status, done.stdout_bytes, done.stderr_bytes)
+        return as_completed_process(done)
 
     # --- files ---
 

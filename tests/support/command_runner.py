@@ -48,6 +48,12 @@ class Finished:
                 f"--- stdout\n{self.stdout[-8000:]}\n--- stderr\n{self.stderr[-8000:]}")
 
 
+def as_completed_process(finished):
+    """Converts the result of run_command() for the callers that expect `returncode`, and streams of bytes."""
+    return subprocess.CompletedProcess(finished.argv, finished.exit_status, finished.stdout_bytes,
+                                       finished.stderr_bytes)
+
+
 def _environment(env, variables):
     merged = {**(os.environ if env is None else env), **(variables or {})}
     return {name: value for name, value in merged.items() if value is not None}

@@ -5,9 +5,9 @@ import re
 import tempfile
 
 from client_keys import KEY, keyed
-from command_runner import ANY, run_larder
+from command_runner import ANY, as_completed_process, run_larder
 from s3 import S3Test, text
-from tool_cases import BackupTest, as_completed_process, rebuild_arguments
+from tool_cases import BackupTest, rebuild_arguments
 
 FIELDS = "user.larder.fields"
 

@@ -1,16 +1,9 @@
 """Base classes for tests that run the larder command."""
 import shutil
-import subprocess
 
-from command_runner import run_larder
+from command_runner import as_completed_process, run_larder
 from harness import ClusterTest, file_path
 from waiting import wait_for
-
-
-def as_completed_process(finished):
-    """Converts the result of run_command() for the callers that expect `returncode`, and streams of bytes."""
-    return subprocess.CompletedProcess(finished.argv, finished.exit_status, finished.stdout_bytes,
-                                       finished.stderr_bytes)
 
 
 def rebuild_arguments(cluster):
