@@ -4,7 +4,7 @@ Both stores get the same variables and the same tokens. RIGHTS_SEEDS chooses oth
 
 A *claim* is a field of an OpenID token, which a policy can use as in ${jwt:email}. The claim `roles` names
 the token's policy. A *verdict* says whether a request was allowed. larder must never allow more than MinIO,
-and may refuse more only where the manual and the import say so.
+and may refuse more only if the manual and the import say so.
 """
 import collections
 import json
